@@ -24,7 +24,8 @@ internal static class LoadProgram
             return await parsed.InvokeAsync();
         }
 
-        return await ReportBadOptionsAsync(parsed.Errors.Select(error => error.Message).Distinct(StringComparer.Ordinal));
+        return await ReportBadOptionsAsync(
+            parsed.Errors.Select(error => error.Message).Distinct(StringComparer.Ordinal));
     }
 
     private static async Task<int> ReportBadOptionsAsync(IEnumerable<string> errors)

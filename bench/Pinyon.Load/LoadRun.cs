@@ -66,7 +66,8 @@ internal sealed class LoadRun(LoadOptions options, ProgressLine progress, TimePr
             ? new ZipfKeys(options.Keys, ZipfExponent)
             : new UniformKeys(options.Keys);
         return [.. Enumerable.Range(0, options.Callers).Select(number =>
-            new Caller(target, new RequestSource(options, keys, target.Servers, number), CreateSchedule(number), time))];
+            new Caller(
+                target, new RequestSource(options, keys, target.Servers, number), CreateSchedule(number), time))];
     }
 
     private RequestSchedule? CreateSchedule(int caller) => options.Rate is { } rate

@@ -1,4 +1,3 @@
-using Pinyon.Store.Eviction;
 using Pinyon.Text;
 
 namespace Pinyon;
@@ -170,7 +169,7 @@ public sealed class GroupOptions
     {
         List<OptionError> errors = [];
         TimeSpan zero = TimeSpan.Zero;
-        TimeSpan day = TimeSpan.FromDays(1);
+        var day = TimeSpan.FromDays(1);
         if (string.IsNullOrWhiteSpace(Name) || Name.Length > MaxNameLength)
         {
             errors.Add(new(nameof(Name), $"must have 1 to {MaxNameLength} characters, and not only spaces"));

@@ -55,7 +55,8 @@ public sealed class InterruptedMigrationTests(ITestOutputHelper output)
         await target.Process.ExitAsync(Cancellation);
 
         sources.ShouldAllBe(
-            source => !source.Process.Output.Contains($"Finished migrating to {target.Name}"), "it was killed too late");
+            source =>
+                !source.Process.Output.Contains($"Finished migrating to {target.Name}"), "it was killed too late");
         await ShouldHaveAllAsync(cluster, sources, "at once");
         await Task.WhenAll(sources.Select(node => cluster.SeesAsync(node, 2)));
         await ShouldHaveAllAsync(cluster, sources, "when all agree that it is dead");

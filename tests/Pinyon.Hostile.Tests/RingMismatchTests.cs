@@ -3,8 +3,6 @@ namespace Pinyon.Hostile.Tests;
 /// <summary>A node that was started with a shorter list of members than the others.</summary>
 public sealed class RingMismatchTests
 {
-    private const string MismatchMessage = "Other nodes have used another list of members for 10 s.";
-
     [Fact]
     public async Task Nodes_WithDifferentLists_ReportTheMismatchInHealthAndLog()
     {

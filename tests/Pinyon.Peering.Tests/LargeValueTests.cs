@@ -37,7 +37,8 @@ public sealed class LargeValueTests : IAsyncDisposable
         (PinyonNode askedNode, Member asked) = await StartAsync("b", owner);
         PinyonNode node = Start("a", A, asked);
         CacheKey key = Keys().First(key => node.GetOwner(key).Name == "b" && askedNode.GetOwner(key).Name == "c");
-        await ownerNode.GetGroup(PinyonNodeOptions.DefaultGroup).SetAsync(key, new CacheValue(new byte[LargeLength]), Token);
+        await ownerNode.GetGroup(PinyonNodeOptions.DefaultGroup).SetAsync(
+            key, new CacheValue(new byte[LargeLength]), Token);
 
         CacheEntry? entry = await node.GetGroup(PinyonNodeOptions.DefaultGroup).GetAsync(key, Token);
 
@@ -50,7 +51,8 @@ public sealed class LargeValueTests : IAsyncDisposable
         (PinyonNode ownerNode, Member owner) = await StartAsync("b");
         PinyonNode node = Start("a", A, owner);
         CacheKey key = Keys().First(key => node.GetOwner(key).Name == "b");
-        await ownerNode.GetGroup(PinyonNodeOptions.DefaultGroup).SetAsync(key, new CacheValue(new byte[LargeLength]), Token);
+        await ownerNode.GetGroup(PinyonNodeOptions.DefaultGroup).SetAsync(
+            key, new CacheValue(new byte[LargeLength]), Token);
         CacheEntry? entry = await node.GetGroup(PinyonNodeOptions.DefaultGroup).OpenAsync(key, Token);
         await using Stream stream = entry.ShouldNotBeNull().Stream.ShouldNotBeNull();
         using var leaving = new CancellationTokenSource();
@@ -68,7 +70,8 @@ public sealed class LargeValueTests : IAsyncDisposable
         (PinyonNode ownerNode, Member owner) = await StartAsync("b");
         PinyonNode node = Start("a", A, owner);
         CacheKey key = Keys().First(key => node.GetOwner(key).Name == "b");
-        await ownerNode.GetGroup(PinyonNodeOptions.DefaultGroup).SetAsync(key, new CacheValue(new byte[LargeLength]), Token);
+        await ownerNode.GetGroup(PinyonNodeOptions.DefaultGroup).SetAsync(
+            key, new CacheValue(new byte[LargeLength]), Token);
 
         await node.GetGroup(PinyonNodeOptions.DefaultGroup).GetAsync(key, Token);
 

@@ -131,7 +131,8 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     public async Task Request_NoBudgetHere_IsBusyAndNeverSent()
     {
         using BudgetReservation all = TakeAll(_slow.Budgets.RequestsSent);
-        Task<PeerReply> asked = Connect(_heldHost, _slow).SendAsync(Set("k", new byte[Large]), LongTimeout, Token).AsTask();
+        Task<PeerReply> asked =
+            Connect(_heldHost, _slow).SendAsync(Set("k", new byte[Large]), LongTimeout, Token).AsTask();
         await _time.WhenTimersAsync(2);
 
         _time.Advance(LongTimeout);
@@ -200,7 +201,8 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     public async Task Reply_BreaksOff_ReleasesItsBudget()
     {
         await using GrpcHost broken = await GrpcHost.StartAsync(
-            endpoints => MisbehavingServers.Map(endpoints, context => MisbehavingServers.ReplyAsync(context, HalfOfLarge)));
+            endpoints =>
+                MisbehavingServers.Map(endpoints, context => MisbehavingServers.ReplyAsync(context, HalfOfLarge)));
 
         PeerRequest update = Set("k", []) with
         {
@@ -231,7 +233,8 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     {
         _held.FailsNext = true;
 
-        (await GetFailureAsync(Connect(_heldHost, _transport).SendAsync(Set("k", new byte[Large]), LongTimeout, Token).AsTask()))
+        (await GetFailureAsync(
+            Connect(_heldHost, _transport).SendAsync(Set("k", new byte[Large]), LongTimeout, Token).AsTask()))
             .Failure.ShouldBe(PeerFailure.InvalidMessage);
 
         await ShouldBeEmptyAsync();

@@ -71,7 +71,8 @@ public sealed class PeerTests : IDisposable
     public async Task Send_LargeRequest_GoesInBulk(int count, int length)
     {
         PeerItem[] items = [.. Enumerable.Range(0, count).Select(i => new PeerItem($"k{i}", new byte[length]))];
-        Task<PeerReply> asked = SendAsync(PeerRequests.Get("k"u8) with { Operation = PeerOperation.Set, Items = items });
+        Task<PeerReply> asked =
+            SendAsync(PeerRequests.Get("k"u8) with { Operation = PeerOperation.Set, Items = items });
 
         using Socket connection = await _owner.AcceptSocketAsync(Token);
         byte[] first = new byte[3];

@@ -209,7 +209,8 @@ public sealed class PeerTransportTests : IAsyncLifetime
         IPeer peer = Connect(_host.Address.Port);
 
         await Should.ThrowAsync<OperationCanceledException>(
-            async () => await peer.SendAsync(PeerRequests.Get("k"u8), LongTimeout, new CancellationToken(canceled: true)));
+            async () =>
+                await peer.SendAsync(PeerRequests.Get("k"u8), LongTimeout, new CancellationToken(canceled: true)));
     }
 
     [Theory]

@@ -69,7 +69,8 @@ public sealed class ChangingMembersTests(ITestOutputHelper output)
     private static Scenario WorldOf(string name)
     {
         Scenario scenario = Scenarios.Named(name);
-        return scenario.MaxMessageDelay > SlowestMessage ? scenario with { MaxMessageDelay = SlowestMessage } : scenario;
+        return scenario.MaxMessageDelay > SlowestMessage
+            ? scenario with { MaxMessageDelay = SlowestMessage } : scenario;
     }
 
     private static Scenario With(string name, int replicas) =>

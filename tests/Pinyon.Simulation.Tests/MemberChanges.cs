@@ -81,7 +81,8 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         await ReturnAsync(old);
         bool wasAnyLost = await _watch.WhenSettledAsync();
         _watch.Restarting = null;
-        if (wasAnyLost || losses != world.Events.Losses) _watch.RecordChange("a node was replaced", start, history.Now());
+        if (wasAnyLost
+            || losses != world.Events.Losses) _watch.RecordChange("a node was replaced", start, history.Now());
     }
 
     /// <summary>Kills processes at the same moment, and starts each replacement at a random time.</summary>
@@ -128,7 +129,8 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         SimulatedNode old = world.Nodes[_upgrades++ % world.Nodes.Count];
         await LeaveAsync(old);
         await world.PauseAsync(TimeSpan.FromSeconds(1));
-        world.Replace(old, Restarted(old.Member.Name) with { ProtocolVersion = old.Member.ProtocolVersion + 1 }, Seeds());
+        world.Replace(
+            old, Restarted(old.Member.Name) with { ProtocolVersion = old.Member.ProtocolVersion + 1 }, Seeds());
         await _watch.WhenSettledAsync();
         _watch.Restarting = null;
     }

@@ -63,7 +63,8 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
 
     private void Check(PeerOperation operation, TimeSpan timeout)
     {
-        if (operation.IsForOwner() && Answering.Value == this) Violation = $"The node forwarded a member's {operation}.";
+        if (operation.IsForOwner() && Answering.Value == this) Violation =
+            $"The node forwarded a member's {operation}.";
         if (timeout < TimeSpan.Zero || timeout > TimeSpan.FromMinutes(1)) Violation = $"A {operation} had no deadline.";
     }
 

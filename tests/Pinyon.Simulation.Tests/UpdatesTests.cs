@@ -31,7 +31,8 @@ public sealed class UpdatesTests(ITestOutputHelper output)
         Simulation.Run(everything, seed).ShouldBe(Simulation.Run(everything, seed));
     }
 
-    private static Scenario With(string name, Updates updates) => ScenarioKinds.Updating(Scenarios.Named(name), updates);
+    private static Scenario With(string name, Updates updates) =>
+        ScenarioKinds.Updating(Scenarios.Named(name), updates);
 
     private void Run(Scenario scenario)
     {

@@ -69,7 +69,8 @@ internal sealed class WorldMonitor(World world, SimulatedNode[] nodes, HistoryRe
                 && IsAnyLink(static (link, _) => link is { State: LinkState.Down, HasExited: false });
 
             // A slot that returns to its owner migrates like any other: its near-cache entries last for one read lease.
-            bool mayHaveNearCacheEntries = wasAnyLost && time.GetElapsedTime(_movedAt) < world.Scenario.NearCacheStaleWindow;
+            bool mayHaveNearCacheEntries =
+                wasAnyLost && time.GetElapsedTime(_movedAt) < world.Scenario.NearCacheStaleWindow;
             if (isAnyLost || isAnyBehind || mayHaveNearCacheEntries || !over.IsCompleted) calm = default;
             if (calm <= Step) end = history.Now(); // the cluster has settled since the last poll
             wasAnyLost |= isAnyLost;

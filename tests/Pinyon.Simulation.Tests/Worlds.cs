@@ -32,7 +32,8 @@ internal static class Worlds
         ("appended values", static basis => ScenarioKinds.Updating(basis, Updates.Appending)),
         ("expiring values", static basis => ScenarioKinds.Updating(basis, Updates.Expiring)),
         ("loaders", static basis => ScenarioKinds.Loading(basis, Origin)),
-        ("loaders of many", static basis => ScenarioKinds.Loading(basis, Origin with { TakesMany = true }) with { Keys = 6 }),
+        ("loaders of many",
+            static basis => ScenarioKinds.Loading(basis, Origin with { TakesMany = true }) with { Keys = 6 }),
         ("members", static basis => ScenarioKinds.Changing(basis, 1, replicas: 0)),
         ("members and copies", static basis => ScenarioKinds.ChangingWithNearCache(basis, 1, replicas: 0)),
         ("members and loaders", static basis => ScenarioKinds.ChangingWithLoaders(basis, 1, replicas: 0)),
@@ -44,8 +45,10 @@ internal static class Worlds
         ("gossip and two kills at once", ScenarioKinds.Killing),
         ("gossip and a kill during a join", ScenarioKinds.KillingDuringJoins),
         ("gossip and long splits", ScenarioKinds.Partitioning),
-        ("members and counters", static basis => ScenarioKinds.Changing(ScenarioKinds.Updating(basis, Updates.Counting), 1, 1)),
-        ("members and a guest", static basis => ScenarioKinds.ChangingWithNearCache(basis, 1, replicas: 0) with { LiteMembers = 1 }),
+        ("members and counters",
+            static basis => ScenarioKinds.Changing(ScenarioKinds.Updating(basis, Updates.Counting), 1, 1)),
+        ("members and a guest",
+            static basis => ScenarioKinds.ChangingWithNearCache(basis, 1, replicas: 0) with { LiteMembers = 1 }),
         ("a frozen member", static basis => ScenarioKinds.Freezing(basis, replicas: 0)),
         ("a frozen member with replicas", static basis => ScenarioKinds.Freezing(basis, replicas: 1)),
         ("loads and a lost owner", ScenarioKinds.LoadingDuringLosses),
@@ -64,16 +67,20 @@ internal static class Worlds
     [
         ("hybrid", static basis => ScenarioKinds.Hybrid(basis, Factories)),
         ("hybrid with replicas", static basis => ScenarioKinds.Hybrid(ScenarioKinds.Replicas(basis), Factories)),
-        ("hybrid with members", static basis => ScenarioKinds.Hybrid(ScenarioKinds.ChangingWithNearCache(basis, 1, 0), Factories)),
-        ("hybrid with both", static basis => ScenarioKinds.Hybrid(ScenarioKinds.ChangingWithNearCache(basis, 1, 1), Factories)),
+        ("hybrid with members",
+            static basis => ScenarioKinds.Hybrid(ScenarioKinds.ChangingWithNearCache(basis, 1, 0), Factories)),
+        ("hybrid with both",
+            static basis => ScenarioKinds.Hybrid(ScenarioKinds.ChangingWithNearCache(basis, 1, 1), Factories)),
     ];
 
     private static readonly (string Name, Func<Scenario, Scenario> Make)[] Storms =
     [
         ("storm", static basis => ScenarioKinds.Storm(ScenarioKinds.Changing(basis, 1, replicas: 0))),
         ("storm with replicas", static basis => ScenarioKinds.Storm(ScenarioKinds.Changing(basis, 1, replicas: 1))),
-        ("storm with loaders", static basis => ScenarioKinds.Storm(ScenarioKinds.ChangingWithLoaders(basis, 1, replicas: 0))),
-        ("storm with both", static basis => ScenarioKinds.Storm(ScenarioKinds.ChangingWithLoaders(basis, 1, replicas: 1))),
+        ("storm with loaders",
+            static basis => ScenarioKinds.Storm(ScenarioKinds.ChangingWithLoaders(basis, 1, replicas: 0))),
+        ("storm with both",
+            static basis => ScenarioKinds.Storm(ScenarioKinds.ChangingWithLoaders(basis, 1, replicas: 1))),
         ("storm with gossip", static basis => ScenarioKinds.Storm(ScenarioKinds.Gossiping(basis))),
     ];
 

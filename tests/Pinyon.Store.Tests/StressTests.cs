@@ -82,7 +82,8 @@ public sealed class StressTests
         EntryStore store, EntryKey key, byte[] buffer, int number, Random random, in WriteOptions options, long now)
     {
         Span<byte> value = buffer.AsSpan(0, HeadLength + random.Next(MaxLength - HeadLength));
-        if (store.BeginWrite(key, value.Length, now, out UncommittedEntry? uncommitted) != BeginWriteStatus.Started) return;
+        if (store.BeginWrite(
+            key, value.Length, now, out UncommittedEntry? uncommitted) != BeginWriteStatus.Started) return;
         using UncommittedEntry ended = uncommitted!;
         Sign(value, number, random);
         uncommitted!.Append(value[..HeadLength]);

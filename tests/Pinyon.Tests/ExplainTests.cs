@@ -45,7 +45,8 @@ public sealed class ExplainTests : IAsyncDisposable
         foreach (char node in "abc")
         {
             KeyExplanation explanation = await On(node).ExplainAsync("pine", Cancellation);
-            (explanation.IsFound, explanation.Version, explanation.Age, explanation.TimeToLive).ShouldBe((false, 0UL, null, null));
+            (explanation.IsFound, explanation.Version, explanation.Age, explanation.TimeToLive)
+                .ShouldBe((false, 0UL, null, null));
         }
 
         _loader.Calls.ShouldBeEmpty();

@@ -18,7 +18,8 @@ internal static class EntryCharge
     public static int Of(Trace trace, int request) => KeyLength + Overhead + LengthOf(trace, request);
 
     /// <summary>The length of the value that a request would store.</summary>
-    public static int LengthOf(Trace trace, int request) => trace.Sizes is { } sizes ? sizes[request] : DefaultValueLength;
+    public static int LengthOf(Trace trace, int request) =>
+        trace.Sizes is { } sizes ? sizes[request] : DefaultValueLength;
 
     /// <summary>Returns the bytes that <paramref name="entries"/> entries of the trace's mean size occupy.</summary>
     public static long Budget(Trace trace, int entries)

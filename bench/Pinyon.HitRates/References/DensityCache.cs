@@ -119,7 +119,8 @@ internal sealed class DensityCache : ITracedCache
         double minHits = Math.Max(MinHits, MinHitShare * _untilStep);
         if (_windowHits >= minHits || _mainHits >= minHits)
         {
-            double density = Math.Log((_windowHits + 0.5) / WindowCapacity) - Math.Log((_mainHits + 0.5) / MainCapacity);
+            double density =
+                Math.Log((_windowHits + 0.5) / WindowCapacity) - Math.Log((_mainHits + 0.5) / MainCapacity);
             double step = Math.Min(MaxStep, Gain * Math.Abs(density));
             _share = Math.Clamp(_share + Math.CopySign(step, density), MinWindowShare, MaxWindowShare);
             MoveBoundary();

@@ -17,7 +17,8 @@ internal sealed class RequestWriter(int entries, int seed)
     public uint[] Keys => [.. _keys];
 
     /// <summary>
-    /// Reserves a range of unused keys, <paramref name="capacities"/> times the capacity long, and returns the first key.
+    /// Reserves a range of unused keys, <paramref name="capacities"/> times the capacity long, and returns the first
+    /// key.
     /// </summary>
     public uint NewKeys(double capacities)
     {

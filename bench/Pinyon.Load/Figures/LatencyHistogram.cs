@@ -59,8 +59,8 @@ internal sealed class LatencyHistogram
     }
 
     /// <summary>
-    /// Returns the smallest duration in nanoseconds that at least the fraction <paramref name="fraction"/> of the recorded
-    /// durations does not exceed, or 0 if the histogram is empty.
+    /// Returns the smallest duration in nanoseconds that at least the fraction <paramref name="fraction"/> of the
+    /// recorded durations does not exceed, or 0 if the histogram is empty.
     /// </summary>
     public long Quantile(double fraction)
     {

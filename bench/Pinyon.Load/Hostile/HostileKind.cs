@@ -4,7 +4,9 @@ namespace Pinyon.Load.Hostile;
 
 /// <summary>One kind of abusive client behavior.</summary>
 /// <param name="Name">The name on the command line.</param>
-/// <param name="UsesPeerPort">True if the client connects to the peer port, false if it connects to the HTTP port.</param>
+/// <param name="UsesPeerPort">
+/// True if the client connects to the peer port, false if it connects to the HTTP port.
+/// </param>
 /// <param name="Bytes">The bytes that each connection sends. The connection then stays open and never reads.</param>
 /// <param name="Description">The help text.</param>
 internal sealed record HostileKind(string Name, bool UsesPeerPort, byte[] Bytes, string Description)
@@ -27,7 +29,8 @@ internal sealed record HostileKind(string Name, bool UsesPeerPort, byte[] Bytes,
     [
         Client("idle", "GET /a HTTP/1.1\r\nHost: a\r\n\r\n", "sends one request and stays"),
         Client("head", "GET /a HTTP/1.1\r\nHost: a\r\nX: ", "sends half of a request's headers"),
-        Client("body", $"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: {AnnouncedBytes}\r\n\r\n{{\"a\": \"{new('x', 1000)}",
+        Client("body",
+            $"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: {AnnouncedBytes}\r\n\r\n{{\"a\": \"{new('x', 1000)}",
             "announces a body of 60 MB and sends 1 KB"),
         Client("reader", $"GET /{LargeValueKey} HTTP/1.1\r\nHost: a\r\n\r\n", "asks for 8 MB and reads nothing"),
         Member("silent", "sends nothing"),
@@ -38,14 +41,18 @@ internal sealed record HostileKind(string Name, bool UsesPeerPort, byte[] Bytes,
         Member("frame", "sends 1 MB of a frame, but not its end",
             [.. PeerProtocolBytes.Hello, .. PeerProtocolBytes.Frame(1, new byte[FrameBytes - 1], FrameBytes)]),
         Member("unread", "asks for 100 values of 60 KB and reads nothing",
-            [.. PeerProtocolBytes.Hello, .. Repeat(i => PeerProtocolBytes.Frame(i, PeerProtocolBytes.Request(PeerProtocolBytes.Get, SmallValueKey)))]),
+            [.. PeerProtocolBytes.Hello, .. Repeat(
+                i => PeerProtocolBytes.Frame(i, PeerProtocolBytes.Request(PeerProtocolBytes.Get, SmallValueKey)))]),
         Member("parked", "asks for 100 values of 8 MB and fetches none",
-            [.. PeerProtocolBytes.Hello, .. Repeat(i => PeerProtocolBytes.Frame(i, PeerProtocolBytes.Request(PeerProtocolBytes.Get, LargeValueKey)))]),
+            [.. PeerProtocolBytes.Hello, .. Repeat(
+                i => PeerProtocolBytes.Frame(i, PeerProtocolBytes.Request(PeerProtocolBytes.Get, LargeValueKey)))]),
         Member("forged", "replicates a version of the far future",
             [.. PeerProtocolBytes.Hello,
-            .. PeerProtocolBytes.Frame(1, PeerProtocolBytes.Request(PeerProtocolBytes.Replicate, SmallValueKey, version: ulong.MaxValue))]),
+            .. PeerProtocolBytes.Frame(
+                1, PeerProtocolBytes.Request(PeerProtocolBytes.Replicate, SmallValueKey, version: ulong.MaxValue))]),
         Member("write", "announces a value of 60 MB and sends 1 KB",
-            [.. Http2Bytes.Preface, .. Http2Bytes.Call(1), .. Http2Bytes.FirstChunk(1, AnnouncedBytes, StartOfWrite())]),
+            [.. Http2Bytes.Preface, .. Http2Bytes.Call(1),
+                .. Http2Bytes.FirstChunk(1, AnnouncedBytes, StartOfWrite())]),
         Member("calls", "begins 100 calls and sends nothing of them",
             [.. Http2Bytes.Preface, .. Repeat(i => Http2Bytes.Call((2 * i) + 1))]),
         Member("reset", "begins 100 calls and cancels each at once",

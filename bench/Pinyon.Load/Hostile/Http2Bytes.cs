@@ -38,7 +38,8 @@ internal static class Http2Bytes
         int length = sizeof(int) + firstBytes.Length;
         byte[] chunk =
         [
-            0x0A, (byte)(length | 0x80), (byte)(length >> 7), .. PeerProtocolBytes.Write(writer => writer.Write(announced)),
+            0x0A, (byte)(length | 0x80), (byte)(length >> 7),
+            .. PeerProtocolBytes.Write(writer => writer.Write(announced)),
             .. firstBytes,
         ];
         byte[] prefix = new byte[5];

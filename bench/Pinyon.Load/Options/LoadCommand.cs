@@ -57,7 +57,8 @@ internal sealed class LoadCommand
 
     private readonly Option<double> _warmup = NumberOption("--warmup", 0, 3600, 2, "Seconds of load before measuring");
 
-    private readonly Option<int> _keys = IntegerOption("--keys", 1, KeyText.MaxKeys, 10_000, "Keys; all are written first");
+    private readonly Option<int> _keys =
+        IntegerOption("--keys", 1, KeyText.MaxKeys, 10_000, "Keys; all are written first");
 
     private readonly Option<int> _valueSize = IntegerOption("--value-size", 0, 64 << 20, 100, "Bytes of a value");
 
@@ -120,7 +121,8 @@ internal sealed class LoadCommand
 
     public RootCommand Root { get; }
 
-    private static Option<int> IntegerOption(string name, int min, int max, int defaultValue, string description) => new(name)
+    private static Option<int> IntegerOption(string name, int min, int max, int defaultValue, string description) =>
+        new(name)
     {
         Description = description,
         HelpName = "N",
@@ -128,7 +130,8 @@ internal sealed class LoadCommand
         CustomParser = ValueReaders.WholeNumber(min, max),
     };
 
-    private static Option<double> NumberOption(string name, double min, double max, double defaultValue, string description) =>
+    private static Option<double> NumberOption(
+        string name, double min, double max, double defaultValue, string description) =>
         new(name)
         {
             Description = description,

@@ -21,7 +21,8 @@ internal static class OptionRules
 
     private static string[] ValidateTargets(LoadOptions options)
     {
-        int targetKinds = new[] { options.Http.Count, options.Peers.Count, options.Members.Count }.Count(count => count > 0);
+        int targetKinds =
+            new[] { options.Http.Count, options.Peers.Count, options.Members.Count }.Count(count => count > 0);
         return targetKinds switch
         {
             0 => ["Nothing to measure: give --http URL, --peer HOST:PORT, or --member NAME=HOST:PORT."],

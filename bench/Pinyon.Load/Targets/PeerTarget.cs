@@ -51,7 +51,8 @@ internal sealed class PeerTarget : ITarget
             CreateItems(request));
         try
         {
-            PeerReply reply = await _peers[request.Server].SendAsync(peerRequest, LoadOptions.Timeout, cancellationToken);
+            PeerReply reply =
+                await _peers[request.Server].SendAsync(peerRequest, LoadOptions.Timeout, cancellationToken);
             return Validate(request, reply);
         }
         catch (PeerException exception)

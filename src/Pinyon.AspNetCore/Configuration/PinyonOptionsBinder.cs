@@ -52,7 +52,8 @@ internal static class PinyonOptionsBinder
             var files = new PeerCertificateFiles("", "", "");
             certificate.Bind(nameof(files.Certificate), FileName, path => files = files with { Certificate = path });
             certificate.Bind(nameof(files.Key), FileName, path => files = files with { Key = path });
-            certificate.Bind(nameof(files.CaCertificate), FileName, path => files = files with { CaCertificate = path });
+            certificate.Bind(
+                nameof(files.CaCertificate), FileName, path => files = files with { CaCertificate = path });
             certificate.RejectUnknownKeys();
             options.PeerCertificate = files;
         }

@@ -4,7 +4,6 @@ using Pinyon.Messages;
 using Pinyon.Messages.Budget;
 using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Connections.Serving;
-using Pinyon.Peering.Wire;
 using Ticket = Pinyon.Peering.Wire.Ticket;
 
 namespace Pinyon.Peering.Bulk;

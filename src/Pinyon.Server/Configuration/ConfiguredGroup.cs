@@ -13,7 +13,8 @@ namespace Pinyon.Server.Configuration;
 /// <remarks>A password may be pasted into the wrong option, so errors never repeat text that may contain one.</remarks>
 internal sealed partial class ConfiguredGroup
 {
-    public const string OriginForm = $"file:DIRECTORY, sqlite:FILE, postgres, mysql, mariadb or {OriginUrlTemplate.ExpectedFormat}";
+    public const string OriginForm =
+        $"file:DIRECTORY, sqlite:FILE, postgres, mysql, mariadb or {OriginUrlTemplate.ExpectedFormat}";
 
     public const long DefaultMaxValueBytes = 16 << 20;
 

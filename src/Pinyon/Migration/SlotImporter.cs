@@ -157,7 +157,8 @@ internal sealed class SlotImporter(
             : migration.IsOffer ? migration.Slots.Where(current.IsFirstReachable)
             : SlotSet.Empty;
         uint partitionRank = resurrectionGuard.GetOutageReport(migration.Sender);
-        return new PeerResult(PeerStatus.Found, accepted.IsEmpty ? default : accepted.ToBytes(), partitionRank, Version: RunId);
+        return new PeerResult(PeerStatus.Found, accepted.IsEmpty
+            ? default : accepted.ToBytes(), partitionRank, Version: RunId);
     }
 
     // Handles a warning that this node's old entries may have been removed during its outage (ResurrectionGuard). This

@@ -38,7 +38,8 @@ public sealed partial class NameTests
 
     [Fact]
     public void Pages_EveryQuotedName_Exists() =>
-        Pages.SelectMany(page => FindViolations(page, Ours.Value)).ShouldBeOnly(KnownViolations.Read("Documentation/Known.txt"));
+        Pages.SelectMany(page => FindViolations(page, Ours.Value))
+            .ShouldBeOnly(KnownViolations.Read("Documentation/Known.txt"));
 
     [Theory]
     [InlineData("`Flight`")]

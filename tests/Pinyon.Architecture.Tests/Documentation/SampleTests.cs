@@ -74,7 +74,8 @@ public sealed class SampleTests
     /// <summary>Returns whether a sample is a complete Program.cs.</summary>
     private static bool IsProgram(string sample) => sample.StartsWith("using ", StringComparison.Ordinal);
 
-    private static IEnumerable<string> GetCompileErrors(string text) => GetCompileErrors(OutputKind.DynamicallyLinkedLibrary, text);
+    private static IEnumerable<string> GetCompileErrors(string text) =>
+        GetCompileErrors(OutputKind.DynamicallyLinkedLibrary, text);
 
     private static IEnumerable<string> GetCompileErrors(OutputKind kind, params string[] texts) => CSharpCompilation
         .Create(

@@ -47,7 +47,8 @@ public sealed class L1CacheTests
     });
 
     [Fact]
-    public void Owner_ThatLeavesWhileItsEntriesAreReadFromNearCaches_CostsNoLoadAndLeavesNothingStale() => Trio.Run(async trio =>
+    public void Owner_ThatLeavesWhileItsEntriesAreReadFromNearCaches_CostsNoLoadAndLeavesNothingStale() =>
+        Trio.Run(async trio =>
     {
         await trio.WarmAsync("old");
 
@@ -85,7 +86,10 @@ public sealed class L1CacheTests
         await trio.A.RemoveByTagAsync(Enumerable.Range(0, 300).Select(i => $"{i}"));
         small.GetGroup("hybrid").Statistics.TagWatermarksMerged.ShouldBePositive();
 
-        foreach (var watermarks in small.Node.Handler.Watermarks) trio.Nodes[0].Node.Handler.OnWatermarksReceived(watermarks);
+        foreach (var watermarks in small.Node.Handler.Watermarks)
+        {
+            trio.Nodes[0].Node.Handler.OnWatermarksReceived(watermarks);
+        }
 
         await trio.PassAsync(1);
         await trio.ShouldAllHaveAsync("kept");

@@ -65,7 +65,8 @@ public sealed class ChangingMembersTests : IDisposable
 
         // A second key is deleted, and must stay deleted.
         await CompatibilityCluster.RequestAsync(_client, node, "POST /api/set", $"key=gone{i}&value=1&expire=60");
-        (await CompatibilityCluster.RequestAsync(_client, node, $"DELETE /gone{i}")).Text.ShouldBe("1", node.Process.Output);
+        (await CompatibilityCluster.RequestAsync(_client, node, $"DELETE /gone{i}")).Text
+            .ShouldBe("1", node.Process.Output);
     }
 
     private async Task ReadAsync(ServerNode node, int i)

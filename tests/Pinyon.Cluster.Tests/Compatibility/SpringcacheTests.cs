@@ -18,7 +18,8 @@ public sealed class SpringcacheTests(CompatibilityCluster nodes)
     {
         string escaped = WebUtility.UrlEncode(text), key = $"key=spring{escaped}";
 
-        (await nodes.RequestAsync("POST /api/set?expire=1&value=lost", $"{key}&value={escaped}")).Text.ShouldBe("done\n");
+        (await nodes.RequestAsync("POST /api/set?expire=1&value=lost", $"{key}&value={escaped}")).Text
+            .ShouldBe("done\n");
         (await nodes.RequestAllAsync($"GET /api/get?{key}")).ShouldBe(HttpReply.Bytes($"value={text}\n"));
         (await nodes.RequestAsync($"GET /spring/api/set?{key}&expire=4320&hot=")).Text.ShouldBe("done\n");
         (await nodes.RequestAllAsync($"GET /spring/api/get?{key}")).ShouldBe(HttpReply.Bytes("value=\n"));
@@ -29,7 +30,8 @@ public sealed class SpringcacheTests(CompatibilityCluster nodes)
     {
         await nodes.RequestAsync("POST /api/set", $"value={new string('+', 300_000)}&key=spring-long&expire=1");
 
-        (await nodes.RequestAllAsync("GET /api/get?key=spring-long")).Text.ShouldBe($"value={new string(' ', 300_000)}\n");
+        (await nodes.RequestAllAsync("GET /api/get?key=spring-long")).Text
+            .ShouldBe($"value={new string(' ', 300_000)}\n");
     }
 
     [Theory]
@@ -72,8 +74,10 @@ public sealed class SpringcacheTests(CompatibilityCluster nodes)
     [Fact]
     public async Task Form_OfTooManyFields_IsRefused()
     {
-        (await nodes.RequestAsync("POST /api/set", $"key=spring-many{new string('&', 999)}expire=1")).Status.ShouldBe(200);
-        (await nodes.RequestAsync("POST /api/set", $"key=spring-many{new string('&', 1000)}expire=1")).Status.ShouldBe(413);
+        (await nodes.RequestAsync("POST /api/set", $"key=spring-many{new string('&', 999)}expire=1")).Status
+            .ShouldBe(200);
+        (await nodes.RequestAsync("POST /api/set", $"key=spring-many{new string('&', 1000)}expire=1")).Status
+            .ShouldBe(413);
     }
 
     [Theory]

@@ -198,7 +198,8 @@ public sealed class DashboardTests(Chromium chromium)
     private static async Task<string> TokenAsync(string file, string permissions)
     {
         string note =
-            await Tool.RunAsync("sh", ["-c", "\"$@\" >>\"$0\"", file, .. ServerNode.Command, "--new-token", permissions]);
+            await Tool.RunAsync(
+                "sh", ["-c", "\"$@\" >>\"$0\"", file, .. ServerNode.Command, "--new-token", permissions]);
         return note.Split('\n').Single(line => line.StartsWith(' ')).Trim();
     }
 }

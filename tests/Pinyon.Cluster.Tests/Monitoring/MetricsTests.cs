@@ -107,5 +107,6 @@ public sealed class MetricsTests
 
     private static Meter MeterOf(WebNode web) => web.App.Services.GetRequiredService<IMeterFactory>().Create("Pinyon");
 
-    private static async Task<string[]> ScrapeAsync(WebNode web) => (await web.RequestAsync("metrics")).Text.Split('\n');
+    private static async Task<string[]> ScrapeAsync(WebNode web) =>
+        (await web.RequestAsync("metrics")).Text.Split('\n');
 }

@@ -68,7 +68,8 @@ public sealed class LatencyHistogramTests
     [Fact]
     public void Record_LongerThanTheRange_KeepsTheMaximumAndCountsAsTheLongest()
     {
-        LatencyHistogram histogram = HistogramOf([long.MaxValue / 1000, MaxTrackedDuration * 2, MaxTrackedDuration * 4]);
+        LatencyHistogram histogram =
+            HistogramOf([long.MaxValue / 1000, MaxTrackedDuration * 2, MaxTrackedDuration * 4]);
 
         histogram.Count.ShouldBe(3);
         histogram.Max.Ticks.ShouldBe(((long.MaxValue / 1000) + 50) / 100);

@@ -22,7 +22,8 @@ public sealed class OptionRulesTests
     [InlineData("--peer a:1 --batch 16 --verify --json -")]
     [InlineData("--member a=a:1 --batch 16")]
     [InlineData("--peer a:1 --json figures.json")]
-    public async Task Validate_ValidOptions_ReturnsNoErrors(string line) => (await GetErrorsAsync(line)).ShouldBeEmpty();
+    public async Task Validate_ValidOptions_ReturnsNoErrors(string line) =>
+        (await GetErrorsAsync(line)).ShouldBeEmpty();
 
     [Fact]
     public async Task Validate_SeveralWrong_AreAllReported() =>

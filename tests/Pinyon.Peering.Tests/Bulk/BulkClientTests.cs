@@ -68,7 +68,8 @@ public sealed class BulkClientTests : IAsyncLifetime
     public async Task Send_ReplyStalls_FailsLongBeforeTheDeadline()
     {
         byte[] half = [0, 0, 3, 0, 1];   // 192 KB are announced
-        await using GrpcHost host = await GrpcHost.StartAsync(endpoints => MisbehavingServers.Map(endpoints, async context =>
+        await using GrpcHost host =
+            await GrpcHost.StartAsync(endpoints => MisbehavingServers.Map(endpoints, async context =>
         {
             await MisbehavingServers.ReplyAsync(context, half);
             await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, context.RequestAborted);

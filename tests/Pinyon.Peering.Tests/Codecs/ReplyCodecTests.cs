@@ -75,7 +75,8 @@ public sealed class ReplyCodecTests
         Validate(found with { TimeToLive = -1 }).ShouldBe(ProtocolError.BadDuration);
         Validate(found with { NearCacheMilliseconds = -1 }).ShouldBe(ProtocolError.BadDuration);
         Validate(found with { Metadata = new PeerEntryMetadata(-1) }).ShouldBe(ProtocolError.BadDuration);
-        Validate(found with { Metadata = new PeerEntryMetadata(1, TimeToIdle: -1) }).ShouldBe(ProtocolError.BadDuration);
+        Validate(found with { Metadata = new PeerEntryMetadata(1, TimeToIdle: -1) })
+            .ShouldBe(ProtocolError.BadDuration);
         Validate(found with { Status = PeerStatus.Moved }).ShouldBe(ProtocolError.BadOwner);
         Validate(found with { Owner = new Member("node2", "node2:1") }).ShouldBe(ProtocolError.BadOwner);
         byte[] bytes = Messages.BytesOf(new PeerReply(1, 2, [found]));
@@ -124,7 +125,8 @@ public sealed class ReplyCodecTests
         Validate(Messages.BytesOf(new PeerReply(1, 2, results))).ShouldBe(ProtocolError.TooManyItems);
     }
 
-    private static ProtocolError Validate(PeerResult result) => Validate(Messages.BytesOf(new PeerReply(1, 2, [result])));
+    private static ProtocolError Validate(PeerResult result) =>
+        Validate(Messages.BytesOf(new PeerReply(1, 2, [result])));
 
     private static ProtocolError Validate(byte[] bytes)
     {

@@ -243,7 +243,8 @@ public sealed class RequestCodecTests
         JudgeScan(new PeerScan(0, 0)).ShouldBe(ProtocolError.BadScan);
         JudgeScan(new PeerScan(0, 1, new byte[513])).ShouldBe(ProtocolError.BadScan);
 
-        static ProtocolError JudgeScan(PeerScan? scan) => Validate(Of(PeerOperation.Scan, new PeerItem { Scan = scan }));
+        static ProtocolError JudgeScan(PeerScan? scan) =>
+            Validate(Of(PeerOperation.Scan, new PeerItem { Scan = scan }));
     }
 
     [Fact]

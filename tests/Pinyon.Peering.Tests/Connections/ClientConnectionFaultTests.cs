@@ -126,7 +126,8 @@ public sealed class ClientConnectionFaultTests : IDisposable
     public async Task Send_MemberThatRefusesTheConnection_ReportsItsReason()
     {
         Task<PeerReply> asked = SendAsync();
-        using RawPeerConnection owner = await RawPeerConnection.AcceptAsync(_owner, new HelloMessage(PeerHello.Unknown, "Not today."));
+        using RawPeerConnection owner =
+            await RawPeerConnection.AcceptAsync(_owner, new HelloMessage(PeerHello.Unknown, "Not today."));
 
         PeerException told = await Should.ThrowAsync<PeerException>(asked.WaitAsync(LongTimeout, Token));
 

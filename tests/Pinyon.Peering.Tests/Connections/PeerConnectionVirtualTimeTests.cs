@@ -179,7 +179,8 @@ public sealed class PeerConnectionVirtualTimeTests
             _client = new ClientConnection(new Member("node1", "127.0.0.1:1"), options, this, FetchAsync);
             Func<Task>? whenRunning = clientsClock is null ? null : clientsClock.WhenRunningAsync;
             _connection = Task.WhenAll(
-                InMemoryConnectionDriver.RunClientAsync(_client, client, whenRunning), InMemoryConnectionDriver.ServeAsync(Port, ServersEnd));
+                InMemoryConnectionDriver.RunClientAsync(_client, client, whenRunning),
+                InMemoryConnectionDriver.ServeAsync(Port, ServersEnd));
         }
 
         public static PeerHello Server { get; } = new("node1", 77, 88);

@@ -33,9 +33,11 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     [Fact]
     public async Task Loads_ThatHoldAllPermits_RejectTheNextLoadButNoRevocation()
     {
-        byte[] loads = [.. Numbers(PeerRequestLimiter.MaxLoads).SelectMany(call => RawPeerConnection.Frame(call, Load))];
+        byte[] loads =
+            [.. Numbers(PeerRequestLimiter.MaxLoads).SelectMany(call => RawPeerConnection.Frame(call, Load))];
 
-        await _client.SendAsync(loads, RawPeerConnection.Frame(100_000, Load), RawPeerConnection.Frame(100_001, Revoke));
+        await _client.SendAsync(
+            loads, RawPeerConnection.Frame(100_000, Load), RawPeerConnection.Frame(100_001, Revoke));
 
         (FrameHeader frame, byte[] words) = await _client.ReadAsync();
         (frame.RequestId, frame.Type, words[0]).ShouldBe((100_000U, FrameType.Rejection, (byte)RejectionCode.Busy));
@@ -46,7 +48,8 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     [Fact]
     public async Task Load_WhoseCallerCancelled_IsCancelledAndReleasesItsPermit()
     {
-        byte[] loads = [.. Numbers(PeerRequestLimiter.MaxLoads).SelectMany(call => RawPeerConnection.Frame(call, Load))];
+        byte[] loads =
+            [.. Numbers(PeerRequestLimiter.MaxLoads).SelectMany(call => RawPeerConnection.Frame(call, Load))];
         await _client.SendAsync(loads, RawPeerConnection.Frame(0, FrameType.Ping));
         await _client.ReadAsync();
 
@@ -68,7 +71,8 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     [Fact]
     public async Task Client_ThatLeaves_HasItsLoadsCancelled()
     {
-        await _client.SendAsync(RawPeerConnection.Frame(1, Load), RawPeerConnection.Frame(2, Load), RawPeerConnection.Frame(0, FrameType.Ping));
+        await _client.SendAsync(RawPeerConnection.Frame(1, Load), RawPeerConnection.Frame(2, Load),
+            RawPeerConnection.Frame(0, FrameType.Ping));
         await _client.ReadAsync();
         _handler.Waiting.ShouldBe(2);
 
@@ -155,7 +159,8 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
 
     private async Task<RawPeerConnection> ConnectAsync()
     {
-        RawPeerConnection connection = await RawPeerConnection.ConnectAsync(_host.Address, new HelloMessage(PeerHello.Unknown));
+        RawPeerConnection connection =
+            await RawPeerConnection.ConnectAsync(_host.Address, new HelloMessage(PeerHello.Unknown));
         await connection.ReadHelloAsync();
         return connection;
     }

@@ -14,7 +14,8 @@ public sealed class PendingRequestsTests
     private readonly ManualTimeProvider _time = new();
     private readonly PendingRequests _calls;
 
-    public PendingRequestsTests() => _calls = new PendingRequests(static () => new TimeoutException(), observer: null, _time);
+    public PendingRequestsTests() =>
+        _calls = new PendingRequests(static () => new TimeoutException(), observer: null, _time);
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 

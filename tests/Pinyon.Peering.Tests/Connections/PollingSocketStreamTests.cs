@@ -25,7 +25,8 @@ public sealed class PollingSocketStreamTests
         (Socket one, Socket other) = await ConnectAsync();
         using X509Certificate2 certificate = MakeCertificate();
         using var deferredReplies = new DeferredReplyStore(TimeProvider.System);
-        var port = new PeerPortContext(new RecordingPeerHandler(), deferredReplies, NullLogger.Instance, TimeProvider.System);
+        var port =
+            new PeerPortContext(new RecordingPeerHandler(), deferredReplies, NullLogger.Instance, TimeProvider.System);
         var member = new Member("node1", "127.0.0.1:1");
         var client = new ClientConnection(
             member, new PeerConnectionOptions(), observer: null, (_, _, _, _) => throw new InvalidOperationException());

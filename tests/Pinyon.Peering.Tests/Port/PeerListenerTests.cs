@@ -118,7 +118,8 @@ public sealed class PeerListenerTests
         }
 
         using var deferredReplies = new DeferredReplyStore(TimeProvider.System);
-        var port = new PeerPortContext(new RecordingPeerHandler(), deferredReplies, NullLogger.Instance, TimeProvider.System);
+        var port =
+            new PeerPortContext(new RecordingPeerHandler(), deferredReplies, NullLogger.Instance, TimeProvider.System);
         int memberPort = 0;
         await using var peerListener = new PeerListener(
             new IPEndPoint(IPAddress.Loopback, 0),
@@ -166,7 +167,8 @@ public sealed class PeerListenerTests
     {
         // On a busy machine, the port needs more than a second to accept the earlier unauthenticated connections.
         using var transport = new PeerTransport(
-            new PeeringOptions { Identity = identity, ConnectTimeout = LongTimeout, TimeProvider = new ManualTimeProvider() });
+            new PeeringOptions { Identity = identity, ConnectTimeout = LongTimeout,
+                TimeProvider = new ManualTimeProvider() });
         using IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", host.Address.Authority));
         PeerReply reply = await peer.SendAsync(PeerRequests.Set("k"u8, new byte[length]), LongTimeout, Token)
             .AsTask().WaitAsync(LongTimeout, Token);

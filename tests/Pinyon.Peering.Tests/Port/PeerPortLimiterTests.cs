@@ -14,7 +14,8 @@ public sealed class PeerPortLimiterTests
     [InlineData(3, "ABCd", "d", "ABC")]
     [InlineData(24, "abc", "", "abc")]
     [InlineData(24, "AbCdEfgHi", "bd", "ACEfgHi")]
-    public void Admit_BeyondTheLimit_ClosesTheOldestUnauthenticatedConnectionFirst(int most, string come, string leave, string stay)
+    public void Admit_BeyondTheLimit_ClosesTheOldestUnauthenticatedConnectionFirst(
+        int most, string come, string leave, string stay)
     {
         var places = new PeerPortLimiter<string>(most, name => char.IsUpper(name[0]));
 

@@ -27,7 +27,8 @@ public sealed class ContainerSettingsTests
 
     [Fact]
     public void Advertise_MachineWithTwoAddresses_IsNotGuessed() =>
-        new TestMachine { Addresses = ["10.0.0.5", "172.17.0.1"] }.ErrorsOf("--peer-listen", "0.0.0.0:1", "--insecure-peers")
+        new TestMachine { Addresses = ["10.0.0.5", "172.17.0.1"] }.ErrorsOf(
+            "--peer-listen", "0.0.0.0:1", "--insecure-peers")
             .ShouldHaveSingleItem().ShouldContain("; set --advertise to ");
 
     [Theory]
@@ -35,7 +36,8 @@ public sealed class ContainerSettingsTests
     [InlineData("--health --http [::]:1 --http-cert node.pem", "https://[::1]:1/healthz")]
     public void Health_WhileTheNodeHasItsPorts_ProbesTheListenAddress(string flags, string expected)
     {
-        using TestMachine scene = new TestMachine { Probe = _ => "is in use" }.WithVariable("PINYON__HTTP", "0.0.0.0:8000");
+        using TestMachine scene =
+            new TestMachine { Probe = _ => "is in use" }.WithVariable("PINYON__HTTP", "0.0.0.0:8000");
 
         ConfigurationResult result = scene.Read(flags.Split(' '));
 

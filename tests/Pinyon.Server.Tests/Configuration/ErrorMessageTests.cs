@@ -170,7 +170,8 @@ public sealed class ErrorMessageTests
             + "a PEM with a CERTIFICATE label, or the content is malformed.")]
     public void Read_EmptyFilesOfIdentities_AreOneErrorMessage(string line, string sentence)
     {
-        using TestMachine scene = new TestMachine().WithFile("a", "").WithFile("b", "").WithFile("c", "").WithFile("d", "");
+        using TestMachine scene =
+            new TestMachine().WithFile("a", "").WithFile("b", "").WithFile("c", "").WithFile("d", "");
 
         scene.ErrorsOf(line.Split(' ')).ShouldBe(
             [string.Format(null, sentence, scene.Directory + Path.DirectorySeparatorChar)]);
@@ -201,7 +202,8 @@ public sealed class ErrorMessageTests
     [Fact]
     public void Read_TwoSpellingsInTheEnvironment_AreReported()
     {
-        using TestMachine scene = new TestMachine().WithVariable("PINYON__MAXBODY", "1MB").WithVariable("PINYON__MAX_BODY", "2MB");
+        using TestMachine scene =
+            new TestMachine().WithVariable("PINYON__MAXBODY", "1MB").WithVariable("PINYON__MAX_BODY", "2MB");
 
         scene.ErrorsOf().ShouldBe(
             ["--max-body (environment variable PINYON__MAX_BODY) is given more than once."]);

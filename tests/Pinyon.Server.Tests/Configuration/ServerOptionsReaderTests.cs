@@ -122,7 +122,8 @@ public sealed class ServerOptionsReaderTests
     [Fact]
     public void Read_MembersFileThatCannotBeUsed_IsReportedWithEverythingElse()
     {
-        using TestMachine scene = new TestMachine().WithFile("members", "n1=a:1,n1=b:2,x").WithFile("others", "n1=a:1\n");
+        using TestMachine scene =
+            new TestMachine().WithFile("members", "n1=a:1,n1=b:2,x").WithFile("others", "n1=a:1\n");
         string file = Path.Combine(Path.GetDirectoryName(scene.OptionsOf("--name", "n1", "--members-file", "others")
             .MembersFile)!, "members");
 

@@ -60,5 +60,6 @@ public sealed class SettingsTests
     [InlineData("--memory 4GB")]
     [InlineData("--memory 4GB --max-in-flight 128MB")]
     [InlineData("--memory 3GB --max-in-flight 1GB")]
-    public void Parse_OnTheBounds_IsAccepted(string given) => new TestMachine().ErrorsOf(given.Split(' ')).ShouldBeEmpty();
+    public void Parse_OnTheBounds_IsAccepted(string given) =>
+        new TestMachine().ErrorsOf(given.Split(' ')).ShouldBeEmpty();
 }

@@ -73,7 +73,8 @@ public sealed class KeySamplerTests
         }
     }
 
-    private static IEnumerable<uint> Fingerprints(int count) => Enumerable.Range(0, count).Select(key => Fingerprint((uint)key));
+    private static IEnumerable<uint> Fingerprints(int count) =>
+        Enumerable.Range(0, count).Select(key => Fingerprint((uint)key));
 
     private static uint Fingerprint(uint key) => FrequencySketch.GetFingerprint((key + 1) * 0xD6E8_FEB8_6659_FD93);
 }

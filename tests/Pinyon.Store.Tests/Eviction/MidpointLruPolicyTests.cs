@@ -17,7 +17,8 @@ public sealed class MidpointLruPolicyTests : IDisposable
     private long _now;
 
     public MidpointLruPolicyTests() => _policy =
-        new MidpointLruPolicy(_entries.Entries, Capacity, Capacity, new MidpointSettings { PromotionMilliseconds = Wait });
+        new MidpointLruPolicy(
+            _entries.Entries, Capacity, Capacity, new MidpointSettings { PromotionMilliseconds = Wait });
 
     public void Dispose() => _entries.Dispose();
 

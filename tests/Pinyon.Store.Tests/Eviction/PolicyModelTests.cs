@@ -54,7 +54,8 @@ public sealed class PolicyModelTests
         for (int i = 0; i < Operations; i++)
         {
             model.Step(now: i);
-            if (i % CheckEvery == 0) model.FindInconsistencies().ShouldBeEmpty($"{name}, seed {seed}, after operation {i}");
+            if (i % CheckEvery == 0) model.FindInconsistencies()
+                .ShouldBeEmpty($"{name}, seed {seed}, after operation {i}");
         }
 
         model.Evicted.ShouldBePositive();

@@ -162,7 +162,8 @@ public sealed class WTinyLfuPolicyTests
         for (uint i = 0; i < 300_000; i++) keys.Add(from + (i % 5 == 0 ? 30_000 + i / 5 % Hot : 40_000 + i));
         var trace = new Trace("recency, then a scan", [.. keys], (int)from + 340_000);
         using var cache = new StoreCache(
-            StoreCache.WithinEntries(Capacity) with { Eviction = EvictionPolicyKind.WTinyLfu }, trace, seed: 3, shards: 1);
+            StoreCache.WithinEntries(Capacity) with { Eviction = EvictionPolicyKind.WTinyLfu }, trace, seed: 3,
+            shards: 1);
         return keys.Index().Count(request =>
             cache.Access(request.Item, request.Index) && request.Index >= keys.Count - (5 * LastHot));
     }

@@ -80,7 +80,8 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
         store.Put("key", "value");
         List<UncommittedEntry> uncommittedEntries = [];
         while (store.BeginWrite(
-            new EntryKey($"{uncommittedEntries.Count}".Bytes()), 100_000, 0, out UncommittedEntry? uncommitted) is var status
+            new EntryKey($"{uncommittedEntries.Count}".Bytes()), 100_000, 0,
+            out UncommittedEntry? uncommitted) is var status
             && status == BeginWriteStatus.Started)
         {
             uncommittedEntries.Add(uncommitted!);

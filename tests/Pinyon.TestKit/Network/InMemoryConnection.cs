@@ -31,7 +31,8 @@ internal sealed class InMemoryConnection(SimulatedChannel<byte[]> arriving, Simu
     /// <summary>Creates both ends of a connection.</summary>
     public static (InMemoryConnection One, InMemoryConnection Other) Make(TimeProvider time, TimeSpan latency)
     {
-        var (there, back) = (new SimulatedChannel<byte[]>(time, () => latency), new SimulatedChannel<byte[]>(time, () => latency));
+        var (there, back) =
+            (new SimulatedChannel<byte[]>(time, () => latency), new SimulatedChannel<byte[]>(time, () => latency));
         return (new InMemoryConnection(back, there), new InMemoryConnection(there, back));
     }
 

@@ -12,7 +12,8 @@ internal sealed class SimulatedCalls(SimulatedNetwork network, Member from, Memb
     public override AsyncDuplexStreamingCall<TRequest, TResponse> AsyncDuplexStreamingCall<TRequest, TResponse>(
         Method<TRequest, TResponse> method, string? host, CallOptions call)
     {
-        (SimulatedChannel<BulkPart> requests, SimulatedChannel<BulkPart> replies) = network.Call(from, to, options, (service, read, write) =>
+        (SimulatedChannel<BulkPart> requests, SimulatedChannel<BulkPart> replies) =
+            network.Call(from, to, options, (service, read, write) =>
             ServeAsync(read, write, call, context => service.HandleCallAsync(Chunks(read), Chunks(write), context)));
         return new AsyncDuplexStreamingCall<TRequest, TResponse>(
             new BulkMessages<TRequest>(requests, method.RequestMarshaller),
@@ -26,7 +27,8 @@ internal sealed class SimulatedCalls(SimulatedNetwork network, Member from, Memb
     public override AsyncServerStreamingCall<TResponse> AsyncServerStreamingCall<TRequest, TResponse>(
         Method<TRequest, TResponse> method, string? host, CallOptions call, TRequest request)
     {
-        (SimulatedChannel<BulkPart> requests, SimulatedChannel<BulkPart> replies) = network.Call(from, to, options, (service, read, write) =>
+        (SimulatedChannel<BulkPart> requests, SimulatedChannel<BulkPart> replies) =
+            network.Call(from, to, options, (service, read, write) =>
             ServeAsync(read, write, call, async context =>
             {
                 var tickets = new BulkMessages<Ticket>(read, BulkMethods.Fetch.RequestMarshaller);
@@ -68,7 +70,8 @@ internal sealed class SimulatedCalls(SimulatedNetwork network, Member from, Memb
     }
 
     private static async Task ServeAsync(
-        SimulatedChannel<BulkPart> read, SimulatedChannel<BulkPart> write, CallOptions call, Func<ServerCallContext, Task> answer)
+        SimulatedChannel<BulkPart> read, SimulatedChannel<BulkPart> write, CallOptions call, Func<ServerCallContext,
+        Task> answer)
     {
         var leaving = new CancellationTokenSource();
         read.Ended = leaving.Cancel;

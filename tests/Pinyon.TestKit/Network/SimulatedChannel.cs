@@ -88,7 +88,8 @@ internal sealed class SimulatedChannel<T>(TimeProvider time, Func<TimeSpan> late
             if (left > TimeSpan.Zero)
             {
                 _timer ??= time.CreateTimer(
-                    static channel => ((SimulatedChannel<T>)channel!).Arrive(), this, Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+                    static channel => ((SimulatedChannel<T>)channel!).Arrive(), this, Timeout.InfiniteTimeSpan,
+                    Timeout.InfiniteTimeSpan);
                 _timer.Change(left, Timeout.InfiniteTimeSpan);
                 return;
             }

@@ -91,7 +91,8 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     /// <summary>Starts a bulk call, which the member serves once it is reached.</summary>
     /// <returns>The channels for requests and replies.</returns>
     public (SimulatedChannel<BulkPart> There, SimulatedChannel<BulkPart> Back) Call(
-        Member from, Member to, PeeringOptions options, Func<BulkService, SimulatedChannel<BulkPart>, SimulatedChannel<BulkPart>, Task> serve)
+        Member from, Member to, PeeringOptions options, Func<BulkService, SimulatedChannel<BulkPart>,
+        SimulatedChannel<BulkPart>, Task> serve)
     {
         (SimulatedChannel<BulkPart> there, SimulatedChannel<BulkPart> back) = Open<BulkPart>(from, to);
         _ = ServeAsync();
@@ -137,7 +138,8 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
 
         SimulatedChannel<T> Make(Member start, Member end)
         {
-            var channel = new SimulatedChannel<T>(time, NextLatency) { IsOpen = LinkBetween(start, end) is InProcessLinkState.Up };
+            var channel = new SimulatedChannel<T>(time,
+                NextLatency) { IsOpen = LinkBetween(start, end) is InProcessLinkState.Up };
             _channels.Add((start.Address, end.Address, channel));
             return channel;
         }

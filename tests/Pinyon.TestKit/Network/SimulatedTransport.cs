@@ -38,7 +38,8 @@ internal sealed class SimulatedTransport(
     {
         try
         {
-            await InMemoryConnectionDriver.RunClientAsync(connection, await network.ConnectAsync(self, member, options));
+            await InMemoryConnectionDriver.RunClientAsync(
+                connection, await network.ConnectAsync(self, member, options));
         }
         catch (Exception fault)
         {

@@ -13,7 +13,8 @@ namespace Pinyon.Tests.Cluster;
 public sealed class BrokenChangeTests
 {
     [Fact]
-    public void Observer_ThatThrowsAfterAViewIsPublished_DoesNotInterruptTheChange() => PublisherWorld.Run(async world =>
+    public void Observer_ThatThrowsAfterAViewIsPublished_DoesNotInterruptTheChange() =>
+        PublisherWorld.Run(async world =>
     {
         ClusterView before = world.Views.Current;
         MemberLink c = before.FindLink("c")!;

@@ -107,7 +107,8 @@ internal sealed class PublisherWorld : IPeerTransport, IViewObserver, IAsyncDisp
     private sealed class CountedPeer(PublisherWorld world, Member member) : IPeer
     {
         public ValueTask<PeerReply> SendAsync(
-            PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) => member.Name == world.OwnerOfAllSlots
+            PeerRequest request, TimeSpan timeout,
+            CancellationToken cancellationToken) => member.Name == world.OwnerOfAllSlots
             ? ValueTask.FromResult(new PeerReply(0, 0, [new PeerResult(PeerStatus.Found, SlotSet.All.ToBytes())]))
             : throw new PeerException(PeerFailure.Unreachable, "There is nobody.");
 

@@ -13,7 +13,8 @@ public sealed class SlotWriteBarrierTests
     private readonly SlotWriteBarrier _barrier = new();
 
     [Fact]
-    public void Close_WithoutWrites_CompletesImmediately() => _barrier.DrainAsync(Moved).IsCompletedSuccessfully.ShouldBeTrue();
+    public void Close_WithoutWrites_CompletesImmediately() =>
+        _barrier.DrainAsync(Moved).IsCompletedSuccessfully.ShouldBeTrue();
 
     [Fact]
     public void Close_WithoutSlots_CompletesImmediatelyDespiteWritesInFlight()

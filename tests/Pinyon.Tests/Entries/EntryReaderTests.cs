@@ -19,7 +19,8 @@ public sealed class EntryReaderTests : IDisposable
     [InlineData(0, 3000, 0, 1000)] // renewing the near-cache entry resets the time to idle
     [InlineData(60_001, 0, 5001, 5000)] // the refresh is due then
     [InlineData(60_001, 0, 1, 0)] // the entry is being reloaded
-    public void NearCacheLifetime_OfAnEntry_DoesNotExceedTheEntrysLifetime(long expiresAt, long idle, long refreshAt, long expected)
+    public void NearCacheLifetime_OfAnEntry_DoesNotExceedTheEntrysLifetime(
+        long expiresAt, long idle, long refreshAt, long expected)
     {
         // the monotonic time is 1
         var reader = new EntryReader(_store, new InvalidationWatermarks(bytes: 1 << 16), new MonotonicTime(_time));

@@ -231,7 +231,8 @@ public sealed class MigrationFaultTests
 
         async Task<PeerResult> SendAsync(MigrationRequest migration)
         {
-            PeerRequest request = migration.ToRequest(ringChecksum: 0, clock: migration.TargetRunId, notAfter: ulong.MaxValue);
+            PeerRequest request =
+                migration.ToRequest(ringChecksum: 0, clock: migration.TargetRunId, notAfter: ulong.MaxValue);
             return (await cluster['a'].Handler.HandleAsync(request, CancellationToken.None)).Results[0];
         }
     });

@@ -96,7 +96,8 @@ public sealed class MovingSlotTests
     });
 
     [Fact]
-    public void Entries_WithAReplica_OutliveTheirOwnerThatLeaves() => ChangingCluster.Run("abc", Replicated, async cluster =>
+    public void Entries_WithAReplica_OutliveTheirOwnerThatLeaves() =>
+        ChangingCluster.Run("abc", Replicated, async cluster =>
     {
         cluster.Start("d", "abcd");
         await cluster.ChangeAsync("abcd");

@@ -115,7 +115,8 @@ public sealed class OverflowTests
     }
 
     [Fact]
-    public void Fallback_BeyondItsHintQueue_ResurrectsNoOldReplica() => RunCut(replicas: 1, test: async (cluster, key) =>
+    public void Fallback_BeyondItsHintQueue_ResurrectsNoOldReplica() =>
+        RunCut(replicas: 1, test: async (cluster, key) =>
     {
         await cluster.On('b').RemoveAsync(key);
         await cluster.PassAsync(11 * 60_000);

@@ -58,7 +58,8 @@ public sealed class ReplicaRecoveryTests
         });
 
     [Fact]
-    public void Replica_ThatIsAboutToTakeOverWhenAMemberJoins_MigratesItsEntriesToThatMember() => Run("abc", async cluster =>
+    public void Replica_ThatIsAboutToTakeOverWhenAMemberJoins_MigratesItsEntriesToThatMember() =>
+        Run("abc", async cluster =>
     {
         CacheKey key = ChangingCluster.KeyOf(("abc", 'c'), ("abcd", 'c'), ("ab", 'a'), ("abd", 'd'));
         await cluster.SetAsync('a', key, "kept");
@@ -305,7 +306,8 @@ public sealed class ReplicaRecoveryTests
     [InlineData("ba", false)]
     [InlineData("bc", true)]
     [InlineData("cb", true)]
-    public void Node_ThatLeavesWhileAnotherOneIsLost_MigratesTheEntriesStoredForTheLostNode(string names, bool isNoticed) =>
+    public void Node_ThatLeavesWhileAnotherOneIsLost_MigratesTheEntriesStoredForTheLostNode(
+        string names, bool isNoticed) =>
         Run("abcd", async cluster =>
         {
             string others = string.Concat("abcd".Except(names));

@@ -102,7 +102,8 @@ internal sealed class NearCacheCluster : IAsyncDisposable
     /// <summary>
     /// Returns whether the node's near cache has a valid entry for <see cref="Key"/>. Never calls the owner.
     /// </summary>
-    public bool IsNearCached(char name) => _nodes[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup).NearCache!.TryRead(
+    public bool IsNearCached(char name) =>
+        _nodes[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup).NearCache!.TryRead(
         _nodes[name].View, _nodes[name].View.FindLink("a")!, Key, out _);
 
     public int Calls(char name, PeerOperation operation) =>

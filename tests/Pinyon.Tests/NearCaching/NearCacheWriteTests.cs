@@ -86,7 +86,8 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
         TaskCompletionSource invalidation = _cluster.HoldRequests(PeerOperation.Invalidate);
         ulong watermark = HybridClock.Add(_cluster['b'].Handler.Hello.Clock, TimeSpan.FromMilliseconds(1));
 
-        _cluster['a'].Handler.OnWatermarksReceived(new GroupWatermarks(PinyonNodeOptions.DefaultGroup, watermark, 0, []));
+        _cluster['a'].Handler.OnWatermarksReceived(
+            new GroupWatermarks(PinyonNodeOptions.DefaultGroup, watermark, 0, []));
 
         (await _cluster.GetAsync('a')).ShouldBe("old", "cleared while near-cache entries may be read");
         invalidation.SetResult();

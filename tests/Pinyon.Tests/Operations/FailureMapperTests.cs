@@ -15,6 +15,7 @@ public sealed class FailureMapperTests
     {
         var item = new PeerItem(new CacheKey("k"), When: Condition.IfAbsent);
 
-        FailureMapper.ToException(new PeerException(failure, "words"), PeerOperation.Set, item).Failure.ShouldBe(expected);
+        FailureMapper.ToException(new PeerException(failure, "words"), PeerOperation.Set, item).Failure
+            .ShouldBe(expected);
     }
 }

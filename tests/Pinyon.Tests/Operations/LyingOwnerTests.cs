@@ -31,7 +31,8 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     [InlineData(0, 1000, 1000)]   // no lease
     [InlineData(7, 0, 1000)] // a lease with no duration
     [InlineData(7, 1000, 0)] // no near-cache grant
-    public async Task Reply_WithAnIncompleteGrant_ReturnsTheValueWithoutNearCachingIt(ulong lease, long leaseTime, long grantedFor)
+    public async Task Reply_WithAnIncompleteGrant_ReturnsTheValueWithoutNearCachingIt(
+        ulong lease, long leaseTime, long grantedFor)
     {
         AnswerFound(lease, leaseTime, grantedFor);
 

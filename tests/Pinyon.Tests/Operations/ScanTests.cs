@@ -170,7 +170,8 @@ public sealed class ScanTests : IAsyncDisposable
     [InlineData(1, 2, true)]
     [InlineData(1, 0, true)]
     [InlineData(ulong.MaxValue, 1, false)]
-    public async Task Scan_OfAMemberThatReturnsAnEarlierPosition_FailsWithInvalidReply(ulong position, ulong next, bool isGood)
+    public async Task Scan_OfAMemberThatReturnsAnEarlierPosition_FailsWithInvalidReply(
+        ulong position, ulong next, bool isGood)
     {
         AnswerB(new PeerScanPage(next, 0, []));
         ScanCursor.TryParse($"{position:x}.b", out ScanCursor cursor).ShouldBeTrue();

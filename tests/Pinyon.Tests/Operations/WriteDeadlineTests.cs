@@ -121,7 +121,8 @@ public sealed class WriteDeadlineTests : IAsyncDisposable
         for (int clockRead = 1; clockRead <= 20; clockRead++)
         {
             var pausing = new PausingTimeProvider(TimeSpan.FromSeconds(10));
-            await using PinyonNode node = _cluster.Start($"c{clockRead}", [TestCluster.MemberNamed($"c{clockRead}")], pausing);
+            await using PinyonNode node =
+                _cluster.Start($"c{clockRead}", [TestCluster.MemberNamed($"c{clockRead}")], pausing);
             ulong notAfter = HybridClock.Add(new HybridClock(pausing).Now, TimeSpan.FromSeconds(3));
             var header = new PeerHeader(node.RingChecksum, 0, IsFinal: false, notAfter);
             pausing.PauseAtRead(clockRead);

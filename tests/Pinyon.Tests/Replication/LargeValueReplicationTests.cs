@@ -91,7 +91,8 @@ public sealed class LargeValueReplicationTests : IAsyncDisposable
         _cluster.Run(async () =>
         {
             Task first = ReceiveAsync(keys[0], slow);
-            Task second = ReceiveAsync(keys[1], new ChunkedValueStream(Value(2), 60_000)); // both values do not fit at once
+            Task second =
+                ReceiveAsync(keys[1], new ChunkedValueStream(Value(2), 60_000)); // both values do not fit at once
             slow.Next.SetResult();
 
             await bothSent.Task;

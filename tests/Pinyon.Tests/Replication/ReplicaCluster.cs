@@ -63,7 +63,8 @@ internal sealed class ReplicaCluster : IAsyncDisposable
     }
 
     /// <summary>The entry of the key at one node.</summary>
-    public Task<PeerResult> StoredAtAsync(string name, CacheKey? key = null) => _cluster.StoredAtAsync(name, key ?? Key);
+    public Task<PeerResult> StoredAtAsync(string name, CacheKey? key = null) =>
+        _cluster.StoredAtAsync(name, key ?? Key);
 
     /// <summary>Returns the state of the key at one node.</summary>
     public EntryState StateAt(string name) => _cluster[name].GetLocalGroup("default").Lookup(Key).State;

@@ -161,7 +161,8 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     [InlineData(30, true, false)]
     [InlineData(61, false, true)]
     [InlineData(200, false, false)]
-    public async Task Load_WithRefreshingAndStaleIfError_AgesAtTheReplicaAsAtTheOwner(int seconds, bool serves, bool graces)
+    public async Task Load_WithRefreshingAndStaleIfError_AgesAtTheReplicaAsAtTheOwner(
+        int seconds, bool serves, bool graces)
     {
         await using var cluster = new ReplicaCluster(ReplicaCluster.Group.With(group =>
         {

@@ -118,9 +118,11 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
         await join;
 
         var conflicting = new Member(A.Name, "rival.test:1") { RunId = 7 };
-        Receive(source, new GossipMessage(GossipMessageType.PushPull) { From = other, Rumors = [new Rumor(conflicting, 1)] });
+        Receive(source,
+            new GossipMessage(GossipMessageType.PushPull) { From = other, Rumors = [new Rumor(conflicting, 1)] });
         Receive(
-            source, new GossipMessage(GossipMessageType.Ack) { From = GossipPeer.FromMember(conflicting), Subject = A.Name });
+            source,
+            new GossipMessage(GossipMessageType.Ack) { From = GossipPeer.FromMember(conflicting), Subject = A.Name });
 
         source.NameConflict.IsCancellationRequested.ShouldBeTrue();
         log.Texts.ShouldContain(text => text.Contains("rival.test"));
