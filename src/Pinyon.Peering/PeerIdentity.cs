@@ -1,8 +1,8 @@
 using System.Net.Security;
-using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Membership;
 using Pinyon.Peering.Identity;
 
 namespace Pinyon.Peering;
@@ -133,7 +133,7 @@ internal sealed class PeerIdentity : IDisposable
     }
 
     /// <summary>Validates the remote certificate during the TLS handshake. Returns true or throws.</summary>
-    /// <exception cref="AuthenticationException">
+    /// <exception cref="PeerCertificateException">
     /// The certificate does not belong to a member, or not to the member <paramref name="name"/>.
     /// </exception>
     private static bool ValidateRemoteCertificate(
@@ -141,12 +141,12 @@ internal sealed class PeerIdentity : IDisposable
     {
         if (presented is not X509Certificate2 certificate || chain is null)
         {
-            throw new AuthenticationException("the peer presented no certificate");
+            throw new PeerCertificateException("the peer presented no certificate");
         }
 
         IReadOnlyList<string> names = credentials.GetVerifiedNames(certificate, chain);
         return name is null || names.Contains(name, StringComparer.OrdinalIgnoreCase)
             ? true
-            : throw new AuthenticationException($"its certificate is for {string.Join(", ", names)}");
+            : throw new PeerCertificateException($"its certificate is for {string.Join(", ", names)}");
     }
 }

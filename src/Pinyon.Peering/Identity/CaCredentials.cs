@@ -1,7 +1,7 @@
 using System.Net.Security;
-using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
+using Pinyon.Membership;
 
 namespace Pinyon.Peering.Identity;
 
@@ -39,12 +39,13 @@ internal sealed class CaCredentials : PeerCredentials
         if (chain.ChainStatus.Length > 0)
         {
             IEnumerable<string> errors = chain.ChainStatus.Select(status => status.StatusInformation.Trim());
-            throw new AuthenticationException($"its certificate is not valid: {string.Join(", ", errors.Distinct())}");
+            throw new PeerCertificateException(
+                $"its certificate is not valid: {string.Join(", ", errors.Distinct())}");
         }
 
         string[] names = [.. certificate.Extensions.OfType<X509SubjectAlternativeNameExtension>()
             .SelectMany(extension => extension.EnumerateDnsNames())];
-        return names.Length > 0 ? names : throw new AuthenticationException("its certificate has no DNS name");
+        return names.Length > 0 ? names : throw new PeerCertificateException("its certificate has no DNS name");
     }
 
     /// <summary>
@@ -64,7 +65,7 @@ internal sealed class CaCredentials : PeerCredentials
                 throw new InvalidDataException($"the certificate is for {string.Join(", ", names)}, not for {name}");
             }
         }
-        catch (AuthenticationException exception)
+        catch (PeerCertificateException exception)
         {
             throw new InvalidDataException($"members would refuse this node: {exception.Message}", exception);
         }

@@ -1,5 +1,6 @@
 using System.Net.Security;
 using System.Security.Cryptography.X509Certificates;
+using Pinyon.Membership;
 
 namespace Pinyon.Peering.Identity;
 
@@ -35,7 +36,7 @@ internal abstract class PeerCredentials(
     /// The remote certificate. TLS has already verified that the peer has its private key.
     /// </param>
     /// <param name="chain">The certificate's chain, built with the policy from <see cref="CreateChainPolicy"/>.</param>
-    /// <exception cref="System.Security.Authentication.AuthenticationException">
+    /// <exception cref="PeerCertificateException">
     /// The certificate does not belong to a member. The message is a phrase intended to be appended to another message.
     /// </exception>
     public abstract IReadOnlyList<string> GetVerifiedNames(X509Certificate2 certificate, X509Chain chain);

@@ -1,7 +1,7 @@
 using System.Net.Security;
-using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
+using Pinyon.Membership;
 
 namespace Pinyon.Peering.Identity;
 
@@ -37,6 +37,6 @@ internal sealed class SecretCredentials : PeerCredentials
             .FirstOrDefault(name => name is not null);
         return name is not null
             ? [name]
-            : throw new AuthenticationException("its certificate was not created with the cluster's secret");
+            : throw new PeerCertificateException("its certificate was not created with the cluster's secret");
     }
 }

@@ -89,7 +89,7 @@ public sealed class FolderAllowListTests
             "Pinyon.Peering.Connections.Serving", "Pinyon.Peering.Connections.Sockets", "Pinyon.Peering.Wire",
             Membership, Messages,
             Diagnostics),
-        new("Pinyon.Peering.Identity", Diagnostics),
+        new("Pinyon.Peering.Identity", Diagnostics, $"{Membership}.PeerCertificateException"),
         new("Pinyon.Peering.Gossip",
             "Pinyon.Peering", "Pinyon.Peering.Identity", "Pinyon.Peering.Connections", Messages, Membership,
             Gossip, GossipMessages),

@@ -1,7 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
-using System.Security.Authentication;
 using Microsoft.Extensions.Logging;
+using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Messages;
@@ -38,7 +38,7 @@ public sealed class GossipTransportTests
         PeerIdentity identity = MemberFiles.WithSecret("two", MemberFiles.Secret.Replace('0', '9'));
         GossipClient outsider = ClientWithoutTimeLimit(identity);
 
-        await Should.ThrowAsync<AuthenticationException>(
+        await Should.ThrowAsync<PeerCertificateException>(
             outsider.SendAsync(new GossipPeer(one.Address), Hello("pinyon"), useNewConnection: false, Token));
 
         (await one.Log.First.WaitAsync(Token)).ShouldContain("not created with the cluster's secret");

@@ -1,7 +1,7 @@
-using System.Security.Authentication;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using System.Text;
+using Pinyon.Membership;
 using Pinyon.Peering.Identity;
 using Pinyon.TestKit;
 
@@ -38,7 +38,7 @@ public sealed class CaCredentialsTests : IDisposable
         }
         else
         {
-            Should.Throw<AuthenticationException>(() => credentials.GetVerifiedNames(shown, chain))
+            Should.Throw<PeerCertificateException>(() => credentials.GetVerifiedNames(shown, chain))
                 .Message.ShouldContain(words);
         }
     }

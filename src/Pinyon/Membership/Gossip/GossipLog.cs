@@ -1,5 +1,4 @@
 using System.Net.Sockets;
-using System.Security.Authentication;
 using Microsoft.Extensions.Logging;
 
 namespace Pinyon.Membership.Gossip;
@@ -41,8 +40,7 @@ internal static partial class GossipLog
         // Use the plain error text, without the address.
         SocketException socket => new SocketException((int)socket.SocketErrorCode).Message,
         OperationCanceledException => "the connection timed out",
-        // Pinyon's own certificate errors are lowercase phrases. Capitalized messages come from the TLS stack.
-        AuthenticationException { Message: [>= 'a' and <= 'z', ..] } => failure.Message,
+        PeerCertificateException => failure.Message,
         _ => "the remote side closed the connection; check that the address has the peer port, not the HTTP port, "
             + "and that all members have the same secret",
     };

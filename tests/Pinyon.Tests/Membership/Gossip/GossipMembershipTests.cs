@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using System.Security.Authentication;
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Testing.InProcess;
@@ -85,7 +86,9 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
     {
         { null, "a member list instead of gossip" },
         { new SocketException((int)SocketError.ConnectionRefused), "Connection refused" },
-        { new AuthenticationException("its certificate is not proven"), "its certificate is not proven" },
+        { new PeerCertificateException("its certificate has no DNS name"), "its certificate has no DNS name" },
+        { new PeerCertificateException("CN=b is not a member"), "CN=b is not a member" },
+        { new AuthenticationException("handshake failure"), "the remote side closed the connection" },
         { new IOException("Disconnected."), "not the HTTP port, and that all members have the same secret. This" },
         { new SocketException((int)SocketError.TryAgain), "the host name does not resolve" },
     };
