@@ -80,7 +80,8 @@ public sealed class ServerOptionsReaderTests
         scene.OptionsOf("--join", "localhost:1, [::1]:2").Node.Seeds
             .ShouldBe([new HostPort("localhost", 1), new HostPort("::1", 2)]);
         scene.OptionsOf().Node.Seeds.ShouldBeEmpty();
-        scene.OptionsOf("--name", "n1", "--static", "n1=a:1").Node.Seeds.ShouldBeEmpty();
+        scene.OptionsOf().Node.UsesDiscovery.ShouldBeTrue();
+        scene.OptionsOf("--name", "n1", "--static", "n1=a:1").Node.UsesDiscovery.ShouldBeFalse();
     }
 
     [Fact]
