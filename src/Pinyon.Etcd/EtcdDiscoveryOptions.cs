@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.AspNetCore.Discovery;
 using Pinyon.Membership;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 

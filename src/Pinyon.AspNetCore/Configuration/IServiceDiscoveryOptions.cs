@@ -1,8 +1,7 @@
 using Microsoft.Extensions.Logging;
-using Pinyon.AspNetCore.Configuration;
 using Pinyon.Membership;
 
-namespace Pinyon.AspNetCore.Discovery;
+namespace Pinyon.AspNetCore.Configuration;
 
 /// <summary>
 /// The options of a service discovery system, such as etcd, whose membership provider is implemented in another
