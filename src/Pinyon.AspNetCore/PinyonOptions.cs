@@ -1,6 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
-using Pinyon.AspNetCore.Configuration;
+using Pinyon.AspNetCore.Discovery;
 using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
 using Pinyon.Peering;

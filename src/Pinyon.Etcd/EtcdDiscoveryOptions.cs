@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.AspNetCore.Discovery;
 using Pinyon.Membership;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
@@ -9,7 +10,7 @@ namespace Pinyon.Etcd;
 /// Collects and validates an application's etcd settings from code and configuration, and creates the
 /// <see cref="EtcdMembership"/> from them.
 /// </summary>
-internal sealed class EtcdDiscoveryOptions(string[] endpoints) : IServiceDiscoveryOptions
+internal sealed class EtcdDiscoveryOptions(string[] endpoints) : IServiceDiscoveryOptions, IBindableOptions
 {
     private string[] _endpoints = endpoints;
     private EtcdOptions _options = new() { Endpoints = [] };
@@ -18,7 +19,7 @@ internal sealed class EtcdDiscoveryOptions(string[] endpoints) : IServiceDiscove
 
     private IEnumerable<Uri> Uris => _endpoints.Select(ParseUri).OfType<Uri>();
 
-    public void Read(SettingReader reader)
+    public void Bind(SettingReader reader)
     {
         reader.FlattenList(nameof(_options.Endpoints));
         reader.Bind(

@@ -84,7 +84,7 @@ internal static class PinyonOptionsBinder
         reader.Bind(nameof(options.Dns), Address, value => options.Dns = value);
 
         if (reader.GetSection(nameof(options.Etcd)) is not { } etcd) return;
-        if (options.Etcd is not null) options.Etcd.Read(etcd);
+        if (options.Etcd is IBindableOptions etcdOptions) etcdOptions.Bind(etcd);
         else reader.Reject(etcd.Section, "needs the package Pinyon.Etcd and a call to UseEtcd()");
     }
 

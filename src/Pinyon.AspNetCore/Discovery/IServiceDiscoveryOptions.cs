@@ -1,7 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Pinyon.Membership;
 
-namespace Pinyon.AspNetCore.Configuration;
+namespace Pinyon.AspNetCore.Discovery;
 
 /// <summary>
 /// The options of a service discovery system, such as etcd, whose membership provider is implemented in another
@@ -13,9 +13,6 @@ internal interface IServiceDiscoveryOptions
     /// The addresses of the service discovery servers. An empty list means that this service discovery is not used.
     /// </summary>
     IReadOnlyList<HostPort> Addresses { get; }
-
-    /// <summary>Reads these options from a configuration section.</summary>
-    void Read(SettingReader reader);
 
     /// <summary>
     /// Validates these options for the given cluster name, and returns one message per validation error.
