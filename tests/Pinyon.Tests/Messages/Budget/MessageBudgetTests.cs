@@ -48,8 +48,9 @@ public sealed class MessageBudgetTests
         BudgetReservation holder = (await ReserveAsync(Half + 1)).ShouldNotBeNull();
         Task<BudgetReservation?> large = ReserveAsync(Capacity);
         Task<BudgetReservation?> small = ReserveAsync(MessageBudget.MaxUncountedBytes + 1);
-        _budget.TryReserve(MessageBudget.MaxUncountedBytes + 1).ShouldBeNull(); // fits,
-        but must not overtake the waiters
+
+        // This reservation fits, but must not overtake the waiters.
+        _budget.TryReserve(MessageBudget.MaxUncountedBytes + 1).ShouldBeNull();
 
         holder.Dispose();
 
