@@ -39,8 +39,8 @@ public static class PinyonBuilderMembershipExtensions
         ConfigureAddresses(builder, nameof(UseGossip), seeds, AddSeed);
 
     /// <summary>
-    /// Joins an existing cluster as a lite member, which stores no slots. A lite member can use a near cache, and no
-    /// entries migrate when it starts or stops.
+    /// Joins an existing cluster as a lite member: a node that sends requests to the cluster but owns no keys. No
+    /// entries migrate when a lite member starts or stops, and it can still cache hot keys locally (near cache).
     /// </summary>
     /// <param name="builder">The builder of the node.</param>
     /// <param name="seeds">

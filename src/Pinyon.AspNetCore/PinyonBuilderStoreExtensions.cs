@@ -19,7 +19,8 @@ public static class PinyonBuilderStoreExtensions
     /// <param name="builder">The builder of the node.</param>
     /// <param name="group">
     /// The name of the cache group that stores the entries. By default the group has no near cache, so that every read
-    /// renews a sliding expiration, and one replica, so that a session stays available while its owner is unresponsive.
+    /// reaches the key's owner and renews a sliding expiration. The group also has one replica by default, so that a
+    /// session stays available while its owner is unresponsive.
     /// </param>
     /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder AddDistributedCache(this PinyonBuilder builder, string group = "distributed")

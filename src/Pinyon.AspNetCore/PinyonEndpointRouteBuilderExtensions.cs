@@ -14,8 +14,8 @@ using Pinyon.AspNetCore.Monitoring;
 namespace Pinyon;
 
 /// <summary>
-/// Extension methods that add a node's health check, and map its health probes, Prometheus metrics and dashboard. None
-/// of these does any work until it receives a request.
+/// Extension methods that add a node's health check, and map its health probes, Prometheus metrics and dashboard. The
+/// mapped endpoints do no work until they receive a request.
 /// </summary>
 public static class PinyonEndpointRouteBuilderExtensions
 {

@@ -37,8 +37,9 @@ public sealed class PinyonOptions
     public IList<Member> Members { get; } = [];
 
     /// <summary>
-    /// The peer addresses of members to join by gossip. One reachable member is enough, and the list may include this
-    /// node. If the list is empty (the default) and <see cref="PeerEndpoint"/> is set, other nodes can join this one.
+    /// The peer addresses of existing members that this node contacts to join their cluster by gossip. One reachable
+    /// member is enough, and the list may include this node. If the list is empty (the default) and
+    /// <see cref="PeerEndpoint"/> is set, this node starts a cluster that other nodes can join.
     /// </summary>
     public IList<HostPort> Seeds { get; } = [];
 
@@ -48,10 +49,13 @@ public sealed class PinyonOptions
     public HostPort? Dns { get; set; }
 
     /// <summary>
-    /// Whether this application's instances on this machine form a cluster over loopback. If <see cref="ClusterName"/>
-    /// is set, all local instances with that name join. The default, null, enables this in the Development environment,
-    /// unless membership or addresses are configured or a test hosts the application.
+    /// Whether the instances of this application that run on this machine automatically form a cluster over loopback.
+    /// If <see cref="ClusterName"/> is set, the cluster includes every local instance with that cluster name.
     /// </summary>
+    /// <remarks>
+    /// The default, null, means true in the Development environment and false elsewhere. Null also means false if
+    /// membership or addresses are configured, or if a test hosts the application.
+    /// </remarks>
     public bool? JoinLocal { get; set; }
 
     /// <summary>
@@ -67,8 +71,8 @@ public sealed class PinyonOptions
 
     /// <summary>
     /// This node's relative share of the keys, from 0 to <see cref="Member.MaxWeight"/>. The default is 1, and other
-    /// values require gossip or etcd. Weight 0 makes a lite member, which owns no keys and uses only its near cache, so
-    /// that no entries are migrated when it joins or leaves.
+    /// values require gossip or etcd. Weight 0 makes the node a lite member, which owns no keys and only caches hot
+    /// keys locally. No entries are migrated when a lite member joins or leaves.
     /// </summary>
     public int Weight { get; set; } = 1;
 
@@ -110,8 +114,9 @@ public sealed class PinyonOptions
     public TimeSpan RequestTimeout { get; set; } = NodeDefaults.RequestTimeout;
 
     /// <summary>
-    /// The memory budget in bytes for messages above 64 KB between members. The default is 128 MB, and the minimum is
-    /// 72 MB. A value above the default must fit into the available memory beside <see cref="MemoryBytes"/>.
+    /// The maximum total size, in bytes, of the large messages (above 64 KB) that are in transit between this node and
+    /// other members. The default is 128 MB, and the minimum is 72 MB. If the value is above the default, its sum with
+    /// <see cref="MemoryBytes"/> must fit into the available memory.
     /// </summary>
     public long MaxInFlightBytes { get; set; } = new PeeringOptions().MaxInFlightBytes;
 
@@ -134,30 +139,49 @@ public sealed class PinyonOptions
     /// <summary>Replaces the network transport in tests and simulations. Null selects the real one.</summary>
     internal IPeerTransport? Transport { get; set; }
 
-    /// <summary>The errors found while binding configuration or parsing addresses, one sentence each.</summary>
+    /// <summary>
+    /// The messages of the errors that were found while binding configuration or parsing member addresses.
+    /// </summary>
     internal List<string> ConfigurationErrors { get; } = [];
 
-    /// <summary>Returns true if the configuration gave the named option a value that was rejected.</summary>
+    /// <summary>
+    /// A function that takes the name of an option, and returns true if the option's configured value was rejected as
+    /// invalid.
+    /// </summary>
     internal Func<string, bool> HasConfigurationError { get; set; } = static _ => false;
 
     /// <summary>
-    /// Names an option in validation errors, given its key and its group (or null). The server substitutes its flags.
+    /// A function that returns the name by which validation errors refer to an option. It takes the option's key and
+    /// its cache group (or null). The standalone server replaces the function, so that errors name its command-line
+    /// flags.
     /// </summary>
     internal Func<string, string?, string> DescribeOption { get; set; } = OptionError.Describe;
 
     /// <summary>The options of the node's HybridCache instances, by group name.</summary>
     internal Dictionary<string, PinyonHybridCacheOptions> HybridCaches { get; } = new(StringComparer.Ordinal);
 
-    /// <summary>The number of groups that code added before configuration was bound, or null if none was.</summary>
+    /// <summary>
+    /// The number of cache groups that the application's code had added before configuration was bound, or null if no
+    /// configuration was bound. It is used to warn about groups that exist only in the configuration.
+    /// </summary>
     internal int? GroupsInCode { get; set; }
 
-    /// <summary>Overrides the bytes of available memory for validation. Null queries the machine.</summary>
+    /// <summary>
+    /// The available memory in bytes against which the memory options are validated, or null to ask the operating
+    /// system.
+    /// </summary>
     internal long? AvailableMemory { get; set; }
 
-    /// <summary>Whether the node imports its slots when the host starts, and migrates them when it stops.</summary>
+    /// <summary>
+    /// Whether the node imports the entries of its hash slots from other members when the host starts, and migrates its
+    /// entries to other members when the host stops.
+    /// </summary>
     internal bool MigratesSlots { get; set; } = true;
 
-    /// <summary>Whether a lite member fails to start if the other members lack one of its groups.</summary>
+    /// <summary>
+    /// Whether a lite member (a node that owns no keys) fails to start if the other members lack one of its cache
+    /// groups.
+    /// </summary>
     internal bool VerifiesClusterGroups { get; set; } = true;
 
     /// <summary>The etcd settings, or null if the application has not called <c>UseEtcd</c>.</summary>
@@ -166,7 +190,10 @@ public sealed class PinyonOptions
     /// <summary>Returns the IP addresses of this machine.</summary>
     internal Func<IEnumerable<IPAddress>> MachineAddresses { get; set; } = static () => [];
 
-    /// <summary>The addresses that this node contacts to discover members: the DNS name, seeds or etcd.</summary>
+    /// <summary>
+    /// The addresses that this node contacts to discover members: the DNS name if one is set, otherwise the gossip
+    /// seeds and the etcd servers.
+    /// </summary>
     internal HostPort[] DiscoveryAddresses => Dns is { } name ? [name] : [.. Seeds, .. Etcd?.Addresses ?? []];
 
     internal bool UsesEtcd => Etcd?.Addresses.Count > 0;
@@ -214,14 +241,20 @@ public sealed class PinyonOptions
     /// <summary>Returns the name by which validation errors refer to an option.</summary>
     internal string Describe(string key, string? group = null) => DescribeOption(key, group);
 
-    /// <summary>Loads the secret or certificate that authenticates this node, or returns null without one.</summary>
+    /// <summary>
+    /// Loads the secret or certificate that authenticates this node to other members. Returns null if neither is
+    /// configured.
+    /// </summary>
     internal PeerIdentity? CreateIdentity(ILoggerFactory loggers, TimeProvider time)
     {
         if (PeerSecretFile is { } secret) return PeerIdentity.FromSecret(Name, secret, loggers, time);
         return PeerCertificate is { } files ? PeerIdentity.FromCertificate(Name, files, loggers, time) : null;
     }
 
-    /// <summary>Creates a membership provider for <see cref="Members"/>, or for this node alone.</summary>
+    /// <summary>
+    /// Creates a membership provider with a fixed member list: <see cref="Members"/>, or only this node if that list is
+    /// empty.
+    /// </summary>
     internal IMembershipProvider CreateStaticMembership() =>
         new StaticMembership(Members.Count > 0 ? Members : [new Member(Name, $"127.0.0.1:{OwnPort}")]);
 

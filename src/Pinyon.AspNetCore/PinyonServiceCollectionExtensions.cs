@@ -94,8 +94,8 @@ public static class PinyonServiceCollectionExtensions
             return builder; // The node is already registered, so this call only adds to its options.
         }
 
-        // The container disposes services in reverse order of creation. The peer port is therefore closed before the
-        // node is disposed, and the transport after it.
+        // Register the options validator and the node's services. The container disposes services in reverse order of
+        // creation, so at shutdown it closes the peer port first, then disposes the node, and then the transport.
         services.TryAddEnumerable(
             ServiceDescriptor.Singleton<IValidateOptions<PinyonOptions>, PinyonOptionsValidator>());
         services.TryAddKeyedSingleton(

@@ -3,31 +3,47 @@ using Pinyon.Peering;
 
 namespace Pinyon.AspNetCore.Configuration;
 
-/// <summary>Divides the open-file limit (<c>ulimit -n</c>) so that incoming connections cannot exhaust it.</summary>
+/// <summary>
+/// Divides the process's open-file limit (<c>ulimit -n</c>) among its uses, so that incoming connections cannot use up
+/// all file descriptors.
+/// </summary>
 /// <remarks>
-/// A process without a free descriptor cannot continue, because even the runtime opens files to load code. The limit is
-/// split into a fixed reserve, the three kinds of peer port connections, and loaders. Clients get the remainder.
+/// A process without a free descriptor cannot continue, because even the runtime opens files to load code. Descriptors
+/// are set aside for the process itself, for connections from other members, and for loaders. Client connections get
+/// the remainder.
 /// </remarks>
 internal static class FileDescriptorBudget
 {
     private const string LimitsFile = "/proc/self/limits";
 
-    /// <summary>Descriptors for the process itself: two per assembly, plus logs and outgoing connections.</summary>
+    /// <summary>
+    /// The number of file descriptors that are set aside for the process itself: two per loaded assembly, plus logs and
+    /// outgoing connections.
+    /// </summary>
     private const int Reserved = 448;
 
     private const int PeerConnectionKinds = 3;
 
-    /// <summary>Each kind of peer port connection may use the open-file limit divided by this number.</summary>
+    /// <summary>
+    /// Limits the connections from other members to 1/16 of the open-file limit. This limit applies separately to each
+    /// of the three connection kinds: pending handshakes, peer connections and bulk (gRPC) connections.
+    /// </summary>
     private const int PeerDivisor = 16;
 
     /// <summary>The open-file limit of this process at first use, or <see cref="int.MaxValue"/> if unknown.</summary>
     public static int Limit { get; } = File.Exists(LimitsFile) ? Parse(File.ReadAllText(LimitsFile)) : int.MaxValue;
 
-    /// <summary>Returns the maximum number of peer port connections of each kind for an open-file limit.</summary>
+    /// <summary>
+    /// Returns how many connections the peer port may accept, given the process's open-file <paramref name="limit"/>.
+    /// The result applies separately to pending handshakes, peer connections and bulk (gRPC) connections.
+    /// </summary>
     public static int GetPeerConnections(int limit) =>
         Math.Min(limit / PeerDivisor, new PeeringOptions().MaxConnections);
 
-    /// <summary>Returns the number of descriptors left for clients, negative if the limit is too low.</summary>
+    /// <summary>
+    /// Returns the number of file descriptors that are left for client connections. The result is negative if the
+    /// open-file <paramref name="limit"/> is too low.
+    /// </summary>
     public static int GetClientConnections(int limit, int loaderFiles) =>
         limit - Reserved - (PeerConnectionKinds * GetPeerConnections(limit)) - loaderFiles;
 
@@ -35,7 +51,10 @@ internal static class FileDescriptorBudget
     public static int GetMinLimit(int loaderFiles) =>
         ((Reserved + loaderFiles + 1) * PeerDivisor / (PeerDivisor - PeerConnectionKinds)) + 1;
 
-    /// <summary>Parses the soft limit from the line <c>Max open files  1024  4096  files</c> on Linux.</summary>
+    /// <summary>
+    /// Parses the soft open-file limit from the text of Linux's <c>/proc/self/limits</c>. It is the first number in the
+    /// line <c>Max open files 1024 4096 files</c>.
+    /// </summary>
     public static int Parse(string limits)
     {
         const string title = "Max open files";

@@ -3,7 +3,10 @@ using System.Text.RegularExpressions;
 
 namespace Pinyon.AspNetCore.Configuration;
 
-/// <summary>Expands the text forms of the <c>Groups</c> setting, which flags and variables use, to sections.</summary>
+/// <summary>
+/// Parses the <c>Groups</c> setting when it is given as a single string, as in a command-line flag or an environment
+/// variable. The result is one configuration section per cache group.
+/// </summary>
 /// <remarks>
 /// The text is a comma-separated list or a JSON object. These two are equivalent:
 /// <code>
@@ -27,13 +30,19 @@ internal static partial class GroupList
         ("near-cache-min-reads", nameof(GroupOptions.NearCacheMinReadsPerSecond)),
     ];
 
-    /// <summary>Returns the name of a key in a group list: its short name, or else the key in kebab case.</summary>
+    /// <summary>
+    /// Returns the name that a cache group option has in a list such as <c>users;ttl=60s</c>. This is the option's
+    /// short name (<c>ttl</c> for <c>TimeToLive</c>) if it has one, and otherwise <paramref name="key"/> in kebab case.
+    /// </summary>
     public static string GetOptionName(string key) =>
         Array.Find(ShortNames, option => option.Key == key).Name ?? JsonNamingPolicy.KebabCaseLower.ConvertName(key);
 
-    /// <summary>Parses a group list or JSON object into one section per group.</summary>
+    /// <summary>
+    /// Parses the text of the <c>Groups</c> setting, a comma-separated list or a JSON object, into one configuration
+    /// section per cache group.
+    /// </summary>
     /// <param name="text">The value of the setting.</param>
-    /// <param name="subject">Names the setting in error messages.</param>
+    /// <param name="subject">The name of the setting, for use in error messages.</param>
     public static Parsed<SettingNode[]> Parse(string text, string subject)
     {
         string GetSubject(params string[] path) =>
@@ -45,7 +54,8 @@ internal static partial class GroupList
             return new(json.IsValid ? [.. json.Value.Children] : [], json.Errors);
         }
 
-        // Splitting a connection string at its semicolons would print parts of the password as unknown options.
+        // Reject a list that contains a database connection string. The code below would split the connection string at
+        // its semicolons, and its "unknown option" errors could then print parts of the password.
         if (ConnectionString().IsMatch(text))
         {
             return new([], ["cannot contain a connection string; use connection-file, connection-env or JSON"]);

@@ -4,7 +4,9 @@ using Pinyon.Membership;
 
 namespace Pinyon.AspNetCore.Configuration;
 
-/// <summary>Compares and validates the addresses of members, regardless of how they are spelled.</summary>
+/// <summary>
+/// Parses, compares and validates the network addresses of members. Different spellings of one address count as equal.
+/// </summary>
 internal static class MemberAddresses
 {
     private const string Wildcard = "an address that no other member can connect to";
@@ -26,7 +28,8 @@ internal static class MemberAddresses
         string text = isBracketed ? host[1..^1] : host;
         if (text.Contains('[', StringComparison.Ordinal) || !IPAddress.TryParse(text, out IPAddress? ip)) return null;
 
-        // IPAddress also reads "1" as 0.0.0.1 and "0x7f.1" as 127.0.0.1. Accept only the canonical form of IPv4.
+        // Accept an IPv4 address only in its canonical form, because IPAddress.TryParse also reads "1" as 0.0.0.1 and
+        // "0x7f.1" as 127.0.0.1. Accept an IPv6 address only in brackets.
         bool isValid = ip.AddressFamily is AddressFamily.InterNetworkV6 ? isBracketed : $"{ip}" == host;
         return isValid ? Unmap(ip) : null;
     }

@@ -9,8 +9,9 @@ namespace Pinyon.AspNetCore.Configuration;
 internal static class OwnAddress
 {
     /// <summary>
-    /// Returns the configured address of this node. If there is none and members may be on other machines, returns the
-    /// machine's only IPv4 address. If the machine has several or none, the validator rejects the result.
+    /// Returns the address that this node advertises to other members. A configured address is used if there is one.
+    /// Otherwise, if members may be on other machines, the machine's only IPv4 address is used. If the machine has
+    /// several or none, the result is a loopback or wildcard address, which options validation then rejects.
     /// </summary>
     public static HostPort Resolve(PinyonOptions options)
     {
@@ -37,7 +38,10 @@ internal static class OwnAddress
         }
     }
 
-    /// <summary>Returns the only address of a family that other machines can use, or null if not unique.</summary>
+    /// <summary>
+    /// Returns the one address of <paramref name="family"/> that is neither loopback nor IPv6 link-local, or null if
+    /// <paramref name="addresses"/> contains none or several.
+    /// </summary>
     public static IPAddress? FindSingle(IEnumerable<IPAddress> addresses, AddressFamily family) => addresses
         .Where(ip => ip.AddressFamily == family && !IPAddress.IsLoopback(ip) && !ip.IsIPv6LinkLocal)
         .ToArray() is [var only] ? only : null;

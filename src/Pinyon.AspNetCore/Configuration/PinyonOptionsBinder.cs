@@ -14,7 +14,10 @@ namespace Pinyon.AspNetCore.Configuration;
 /// </remarks>
 internal static class PinyonOptionsBinder
 {
-    /// <summary>The key of the section that contains one subsection per keyed node.</summary>
+    /// <summary>
+    /// The name of the configuration section that has one subsection for each node that is registered with a service
+    /// key (<c>Pinyon:Caches:KEY</c>).
+    /// </summary>
     public const string CachesKey = "Caches";
 
     /// <summary>Binds a section of an application's configuration.</summary>
@@ -23,7 +26,7 @@ internal static class PinyonOptionsBinder
         var reader = new SettingReader([SettingNode.FromConfiguration(section)], options.ConfigurationErrors);
         Bind(reader, options, beforeGroup: null);
         reader.Bind(nameof(options.JoinLocal), Switch, value => options.JoinLocal = value);
-        reader.Find(CachesKey);   // a known key, although only the keyed nodes read it
+        reader.Find(CachesKey); // Marks the key as valid. Nodes with a service key read their settings from under it.
         reader.RejectUnknownKeys();
     }
 
@@ -89,8 +92,9 @@ internal static class PinyonOptionsBinder
     }
 
     /// <summary>
-    /// Returns the section of each group in each source, highest priority first. Sections are merged key by key, but a
-    /// group list in text form replaces the groups of all lower-priority sources.
+    /// Returns the configuration sections of all cache groups from all configuration sources, highest-priority source
+    /// first. A group can have a section in several sources. If a source gives the groups as a single string, all
+    /// lower-priority sources are ignored.
     /// </summary>
     private static List<SettingNode> FindGroups(SettingReader reader)
     {

@@ -46,7 +46,10 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         return errors.Length > 0 ? ValidateOptionsResult.Fail(errors) : ValidateOptionsResult.Success;
     }
 
-    /// <summary>Returns all binding and validation errors, one sentence each.</summary>
+    /// <summary>
+    /// Returns the messages of all errors in <paramref name="options"/>, from both configuration binding and
+    /// validation.
+    /// </summary>
     public static IReadOnlyList<string> FindErrors(PinyonOptions options)
     {
         IEnumerable<string> errors = Rules
@@ -137,7 +140,9 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
     {
         if (!options.UsesDiscovery) yield break;
 
-        // Members that explicitly listen on loopback may still use an etcd or a DNS name outside their machine.
+        // Check that other members can reach this node's address; a loopback address is an error if they are on other
+        // machines. If PeerEndpoint is set explicitly, only seeds count as other members, because members on one
+        // machine may use a remote etcd server or DNS name.
         HostPort own = OwnAddress.Resolve(options);
         IEnumerable<HostPort> others = options.PeerEndpoint is null ? options.DiscoveryAddresses : options.Seeds;
         if (MemberAddresses.ExplainUnreachable(own, others) is not { } reason) yield break;

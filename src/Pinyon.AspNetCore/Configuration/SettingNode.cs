@@ -15,7 +15,10 @@ internal sealed class SettingNode(string key, string subject, string? value = nu
 {
     public string Key => key;
 
-    /// <summary>Names the setting and its source in errors, such as <c>--memory (MemoryBytes in a.json)</c>.</summary>
+    /// <summary>
+    /// The name and source of the setting, as shown at the start of an error message, such as <c>--memory (MemoryBytes
+    /// in a.json)</c>.
+    /// </summary>
     public string Subject => subject;
 
     public string? Value { get; set; } = value;
@@ -23,19 +26,25 @@ internal sealed class SettingNode(string key, string subject, string? value = nu
     public List<SettingNode> Children { get; init; } = [];
 
     /// <summary>
-    /// Whether an error was already reported for this setting. An invalid setting has no value, but still overrides
-    /// lower-priority sources, whose value the user did not intend to use.
+    /// Whether an error was already reported for this setting. An invalid setting still overrides the same setting in
+    /// lower-priority configuration sources, because the user did not intend to use their value.
     /// </summary>
     public bool IsInvalid { get; set; }
 
-    /// <summary>Whether the children are the options of a group list, which hints must spell in kebab case.</summary>
+    /// <summary>
+    /// Whether this node was parsed from an entry of a group list, such as <c>users;ttl=60s</c>. Error messages then
+    /// suggest option names in the list's spelling (<c>time-to-idle</c> instead of <c>TimeToIdle</c>).
+    /// </summary>
     public bool IsListEntry { get; init; }
 
     public bool IsSet => Value is not null || Children.Count > 0 || IsInvalid;
 
     public bool HasErrors => IsInvalid || Children.Exists(child => child.HasErrors);
 
-    /// <summary>Whether the children come from several providers, and may spell the same key differently.</summary>
+    /// <summary>
+    /// Whether the child settings were merged from several configuration providers. The same key may then occur in
+    /// several spellings, which is not reported as a duplicate.
+    /// </summary>
     private bool IsMerged { get; init; }
 
     /// <summary>Compares two keys, ignoring case, hyphens and underscores.</summary>
@@ -45,8 +54,9 @@ internal sealed class SettingNode(string key, string subject, string? value = nu
     {
         var section = configuration as IConfigurationSection;
 
-        // IConfiguration treats MEMORY_BYTES and MemoryBytes as different keys. The spelling with underscores is listed
-        // first and therefore wins, because it is typical of environment variables, which override files.
+        // Put keys with underscores first, so that MEMORY_BYTES takes precedence over MemoryBytes when both are set.
+        // Underscores are typical of environment variables, which should override files, but IConfiguration treats the
+        // two spellings as unrelated keys.
         IEnumerable<IConfigurationSection> children = configuration.GetChildren()
             .OrderByDescending(child => child.Key.Contains('_', StringComparison.Ordinal));
         return new SettingNode(section?.Key ?? "", section?.Path ?? "", section?.Value is "" ? null : section?.Value)
@@ -99,7 +109,10 @@ internal sealed class SettingNode(string key, string subject, string? value = nu
         }
     }
 
-    /// <summary>Returns the descendants that are set for a key path such as <c>Etcd:Endpoints</c>.</summary>
+    /// <summary>
+    /// Returns the nested settings that match a colon-separated key path, such as <c>Etcd:Endpoints</c>. Settings that
+    /// are not set are skipped.
+    /// </summary>
     public IEnumerable<SettingNode> FindAll(string path)
     {
         string[] keys = path.Split(':', 2);

@@ -3,23 +3,33 @@ using System.Diagnostics.CodeAnalysis;
 namespace Pinyon.AspNetCore.Configuration;
 
 /// <summary>Reads and parses the settings of one configuration section, and collects all errors.</summary>
-/// <param name="sources">The section in each source, highest priority first. There is at least one.</param>
-/// <param name="errors">Receives one sentence per error.</param>
+/// <param name="sources">
+/// The section as it appears in each configuration source, highest priority first. There is at least one.
+/// </param>
+/// <param name="errors">Receives one message per error.</param>
 internal sealed class SettingReader(IReadOnlyList<SettingNode> sources, List<string> errors)
 {
     private readonly List<string> _knownKeys = [];
 
-    /// <summary>The section in the source with the highest priority.</summary>
+    /// <summary>
+    /// The configuration section that this reader reads, as it appears in the highest-priority configuration source.
+    /// </summary>
     public SettingNode Section => sources[0];
 
-    /// <summary>Returns a setting from each source that sets it, and registers the key as known.</summary>
+    /// <summary>
+    /// Returns the setting <paramref name="key"/> from each configuration source that sets it. Also records the key as
+    /// valid, so that <see cref="RejectUnknownKeys"/> does not report it.
+    /// </summary>
     public List<SettingNode> FindAll(string key)
     {
         if (!_knownKeys.Contains(key)) _knownKeys.Add(key);
         return [.. sources.SelectMany(source => source.FindAll(key))];
     }
 
-    /// <summary>Returns a setting from the first source that sets it, or null. Overridden values are ignored.</summary>
+    /// <summary>
+    /// Returns the setting <paramref name="key"/> from the highest-priority configuration source that sets it, or null
+    /// if no source does.
+    /// </summary>
     public SettingNode? Find(string key) => FindAll(key).FirstOrDefault();
 
     /// <summary>Returns a reader for a nested section, or null if no source has that section.</summary>
@@ -65,7 +75,10 @@ internal sealed class SettingReader(IReadOnlyList<SettingNode> sources, List<str
         errors.Add($"{node.Subject} {error}.");
     }
 
-    /// <summary>Reports every key of the section that has not been read, with a hint at the intended key.</summary>
+    /// <summary>
+    /// Reports an error for every key in the configuration section that no code has asked this reader for. The error
+    /// suggests the key that the user probably meant.
+    /// </summary>
     public void RejectUnknownKeys()
     {
         foreach (SettingNode source in sources)

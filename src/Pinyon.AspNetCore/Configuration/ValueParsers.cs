@@ -81,7 +81,10 @@ internal static class ValueParsers
         return Check(text, isValid, url!, "addresses such as http://10.0.0.5:2379");
     }
 
-    /// <summary>Parses comma-separated <c>NAME=HOST:PORT</c> entries, and rejects conflicts between them.</summary>
+    /// <summary>
+    /// Parses a member list of comma-separated <c>NAME=HOST:PORT</c> entries. Duplicate names, duplicate addresses and
+    /// wildcard addresses are errors.
+    /// </summary>
     /// <param name="text">The list.</param>
     /// <param name="isName">Returns true for a valid member name.</param>
     /// <param name="nameForm">Describes valid member names in error messages.</param>
@@ -117,7 +120,10 @@ internal static class ValueParsers
         return Check(text, names.Contains(name), name, $"one of {string.Join(", ", names)}");
     }
 
-    /// <summary>Parses a value, and checks it against optional bounds that have the same notation.</summary>
+    /// <summary>
+    /// Parses <paramref name="text"/>, and returns an error if the value is outside the optional bounds
+    /// <paramref name="min"/> and <paramref name="max"/>. The bounds are parsed with the same parser as the text.
+    /// </summary>
     public static Parsed<T> InRange<T>(string text, Func<string, Parsed<T>> parse, string? min, string? max)
     {
         Parsed<T> parsed = parse(text);

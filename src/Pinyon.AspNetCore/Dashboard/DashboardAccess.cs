@@ -47,8 +47,9 @@ internal static class DashboardAccess
         return isLoopback && IsIpAddressOrLocalhost(context.Request.Host.Host);
     }
 
-    // Accept only IP addresses and localhost names. A web site can point its own DNS name at this machine (DNS
-    // rebinding), and the browser would then let the site read the responses.
+    // Returns true if the request's Host header is an IP address or a localhost name. Other names are refused because a
+    // web site can point its own DNS name at this machine (DNS rebinding), and the browser would then let that site
+    // read the dashboard's responses.
     private static bool IsIpAddressOrLocalhost(string host) =>
         IPAddress.TryParse(host, out _) || $".{host}".EndsWith(".localhost", StringComparison.OrdinalIgnoreCase);
 }

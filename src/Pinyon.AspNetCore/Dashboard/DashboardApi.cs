@@ -23,9 +23,9 @@ internal sealed class DashboardApi(
     private readonly long _startTimestamp = time.GetTimestamp();
 
     /// <summary>
-    /// Handles <c>GET api/state?ring=</c>. Responds with the node's members and counters. Also includes the slot
-    /// owners, unless the <c>ring</c> parameter equals the current ring checksum, which means that the dashboard
-    /// already has them.
+    /// Handles <c>GET api/state?ring=</c>. Responds with the node's members, its counters, and the owners of the hash
+    /// slots. The <c>ring</c> parameter is the checksum of the member list that the dashboard last saw. If that
+    /// checksum is still current, the owners have not changed and are omitted.
     /// </summary>
     public Task HandleStateAsync(HttpContext context) => _limiter.SendAsync(context, JsonContentType, () =>
     {

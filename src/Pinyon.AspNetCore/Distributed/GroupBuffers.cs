@@ -58,7 +58,8 @@ internal static class GroupBuffers
         cancellationToken.ThrowIfCancellationRequested();
         if (value.TimeToLive <= TimeSpan.Zero)
         {
-            // The new value has already expired, but it must still replace the old value.
+            // The new value has already expired, so remove the key instead. Doing nothing would leave the old value in
+            // the cache.
             await group.RemoveAsync(key, cancellationToken);
         }
         else if (bytes.IsSingleSegment)

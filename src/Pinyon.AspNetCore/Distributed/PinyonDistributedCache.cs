@@ -54,8 +54,9 @@ internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix,
         await group.RemoveAsync(ToCacheKey(key), token);
     }
 
-    // The synchronous methods block on an asynchronous request, with a timeout. The request can keep running after the
-    // caller has timed out, so it is never given the caller's buffers.
+    // This method and the other synchronous methods block on an asynchronous request, with a timeout. They never pass
+    // the caller's buffers to that request, because the request can keep running after the timeout, when the caller may
+    // be reusing the buffers.
 
     public byte[]? Get(string key) => BlockingCall.Run(token => GetAsync(key, token), timeout);
 

@@ -3,19 +3,20 @@ using Microsoft.Extensions.Logging;
 namespace Pinyon.AspNetCore.Hosting;
 
 /// <summary>
-/// Verifies at startup that the cluster has every cache group that this application uses. Used by lite members, which
-/// store no slots and therefore depend on the groups of the other members.
+/// Verifies at startup that the cluster has every cache group that this application uses. Only lite members run this
+/// check: they own no keys, and therefore store all their entries in the groups of other members.
 /// </summary>
 internal static class ClusterGroupValidator
 {
     /// <summary>
-    /// The number of probe keys to generate. It is large enough to find one key for each of a few hundred members.
+    /// The number of keys that are generated in order to find one key that each member owns. A test request for that
+    /// key is then routed to that member. The number is sufficient for a few hundred members.
     /// </summary>
     private const int ProbeKeyCount = 4_096;
 
     /// <summary>
-    /// Sends each slot owner one probe request per group, and throws if an owner reports that it lacks the group.
-    /// Members that do not reply are ignored.
+    /// Sends one test request per cache group to each member that owns keys, and throws if a member replies that it
+    /// lacks the group. Members that do not reply are ignored.
     /// </summary>
     /// <exception cref="InvalidOperationException">
     /// At least one member lacks a group. The message lists all missing groups.

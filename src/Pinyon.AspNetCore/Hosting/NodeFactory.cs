@@ -125,8 +125,9 @@ internal static class NodeFactory
             : null);
 
     /// <summary>
-    /// Returns the IP address on which the peer port listens by default. This is the wildcard address, unless the
-    /// node's own host is a loopback address and the options neither authenticate peers nor allow insecure peers.
+    /// Returns the IP address on which the peer port listens by default, normally the wildcard address (all
+    /// interfaces). Returns a loopback address instead if <paramref name="host"/> is a loopback address and the options
+    /// set no secret, no certificate and no <c>InsecurePeers</c>.
     /// </summary>
     private static IPAddress GetDefaultListenAddress(PinyonOptions options, string host)
     {

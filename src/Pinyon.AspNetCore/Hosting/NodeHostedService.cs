@@ -17,7 +17,7 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
     private readonly Lock _lock = new();
 
     /// <summary>
-    /// True once the peer port is open, so that other members may know this node and it has to leave the cluster at
+    /// True once the peer port is open. From then on other members may know this node, so it must leave the cluster at
     /// shutdown.
     /// </summary>
     private volatile bool _isMember;
@@ -60,7 +60,8 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
         }
         catch (NameConflictException)
         {
-            // Do not announce a leave: other members would conclude that the existing node with the same name has left.
+            // Mark this node as a non-member, so that shutdown does not announce that it leaves. Another node has the
+            // same name, and the members would conclude that that node has left.
             _isMember = false;
             throw;
         }
@@ -97,8 +98,8 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
 
     public async ValueTask DisposeAsync()
     {
-        // A host that fails to start is disposed without being stopped. The node may already have imported entries by
-        // then, so leave the cluster here to migrate them back.
+        // Leave the cluster here if the host failed to start, because such a host is disposed without being stopped.
+        // The node may already have imported entries, and leaving migrates them back to the other members.
         if (Lifetime is { ApplicationStarted.IsCancellationRequested: false }) await LeaveAsync();
         identity?.Dispose();
         if (server is not null) await server.DisposeAsync();

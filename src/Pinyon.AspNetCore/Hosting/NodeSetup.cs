@@ -12,7 +12,7 @@ namespace Pinyon.AspNetCore.Hosting;
 
 /// <summary>
 /// Validates a node's options at startup. If the whole cluster runs on this machine, as during development, also fills
-/// in a free peer port, a unique node name and the seed addresses (see decision 23).
+/// in a free peer port, a unique node name and the seed addresses (see decision 23 in docs/decisions).
 /// </summary>
 internal sealed class NodeSetup : IDisposable
 {
@@ -57,8 +57,9 @@ internal sealed class NodeSetup : IDisposable
     public Socket? Listener { get; private set; }
 
     /// <summary>
-    /// Whether this node is a lite member without a configured address that joins a cluster on the same machine. Such a
-    /// node needs its own port and name, because another member may already use the default port and the machine name.
+    /// Whether this node is a lite member (it owns no keys) that has no configured address and joins a cluster on the
+    /// same machine. Such a node needs a free port and a unique name, because another local member may already use the
+    /// default port and the machine name.
     /// </summary>
     private bool IsLiteMemberOfLocalCluster => Options is { Weight: 0, PeerEndpoint: null, AdvertisedEndpoint: null }
         && Options.DiscoveryAddresses.All(MemberAddresses.IsLoopback);
@@ -107,8 +108,9 @@ internal sealed class NodeSetup : IDisposable
 
     private bool HasNoClusterConfiguration(IServiceProvider services, string? key)
     {
-        // Check for the registrations without resolving the services. A membership provider may depend on the
-        // transport, which depends on the options that are still being built here.
+        // Check whether a custom membership provider or transport is registered, but do not resolve it. Resolving would
+        // be circular: a provider may depend on the transport, which depends on the options that this class is still
+        // building.
         var known = services.GetRequiredService<IServiceProviderIsKeyedService>();
         return Options is { Members.Count: 0, HasPeers: false, Transport: null }
             && Options is { PeerEndpoint: null, AdvertisedEndpoint: null }

@@ -37,8 +37,8 @@ internal sealed partial class HybridEventReporter
         ILogger logger,
         MonotonicTime time)
     {
-        // Share these two counters with the cache group, so that the group's traffic and hit ratio include L1 hits and
-        // factory calls without counting them twice.
+        // Count L1 hits and factory calls directly in the cache group's own counters. The group's traffic and hit ratio
+        // then include these events, and each event needs only one increment.
         _counts[(int)HybridCacheEventKind.LocalHit] = counters.L1Hits;
         _counts[(int)HybridCacheEventKind.Load] = counters.FactoryCalls;
         _meter = meter;

@@ -26,8 +26,9 @@ namespace Pinyon;
 /// </example>
 public sealed class PinyonEntryOptions
 {
-    // HybridCacheEntryOptions is sealed and cannot be extended. This table maps each converted instance back to the
-    // Pinyon options that it came from, so the cache's methods need no extra overloads.
+    // Maps each HybridCacheEntryOptions that was converted from a PinyonEntryOptions back to that original.
+    // HybridCacheEntryOptions is sealed, so this table is how the additional options pass through the standard
+    // HybridCache methods.
     private static readonly ConditionalWeakTable<HybridCacheEntryOptions, PinyonEntryOptions> ExtendedOptions = [];
 
     private HybridCacheEntryOptions? _standard;
@@ -55,8 +56,8 @@ public sealed class PinyonEntryOptions
     public long? LocalSize { get; init => field = ValidateRange(value, 0, int.MaxValue); }
 
     /// <summary>
-    /// The version of the value's serialized form. The default is 0. Increase it when the type changes so that old
-    /// entries must not be deserialized; an entry with a different version is treated as a miss.
+    /// The version of the value's serialized form. The default is 0. An entry with a different version is treated as a
+    /// miss, so increase the version when the value's type changes incompatibly.
     /// </summary>
     public int? SchemaVersion { get; init; }
 

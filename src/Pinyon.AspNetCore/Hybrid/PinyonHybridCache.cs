@@ -77,8 +77,9 @@ public abstract class PinyonHybridCache : HybridCache
         GetOrCreateAsync(
             key, factory, static (create, context, token) => create(context, token), options, tags, cancellationToken);
 
-    // The base implementations of the next two overloads run the factory and then call SetAsync, which would undo a
-    // removal that happened in between. These overrides store the value as part of the load instead.
+    // Override the next two overloads so that the factory's value is stored as part of the load, where a concurrent
+    // removal of the key rejects it. The base implementations run the factory and then call SetAsync, which would undo
+    // a removal that happened while the factory ran.
 
     /// <inheritdoc/>
     public override ValueTask<T> GetOrCreateAsync<TState, T>(

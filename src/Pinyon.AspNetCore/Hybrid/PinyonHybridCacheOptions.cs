@@ -13,8 +13,8 @@ public sealed class PinyonHybridCacheOptions
     private const long PayloadBytesLimit = 64 << 20;
 
     /// <summary>
-    /// The upper limit for <see cref="MaximumFactoryTime"/>. Tombstones are retained for ten minutes, and a load that
-    /// ran longer could store a value that was removed while it ran.
+    /// The upper limit for <see cref="MaximumFactoryTime"/>. The cluster remembers the removal of a key for only ten
+    /// minutes. A factory that ran longer could therefore store a stale value for a key that was removed while it ran.
     /// </summary>
     private static readonly TimeSpan FactoryTimeLimit = TimeSpan.FromMinutes(9);
 

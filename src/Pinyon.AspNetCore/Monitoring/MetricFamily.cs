@@ -60,8 +60,8 @@ internal sealed class MetricFamily
         {
             bool hasChanged = series.WriteTo(text, _name);
 
-            // An observable instrument reports its full value at every scrape, so its series must be reset instead of
-            // accumulated.
+            // Remove the series of an observable instrument after each scrape: the instrument reports its total every
+            // time, and totals must not be added up. At the series limit, also remove idle series.
             if (_instrument.IsObservable || (isFull && !hasChanged)) Remove(tags);
         }
     }

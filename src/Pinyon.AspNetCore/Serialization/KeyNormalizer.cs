@@ -31,8 +31,9 @@ internal static class KeyNormalizer
     }
 
     /// <summary>
-    /// Converts the distinct <paramref name="tags"/> to valid tags. If there are more tags than an entry can have,
-    /// returns a wildcard tag instead, so that removing any tag invalidates the entry.
+    /// Converts <paramref name="tags"/> to valid tags, without duplicates. If there are more tags than an entry can
+    /// have, returns a single wildcard tag instead. An entry with the wildcard tag is invalidated by the removal of any
+    /// tag.
     /// </summary>
     public static string[] ToTags(IEnumerable<string> tags)
     {

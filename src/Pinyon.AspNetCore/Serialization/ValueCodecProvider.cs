@@ -56,8 +56,8 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
         return options;
     }
 
-    // Identify the format by the serializer's simple type name. The assembly-qualified name contains a version, which
-    // changes with every release.
+    // Wraps a custom serializer in a codec. The format name is the serializer's simple type name, because the
+    // assembly-qualified name contains a version, and every release would then make the cached values unreadable.
     private static ValueCodec<T> CreateCustomCodec<T>(IHybridCacheSerializer<T> serializer) =>
         new(serializer.GetType().Name, serializer.Serialize, bytes => serializer.Deserialize(new(bytes)));
 
@@ -91,8 +91,8 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
             FindJsonOptions(services, typeof(IHybridCacheSerializer<T>)) ?? generated?.Options ?? _defaultJsonOptions);
     }
 
-    // The JSON type information is looked up on each use, so an unsupported type fails when a value is written, like
-    // any other serialization error.
+    // Creates a codec that uses JSON. The type information is looked up on each use instead of here, so that an
+    // unsupported type fails when a value is written, like any other serialization error.
     private static ValueCodec<T> CreateJsonCodec<T>(JsonSerializerOptions options) => new(
         "json",
         (value, target) =>

@@ -147,7 +147,8 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 
     public void Dispose()
     {
-        // The container disposes this instance once for each service type under which it was resolved.
+        // Ignore repeated calls. The dependency injection container disposes this instance once for each service type
+        // under which it was resolved.
         if (_disposed.IsCancellationRequested) return;
 
         _sweepTimer.Dispose();
@@ -155,7 +156,8 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         _disposed.Cancel();
     }
 
-    // The lambdas are created in separate methods, so that the callers do not allocate a closure on a cache hit.
+    // Binds the state argument to a factory. The lambda is in this separate method so that GetOrCreateAsync does not
+    // allocate a closure on a cache hit.
     private static Func<PinyonEntryContext, CancellationToken, ValueTask<T>> BindState<TState, T>(
         TState state, Func<TState, CancellationToken, ValueTask<T>> factory) => (_, token) => factory(state, token);
 
@@ -182,8 +184,8 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         value = default!;
         if (entry is not TypedL1Entry<T> typed || cancellationToken.IsCancellationRequested) return false;
         if (!entry.IsHit(_clock.UpperBound) || !_callFactory.CanReadL1(entry.Key, options)) return false;
-        // Count the hit before copying the value. In the opposite order, the atomic increment would stall until the
-        // copy's writes have completed.
+        // For speed, count the hit before copying the value. Counting is an atomic increment, and after the copy it
+        // would stall the CPU until the copy's memory writes have completed.
         _events.Report(HybridCacheEventKind.LocalHit, entry.Key, tags);
         return typed.TryRead(out value);
     }

@@ -37,8 +37,8 @@ internal sealed class CoarseClock(MonotonicTime preciseClock, TimeProvider timeP
     /// </summary>
     public void Recalibrate() => Volatile.Write(ref _offset, ComputeOffset(preciseClock));
 
-    // Read the tick count before the precise clock. A pause between the two reads then only increases the offset, so
-    // the result remains an upper bound.
+    // Returns the offset to add to the system tick count to get an upper bound on the precise time. The tick count must
+    // be read first: a pause between the two reads then only increases the offset, which keeps it an upper bound.
     private static long ComputeOffset(MonotonicTime preciseClock) =>
         -Environment.TickCount64 + preciseClock.Now + MarginMilliseconds;
 }

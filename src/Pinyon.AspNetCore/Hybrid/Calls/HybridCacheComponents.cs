@@ -15,8 +15,9 @@ internal sealed record HybridCacheComponents(
     public TimeProvider Time => Tiers.L2.Node.TimeProvider;
 
     /// <summary>
-    /// Returns a new version from this node's hybrid logical clock, for an entry that is not written to the cluster.
-    /// Any later clear has a higher version, and therefore invalidates the entry.
+    /// Returns a new version (a timestamp from this node's hybrid logical clock) for an entry that is stored only in
+    /// the in-process cache. Clearing the cache invalidates all entries with lower versions, so any later clear also
+    /// invalidates this entry.
     /// </summary>
     public ulong NextVersion() => Tiers.L2.Node.Clock.Next();
 }

@@ -67,8 +67,8 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
                     flight = JoinOrStartFlight(call, factory, lookup, out isNew);
                 }
 
-                // 3. Wait for the load. Its result may predate a write that this caller must see, in which case the
-                //    loop repeats (see LocalFlightTable).
+                // 3. Wait for the load. If the load may have read its value before a write that this caller must see,
+                //    discard the result and repeat the loop. LocalFlightTable explains how this is detected.
                 Task signal = (isNew, keepsFlight) switch
                 {
                     (true, _) => flight!.Completed.Task,
@@ -77,7 +77,8 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
                 };
                 TimeSpan timeout = GetRemainingTimeout(call, lookup, flight, startTime);
                 bool isSignaled = await signal.CompletesWithinAsync(timeout, components.Time, cancellationToken);
-                // Continue on a separate thread, so that a caller that blocks does not delay the other waiting callers.
+                // Yield the thread that completed the load, because it resumes all waiting callers one after another.
+                // Otherwise a caller that blocks would delay the other callers.
                 await Task.Yield();
                 if (!isSignaled)
                 {
@@ -117,9 +118,9 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
         if (isNew) Report(HybridCacheEventKind.EagerRefresh, call);
     }
 
-    // Returns how much longer the caller may wait for a load, given its soft and hard timeouts. The total is capped at
-    // twice the maximum factory time, because a caller waits for at most two loads unless writes keep invalidating
-    // them.
+    // Returns how much longer the caller may wait for a load, given the call's soft and hard factory timeouts. The
+    // total wait is capped at twice the maximum factory time, because a caller normally waits for at most two loads:
+    // one that was already running and turns out to be stale, and a new one.
     private TimeSpan GetRemainingTimeout<T>(
         HybridCall call, in TieredLookupResult<T> lookup, LocalFlight flight, long startTime)
     {

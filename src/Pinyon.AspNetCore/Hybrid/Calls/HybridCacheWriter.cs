@@ -63,8 +63,8 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     }
 
     /// <summary>
-    /// Marks an entry as expired, but retains it for the duration of its fail-safe period. An entry that was stored
-    /// without fail-safe is removed.
+    /// Marks an entry as expired, but retains its value so that fail-safe can still return it if the factory fails. An
+    /// entry that was stored without fail-safe is removed.
     /// </summary>
     public async ValueTask ExpireAsync(HybridCall call, CancellationToken cancellationToken)
     {
@@ -125,8 +125,9 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         }
         catch (CacheException)
         {
-            // A fallback node rejects conditional writes but accepts removals, so let the caller remove the entry
-            // instead.
+            // Return false, so that the caller removes the entry instead. A removal can succeed where the conditional
+            // update above failed: while the key's owner is unreachable, its fallback node accepts removals but rejects
+            // conditional writes.
             return false;
         }
     }

@@ -8,12 +8,12 @@ using Pinyon.Timing;
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
 /// <summary>
-/// Runs the factory for one missing key: acquires the key's load lease from the owner, renews the lease while the
-/// factory runs, and stores the result with the lease. The owner's side of this protocol is
-/// <see cref="LoadLeaseTable"/>.
+/// Runs the <c>HybridCache</c> factory for one missing key. First acquires the key's load lease, which is the
+/// permission from the key's owner for one caller in the cluster to run its factory. Then renews the lease while the
+/// factory runs, and sends the result to the owner. <see cref="LoadLeaseTable"/> implements the owner's side.
 /// </summary>
-/// <param name="flight">The single flight through which this instance's callers wait for the result.</param>
-/// <param name="factory">The factory of the caller that started the flight.</param>
+/// <param name="flight">The shared state through which this instance's callers wait for the result.</param>
+/// <param name="factory">The factory of the caller that started the load.</param>
 /// <param name="initialLookup">
 /// The result of the cache lookup that preceded the load. It may contain an expired entry for fail-safe.
 /// </param>
@@ -33,20 +33,21 @@ internal sealed class HybridLoadOperation<T>(
     private volatile bool _hasTimedOut;
 
     /// <summary>
-    /// The lease token that the key's owner granted for this load, or 0 if this load has no load lease.
+    /// The number that identifies this load's lease (the permission from the key's owner to run the factory), or 0 if
+    /// no lease was granted.
     /// </summary>
     private ulong _leaseToken;
 
     private LoadLeaseFlags _grantFlags;
 
     /// <summary>
-    /// Starts the load. The returned task never throws, and the flight is always completed with a value or an
-    /// exception.
+    /// Starts the load. The returned task never throws: the waiting callers always receive either a value or an
+    /// exception through the <see cref="LocalFlight"/>.
     /// </summary>
     /// <remarks>
     /// If the first caller has a synchronization context or a custom task scheduler, such as a Blazor circuit, the load
-    /// moves to the thread pool so that other callers do not depend on that context. Under virtual time, the load has
-    /// to stay on the current context.
+    /// moves to the thread pool so that other callers do not depend on that context. In tests with virtual time, the
+    /// load stays on the current context.
     /// </remarks>
     public Task StartAsync()
     {
@@ -57,7 +58,11 @@ internal sealed class HybridLoadOperation<T>(
             : RunAsync();
     }
 
-    /// <summary>Returns the flags with which the load lease is released after the load has thrown.</summary>
+    /// <summary>
+    /// Returns the flags that tell the key's owner how this load ended, after the load has thrown. A cancellation does
+    /// not count as a failure. If the previous load of the key also failed, the flags ask the owner to release all
+    /// waiting callers instead of only the next one.
+    /// </summary>
     private LoadLeaseFlags GetFailureFlags()
     {
         if (_cancellation.IsCancellationRequested) return LoadLeaseFlags.None;
@@ -89,7 +94,8 @@ internal sealed class HybridLoadOperation<T>(
 
     private async ValueTask<LocalFlightResult<T>> LoadAsync()
     {
-        // 1. Acquire the load lease, or return the value that another caller has just loaded.
+        // 1. Ask the key's owner for permission to run the factory (the load lease). If another caller has loaded
+        //    the value in the meantime, return that value.
         if (await FindOrAcquireLeaseAsync()) return new LocalFlightResult<T>(_lastLookup.Value, _lastLookup.Entry);
 
         // 2. Run the factory, and renew the load lease while it runs.
@@ -105,7 +111,7 @@ internal sealed class HybridLoadOperation<T>(
             return await FailSafeAsync(_lastLookup.Entry!);
         }
 
-        // 3. Store the value, with the entry options as the factory left them.
+        // 3. Store the value, using the entry options of the call and any changes that the factory made to them.
         HybridCall call = _call with { Options = context.EffectiveOptions };
         return await StoreAsync(call, value, EntryLifetime.Create(call.Options, call.Tags, context));
     }
@@ -115,20 +121,24 @@ internal sealed class HybridLoadOperation<T>(
     private bool HasFailSafeValue =>
         _call.Options.IsFailSafeEnabled is true && !_isRefresh && _lastLookup.HasFailSafeValue(_tiers.Now);
 
-    // Whether the key's owner still stores the entry that this load last read. If a call reads from the cluster, the
-    // owner grants the load lease only while its entry has the version that the caller saw.
+    // Whether the key's owner still stores the entry that was found by the last cache lookup. When the owner permits a
+    // load, it reports whether it has an entry. That is the same entry only if the lookup read it from the cluster,
+    // because only then has the owner compared the two versions.
     private bool OwnerHasLastEntry =>
         _grantFlags.HasFlag(LoadLeaseFlags.HasEntry) && _call.ReadsCluster && _lastLookup.Entry is { LocalOnly: null };
 
-    /// <summary>Acquires the load lease from the key's owner, unless another caller loads the value first.</summary>
+    /// <summary>
+    /// Asks the key's owner for permission to run the factory (the load lease), and waits until it is granted or
+    /// another caller has loaded the value.
+    /// </summary>
     /// <returns>
     /// True if the value was found in the cache. False if the factory has to run, either with a load lease or, if the
     /// cluster is disabled or unreachable, without one.
     /// </returns>
     private async ValueTask<bool> FindOrAcquireLeaseAsync()
     {
-        // Single flight requires a second lookup before loading. The owner normally performs it, but for a call that
-        // bypasses the cluster it has to happen here.
+        // If the call bypasses the cluster and the key's L1 entry has changed since the first lookup, look up the key
+        // again: another load may just have finished. For all other calls, the key's owner makes this check.
         bool bypassesCluster = !_call.WritesCluster || !_call.ReadsCluster;
         if (bypassesCluster && _tiers.L1.Find(_call.KeyText) != _lastLookup.Entry && await LookupAgainAsync())
         {
@@ -148,7 +158,8 @@ internal sealed class HybridLoadOperation<T>(
                 case { Status: PeerStatus.LoadLeaseGranted } grant:
                     _leaseToken = grant.Version;
                     _grantFlags = (LoadLeaseFlags)grant.Flags;
-                    // The previous entry may have been removed, so fail-safe must not store it again.
+                    // Forget the expired entry from the earlier lookup unless the owner still stores it. The key may
+                    // have been removed since then, and fail-safe must not bring a removed value back.
                     if (!OwnerHasLastEntry) _lastLookup = default;
                     return false;
                 case { Status: PeerStatus.Found }:
@@ -181,8 +192,8 @@ internal sealed class HybridLoadOperation<T>(
 
     private async Task<T> CallFactoryAsync(PinyonEntryContext context)
     {
-        // Yield first, because the factory may block. It must not hold up a peer connection's thread or a caller that
-        // has a timeout.
+        // Yield before calling the factory, because the factory may block. The current thread may be serving a
+        // connection to another member, or belong to a caller that must be able to time out.
         await Task.Yield();
         _cancellation.ThrowIfCancellationRequested();
         using var running = FactoryScope.Enter(components, _call.KeyText);
@@ -194,15 +205,16 @@ internal sealed class HybridLoadOperation<T>(
 
     private async ValueTask<T> RenewLeaseUntilCompletedAsync(Task<T> running)
     {
-        // Observe the factory's exception even if it is thrown after this method has stopped waiting.
+        // Attach a waiter that observes the factory's exception. The loop below can stop waiting early, and a later
+        // exception would otherwise be reported as an unobserved task exception.
         _ = running.CompletesWithinAsync(Timeout.InfiniteTimeSpan, components.Time, default).AsTask();
         var interval = TimeSpan.FromMilliseconds(LoadLease.RenewalTimeout / 4);
         long startTime = _tiers.Now;
         bool hasLease = _leaseToken != 0;
         while (!await running.CompletesWithinAsync(interval, components.Time, _cancellation))
         {
-            // The owner enforces the load timeout only until a write revokes the lease. After that, track the timeout
-            // here.
+            // If a write has revoked the load lease, check the load timeout here, because the key's owner no longer
+            // does. After the timeout, tell the waiting callers that they may start a new load.
             bool hasLostLease = !hasLease && _leaseToken != 0;
             if (hasLostLease && _tiers.Now - startTime >= _tiers.L2.LoadTimeoutMilliseconds)
             {
@@ -260,9 +272,9 @@ internal sealed class HybridLoadOperation<T>(
     private PeerItem CreateReleaseItem(LoadLeaseFlags flags) =>
         new(_call.Key, Flags: (uint)flags, ExpectedVersion: _leaseToken);
 
-    // Sends a load lease request to the key's owner, and returns null if the request fails. Only disposing the cache
-    // cancels the request: if a departing caller cancelled it, a lease could be granted and never used, and other
-    // instances would wait for it.
+    // Sends a request about the load lease to the key's owner, and returns null if the request fails. The request
+    // ignores the callers' cancellation tokens. If a caller could cancel it, the owner might grant a lease that nobody
+    // uses, and other instances would wait for a load that never runs.
     private async ValueTask<PeerResult?> SendToOwnerAsync(PeerOperation operation, PeerItem item)
     {
         try

@@ -42,20 +42,22 @@ internal sealed class LocalFlight(HybridCall call, Type valueType)
     public TaskCompletionSource CompletedOrOverdue { get; } = new();
 
     /// <summary>
-    /// The highest caller sequence number for which this load's result is known to be up to date. Callers with a higher
-    /// number arrived after the last check, and must look up the key again.
+    /// Identifies the last caller that may use this load's result. Callers are numbered in order of arrival. A caller
+    /// with a higher number arrived after the load was last confirmed to be up to date, and must look up the key again.
     /// </summary>
     public long ValidThroughSequence { get; set; }
 
     /// <summary>
-    /// The time at which the load started, in milliseconds on the node's clock. Soft timeouts are measured from this
-    /// time, so that a hanging load does not delay each new caller by the full timeout.
+    /// The time at which the load started, in milliseconds on the node's clock. A caller's soft timeout (its wait
+    /// before it accepts an expired value) counts from this time, so that a hanging load does not delay each new caller
+    /// by the full timeout.
     /// </summary>
     public long StartTime { get; init; }
 
     /// <summary>
-    /// Returns true if a caller can keep waiting for this load after a write has detached it. That requires that the
-    /// result is up to date for the caller's sequence number, and that the load has finished or is not yet overdue.
+    /// Returns true if a caller can keep waiting for this load although a write has invalidated it for later callers.
+    /// The caller must have arrived before the load was last confirmed to be up to date, and the load must be finished
+    /// or still within its timeout.
     /// </summary>
     public bool IsStillValidFor(long callerSequence) =>
         callerSequence <= ValidThroughSequence && (Completed.Task.IsCompleted || !CompletedOrOverdue.Task.IsCompleted);
@@ -76,8 +78,8 @@ internal sealed class LocalFlight(HybridCall call, Type valueType)
         }
         catch (AggregateException)
         {
-            // A cancellation callback that the factory registered has thrown. Ignore it: the load completes without
-            // waiting for the factory.
+            // Ignore an exception from a cancellation callback that the factory registered. The cancellation has still
+            // taken effect, and the load ends without waiting for the factory.
         }
     }
 }

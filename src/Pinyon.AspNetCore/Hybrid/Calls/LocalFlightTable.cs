@@ -23,7 +23,10 @@ internal sealed class LocalFlightTable
     private readonly Lock _lock = new();
     private long _lastSequence;
 
-    /// <summary>The sequence number that was assigned to the most recent caller.</summary>
+    /// <summary>
+    /// The sequence number of the most recent caller. Cache reads that miss the L1 cache are numbered in order of
+    /// arrival.
+    /// </summary>
     public long LastSequence => Volatile.Read(ref _lastSequence);
 
     public long NextSequence() => Interlocked.Increment(ref _lastSequence);
@@ -91,8 +94,9 @@ internal sealed class LocalFlightTable
     }
 
     /// <summary>
-    /// Runs <paramref name="write"/>, which changes the key in the L1 cache, atomically with detaching the key's
-    /// in-progress loads. This prevents an older load from overwriting the change.
+    /// Runs <paramref name="write"/>, which changes the key in the L1 cache, and atomically removes the key's
+    /// in-progress loads from this table. A removed load can no longer store its result in the L1 cache, so it cannot
+    /// overwrite the change with an older value.
     /// </summary>
     public void DetachAndWrite(string key, Action write)
     {
@@ -107,8 +111,8 @@ internal sealed class LocalFlightTable
     }
 
     /// <summary>
-    /// Runs <paramref name="store"/>, which stores a load's result in the L1 cache, unless the load has been detached
-    /// from the table.
+    /// Runs <paramref name="store"/>, which stores a load's result in the L1 cache, only if the load is still in this
+    /// table. A write to the key removes the load from the table, because its result is then stale.
     /// </summary>
     /// <returns>True if the result was stored.</returns>
     public bool TryStore(LocalFlight flight, Action store)

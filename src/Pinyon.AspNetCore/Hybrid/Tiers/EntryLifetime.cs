@@ -63,8 +63,9 @@ internal readonly record struct EntryLifetime(
     }
 
     /// <summary>
-    /// Returns the lifetime with which an expired entry is stored again after its factory has failed. The entry counts
-    /// as fresh for the fail-safe throttle duration, and the time of its final removal is unchanged.
+    /// Returns the lifetime with which fail-safe stores an expired value again after the factory has failed. The value
+    /// counts as fresh for <see cref="PinyonEntryOptions.FailSafeThrottleDuration"/>, so that the factory is not
+    /// retried during that time. The time of the entry's final removal is unchanged.
     /// </summary>
     public static EntryLifetime ForFailSafe(EntryReloadInfo reloadInfo, long remaining, PinyonEntryOptions options)
     {

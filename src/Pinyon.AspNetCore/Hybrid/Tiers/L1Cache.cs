@@ -12,7 +12,7 @@ internal sealed class L1Cache
     // entry whose flag is not set. Entries that are read only once are evicted quickly, so a scan does not flush the
     // cache.
 
-    /// <summary>Limits the size of a single entry to the cache's byte limit divided by this number.</summary>
+    /// <summary>Limits a single entry to a quarter of the L1 cache's maximum size in bytes.</summary>
     private const int MaxEntrySizeDivisor = 4;
 
     private readonly ConcurrentDictionary<string, L1Entry> _entries = new(StringComparer.Ordinal);
@@ -101,8 +101,8 @@ internal sealed class L1Cache
     }
 
     /// <summary>
-    /// Removes all entries whose time in the L1 cache has elapsed, and all local-only entries that have been
-    /// invalidated by a tag or a clear.
+    /// Removes all entries whose time in the L1 cache has elapsed. Also removes entries that were never written to the
+    /// cluster, if their tag or the whole cache has been invalidated.
     /// </summary>
     public void Sweep(long now)
     {
@@ -121,8 +121,8 @@ internal sealed class L1Cache
 
     private string EvictLocked()
     {
-        // Limit the scan to one full pass over the entries. Concurrent readers keep setting the visited flags, so the
-        // scan might otherwise never end.
+        // Search for an entry whose visited flag is not set, but stop after one full pass. Concurrent readers keep
+        // setting the flags, so the search might otherwise never end.
         _hand ??= _evictionOrder.First!;
         for (int remaining = _evictionOrder.Count; remaining > 0 && _hand.Value.IsVisited; remaining--)
         {

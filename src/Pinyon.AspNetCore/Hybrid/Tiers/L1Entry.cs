@@ -69,19 +69,21 @@ internal abstract class L1Entry
     public long RetainedUntil { get; }
 
     /// <summary>
-    /// The entry's version in the cluster or, for a local-only entry, a version from this node's hybrid logical clock.
+    /// The version (write timestamp) that the key's owner assigned to the entry. An entry that was not written to the
+    /// cluster has a version from this node's hybrid logical clock instead.
     /// </summary>
     public ulong Version { get; set; }
 
     /// <summary>
-    /// The CRC-32C checksum of the serialized payload. It is compared together with <see cref="Version"/>, because the
-    /// two sides of a network partition can assign the same version to different values.
+    /// The CRC-32C checksum of the serialized value and its header. The key's owner compares both the checksum and
+    /// <see cref="Version"/> to confirm that this entry is up to date. The version alone is not enough, because the two
+    /// sides of a network partition can assign the same version to different values.
     /// </summary>
     public uint Checksum { get; init; }
 
     /// <summary>
-    /// The tag state of an entry that exists only in this instance's L1 cache, or null if the entry was written to the
-    /// cluster.
+    /// For an entry that exists only in this instance's L1 cache, the object that checks whether the entry's tags or
+    /// the whole cache have been invalidated. Null if the entry was written to the cluster.
     /// </summary>
     public LocalOnlyEntryValidator? LocalOnly { get; set; }
 

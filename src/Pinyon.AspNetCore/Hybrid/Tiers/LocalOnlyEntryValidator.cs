@@ -3,16 +3,21 @@ using Pinyon.Entries;
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
 /// <summary>
-/// Checks whether an entry that exists only in this instance's L1 cache has been invalidated by a tag or a clear. Every
-/// member receives the invalidation watermarks, so the check needs no request to another node.
+/// Checks whether an entry that exists only in this instance's L1 cache has been invalidated, by a removal of one of
+/// its tags or by a clear of the whole cache. Every member is told about these invalidations, so the check needs no
+/// request to another node.
 /// </summary>
 /// <param name="tags">The entry's tags, encoded as a <see cref="TagList"/>.</param>
-/// <param name="watermarks">The invalidation watermarks of the cache group.</param>
+/// <param name="watermarks">
+/// The versions up to which the cache group and each of its tags have been invalidated.
+/// </param>
 /// <param name="checkedAt">The time at which the entry was created, in milliseconds on the node's clock.</param>
 internal sealed class LocalOnlyEntryValidator(byte[] tags, InvalidationWatermarks watermarks, long checkedAt)
 {
-    // A tag's watermark is discarded after the tombstone lifetime. The periodic sweep of the L1 cache checks each entry
-    // far more often than that. An entry that was not checked in time is treated as invalidated.
+    // The number of invalidations that had occurred at the last full check of the entry, and the time of that check.
+    // The time is needed because the record of a tag's invalidation is discarded after ten minutes. An entry that went
+    // unchecked for that long may have missed one, and counts as invalid. The periodic sweep of the L1 cache normally
+    // prevents this.
 
     private long _lastWatermarkChanges = -1;
     private long _checkedAt = checkedAt;

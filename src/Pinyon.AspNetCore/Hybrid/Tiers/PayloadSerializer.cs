@@ -59,7 +59,8 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
     {
         try
         {
-            // Serialization is skipped for an immutable object that is stored only in L1 and has an explicit size.
+            // Decide whether the value must be serialized. It need not be if it is immutable (no copies are needed), is
+            // not written to the cluster, and has an explicit LocalSize (its size need not be measured).
             ValueCodec<T> codec = codecs.GetCodec<T>();
             bool isShared = value is null || codec.CloneStrategy is CloneStrategy.SameInstance;
             bool needsSerialization =

@@ -60,14 +60,16 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         catch (CacheException exception)
         {
             events.Report(HybridCacheEventKind.ClusterFailed, call.KeyText, call.Tags, exception);
-            // Do not return the unconfirmed L1 entry, because the key may have been removed in the cluster.
+            // Report a miss even if the L1 cache has an entry. The key's owner could not confirm that entry, and the
+            // key may have been removed in the cluster.
             return Miss<T>(version: 0) with { Kind = HybridCacheEventKind.ClusterFailed };
         }
     }
 
     /// <summary>
-    /// Stores an entry that this instance has written in the L1 cache, or removes the key from L1 if the call disables
-    /// L1 writes. The entry is served only after the key's owner has confirmed its version.
+    /// Puts an entry that this instance has just written into the L1 cache. If the call disables L1 writes, removes the
+    /// key from L1 instead. Reads use the new L1 entry only after the key's owner has confirmed that it is still the
+    /// latest version.
     /// </summary>
     public void StoreInL1(HybridCall call, L1Entry entry, ulong version)
     {
@@ -77,8 +79,8 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     }
 
     /// <summary>
-    /// Stores an entry that is not written to the cluster in the L1 cache, together with its tags so that tag
-    /// invalidation still applies to it.
+    /// Stores an entry only in the in-process (L1) cache, without writing it to the cluster. The entry's tags are
+    /// recorded, so that removing one of the tags still invalidates the entry.
     /// </summary>
     public void StoreLocalOnly(HybridCall call, L1Entry entry, in EntryLifetime lifetime, ulong version)
     {
@@ -110,8 +112,8 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
             return ReadEntry(l1Entry, HybridCacheEventKind.Hit, now);
         }
 
-        // A local-only value may have been stored while the reply was in transit. If it has not expired, it takes
-        // precedence over the cluster's value.
+        // Prefer an unexpired value that exists only in this instance's L1 cache over the value from the cluster. Such
+        // a value may have been stored while the owner's reply was in transit.
         bool hasLocalOnlyEntry = l1Entry is { LocalOnly: not null } && l1Entry.IsCurrent(now);
         bool hasClusterValue = result.Status is PeerStatus.Found && call.ReadsCluster;
         bool prefersLocalValue = hasLocalOnlyEntry && now < l1Entry!.ExpiresAt;

@@ -42,9 +42,10 @@ internal sealed class TypedL1Entry<T>(
     }
 
     /// <summary>
-    /// Gets the value for one caller, copying it if the type is mutable, and marks the entry as visited for eviction.
+    /// Gets the value for one caller, copying it if the type is mutable. Also marks the entry as recently read, which
+    /// delays its eviction.
     /// </summary>
-    /// <returns>False if the serializer threw, although it deserialized the same bytes successfully before.</returns>
+    /// <returns>False if deserializing the copy threw an exception.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool TryRead(out T value)
     {
@@ -62,8 +63,8 @@ internal sealed class TypedL1Entry<T>(
         }
         catch (Exception)
         {
-            // The caller fetches the entry from the cluster again, and reports the error if deserialization also fails
-            // then.
+            // Treat a failed copy as a miss, without reporting it. The caller then fetches the entry from the cluster
+            // again, and reports the error if that deserialization also fails.
             return false;
         }
     }
