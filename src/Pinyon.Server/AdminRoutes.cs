@@ -7,7 +7,8 @@ using Pinyon.Server.Telemetry;
 namespace Pinyon.Server;
 
 /// <summary>
-/// The administrative HTTP routes: health, statistics, key explanation, graceful leave, metrics and the dashboard.
+/// The administrative HTTP routes: health, statistics, diagnostics for a single key, leaving the cluster, metrics and
+/// the dashboard.
 /// </summary>
 /// <param name="node">The node that the routes report on.</param>
 /// <param name="keyspaces">The node's cache groups by name.</param>

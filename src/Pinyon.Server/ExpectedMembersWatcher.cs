@@ -3,8 +3,8 @@ using Pinyon.Server.Configuration;
 namespace Pinyon.Server;
 
 /// <summary>
-/// Logs a message once all expected members have joined the cluster. The message has springcache's exact wording,
-/// because scripts written for springcache wait for it.
+/// Logs a message once all members that the configuration expects have joined the cluster. This is for compatibility
+/// with springcache, another cache server: scripts written for it wait for this exact message.
 /// </summary>
 internal sealed partial class ExpectedMembersWatcher(
     PinyonNode node, ServerOptions options, ILogger<ExpectedMembersWatcher> logger)

@@ -69,7 +69,8 @@ internal sealed class HeapTrimmer(TimeProvider time) : IHostedService, IDisposab
         _lastCpuTime = cpuTime;
         if (!isQuiet || (isBusy && ++_postponements < MaxPostponements)) return;
         _postponements = 0;
-        // Decay the baseline, because the heap size measured after the last collection may have been a short peak.
+        // Halve the remembered heap size from the last forced collection. That size may have been a short peak, and
+        // would otherwise keep the threshold for the next collection too high forever.
         _baselineBytes /= 2;
         if (GetHeapSize() < MinHeapBytes + (2 * _baselineBytes)) return;
         GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);

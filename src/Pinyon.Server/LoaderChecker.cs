@@ -86,7 +86,8 @@ internal sealed partial class LoaderChecker(
         }
         catch (Exception) when (!load.IsCompleted)
         {
-            // The process may exit next, so wait up to a second for the cancellation to reach the database.
+            // Cancel the unfinished load, and wait up to a second for it to end. The process may exit next, and the
+            // cancellation must reach the database first.
             await Task.WhenAll(loadCancellation.CancelAsync(), load)
                 .WaitAsync(TimeSpan.FromSeconds(1), time, CancellationToken.None)
                 .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);

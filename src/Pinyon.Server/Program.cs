@@ -4,8 +4,8 @@ using Pinyon.Server.Supervision;
 
 OpenFileLimit.Raise();
 
-// .NET looks for certificates in the user's home directory, and throws if a service account has none. Fall back to the
-// root directory.
+// Set HOME to the root directory if it is unset, as for some service accounts. .NET looks for certificates in the home
+// directory, and throws if there is none.
 if (Environment.GetEnvironmentVariable("HOME") is null or "") Environment.SetEnvironmentVariable("HOME", "/");
 ConfigurationResult configuration = ServerOptionsReader.Read(ConfigurationInput.FromProcess(args));
 if (configuration.Text is { } text)

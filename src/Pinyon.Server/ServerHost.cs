@@ -64,8 +64,8 @@ internal static class ServerHost
 
     /// <summary>
     /// Runs the server until it is asked to stop. At shutdown, first migrates the node's entries to other members while
-    /// still serving clients, and only then stops the host, so the host's shutdown timeout does not include the
-    /// migration.
+    /// still serving clients, and then stops the host. The migration therefore does not count against the host's
+    /// shutdown timeout.
     /// </summary>
     /// <returns>The exit code of the process.</returns>
     public static async Task<int> RunAsync(WebApplication app)
@@ -85,8 +85,8 @@ internal static class ServerHost
         }
         catch (OperationCanceledException) when (app.Lifetime.ApplicationStopping.IsCancellationRequested)
         {
-            // Continue with the graceful shutdown. Even if the stop request came during startup, the node may already
-            // have imported entries from other members.
+            // Ignore the cancellation and continue with the graceful shutdown below. Even if the stop request came
+            // during startup, the node may already have imported entries that it must migrate back.
         }
 
         await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, app.Lifetime.ApplicationStopping)
@@ -143,7 +143,8 @@ internal static class ServerHost
         services.AddSingleton(time);
         services.Configure<HostOptions>(host => host.ShutdownTimeout = options.DrainTimeout);
         services.AddSingleton<ServerGroups>();
-        // Register before the node, so that warnings are logged before the node's startup, which can take seconds.
+        // Register LifetimeLog before the node, so that it logs the configuration warnings first. Hosted services start
+        // in order of registration, and the node's startup can take seconds.
         services.AddHostedService<LifetimeLog>();
         AddNode(services, options, time);
         services.AddSingleton(provider => new TokenAuthenticator(
@@ -188,11 +189,12 @@ internal static class ServerHost
     {
         logging.SetMinimumLevel(options.LogLevel);
         logging.AddFilter("Microsoft", LogLevel.Warning);
-        // At lower levels, gRPC logs a stack trace for every call that a member cancels.
+        // Log only warnings and errors from gRPC. At lower levels, it logs a stack trace for every call that a member
+        // cancels.
         logging.AddFilter("Grpc", LogLevel.Warning);
 
-        // Turn this category off completely. At Information it logs every request, and at any other level it still
-        // creates an activity and a logging scope per request.
+        // Turn off ASP.NET Core's request logging completely. At Information it logs every request, and at any level
+        // other than None it still creates an activity and a logging scope per request.
         logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
         AddConsole(logging, options.LogsJson);
         if (options.Otlp is { } otlp) OtlpExportService.Add(logging, otlp, options.Node.Name);

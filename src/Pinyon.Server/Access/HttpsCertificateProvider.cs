@@ -13,8 +13,8 @@ namespace Pinyon.Server.Access;
 /// </summary>
 internal sealed class HttpsCertificateProvider : IDisposable
 {
-    // TLS 1.2 remains enabled for .NET clients on older, still supported versions of Windows. OpenSSL has had TLS 1.3
-    // since 2018, but Windows has it only since Windows 11 and Server 2022.
+    // Allow TLS 1.2 as well as TLS 1.3, so that .NET clients on older, still supported versions of Windows can connect.
+    // Windows has TLS 1.3 only since Windows 11 and Server 2022.
 #pragma warning disable CA5398
     private const SslProtocols Protocols = SslProtocols.Tls12 | SslProtocols.Tls13;
 #pragma warning restore CA5398

@@ -3,7 +3,9 @@ using System.Security.Cryptography;
 
 namespace Pinyon.Server.Access;
 
-/// <summary>Generates the cluster's shared secret, in a file in a directory that all members can access.</summary>
+/// <summary>
+/// Generates the secret with which members authenticate each other, and writes it to a file that all members share.
+/// </summary>
 /// <remarks>
 /// Several members can start at the same time. Each writes its secret to a temporary file, and then tries to give that
 /// file the final name atomically; the first one wins. No member can therefore read a partly written secret, or a
@@ -45,8 +47,9 @@ internal static partial class SecretFileGenerator
         file.WriteLine(RandomNumberGenerator.GetHexString(SecretHexDigits, lowercase: true));
     }
 
-    // Give the temporary file its final name without overwriting an existing file. On Unix this needs a hard link,
-    // because File.Move checks and renames in two steps and could replace another member's file.
+    // Gives the temporary file its final name, and throws if a file with that name exists. On Unix this creates a hard
+    // link, because File.Move checks and renames in two steps and could overwrite a secret that another member has just
+    // written.
     private static void Publish(string tempPath, string path)
     {
         if (OperatingSystem.IsWindows()) File.Move(tempPath, path);

@@ -29,7 +29,8 @@ internal sealed record ExplainReport
     public required bool Hot { get; init; }
 
     /// <summary>
-    /// The names of the members that hold a read lease for the key, and may therefore serve it from their near cache.
+    /// The names of the members that the key's owner currently allows to serve the key from their local near cache (the
+    /// holders of a read lease).
     /// </summary>
     public required IReadOnlyList<string> LeaseHolders { get; init; }
 

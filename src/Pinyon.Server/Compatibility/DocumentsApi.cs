@@ -7,8 +7,8 @@ using Pinyon.Server.Http.Responses;
 namespace Pinyon.Server.Compatibility;
 
 /// <summary>
-/// The HTTP API that is compatible with LRUcache. <c>POST /</c> stores a JSON object under the value of its <c>key</c>
-/// field and echoes the object. <c>GET /?key={key}</c> returns the stored object.
+/// An HTTP API for clients of LRUcache, another cache server. <c>POST /</c> stores a JSON object under the value of its
+/// <c>key</c> field and echoes the object. <c>GET /?key={key}</c> returns the stored object.
 /// </summary>
 internal sealed class DocumentsApi(Keyspace keyspace, RequestBodyReader bodies, StreamingResponse streaming)
 {

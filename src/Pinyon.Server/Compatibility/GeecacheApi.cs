@@ -4,8 +4,8 @@ using Pinyon.Server.Http.Responses;
 namespace Pinyon.Server.Compatibility;
 
 /// <summary>
-/// The HTTP API that is compatible with GeeCache. It returns raw values, either through the client endpoint <c>/api</c>
-/// or through the path that GeeCache nodes use to call each other.
+/// An HTTP API for clients of GeeCache, another cache server. It returns raw values, either through the client endpoint
+/// <c>/api</c> or through the path that GeeCache nodes use to call each other.
 /// </summary>
 /// <param name="apiKeyspace">The cache group for requests that do not name a group.</param>
 /// <param name="keyspaces">The node's cache groups by name.</param>

@@ -68,8 +68,8 @@ internal static class JsonBodyParser
         }
         catch (InvalidOperationException)
         {
-            // The string contains an unpaired surrogate escape such as \ud800, which is valid JSON but not valid
-            // Unicode.
+            // Reject the string. It contains an unpaired surrogate escape such as \ud800, which is valid JSON but not
+            // valid Unicode.
             return false;
         }
     }

@@ -4,7 +4,8 @@ using Pinyon.Server.Http.Responses;
 namespace Pinyon.Server.Compatibility;
 
 /// <summary>
-/// The HTTP API that is compatible with the Python cache. It is read-only, and returns values as plain text.
+/// An HTTP API for clients of another cache server, which this project calls "the Python cache". The API is read-only,
+/// and returns values as plain text.
 /// </summary>
 /// <param name="keyspaces">The node's cache groups by name.</param>
 /// <param name="streaming">Streams large values to the client.</param>

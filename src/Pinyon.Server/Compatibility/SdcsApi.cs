@@ -5,9 +5,9 @@ using Pinyon.Server.Http.Responses;
 namespace Pinyon.Server.Compatibility;
 
 /// <summary>
-/// The HTTP API that is compatible with SDCS. <c>POST /</c> stores each field of a JSON object as an entry. <c>GET
-/// /{key}</c> returns an entry as a JSON object with one field. <c>DELETE /{key}</c> removes an entry and returns the
-/// number of entries removed.
+/// An HTTP API for clients of SDCS, another cache server. <c>POST /</c> stores each field of a JSON object as an entry.
+/// <c>GET /{key}</c> returns an entry as a JSON object with one field. <c>DELETE /{key}</c> removes an entry and
+/// returns the number of entries removed.
 /// </summary>
 internal sealed class SdcsApi(Keyspace keyspace, RequestBodyReader bodies, StreamingResponse streaming)
 {

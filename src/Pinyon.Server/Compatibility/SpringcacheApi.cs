@@ -7,15 +7,16 @@ using Pinyon.Server.Http.Responses;
 namespace Pinyon.Server.Compatibility;
 
 /// <summary>
-/// The HTTP API that is compatible with springcache. Its endpoints accept any HTTP method, and read their parameters
-/// from the form body or the query string.
+/// An HTTP API for clients of springcache, another cache server. Its endpoints accept any HTTP method, and read their
+/// parameters from the form body or the query string.
 /// </summary>
 internal sealed class SpringcacheApi(
     Keyspace keyspace, MemberList members, RequestBodyReader bodies, StreamingResponse streaming)
 {
     private const int MaxExpireMinutes = 3 * 24 * 60;
 
-    // These error messages keep springcache's original language and spelling, because its clients may compare them.
+    // These error messages are exactly those of springcache, the cache server that this API imitates, including their
+    // language and spelling mistakes. Its clients may compare the text.
     private const string BadExpire = "请正确设置超时时间\"expire\"，单位：分钟";
     private const string ExpireOutOfRange = "过期时间设置有误，单位是分钟，最长过期时间不超过4320分钟（3天）";
     private const string BadHot = "Invaild Param \"hot\" ";
@@ -41,16 +42,16 @@ internal sealed class SpringcacheApi(
             return;
         }
 
-        // With a time to live of zero, the new value expires immediately but must still replace the old one, so delete
-        // the key.
+        // If the time to live is zero, delete the key instead of storing the value. The new value would expire
+        // immediately, but the old value must still disappear.
         if (value.TimeToLive == TimeSpan.Zero) await keyspace.DeleteAsync(key, context.RequestAborted);
         else await keyspace.SetAsync(key, value, context.RequestAborted);
         await HttpResponses.WriteLineAsync(context, "done");
     }
 
     /// <summary>
-    /// Handles <c>/setpeer</c>, which pings the member named by the <c>peer</c> parameter immediately instead of
-    /// waiting up to a second for the next probe.
+    /// Handles <c>/setpeer</c>, which immediately pings the member named by the <c>peer</c> parameter. Without this
+    /// request, the node can take up to a second to notice that the member is reachable.
     /// </summary>
     public async Task SetPeerAsync(HttpContext context)
     {

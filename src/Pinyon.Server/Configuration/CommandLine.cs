@@ -14,12 +14,18 @@ internal static class CommandLine
     private static readonly string[] Flags =
         [.. Settings.All.Select(setting => setting.Flag), Help, HelpAll, Version, Health, NewToken];
 
-    /// <summary>The flags of the imitated caches. Those are Go programs, which accept one hyphen or two.</summary>
+    /// <summary>
+    /// The flags that the server accepts for compatibility with other cache servers. They may also be written with a
+    /// single hyphen (<c>-port</c>), as is usual for Go programs.
+    /// </summary>
     private static readonly string[] GoFlags = [.. Settings.OfOtherCaches.Select(row => row.Flag), "--name", "--etcd"];
 
-    /// <summary>Returns the value, or null, of each occurrence of each flag.</summary>
+    /// <summary>
+    /// Splits the command line into flags, and returns their values by flag. A flag has one value for each time that it
+    /// occurs, and that value is null if none was given.
+    /// </summary>
     /// <param name="arguments">The command line. A flag's value follows an equals sign or is the next argument.</param>
-    /// <param name="errors">Receives an error for each unknown flag and each stray value.</param>
+    /// <param name="errors">Receives an error for each unknown flag, and for each value that follows no flag.</param>
     public static ILookup<string, string?> Parse(IReadOnlyList<string> arguments, List<string> errors)
     {
         List<(string Flag, string? Value)> given = [];

@@ -4,14 +4,21 @@ using Pinyon.Server.Loaders;
 
 namespace Pinyon.Server.Configuration;
 
-/// <summary>The paths and the group of the HTTP compatibility APIs.</summary>
+/// <summary>
+/// The settings of the HTTP APIs that imitate other cache servers: their URL paths, and the cache group that they use.
+/// </summary>
 /// <param name="Root">The API that serves every path that belongs to no other API.</param>
-/// <param name="ApiGroup">The group for GeeCache's and springcache's <c>/api</c>, whose requests name no group.</param>
+/// <param name="ApiGroup">
+/// The cache group for GeeCache's and springcache's <c>/api</c>, whose requests name no group.
+/// </param>
 /// <param name="GeecachePath">The prefix of GeeCache's <c>GROUP/KEY</c> paths, such as <c>_geecache/</c>.</param>
 /// <param name="PythonPath">The prefix of the Python cache's <c>GROUP/KEY</c> paths, such as <c>cache/</c>.</param>
 internal sealed record CompatibilityApiOptions(RootApi Root, string ApiGroup, string GeecachePath, string PythonPath)
 {
-    /// <summary>The prefixes of the built-in routes. A test compares this list with the route table.</summary>
+    /// <summary>
+    /// The path prefixes of the server's built-in routes, with which a configured prefix must not overlap. A test
+    /// checks that this list matches the route table.
+    /// </summary>
     private static readonly string[] ReservedPrefixes =
         ["healthz/", "ui/", "explainz/", "sdcs/", "gee/", "_geecache/", "cache/", "documents/", "spring/", "api/"];
 

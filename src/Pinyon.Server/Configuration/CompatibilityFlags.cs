@@ -6,15 +6,21 @@ using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.Server.Configuration;
 
-/// <summary>Translates the flags of the caches that Pinyon imitates into Pinyon's own settings.</summary>
+/// <summary>
+/// Translates the command-line flags of other cache servers (LRUcache, GeeCache, springcache and the Python cache) into
+/// Pinyon's own settings, so that Pinyon can be started with their command lines.
+/// </summary>
 /// <remarks>
-/// Four of those caches have a <c>--port</c> flag, with three different meanings, so the other flags determine which
-/// cache is meant. The rest of the server sees only the translated settings.
+/// All four have a <c>--port</c> flag, with three different meanings, so the other flags determine which cache server
+/// is meant. The rest of Pinyon sees only the translated settings.
 /// </remarks>
 internal sealed class CompatibilityFlags(
     SettingSources settings, ConfigurationInput input, List<string> errors, List<string> warnings)
 {
-    /// <summary>The peer port is the HTTP port minus this offset, as in LRUcache.</summary>
+    /// <summary>
+    /// When the server is started with another cache server's <c>--port</c> flag, its peer port is the HTTP port minus
+    /// this offset. LRUcache uses the same rule.
+    /// </summary>
     private const int PeerPortOffset = 100;
 
     private const int ApiPort = 9999;
@@ -29,10 +35,16 @@ internal sealed class CompatibilityFlags(
     private readonly List<string> _implied = [];
     private string _cache = "";
 
-    /// <summary>The member names from springcache's <c>--peer</c> flag.</summary>
+    /// <summary>
+    /// The names of the members that are expected to join the cluster. They come from the <c>--peer</c> flag, which
+    /// exists for compatibility with springcache.
+    /// </summary>
     public IReadOnlyList<string> ExpectedMembers { get; private set; } = [];
 
-    /// <summary>A log message that lists the implied settings, or null if no flag was translated.</summary>
+    /// <summary>
+    /// A log message that lists the Pinyon settings into which another cache server's command-line flags were
+    /// translated, or null if no such flags were given.
+    /// </summary>
     public string? Translation =>
         _implied.Count > 0 ? $"The flags of {_cache} stand for: {string.Join(' ', _implied)}" : null;
 
@@ -69,7 +81,8 @@ internal sealed class CompatibilityFlags(
     {
         SelectCache("GeeCache", "--ip", "--regport");
         ListenAt(IPAddress.Loopback, port);
-        Imply("--root-api", "documents");   // the node may be an LRUcache node that happens to use a GeeCache port
+        // Serve LRUcache's API at / too, because this may be an LRUcache command line that uses a GeeCache port.
+        Imply("--root-api", "documents");
         Imply("--demo", "on");
         bool hasApi = settings.Read("--api", text => Switch(text switch { "1" => "on", "0" => "off", _ => text }));
         if (hasApi) Imply("--api-port", $"{ApiPort}", "--api");
@@ -83,7 +96,10 @@ internal sealed class CompatibilityFlags(
         ListenAt(settings.Read("--address", ParseIPAddress, IPAddress.Loopback), port);
     }
 
-    /// <summary>Translates springcache's flags. The errors use the original's wording, which scripts match.</summary>
+    /// <summary>
+    /// Translates the command-line flags of springcache, another cache server, into Pinyon's settings. The error
+    /// messages keep springcache's wording, because existing scripts search for it.
+    /// </summary>
     private void TranslateSpringcache(int port)
     {
         SelectCache("springcache", "--ip", "--regport", "--api", "--address");
@@ -117,8 +133,9 @@ internal sealed class CompatibilityFlags(
     }
 
     /// <summary>
-    /// Advertises <paramref name="own"/> and listens on all interfaces, because the address may belong to the
-    /// container's host. A loopback address listens only on loopback.
+    /// Configures the node to advertise <paramref name="own"/> to other members, but to listen on all interfaces.
+    /// Inside a container, <paramref name="own"/> may be the host's address, which the node cannot bind. If
+    /// <paramref name="own"/> is a loopback address, the node listens only on loopback.
     /// </summary>
     private void AdvertiseAt(HostPort own)
     {
@@ -131,7 +148,11 @@ internal sealed class CompatibilityFlags(
         AllowInsecurePeers();
     }
 
-    /// <summary>Records which cache is imitated, and rejects the flags that belong only to other caches.</summary>
+    /// <summary>
+    /// Records the name of the other cache server, such as GeeCache, whose command-line flags are being translated.
+    /// Reports an error for each of <paramref name="foreignFlags"/> that was given, because those flags belong to a
+    /// different cache server.
+    /// </summary>
     private void SelectCache(string cache, params string[] foreignFlags)
     {
         _cache = cache;
@@ -139,7 +160,10 @@ internal sealed class CompatibilityFlags(
             .Select(flag => $"{flag} is not a flag of {cache}; give the flags of one cache, and any of Pinyon's own."));
     }
 
-    /// <summary>Sets the node's endpoints, and also its name, because these caches identify nodes by address.</summary>
+    /// <summary>
+    /// Sets the node's HTTP and peer endpoints from another cache server's address and port flags. Also derives the
+    /// node's name from the address and port, because those cache servers have no node names.
+    /// </summary>
     private void ListenAt(IPAddress address, int port)
     {
         BindAddress peer = GetPeerEndpoint(address, port);
@@ -148,7 +172,8 @@ internal sealed class CompatibilityFlags(
         Imply("--http", $"{new BindAddress(address, port)}", "--port", "--ip", "--address");
         if (!Imply("--peer-listen", $"{peer}", "--port", "--ip", "--address")) return;
 
-        // If the machine has no unique address, advertise loopback, so that nodes on this machine can still join.
+        // If the node listens on all interfaces and the machine has several addresses or none, advertise the loopback
+        // address. Nodes on the same machine can then still join.
         bool isAmbiguous =
             peer.IsWildcard && OwnAddress.FindSingle(input.OwnAddresses(), address.AddressFamily) is null;
         if (isAmbiguous && !HasMembershipProvider) Imply("--advertise", $"{peer.ToHostPort()}");
@@ -156,8 +181,9 @@ internal sealed class CompatibilityFlags(
     }
 
     /// <summary>
-    /// Implies <c>--insecure-peers</c>, but only if the node is open to every client anyway. Otherwise an attacker
-    /// could bypass the client tokens by joining as a member.
+    /// Turns on <c>--insecure-peers</c>, which lets any machine join the cluster without authentication, but only if
+    /// the node is open to every HTTP client anyway. If client access is restricted, an attacker could bypass that
+    /// restriction by joining as a member.
     /// </summary>
     private void AllowInsecurePeers()
     {

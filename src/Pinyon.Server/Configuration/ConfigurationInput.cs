@@ -17,10 +17,16 @@ internal sealed record ConfigurationInput
 
     public required string HostName { get; init; }
 
-    /// <summary>The bytes of memory available for entries and large messages together.</summary>
+    /// <summary>
+    /// The memory in bytes that is available now. The node's budgets for cache entries and large messages must fit into
+    /// it together.
+    /// </summary>
     public required long AvailableMemory { get; init; }
 
-    /// <summary>The bytes that would be available without other processes. Used by <c>--check</c>.</summary>
+    /// <summary>
+    /// The memory in bytes that would be available if no other process were running. <c>--check</c> validates the
+    /// memory settings against this value, because a running node may already occupy the memory.
+    /// </summary>
     public required long TotalMemory { get; init; }
 
     /// <summary>The limit of open files and sockets for the process (<c>ulimit -n</c>).</summary>

@@ -2,13 +2,19 @@ using System.Collections.Immutable;
 
 namespace Pinyon.Server.Configuration;
 
-/// <summary>The outcome of reading the configuration: text to print, a health URL, options, or errors.</summary>
+/// <summary>
+/// The result of reading the server's configuration, which determines what the process does next: print a text such as
+/// the help, request a health URL, start a node, or print errors.
+/// </summary>
 internal sealed class ConfigurationResult
 {
     /// <summary>The output of <c>--help</c> or a similar flag. The process prints it and exits with code 0.</summary>
     public string? Text { get; init; }
 
-    /// <summary>An addition to <see cref="Text"/> for standard error, so that redirected output omits it.</summary>
+    /// <summary>
+    /// A message that is printed to standard error along with <see cref="Text"/>, or null. It stays out of the file
+    /// when standard output is redirected.
+    /// </summary>
     public string? Note { get; init; }
 
     /// <summary>The URL that <c>--health</c> requests, or null without that flag.</summary>

@@ -9,8 +9,13 @@ using static Pinyon.AspNetCore.Configuration.GroupList;
 
 namespace Pinyon.Server.Configuration;
 
-/// <summary>A group from the server's configuration, and the origin from which it loads missing keys.</summary>
-/// <remarks>A password may be pasted into the wrong option, so errors never repeat text that may contain one.</remarks>
+/// <summary>
+/// A cache group from the server's configuration, and the origin (a web server, directory or database) from which it
+/// loads missing keys.
+/// </summary>
+/// <remarks>
+/// Error messages never quote a value that may contain a password, because a user may paste one into the wrong option.
+/// </remarks>
 internal sealed partial class ConfiguredGroup
 {
     public const string OriginForm =
@@ -18,13 +23,19 @@ internal sealed partial class ConfiguredGroup
 
     public const long DefaultMaxValueBytes = 16 << 20;
 
-    /// <summary>The default limit of concurrent loads from a database. PostgreSQL allows 100 connections.</summary>
+    /// <summary>
+    /// The default maximum number of concurrent loads from a database. It is low because each load needs a connection,
+    /// and PostgreSQL allows only 100 connections by default.
+    /// </summary>
     public const int DefaultSqlLoads = 16;
 
     private string _query = "";
     private string _connection = "";
 
-    /// <summary>Reads the origin settings from a group's section. The shared binder reads the other keys.</summary>
+    /// <summary>
+    /// Reads the settings that describe a cache group's origin, such as <c>From</c> and <c>Query</c>, from the group's
+    /// configuration section. <see cref="PinyonOptionsBinder"/> reads the group's other settings.
+    /// </summary>
     public ConfiguredGroup(SettingReader reader, GroupOptions options)
     {
         Options = options;
@@ -39,13 +50,17 @@ internal sealed partial class ConfiguredGroup
         if (Database is not null) options.MaxConcurrentLoads = DefaultSqlLoads;
         if (isOriginValid) ValidateDatabase();
 
-        // Some options are valid only with a loader. ServerGroups replaces this placeholder with the real loader.
+        // If the group has an origin, set a placeholder loader, so that validation accepts the options that require a
+        // loader. ServerGroups later replaces the placeholder with the real loader.
         if (reader.Find("From") is not null) options.Loader = (_, _, _) => new(LoadResult.NotFound);
     }
 
     public GroupOptions Options { get; }
 
-    /// <summary>Reads the group's configuration section; used to name the source of an invalid option.</summary>
+    /// <summary>
+    /// The reader of the cache group's configuration section. Error messages use it to say where an invalid option was
+    /// set.
+    /// </summary>
     public SettingReader Reader { get; }
 
     /// <summary>The URL template if values are loaded over HTTP, or null.</summary>
@@ -108,7 +123,10 @@ internal sealed partial class ConfiguredGroup
         return Parsed<string>.Valid(text);
     }
 
-    /// <summary>Checks that the origin, query and connection string fit together, without connecting.</summary>
+    /// <summary>
+    /// Reports errors in the group's database settings, such as a database without a query or a connection string that
+    /// the driver rejects. Does not connect to the database.
+    /// </summary>
     private void ValidateDatabase()
     {
         string[] connectionKeys = ["Connection", "ConnectionFile", "ConnectionEnv"];
@@ -147,7 +165,10 @@ internal sealed partial class ConfiguredGroup
 
     private static Parsed<string> Invalid(string error) => Parsed<string>.Invalid(error);
 
-    /// <summary>Matches <c>@key</c>, and also string literals and comments, so that a key in them is skipped.</summary>
+    /// <summary>
+    /// Matches the <c>@key</c> parameter in an SQL query. Also matches whole string literals and comments, so that an
+    /// <c>@key</c> inside one of them is not matched on its own.
+    /// </summary>
     [GeneratedRegex("""'[^']*'|"[^"]*"|--[^\n]*|/\*.*?\*/|@key\b""", RegexOptions.Singleline, 1000)]
     private static partial Regex SqlTokens();
 }

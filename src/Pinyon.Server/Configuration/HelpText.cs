@@ -6,7 +6,9 @@ namespace Pinyon.Server.Configuration;
 /// <summary>Generates the output of <c>--help</c>, <c>--help-all</c> and <c>--version</c>.</summary>
 internal static class HelpText
 {
-    /// <summary>The hint for an unknown flag or key that resembles no known one.</summary>
+    /// <summary>
+    /// The advice that ends the error message for an unknown flag or key, if there is no similar name to suggest.
+    /// </summary>
     public const string Hint = "--help-all lists them.";
 
     private const int TerminalWidth = 80;

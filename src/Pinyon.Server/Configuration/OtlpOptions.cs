@@ -8,7 +8,10 @@ namespace Pinyon.Server.Configuration;
 /// <param name="TraceSampleRatio">The fraction of requests that start a trace, from 0 to 1.</param>
 internal sealed record OtlpOptions(Uri Collector, bool IsGrpc, double TraceSampleRatio)
 {
-    /// <summary>Reads the flags, which default to OpenTelemetry's variables. Null means no collector.</summary>
+    /// <summary>
+    /// Reads the telemetry export settings from the flags, with the standard <c>OTEL_EXPORTER_OTLP_*</c> environment
+    /// variables as defaults. Returns null if no collector is configured.
+    /// </summary>
     public static OtlpOptions? Read(SettingSources settings, IReadOnlyDictionary<string, string> environment)
     {
         DefaultToVariable("--otlp", "OTEL_EXPORTER_OTLP_ENDPOINT");

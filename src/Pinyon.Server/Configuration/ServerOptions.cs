@@ -9,7 +9,9 @@ internal sealed class ServerOptions
     /// <summary>The options of the cache node, which are the same as in an application that embeds one.</summary>
     public required PinyonOptions Node { get; init; }
 
-    /// <summary>The groups that the configuration names, with their origins.</summary>
+    /// <summary>
+    /// The cache groups that are defined in the configuration, each with the origin from which it loads missing keys.
+    /// </summary>
     public required IReadOnlyList<ConfiguredGroup> Groups { get; init; }
 
     /// <summary>The full path of the members file to watch, or null.</summary>
@@ -18,7 +20,10 @@ internal sealed class ServerOptions
     /// <summary>The content of <see cref="MembersFile"/> at startup, or empty if there is no such file.</summary>
     public required ImmutableArray<Member> InitialMembers { get; init; }
 
-    /// <summary>The member names from springcache's <c>--peer</c>. The node logs when all have joined.</summary>
+    /// <summary>
+    /// The names of the members that are expected to join, from the springcache-compatible <c>--peer</c> flag. The node
+    /// logs a message when all of them have joined.
+    /// </summary>
     public required IReadOnlyList<string> ExpectedMembers { get; init; }
 
     /// <summary>The endpoint for HTTP clients.</summary>

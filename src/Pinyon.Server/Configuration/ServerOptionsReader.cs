@@ -12,8 +12,9 @@ namespace Pinyon.Server.Configuration;
 
 /// <summary>Reads and validates the server's configuration, and collects all errors.</summary>
 /// <remarks>
-/// <see cref="PinyonOptionsBinder"/> and <see cref="PinyonOptionsValidator"/> handle the settings that applications
-/// have too. This class adds the server's own settings, its defaults and its stricter limits.
+/// <see cref="PinyonOptionsBinder"/> and <see cref="PinyonOptionsValidator"/> handle the settings that also exist for a
+/// node that is embedded in an application. This class adds the server's own settings, its defaults and its stricter
+/// limits.
 /// </remarks>
 internal sealed class ServerOptionsReader
 {
@@ -32,7 +33,8 @@ internal sealed class ServerOptionsReader
     {
         _input = input;
 
-        // During a rolling update, any node may be the first to get a new group, so groups are not compared.
+        // Turn off the startup check that the other members have all of this node's cache groups. During a rolling
+        // update that adds a group, this node may be the first to have it.
         _node = new PinyonOptions { Etcd = new EtcdDiscoveryOptions([]), VerifiesClusterGroups = false };
         _errors = _node.ConfigurationErrors;
         _errors.AddRange(errors);
@@ -63,7 +65,10 @@ internal sealed class ServerOptionsReader
         return reader._errors.Count > 0 ? new() { Errors = [.. reader._errors.Distinct()] } : result;
     }
 
-    /// <summary>Returns the health URL. Nothing else is validated: the running node holds the ports.</summary>
+    /// <summary>
+    /// Returns the URL that <c>--health</c> requests from the node that is already running. The other settings are not
+    /// validated, because that node's ports would be reported as in use.
+    /// </summary>
     private Uri? ReadHealthUrl()
     {
         string scheme = _settings.IsGiven("--http-cert") ? "https" : "http";
@@ -72,7 +77,8 @@ internal sealed class ServerOptionsReader
 
     private ServerOptions ReadOptions()
     {
-        // 1. Prepare the settings that the server shares with applications, and bind them.
+        // 1. Bind the settings that a node embedded in an application also has (PinyonOptions), after applying the
+        //    server's defaults and limits to them.
         bool isCheckOnly = _settings.Read("--check", Switch);
         SetMachineDefaults();
         string? membersFile = ReadMembers(out ImmutableArray<Member> initialMembers);
@@ -111,7 +117,8 @@ internal sealed class ServerOptionsReader
             Translation = _compatibility.Translation,
         };
 
-        // 3. Validate the settings together. A check may run beside a node, which already holds the memory and ports.
+        // 3. Validate the settings together. With --check, use the total instead of the free memory and do not
+        //    try to bind the ports, because a running node may already be using both.
         _node.AvailableMemory = isCheckOnly ? _input.TotalMemory : _input.AvailableMemory;
         _node.DescribeOption = DescribeOption;
         _errors.AddRange(PinyonOptionsValidator.FindErrors(_node));
@@ -131,7 +138,10 @@ internal sealed class ServerOptionsReader
         }
     }
 
-    /// <summary>Validates <c>--static</c>, and reads the <c>--members-file</c> as the default member list.</summary>
+    /// <summary>
+    /// Validates the member list of <c>--static</c>. If <c>--members-file</c> is given, reads that file and adds its
+    /// members to the node's options.
+    /// </summary>
     /// <returns>The full path of the members file, or null.</returns>
     private string? ReadMembers(out ImmutableArray<Member> members)
     {
@@ -150,7 +160,10 @@ internal sealed class ServerOptionsReader
         return path;
     }
 
-    /// <summary>Rejects values outside the server's own limits. The binder then skips those settings.</summary>
+    /// <summary>
+    /// Reports errors for node settings that violate the server's limits, which are stricter than the library's.
+    /// Reading a setting validates it, and <see cref="PinyonOptionsBinder"/> later skips the invalid ones.
+    /// </summary>
     private void ApplyServerLimits()
     {
         _settings.Read("--name", StaticList.ParseName);
@@ -168,8 +181,8 @@ internal sealed class ServerOptionsReader
     }
 
     /// <summary>
-    /// Replaces the names of secret, certificate and key files with full paths, and checks that the files can be read.
-    /// The library would otherwise block on a named pipe.
+    /// Replaces the names of secret, certificate and key files with full paths, and checks that each is a readable
+    /// regular file. Without this check, loading the file later would block forever if it is a named pipe.
     /// </summary>
     private void ResolveKeyFiles(bool isCheckOnly)
     {
@@ -202,7 +215,8 @@ internal sealed class ServerOptionsReader
 
     private void ApplyEvictionDefaults(GroupOptions group)
     {
-        // An invalid policy is treated as midpoint-lru, so that the midpoint settings cause no follow-up errors.
+        // If --eviction is invalid, continue with midpoint-lru. Its error has been reported, and with any other policy
+        // the --midpoint-* flags would cause further, misleading errors.
         group.Eviction = _settings.Read("--eviction", EvictionPolicy, Midpoint);
         group.MidpointOldPercent = _settings.Read("--midpoint-old-percent", Percent, group.MidpointOldPercent);
         group.MidpointOldTime = _settings.Read("--midpoint-old-time", Duration, group.MidpointOldTime);
@@ -227,7 +241,10 @@ internal sealed class ServerOptionsReader
         bool IsConfigured(string name) => _groups.Exists(group => group.Options.Name == name);
     }
 
-    /// <summary>Rejects midpoint-lru settings that would have no effect because another policy is selected.</summary>
+    /// <summary>
+    /// Reports an error for each setting of the midpoint-lru eviction policy that would have no effect because another
+    /// policy is selected.
+    /// </summary>
     private void ValidateMidpointSettings()
     {
         bool isMidpointUsed = _settings.Read("--eviction", EvictionPolicy, Midpoint) == Midpoint
@@ -273,7 +290,11 @@ internal sealed class ServerOptionsReader
         }
     }
 
-    /// <summary>Lowers the default connection limit to fit the open-file limit, and rejects a higher value.</summary>
+    /// <summary>
+    /// Returns the maximum number of client connections. If the open-file limit is too low for the default of
+    /// <c>--max-connections</c>, returns a lower number and adds a warning. If it is too low for a value that the user
+    /// has set, reports an error.
+    /// </summary>
     private int ReadMaxConnections()
     {
         const string Flag = "--max-connections";
@@ -297,7 +318,10 @@ internal sealed class ServerOptionsReader
         return available;
     }
 
-    /// <summary>Rejects endpoints that share a port and, if requested, endpoints that cannot be bound.</summary>
+    /// <summary>
+    /// Reports an error if two of the server's endpoints use the same port. If <paramref name="probe"/> is true, also
+    /// reports each endpoint that this process cannot bind.
+    /// </summary>
     private void ValidateListeners(bool probe)
     {
         List<(string Subject, BindAddress Address)> earlier = [];
@@ -318,7 +342,10 @@ internal sealed class ServerOptionsReader
         }
     }
 
-    /// <summary>Names an option of the node or of a group by its flag and source, for the validator's errors.</summary>
+    /// <summary>
+    /// Returns the name by which a validation error refers to an option of the node or of a cache group: its
+    /// command-line flag, and where its value was set.
+    /// </summary>
     private string DescribeOption(string key, string? group)
     {
         if (group is not null)
@@ -329,7 +356,8 @@ internal sealed class ServerOptionsReader
 
         if (key is nameof(PinyonOptions.Members) && !_settings.IsGiven("--static")) key = "MembersFile";
 
-        // A section such as Etcd is described by the flag of its first key.
+        // Find the flag for the option. If the option is a whole configuration section, such as Etcd, use the first
+        // flag in that section (--etcd).
         Setting? setting = Settings.All.FirstOrDefault(each => each.Key == key || each.Key.Split(':')[0] == key);
         return setting is null ? key : _settings.Describe(setting.Flag);
     }

@@ -12,7 +12,10 @@ internal sealed record Setting(string Usage, string Description, string? TradeOf
 
     public string Flag => Usage.Split(' ')[0];
 
-    /// <summary>The key in the <c>Pinyon</c> section. The default is the flag's name in Pascal case.</summary>
+    /// <summary>
+    /// The configuration key that this flag sets, in the <c>Pinyon</c> section. The default is the flag's name in
+    /// Pascal case.
+    /// </summary>
     public string Key
     {
         get => field ?? string.Concat(Flag[2..].Split('-').Select(word => char.ToUpperInvariant(word[0]) + word[1..]));
@@ -26,16 +29,19 @@ internal sealed record Setting(string Usage, string Description, string? TradeOf
     /// <summary>The short description in <c>--help</c>, or null if only <c>--help-all</c> lists the flag.</summary>
     public string? Summary { get; init; }
 
-    /// <summary>The text that is parsed if no source sets the key, or null if there is no fixed default.</summary>
+    /// <summary>The default value, as a user would write it, or null if there is no fixed default.</summary>
     public string? Default { get; init; }
 
-    /// <summary>Describes the default in the documentation.</summary>
+    /// <summary>The description of the default value in the help text and the configuration reference.</summary>
     public string DefaultText { get => field ?? Default ?? (IsSwitch ? "off" : "none"); init; }
 
     /// <summary>The lowest value that the server accepts, as a user would write it.</summary>
     public string? Min { get; init; }
 
-    /// <summary>The highest value that the server accepts, as a user would write it. Requires a minimum.</summary>
+    /// <summary>
+    /// The highest value that the server accepts, as a user would write it. It is checked only if <see cref="Min"/> is
+    /// also set.
+    /// </summary>
     public string? Max { get; init; }
 
     /// <summary>Whether the flag may be given without a value, which means "on".</summary>

@@ -4,10 +4,13 @@ using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Configuration;
 
-/// <summary>Loads the server's configuration sources, and reads settings from them by flag.</summary>
+/// <summary>
+/// Loads the server's configuration sources, and looks up settings in them by the name of their command-line flag.
+/// </summary>
 /// <remarks>
 /// In order of priority, the sources are the command line, the environment, the <c>--config</c> file, the section
-/// <c>Pinyon</c> of appsettings.json, and the defaults. An overridden value is not parsed, but its key must be known.
+/// <c>Pinyon</c> of appsettings.json, and the defaults. Only the highest-priority value of a setting is parsed, but an
+/// unknown key is an error in every source.
 /// </remarks>
 internal sealed class SettingSources
 {
@@ -35,13 +38,18 @@ internal sealed class SettingSources
         Reader = new SettingReader([.. _explicit, _implied, _defaults], errors);
     }
 
-    /// <summary>Reads the settings of all sources by key.</summary>
+    /// <summary>
+    /// The reader for looking up settings by configuration key instead of by flag, across all configuration sources.
+    /// </summary>
     public SettingReader Reader { get; }
 
     /// <summary>Returns true if the user has set any of the flags in any source, even to an invalid value.</summary>
     public bool IsGiven(params string[] flags) => _explicit.Exists(source => HasAny(source, flags));
 
-    /// <summary>Returns the node that holds a flag's effective value, or null if it has none.</summary>
+    /// <summary>
+    /// Returns the setting for a flag from the highest-priority configuration source that sets it, or null if it has no
+    /// value and no default.
+    /// </summary>
     public SettingNode? Find(string flag) => Reader.Find(Settings.Get(flag).Key);
 
     /// <summary>Returns a flag and the source of its value, for the start of an error message.</summary>
@@ -70,10 +78,13 @@ internal sealed class SettingSources
     }
 
     /// <summary>
-    /// Sets a flag to a value that the flags of another cache imply. The value has the priority of the first source
-    /// that sets one of the <paramref name="causes"/>, or else overrides only the default.
+    /// Sets <paramref name="flag"/> to a value that was translated from another cache server's flags, the
+    /// <paramref name="causes"/>. The value is added to the highest-priority configuration source that sets one of the
+    /// causes. If no source does, the value overrides only the default.
     /// </summary>
-    /// <returns>False if a source with at least that priority sets the flag itself.</returns>
+    /// <returns>
+    /// False, without a change, if the user has set <paramref name="flag"/> itself with at least that priority.
+    /// </returns>
     public bool TryImply(string flag, string text, string origin, string[] causes)
     {
         SettingNode source = _explicit.Find(source => HasAny(source, [flag, .. causes])) ?? _implied;
@@ -102,7 +113,7 @@ internal sealed class SettingSources
         var source = new SettingNode("", "");
         foreach ((string variable, string text) in environment.OrderBy(pair => pair.Key, StringComparer.Ordinal))
         {
-            // An empty variable counts as not set, because Compose files pass unset variables on as empty ones.
+            // Skip empty variables, because Docker Compose passes unset variables on as empty ones.
             if (text is "") continue;
             if (!variable.StartsWith(Setting.VariablePrefix, StringComparison.OrdinalIgnoreCase)) continue;
             string key = variable[Setting.VariablePrefix.Length..].Replace("__", ":", StringComparison.Ordinal);
@@ -147,7 +158,10 @@ internal sealed class SettingSources
         }
     }
 
-    /// <summary>Reports unknown and duplicate top-level keys. The binder checks the keys of nested sections.</summary>
+    /// <summary>
+    /// Reports unknown and duplicate top-level keys in one configuration source. The keys of nested sections are
+    /// checked later, when those sections are read.
+    /// </summary>
     private void ValidateKeys(SettingNode source, Func<Setting, string> spell) =>
         _errors.AddRange(source.ValidateKeys([.. Settings.All.Select(setting => setting.Key.Split(':')[0])], unknown =>
         {
@@ -163,7 +177,8 @@ internal sealed class SettingSources
         SettingNode parent = source;
         foreach (string key in keys[..^1])
         {
-            // The second level contains the names of groups, which are compared exactly.
+            // Find or create the section for this key. Top-level keys ignore case, hyphens and underscores. Nested keys
+            // must match exactly, because they can be the names of cache groups.
             bool isTopLevel = parent == source;
             SettingNode? section = parent.Children.Find(child => child.Value is null
                 && (isTopLevel ? SettingNode.KeysEqual(child.Key, key) : child.Key == key));

@@ -26,7 +26,10 @@ internal static class Settings
 
     public static IReadOnlyList<Setting> All { get; } = [.. Sections.SelectMany(section => section.Rows)];
 
-    /// <summary>The flags of the imitated caches, which <see cref="CompatibilityFlags"/> translates.</summary>
+    /// <summary>
+    /// The command-line flags of other cache servers that Pinyon accepts for compatibility.
+    /// <see cref="CompatibilityFlags"/> translates them into Pinyon's own settings.
+    /// </summary>
     public static Setting[] OfOtherCaches =>
     [
         new("--port PORT", "LRUcache, GeeCache (8001 to 8003) and the Python cache: the HTTP port; the peer port is "

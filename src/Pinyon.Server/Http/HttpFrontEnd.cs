@@ -28,8 +28,9 @@ internal sealed partial class HttpFrontEnd(
     /// <summary>Handles one HTTP request, including any exception that its handler throws.</summary>
     public async Task HandleAsync(HttpContext context)
     {
-        // Mark the connection as active until the response is complete, so that it is not evicted for a new connection.
-        // For a request with a body, RequestBodyReader does this once the whole body has arrived.
+        // Mark the connection as active until the response is complete, because at the connection limit idle
+        // connections are closed to admit new ones. For a request with a body, RequestBodyReader does this later, once
+        // the whole body has arrived.
         var permit = context.Features.Get<ClientConnectionLimiter.Permit>();
         if (context.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody is not true) permit?.MarkActive();
         try

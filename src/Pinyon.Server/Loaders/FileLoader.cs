@@ -16,9 +16,9 @@ internal sealed class FileLoader(string directory, long maxBytes)
 
     private readonly string _directory = Path.GetFullPath(directory);
 
-    // The read is deliberately synchronous. On Linux, asynchronous file reads just block thread pool threads instead.
-    // This method runs on one of the group's dedicated load threads, and keeps its permit for as long as a slow disk
-    // takes.
+    // Reads the key's file synchronously, on purpose. This method runs on a dedicated loader thread, so a slow disk
+    // blocks only that thread, and the read keeps counting towards the group's limit on concurrent loads. On Linux, an
+    // asynchronous file read would block a thread pool thread instead.
     public ValueTask<LoadResult> LoadAsync(CacheKey key, LoadContext context, CancellationToken cancellationToken) =>
         ValueTask.FromResult(
             TryResolvePath(key, out string path) ? Load(path, cancellationToken) : LoadResult.NotFound);
@@ -93,6 +93,6 @@ internal sealed class FileLoader(string directory, long maxBytes)
     private static bool IsValidFileName(string part) =>
         part is not ("" or "." or "..") && part.IndexOfAny(Path.GetInvalidFileNameChars()) < 0;
 
-    // Symbolic links are never followed, because they could point outside the root directory.
+    // Returns true for a symbolic link. The loader refuses links, because they could point outside its root directory.
     private static bool IsSymbolicLink(string path) => new FileInfo(path).LinkTarget is not null;
 }

@@ -53,7 +53,8 @@ internal sealed class HttpLoader : IDisposable
             PooledConnectionLifetime = ConnectionLifetime,
             UseCookies = false,
         };
-        // The group's load timeout applies instead of the client's timeout.
+        // Turn off the HttpClient's own timeout. The cache group's load timeout already cancels a slow request through
+        // its cancellation token.
         _client = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
         _client.DefaultRequestHeaders.UserAgent.ParseAdd("pinyon");
     }

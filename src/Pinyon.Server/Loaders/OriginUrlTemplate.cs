@@ -16,7 +16,8 @@ internal sealed class OriginUrlTemplate
     private readonly string _prefix;
     private readonly string _suffix;
 
-    // The text before and after {key} within the same path segment. The prefix is null if {key} is in the query string.
+    // The template's text before and after {key} within the same path segment, used to detect a key that would turn the
+    // segment into "." or "..". The prefix is null if {key} is in the query string.
     private readonly string? _segmentPrefix;
     private readonly string _segmentSuffix;
 

@@ -1,8 +1,8 @@
 namespace Pinyon.Server.Logging;
 
 /// <summary>
-/// Rate-limits the warnings and errors that anyone who can connect to the node can trigger. Logs the first occurrence
-/// of each event ID, and then at most one summary per minute with the number of suppressed messages.
+/// Rate-limits warnings and errors about connections and requests, so that a client cannot flood the log. Logs the
+/// first occurrence of each event ID, and then at most one summary per minute with the number of suppressed messages.
 /// </summary>
 /// <param name="inner">The logger provider that writes the messages.</param>
 /// <param name="time">The clock for the one-minute intervals.</param>
@@ -17,7 +17,8 @@ internal sealed partial class RateLimitedLoggerProvider(ILoggerProvider inner, T
     private static readonly string[] CategoryPrefixes =
         ["Microsoft.AspNetCore", "Grpc", "Pinyon.Peering", "Pinyon.Server.Http"];
 
-    // No lock is needed: the logger factory never calls CreateLogger concurrently.
+    // The rate-limited loggers that must be disposed with this provider. The list needs no lock, because the logger
+    // factory never calls CreateLogger concurrently.
     private readonly List<RateLimitedLogger> _loggers = [];
 
     public ILogger CreateLogger(string categoryName)
@@ -74,8 +75,8 @@ internal sealed partial class RateLimitedLoggerProvider(ILoggerProvider inner, T
             foreach (EventId id in ids)
             {
                 FlushInterval(id);
-                // The first call logs the summary. The second finds no suppressed messages, and disposes the event's
-                // timer.
+                // Flush a second time to dispose the event's timer. The first flush logs the summary of suppressed
+                // messages, and only a flush that finds no such messages disposes the timer.
                 FlushInterval(id);
             }
         }

@@ -77,7 +77,8 @@ internal sealed partial class FileMembership : IMembershipProvider, IDisposable
         }
         catch (Exception exception)
         {
-            // An unhandled exception in a timer callback would terminate the process.
+            // Log the exception instead of throwing it. This method runs in a timer callback, where an unhandled
+            // exception would terminate the process.
             TryLogException(exception);
         }
         finally
@@ -127,7 +128,7 @@ internal sealed partial class FileMembership : IMembershipProvider, IDisposable
         }
         catch (Exception)
         {
-            // The logger itself threw, so there is nowhere to report the error.
+            // Ignore the exception. The logger itself threw it, so there is nowhere to report it.
         }
     }
 

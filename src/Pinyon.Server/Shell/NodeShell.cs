@@ -9,8 +9,8 @@ internal sealed class NodeShell(
 {
     private static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(1);
 
-    // Run on another thread and stop waiting on cancellation. A terminal write blocks while nobody reads the output,
-    // and that must not prevent the server from stopping.
+    // Runs the shell on another thread, and returns on cancellation even if the shell is blocked. A write to the
+    // terminal blocks while nobody reads the output, and that must not prevent the server from stopping.
     public Task RunAsync(CancellationToken cancellationToken) => Task
         .WhenAll(
             Task.Run(() => RunCommandLoopAsync(cancellationToken), cancellationToken),

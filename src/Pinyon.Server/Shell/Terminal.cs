@@ -37,8 +37,8 @@ internal sealed class Terminal : TextWriter
 
     public override Encoding Encoding => _output.Encoding;
 
-    // Lock on Console.Out, which the console itself locks for every write. A separate lock would be acquired in both
-    // orders, and could deadlock.
+    // Use Console.Out as the lock, because the console already locks it for every write. With a separate lock, two
+    // threads could take the two locks in opposite orders and deadlock.
     private static object Lock => Console.Out;
 
     /// <summary>
@@ -96,7 +96,8 @@ internal sealed class Terminal : TextWriter
             }
             catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
             {
-                // The terminal has been closed. Ignore the error, because the node still has to migrate its entries.
+                // Ignore the error: the terminal has been closed, but the node must keep running to migrate its entries
+                // before it exits.
             }
         }
     }

@@ -12,7 +12,10 @@ internal readonly record struct BindAddress(IPAddress Address, int Port)
 
     public IPEndPoint ToEndPoint() => new(Address, Port);
 
-    /// <summary>Returns an address that this machine can connect to. A wildcard is replaced by loopback.</summary>
+    /// <summary>
+    /// Returns the address at which a client on this machine can connect to this endpoint. A wildcard address is
+    /// replaced by loopback.
+    /// </summary>
     public HostPort ToHostPort()
     {
         IPAddress loopback =
@@ -31,7 +34,8 @@ internal readonly record struct BindAddress(IPAddress Address, int Port)
         try
         {
             using var socket = new Socket(Address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-            if (Address.Equals(IPAddress.IPv6Any)) socket.DualMode = true;   // Kestrel also accepts IPv4 on [::]
+            // For [::], bind the IPv4 port too, because Kestrel will do the same.
+            if (Address.Equals(IPAddress.IPv6Any)) socket.DualMode = true;
             socket.Bind(ToEndPoint());
             return null;
         }

@@ -49,7 +49,8 @@ internal static class SmallFile
 
     private static Parsed<byte[]> ReadAll(FileStream file)
     {
-        // Read in chunks, because devices have no length and a file may grow.
+        // Read in chunks until the end or the size limit, instead of trusting the file's length. A device has no
+        // length, and a file may grow while it is read.
         using var content = new MemoryStream();
         byte[] chunk = new byte[ChunkBytes];
         int count;
@@ -61,7 +62,8 @@ internal static class SmallFile
 
     private static SafeFileHandle Open(string path)
     {
-        string full = Path.GetFullPath(path);   // rejects U+0000, which would truncate the path in the system call
+        // Call GetFullPath to reject a path that contains U+0000, at which the system call would truncate the path.
+        string full = Path.GetFullPath(path);
         return OperatingSystem.IsLinux() ? LinuxFile.Open(full) : File.OpenHandle(full);
     }
 

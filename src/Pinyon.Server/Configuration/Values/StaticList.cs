@@ -3,10 +3,14 @@ using Pinyon.AspNetCore.Configuration;
 
 namespace Pinyon.Server.Configuration.Values;
 
-/// <summary>Parses member names and <c>--static</c> lists with the server's restricted character set.</summary>
+/// <summary>
+/// Parses member names and the member list of <c>--static</c>. The server allows only ASCII letters, digits, dots,
+/// underscores and hyphens in a name.
+/// </summary>
 /// <remarks>
-/// Names appear in lists, log lines and metric labels, and are hashed byte by byte for the ring. They therefore contain
-/// no separators, no spaces, and no letters that Unicode can encode in two ways.
+/// Separators and spaces are excluded because names appear in lists, log lines and metric labels. Non-ASCII letters are
+/// excluded because Unicode can encode some in two ways, and keys are assigned to members by hashing the bytes of their
+/// names.
 /// </remarks>
 internal static class StaticList
 {

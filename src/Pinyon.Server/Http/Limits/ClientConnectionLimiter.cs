@@ -74,7 +74,8 @@ internal sealed class ClientConnectionLimiter(int maxConnections)
     }
 
     /// <summary>
-    /// The permit of one open connection, which also tracks whether the connection is active or idle.
+    /// Represents one open client connection that counts towards the connection limit, and tracks whether the
+    /// connection is active or idle.
     /// </summary>
     internal sealed class Permit : IDisposable
     {
@@ -105,7 +106,9 @@ internal sealed class ClientConnectionLimiter(int maxConnections)
             }
         }
 
-        /// <summary>Marks the connection as idle, which makes it a candidate for eviction.</summary>
+        /// <summary>
+        /// Marks the connection as idle, so that it may be closed to admit a new connection at the connection limit.
+        /// </summary>
         public void MarkIdle()
         {
             lock (_limiter._lock)

@@ -46,8 +46,8 @@ internal static class ConnectionLimitSetup
     }
 
     /// <summary>
-    /// Adds connection middleware that releases a connection's permit when the connection closes, and aborts
-    /// connections whose clients stop reading.
+    /// Adds connection middleware that stops counting a connection towards the connection limit when it closes, and
+    /// aborts connections whose clients stop reading.
     /// </summary>
     public static void UseConnectionPermits(this ListenOptions listen) => listen.Use(next => async connection =>
     {

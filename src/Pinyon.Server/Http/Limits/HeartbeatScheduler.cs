@@ -5,9 +5,8 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 namespace Pinyon.Server.Http.Limits;
 
 /// <summary>
-/// Replaces Kestrel's connection heartbeat with one that spreads the timeout checks of all connections evenly over each
-/// second.
-/// Kestrel has no setting for this. See docs/decisions/0030-kestrel-limits.md.
+/// Runs Kestrel's once-a-second timeout checks of client connections (its "heartbeat"), but spreads them evenly over
+/// each second. Kestrel has no setting for this. See docs/decisions/0030-kestrel-limits.md.
 /// </summary>
 /// <remarks>
 /// Kestrel checks all connections in one pass, once a second. When a thousand slow clients time out together, that pass
@@ -32,7 +31,8 @@ internal sealed partial class HeartbeatScheduler(TimeProvider time, ILogger<Hear
     private int _tickCount;
 
     /// <summary>
-    /// Adds middleware to an endpoint so that its connections use this heartbeat instead of Kestrel's.
+    /// Adds middleware to an endpoint so that this scheduler, instead of Kestrel, runs the periodic timeout checks of
+    /// the endpoint's connections.
     /// </summary>
     public void ConfigureEndpoint(ListenOptions listen) => listen.Use(next => async connection =>
     {
@@ -75,7 +75,8 @@ internal sealed partial class HeartbeatScheduler(TimeProvider time, ILogger<Hear
             }
             catch (Exception exception)
             {
-                LogFailed(logger, exception); // An unhandled exception in a timer callback would terminate the process.
+                // Log the exception and continue. If it escaped from this timer callback, the process would terminate.
+                LogFailed(logger, exception);
             }
         }
     }

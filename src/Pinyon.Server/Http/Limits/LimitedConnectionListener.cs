@@ -4,8 +4,8 @@ using Microsoft.AspNetCore.Connections;
 namespace Pinyon.Server.Http.Limits;
 
 /// <summary>
-/// A connection listener that acquires a <see cref="ClientConnectionLimiter.Permit"/> for each accepted connection, and
-/// closes connections that get none. It keeps accepting after errors.
+/// A connection listener that asks the <see cref="ClientConnectionLimiter"/> to admit each accepted connection, and
+/// closes the connections that it refuses. The listener keeps accepting after errors.
 /// </summary>
 internal sealed partial class LimitedConnectionListener(
     IConnectionListener inner, ClientConnectionLimiter limiter, ILogger logger, TimeProvider time) : IConnectionListener

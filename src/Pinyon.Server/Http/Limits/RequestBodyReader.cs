@@ -6,15 +6,14 @@ using Microsoft.Extensions.Primitives;
 namespace Pinyon.Server.Http.Limits;
 
 /// <summary>
-/// Reads HTTP request bodies into memory, enforcing a size limit per body and a memory budget for all in-flight bodies
-/// together.
-/// The upload timeout replaces Kestrel's minimum request body rate, which uses a different formula. See
-/// docs/decisions/0030-kestrel-limits.md.
+/// Reads HTTP request bodies into memory. Enforces a size limit and an upload timeout per body, and a memory budget for
+/// all in-flight bodies together.
 /// </summary>
 /// <remarks>
 /// Memory is allocated as bytes arrive, not according to Content-Length, so ten thousand clients that announce 64 MB
 /// and send ten bytes occupy only ten thousand small buffers. Small bodies count towards the budget but are always
-/// accepted, so that a few large, slow uploads cannot block all other requests.
+/// accepted, so that a few large, slow uploads cannot block all other requests. The upload timeout is used instead of
+/// Kestrel's minimum request body rate; see docs/decisions/0030-kestrel-limits.md.
 /// </remarks>
 internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimeProvider time)
 {
@@ -27,8 +26,8 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
     private const int AlwaysAcceptedBytes = 16 << 10;
 
     /// <summary>
-    /// The size in bytes from which a discarded buffer counts towards a forced garbage collection. Receiving this much
-    /// data takes longer than collecting the node's small managed heap.
+    /// Only discarded body buffers of at least this many bytes can trigger a forced garbage collection. At this size
+    /// the collection is relatively cheap: it takes less time than receiving the body did.
     /// </summary>
     private const int LargeBufferSize = 8 << 20;
 
@@ -39,7 +38,8 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
     public long ReservedBytes => Interlocked.Read(ref _reserved);
 
     /// <summary>
-    /// Reads the whole request body into memory, and then marks the connection as active so that it is not evicted.
+    /// Reads the whole request body into memory. Then marks the connection as active, so that it is not closed to admit
+    /// a new connection while the request is processed.
     /// </summary>
     /// <exception cref="BadHttpRequestException">
     /// The body is too large, arrives too slowly, exceeds the memory budget for all bodies, is compressed, or has
@@ -95,9 +95,9 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
     public void Release(int bytes) => Interlocked.Add(ref _reserved, -bytes);
 
     /// <summary>
-    /// Records that a body buffer has been discarded, and forces a garbage collection once the discarded large buffers
-    /// add up to a quarter of the budget. The garbage collector would otherwise let several times the budget
-    /// accumulate.
+    /// Records that a request body's buffer is no longer used. Forces a garbage collection once the unused large
+    /// buffers add up to a quarter of the memory budget for request bodies. Otherwise, uncollected buffers could take
+    /// several times that budget.
     /// </summary>
     public void OnBufferDiscarded(int bytes)
     {
@@ -117,8 +117,8 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
         }
         catch (Exception)
         {
-            // The request has just completed, and Kestrel throws to say so. Ignore the exception, because it would
-            // terminate the process from a timer callback.
+            // Ignore the exception, which Kestrel throws if the request has just completed. This method runs in a timer
+            // callback, where an unhandled exception would terminate the process.
         }
     }
 
@@ -150,8 +150,8 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
         }
         finally
         {
-            // Wait for any running timer callback, which could otherwise cancel a read of the next request on this
-            // connection.
+            // Dispose the timer, and wait for its callback if that is running. A late callback could otherwise cancel a
+            // read of the next request on this connection.
             if (timer is not null) await timer.DisposeAsync();
         }
     }

@@ -5,12 +5,12 @@ namespace Pinyon.Server.Http.Limits;
 
 /// <summary>
 /// Wraps the output of a client connection, and aborts the connection if the client stops reading for too long.
-/// Kestrel's minimum response rate cannot mark such a connection as idle. See docs/decisions/0030-kestrel-limits.md.
 /// </summary>
 /// <remarks>
-/// A flush has to wait only when the client is not reading. During that wait, the connection counts as idle and can be
-/// evicted for a new connection. If the wait times out, the connection is aborted. The same applies to sending the last
-/// bytes when the connection is closed.
+/// A flush has to wait only when the client is not reading. During that wait, the connection counts as idle, so it can
+/// be closed to admit a new connection. If the wait times out, the connection is aborted. The same applies to sending
+/// the last bytes when the connection is closed. Kestrel's minimum response rate is not used because it cannot mark a
+/// connection as idle; see docs/decisions/0030-kestrel-limits.md.
 /// </remarks>
 internal sealed class WriteTimeoutPipe(
     ConnectionContext connection, ClientConnectionLimiter.Permit? permit, TimeProvider time)
@@ -62,8 +62,8 @@ internal sealed class WriteTimeoutPipe(
 
     private ITimer StartTimeout()
     {
-        // Marking the connection active and then idle moves it to the back of the eviction queue, which protects a
-        // client that is still reading.
+        // Restart the connection's idle time by marking it active and then idle. At the connection limit, the
+        // longest-idle connection is closed first, so this protects a client that is still reading.
         permit?.MarkActive();
         permit?.MarkIdle();
         return time.CreateTimer(_ => connection.Abort(), state: null, WriteTimeout, Timeout.InfiniteTimeSpan);

@@ -48,8 +48,8 @@ internal sealed class StreamingResponse(TimeProvider time)
         ReadOnlyMemory<byte> suffix,
         bool escapeAsJson)
     {
-        // The length of escaped text is not known in advance, so such a response uses chunked transfer encoding instead
-        // of Content-Length.
+        // Set Content-Length only if the value is sent unescaped. The length after JSON escaping is not known in
+        // advance, so such a response uses chunked transfer encoding.
         if (!escapeAsJson) context.Response.ContentLength = prefix.Length + entry.Length + suffix.Length;
         if (HttpMethods.IsHead(context.Request.Method)) return;
 

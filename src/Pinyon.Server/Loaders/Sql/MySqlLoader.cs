@@ -28,8 +28,9 @@ internal sealed class MySqlLoader(SqlLoaderOptions source) : SqlLoader(source)
     protected override async ValueTask<DbConnection> OpenAsync(CancellationToken cancellationToken) =>
         await _pool.OpenConnectionAsync(cancellationToken);
 
-    // Truncate the value on the server, because the driver always reads a whole row into memory. LEFT counts
-    // characters, each of which can take up to four bytes.
+    // Wraps the query so that the database truncates the value just above the size limit, because the driver always
+    // reads a whole row into memory. LEFT counts characters, so a text value can still take up to four times the limit
+    // in bytes.
     protected override DbCommand CreateCommand(string key) => new MySqlCommand(
         $"WITH pinyon_query (v) AS {Source.Subquery} "
             + $"SELECT LEFT(v, {Source.MaxBytes + 1}) FROM pinyon_query LIMIT {MaxRows}")

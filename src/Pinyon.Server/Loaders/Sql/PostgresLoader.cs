@@ -29,7 +29,8 @@ internal sealed class PostgresLoader : SqlLoader
         settings.ApplicationName ??= "pinyon";
         if (settings.GssEncryptionMode == GssEncryptionMode.Prefer)
         {
-            // GSS support is not included in this build, and a failed attempt would waste a connection.
+            // Turn off GSS (Kerberos) encryption instead of trying it first. This build does not support it, and each
+            // failed attempt would waste a connection.
             settings.GssEncryptionMode = GssEncryptionMode.Disable;
         }
 
@@ -47,8 +48,8 @@ internal sealed class PostgresLoader : SqlLoader
         Parameters = { new NpgsqlParameter("key", NpgsqlDbType.Unknown) { Value = key } },
     };
 
-    // Check the value's length before reading it, so that an oversized value takes no memory. A bytea value arrives as
-    // \x followed by two hexadecimal digits per byte.
+    // Reads the row's value, but checks its length first, so that an oversized value takes no memory. A binary (bytea)
+    // value arrives as text: \x followed by two hexadecimal digits per byte.
     protected override async ValueTask<LoadResult> ReadValueAsync(DbDataReader row, CancellationToken cancellationToken)
     {
         var reader = (NpgsqlDataReader)row;
@@ -73,9 +74,10 @@ internal sealed class PostgresLoader : SqlLoader
         string code => $"it refuses the connection with SQLSTATE {code}",
     };
 
-    // A data exception (SQLSTATE class 22) in parameter $1 means that the key is not a valid value of the column's
-    // type, so no row can match and the result is "not found". The error context is localized, so it is matched only by
-    // "$1" and by being a single line; the context of a statement inside a function has several lines.
+    // Returns "not found" if PostgreSQL cannot convert the key to the column's type, such as "abc" for an integer,
+    // because no row can match such a key. PostgreSQL reports this as a data exception (SQLSTATE class 22) whose
+    // context names the key parameter, $1. The context is localized, so only "$1" is matched. A context with several
+    // lines is excluded, because it comes from a statement inside a function.
     protected override LoadResult? MapQueryError(Exception exception) => exception switch
     {
         PostgresException { SqlState: ['2', '2', ..], Where: { } where }

@@ -49,7 +49,9 @@ internal sealed class SqlLoaderOptions(
     /// <summary>
     /// Checks that a loader can be created: the driver is available and accepts the connection string.
     /// </summary>
-    /// <returns>Null on success, or an error message that is phrased to follow the group's name.</returns>
+    /// <returns>
+    /// Null on success. Otherwise, the rest of an error message that begins with the cache group's name.
+    /// </returns>
     public string? Validate()
     {
         try

@@ -23,8 +23,8 @@ internal sealed class SqliteLoader : SqlLoader
     private const int InstructionsPerCancellationCheck = 100;
 
     /// <summary>
-    /// The minimum for SQLite's length limit, in bytes. The limit follows the maximum value size, but must not be too
-    /// small because it also applies to the key and the schema.
+    /// The lowest value, in bytes, to which SQLite's limit on string and blob length is set. That limit is normally the
+    /// group's maximum value size, but it must not be very small because it also applies to the key and the schema.
     /// </summary>
     private const int MinLengthLimit = 1 << 20;
 
@@ -45,7 +45,8 @@ internal sealed class SqliteLoader : SqlLoader
         {
             DataSource = Path.GetFullPath(source.Connection),
             Mode = SqliteOpenMode.ReadOnly,
-            // A pooled connection would keep reading the old file after the database file has been replaced.
+            // Open a new connection for each load. A pooled connection would keep reading the old file after the
+            // database file has been replaced.
             Pooling = false,
         }.ConnectionString;
     }
@@ -82,8 +83,8 @@ internal sealed class SqliteLoader : SqlLoader
     protected override LoadResult? MapQueryError(Exception exception) =>
         exception is SqliteException { SqliteErrorCode: raw.SQLITE_TOOBIG } ? TooLarge : null;
 
-    // Load the library explicitly by its versioned name. The provider looks for libsqlite3.so, which only development
-    // packages install.
+    // Loads the system's SQLite library by its versioned name, such as libsqlite3.so.0. By default the driver looks for
+    // libsqlite3.so, which only development packages install.
     private static bool TryLoadLibrary()
     {
         nint library = 0;
