@@ -12,8 +12,8 @@ internal enum BeginWriteStatus : byte
     TooLarge,
 
     /// <summary>
-    /// Uncommitted entries would exceed their memory limit: one eighth of the store's budget, or half of one shard. The
-    /// caller may retry later.
+    /// No memory was reserved, because the values that are still being written would exceed their memory limit: one
+    /// eighth of the store's memory budget, or half of one shard. The caller may retry later.
     /// </summary>
     Busy,
 }

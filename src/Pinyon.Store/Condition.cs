@@ -23,13 +23,19 @@ internal enum Condition : byte
 
     /// <summary>
     /// The operation is applied only if the key has no entry, or <see cref="WriteOptions.Version"/> is higher than the
-    /// entry's version (last writer wins). If the versions are equal, a removal beats a value, and of two values the
-    /// one that is greater in byte order wins.
+    /// entry's version (last writer wins).
     /// </summary>
     /// <remarks>
-    /// A write to a key without an entry must also have a higher version than the key's tombstone and the key's
-    /// tombstone watermark. The watermark is ignored if it is below <see cref="WriteOptions.ExpectedVersion"/>. No
-    /// other condition considers tombstones or watermarks.
+    /// <para>
+    /// If the versions are equal, a removal is applied, and a write is applied only if its value sorts after the stored
+    /// value in byte order.
+    /// </para>
+    /// <para>
+    /// A write to a key without an entry must also be newer than any removal of that key. Its version must therefore
+    /// exceed the key's tombstone (the record of a removal) and the key's tombstone watermark (see
+    /// <see cref="EntryStore.GetWatermark"/>). The watermark is ignored if it is below
+    /// <see cref="WriteOptions.ExpectedVersion"/>. No other condition considers tombstones or watermarks.
+    /// </para>
     /// </remarks>
     IfNewer,
 }

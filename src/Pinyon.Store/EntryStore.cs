@@ -21,9 +21,9 @@ namespace Pinyon.Store;
 /// </example>
 internal sealed class EntryStore : IDisposable
 {
-    // The top bits of a key's hash select the shard, and the next bits select a hash range in that shard's index. All
-    // ranges of all shards are therefore ordered by hash, so a hash value can serve as a scan cursor that stays valid
-    // while the indexes grow and shrink.
+    // The number of top bits of a key's hash that select the key's shard. The bits after them select a hash range in
+    // that shard's index. A scan can therefore visit the whole store in hash order, and use a hash value as a cursor
+    // that stays valid while the indexes grow and shrink.
     private readonly int _shardBits;
     private readonly SharedShardState _shared;
     private Shard[]? _shards;
@@ -105,7 +105,7 @@ internal sealed class EntryStore : IDisposable
         ShardReader[] readers = _readers ?? throw new ObjectDisposedException(nameof(EntryStore));
         ShardReader reader = readers[GetShardIndex(key.Hash)];
         ReadStatus status = reader.Read(key.Bytes, key.Hash, now, ref sink);
-        GC.KeepAlive(reader); // The read uses native memory that is unmapped once the shard is garbage collected.
+        GC.KeepAlive(reader); // Stop the GC from unmapping the shard's native memory before the read has finished.
         return status;
     }
 
@@ -401,6 +401,10 @@ internal sealed class EntryStore : IDisposable
     /// Returns a tombstone watermark: the version at or below which writes under <see cref="Condition.IfNewer"/> are
     /// rejected. Returns 0 if the watermark was never raised.
     /// </summary>
+    /// <remarks>
+    /// When the store drops a tombstone (the record of a removal) for lack of space, it raises the key's watermark to
+    /// the tombstone's version. A delayed older write then still cannot restore the removed key.
+    /// </remarks>
     /// <param name="index">The index of the watermark, from 0 to <see cref="StoreOptions.WatermarkCount"/> − 1.</param>
     public ulong GetWatermark(int index)
     {
@@ -418,10 +422,11 @@ internal sealed class EntryStore : IDisposable
     {
         if (Interlocked.Exchange(ref _shards, null) is not { } shards) return;
         _readers = null;
-        // Close every shard before freeing any memory, because shards share memory regions.
+        // Close every shard before freeing any memory. Shards share memory regions, so freeing one shard's region would
+        // also free the entries of shards that are still open.
         Array.ForEach(shards, shard => shard.Close());
-        // If pins or uncommitted entries still use the memory, a finalizer frees it after the last of them is garbage
-        // collected.
+        // Do not free the native memory while a caller still holds a pinned value or an uncommitted entry in it. A
+        // finalizer frees the memory after those objects have been garbage collected.
         if (Array.Exists(shards, shard => shard.HasHeldEntries)) return;
         Array.ForEach(shards, shard => shard.Dispose());
     }
@@ -464,7 +469,8 @@ internal sealed class EntryStore : IDisposable
         return GetShardAt(key.Hash);
     }
 
-    // The EntryKey constructor rejects an empty key, but default(EntryKey) bypasses the constructor.
+    // Throws if the key is default(EntryKey). Such a key is empty, because it bypassed the length check in the
+    // constructor.
     private static void ThrowIfDefault(scoped EntryKey key) =>
         ArgumentOutOfRangeException.ThrowIfZero(key.Bytes.Length, nameof(key));
 

@@ -1,7 +1,8 @@
 namespace Pinyon.Store;
 
 /// <summary>
-/// Selects the entries that a scan visits, and the consumers that receive each entry, before any data is copied.
+/// Selects the entries that a store scan visits, before any data is copied. If several consumers share one scan, the
+/// filter also selects the consumers that receive each entry.
 /// </summary>
 /// <remarks>
 /// The filter is called while the scanned shard's lock is held. It must be fast, depend only on its arguments, not

@@ -9,10 +9,12 @@ namespace Pinyon.Store;
 /// </summary>
 internal static class KeyHash
 {
+    // Random secrets that seed the hash. They differ in every process, so an attacker who chooses keys cannot make the
+    // keys collide in one bucket.
+    //
     // The hash uses folded multiplication: two 64-bit words are multiplied to 128 bits, and the two halves are combined
     // with XOR. Each multiplication consumes 16 bytes of the key; the last 16 bytes may overlap the preceding ones. The
-    // length is mixed in last, so keys that differ only in length get different hashes. The secrets are random per
-    // process, so an attacker who chooses keys cannot make them collide in one bucket.
+    // length is mixed in last, so keys that differ only in length get different hashes.
     private static readonly ulong Secret0 = CreateSecret(0x9E37_79B9_7F4A_7C15);
     private static readonly ulong Secret1 = CreateSecret(0xD1B5_4A32_D192_ED03);
     private static readonly ulong Secret2 = CreateSecret(0x8CB9_2BA7_2F3D_8DD7);

@@ -25,16 +25,19 @@ internal sealed record StoreOptions
     public required long BudgetBytes { get; init; }
 
     /// <summary>
-    /// The maximum length of a value, in bytes, from 1 to <see cref="MaxValueBytesLimit"/> (the default). A shorter
-    /// value is still rejected if it cannot fit in an empty store. A lower limit allows more shards, and therefore more
-    /// concurrent writers, but rejects large values.
+    /// The maximum length of a value, in bytes, from 1 to <see cref="MaxValueBytesLimit"/> (the default). A value
+    /// within this limit is still rejected if it cannot fit in an empty store.
     /// </summary>
+    /// <remarks>
+    /// Every shard must be large enough for the largest value. A lower limit therefore allows more and smaller shards,
+    /// and thus more concurrent writers.
+    /// </remarks>
     public int MaxValueBytes { get; init; } = MaxValueBytesLimit;
 
     /// <summary>
-    /// The maximum number of entries, or 0 (the default) for as many as fit in the budget. The limit is never exceeded,
-    /// even during a write. Each shard gets an equal share of the limit, so eviction may start slightly earlier. A
-    /// lower limit bounds the per-entry work in other systems but may leave memory unused.
+    /// The maximum number of entries, or 0 (the default) for as many as fit in the memory budget. The limit is never
+    /// exceeded, even during a write. Each shard gets an equal share of the limit and evicts when its share is full, so
+    /// eviction may start slightly before the store reaches the limit. A low limit may leave memory unused.
     /// </summary>
     public long MaxEntries { get; init; }
 
@@ -59,11 +62,14 @@ internal sealed record StoreOptions
     /// </summary>
     public TimeSpan MidpointOldTime { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>The number of tombstone watermarks. The default is one watermark for all keys.</summary>
+    /// <summary>
+    /// The number of tombstone watermarks among which the keys are divided. The default is one watermark for all keys.
+    /// </summary>
     /// <remarks>
-    /// A watermark is the version at or below which writes under <see cref="Condition.IfNewer"/> are rejected. It rises
-    /// when a tombstone is dropped before it expires. More watermarks reject fewer delayed writes, but each uses 8
-    /// bytes of the budget. Together they may use at most a quarter of the budget.
+    /// When the store drops a tombstone (the record of a removal) for lack of space, it raises the key's watermark to
+    /// the tombstone's version. Writes under <see cref="Condition.IfNewer"/> at or below that version are then rejected
+    /// for all absent keys that share the watermark. With more watermarks, fewer unrelated keys are affected. Each
+    /// watermark uses 8 bytes, and together they may use at most a quarter of the memory budget.
     /// </remarks>
     public int WatermarkCount { get; init; } = 1;
 

@@ -56,14 +56,14 @@ internal readonly record struct StoreStatistics
     public long Tombstones { get; init; }
 
     /// <summary>
-    /// The number of tombstones that were dropped before they expired, for lack of space. Each of them raised a
-    /// tombstone watermark instead.
+    /// The number of tombstones (records of removed keys) that were dropped before they expired, for lack of space. The
+    /// store raised a tombstone watermark for each of them, so that older writes are still rejected.
     /// </summary>
     public long TombstonesDroppedEarly { get; init; }
 
     /// <summary>
-    /// The part of <see cref="Bytes"/> that is used by uncommitted entries, and by values that are still pinned
-    /// although their entries have left the store.
+    /// The part of <see cref="Bytes"/> that is used by values that callers hold outside the store's index: values that
+    /// are still being written, and removed values that a reader still has pinned.
     /// </summary>
     public long HeldBytes { get; init; }
 

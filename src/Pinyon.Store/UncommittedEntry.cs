@@ -89,13 +89,18 @@ internal sealed class UncommittedEntry : IDisposable
         }
     }
 
-    /// <summary>Returns the reserved memory to the store. Does nothing if the entry was committed.</summary>
+    /// <summary>
+    /// Abandons the write and releases the entry's reserved memory to the store. Does nothing if the entry was
+    /// committed.
+    /// </summary>
     public void Dispose()
     {
         if (Close() is { } owner) owner.Discard(_entry);
     }
 
-    /// <summary>Invalidates the entry's buffers, so that the caller can no longer write to store memory.</summary>
+    /// <summary>
+    /// Closes the entry by invalidating its buffers, so that the caller can no longer write to store memory.
+    /// </summary>
     /// <returns>The owner of the memory, or null if the entry was already closed.</returns>
     internal IValueOwner? Close()
     {

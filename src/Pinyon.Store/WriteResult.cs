@@ -6,8 +6,8 @@ namespace Pinyon.Store;
 /// <param name="Status">The outcome of the operation.</param>
 /// <param name="CurrentVersion">
 /// The new version if the operation stored something, the existing version if nothing changed, or 0 if the key has no
-/// entry. Under <see cref="Condition.IfNewer"/>, the existing version may be that of a tombstone or a tombstone
-/// watermark.
+/// entry. If an earlier removal causes <see cref="Condition.IfNewer"/> to fail, this is the version of the key's
+/// tombstone or tombstone watermark.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct WriteResult(WriteStatus Status, ulong CurrentVersion);

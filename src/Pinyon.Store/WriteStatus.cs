@@ -16,8 +16,8 @@ internal enum WriteStatus : byte
     ConditionFailed,
 
     /// <summary>
-    /// The value is too large for the store, or for the space that uncommitted entries and pinned values currently
-    /// leave free. Nothing was changed or evicted.
+    /// The value is too large for the store, or does not fit at the moment because too much memory cannot be evicted
+    /// (values that are pinned or still being written). Nothing was changed or evicted.
     /// </summary>
     TooLarge,
 }

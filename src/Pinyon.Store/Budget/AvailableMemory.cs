@@ -11,8 +11,8 @@ namespace Pinyon.Store.Budget;
 internal readonly record struct AvailableMemory(long Bytes, string Source)
 {
     /// <summary>
-    /// How long a measurement of the available memory is cached. Measuring takes about 0.5 ms, and a starting node
-    /// needs the result once for itself and once for each group.
+    /// How long a measurement of the available memory is cached. Without the cache, a starting node would repeat the
+    /// 0.5 ms measurement for each of its cache groups.
     /// </summary>
     private static readonly TimeSpan CacheDuration = TimeSpan.FromMilliseconds(50);
 

@@ -1,8 +1,9 @@
 namespace Pinyon.Store.Budget;
 
 /// <summary>
-/// A thread-safe byte quota that all shards of a store share for one purpose, such as pinned values. A request may
-/// exceed the quota when nothing else is acquired; otherwise a small store could never grant its largest values.
+/// A thread-safe limit on the bytes that all shards of a store may use together for one purpose, such as pinned values.
+/// A single request may exceed the limit if no other bytes are in use. Without that exception, a small store could
+/// never pin or incrementally write its largest values.
 /// </summary>
 /// <param name="maxBytes">The maximum number of bytes that concurrent requests may hold in total.</param>
 internal sealed class ByteQuota(long maxBytes)

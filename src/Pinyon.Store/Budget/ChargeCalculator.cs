@@ -13,8 +13,8 @@ namespace Pinyon.Store.Budget;
 internal sealed class ChargeCalculator(EntryMemory entries, bool countsEntries) : IEntryPropertySource
 {
     /// <summary>
-    /// The index memory that is charged to each entry, in bytes. It covers one of the 12 positions in a 64-byte bucket,
-    /// at a load factor of at most 15/16, and a share of the index directory.
+    /// The bytes of hash index memory that each entry counts against the memory budget. The amount covers the entry's
+    /// share of a 64-byte index bucket (12 positions, at most 15/16 full) and of the index directory.
     /// </summary>
     public const int IndexBytes = 7;
 
@@ -43,8 +43,8 @@ internal sealed class ChargeCalculator(EntryMemory entries, bool countsEntries) 
     }
 
     /// <summary>
-    /// Clears the cached key hash before an eviction, because the cached entry's block may have been reused for another
-    /// key.
+    /// Prepares for an eviction by clearing the cached key hash. The hash may be stale, because the memory of the entry
+    /// for which it was computed may now hold another key.
     /// </summary>
     public void BeginEviction() => _cachedEntry = 0;
 

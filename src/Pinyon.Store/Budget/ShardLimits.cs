@@ -77,8 +77,8 @@ internal readonly record struct ShardLimits(
     public int PageCount => (int)((BudgetBytes - FixedBytes) / PageBytes);
 
     /// <summary>
-    /// The address space to reserve for the index directory, in bytes. It is enough for a shard that is full of the
-    /// smallest entries, with unevenly split hash ranges.
+    /// The address space to reserve for the directory of the shard's hash index, in bytes. The size covers the worst
+    /// case: a shard that is full of the smallest possible entries, with unevenly distributed hashes.
     /// </summary>
     public long DirectoryBytes => Math.Max(
         MinPageBytes,

@@ -13,8 +13,8 @@ namespace Pinyon.Store.Entries;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct BlockPlan(int SizeClass, int InlineBytes, int QuarterSegments, int FullSegments)
 {
-    // The pages that an entry needs besides its segments: one for its main block, one for the index, and two for an
-    // index that has grown and has not shrunk yet.
+    // The memory pages that an otherwise empty shard needs for one entry, in addition to the entry's segments: one for
+    // the entry's main block, one for the hash index, and two in case the index has grown and not shrunk yet.
     private const int OverheadPages = 4;
 
     /// <summary>

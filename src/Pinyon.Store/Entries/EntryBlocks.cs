@@ -80,8 +80,8 @@ internal sealed unsafe class EntryBlocks(EntryMemory entries, SlabAllocator allo
     }
 
     /// <summary>
-    /// Copies an entry's main block to a new block of the same size class, updates the first segment's back link, and
-    /// returns the new reference. The old block is not freed.
+    /// Copies an entry's main block to a new block of the same size class, and returns the new block's reference. If
+    /// the entry continues in segments, the first segment is linked back to the new block. The old block is not freed.
     /// </summary>
     public uint CopyEntry(uint from)
     {

@@ -227,8 +227,8 @@ internal sealed unsafe class EntryMemory(VirtualMemoryRange memory, SizeClasses 
         Unsafe.WriteUnaligned(section + 8, idle);
     }
 
-    // Hashes a key that spans several segments by copying it to a temporary buffer. Such a key has tens of kilobytes,
-    // so the copy adds little to the cost.
+    // Hashes a key that spans several memory segments by copying it to a temporary buffer first. The copy is cheap
+    // compared with hashing such a long key.
     private ulong ComputeSegmentedKeyHash(uint entry, in EntryShape shape)
     {
         byte[] key = ArrayPool<byte>.Shared.Rent(shape.KeyLength);

@@ -15,8 +15,9 @@ namespace Pinyon.Store.Entries;
 internal readonly record struct EntryShape(int KeyLength, int ValueLength, int State)
 {
     /// <summary>
-    /// The number of bytes of a quarter-page segment that hold no payload. Segments are this much smaller than the
-    /// largest block, so that the remaining payload and the entry's header always fit in one block.
+    /// The number of bytes in a quarter-page segment that are not used for key or value data. With this slack, the data
+    /// that is left over after filling whole segments always fits in the entry's main block (at most a quarter page)
+    /// together with the entry's header.
     /// </summary>
     private const int QuarterSegmentSlack = 80;
 

@@ -42,7 +42,7 @@ internal sealed unsafe class SegmentMemory(EntryMemory entries, byte* start, int
         return new(_start, length);
     }
 
-    // The garbage collector never moves native memory, so this only returns a pointer.
+    // Returns a pointer without pinning anything, because the garbage collector never moves native memory.
     public override MemoryHandle Pin(int elementIndex = 0)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan((uint)elementIndex, (uint)length, nameof(elementIndex));

@@ -6,18 +6,22 @@ namespace Pinyon.Store.Eviction;
 /// </summary>
 internal struct AdmissionPolicy
 {
-    // Both modes admit a candidate that was requested more often than the victim. They differ when the frequencies are
-    // not decisive:
+    // The admission policy compares a new entry (the candidate) with the existing entry that would be evicted for it
+    // (the victim). A candidate that was requested more often than the victim is always admitted. All other cases
+    // depend on the mode:
     //
-    //     lenient   A candidate with three requests is always admitted. The main region follows current popularity,
-    //               but in a looping workload every key reaches three requests, and the cache churns like LRU.
-    //     strict    The candidate loses a tie, so part of a loop stays cached. Formerly popular entries would stay too,
-    //               so every second rejected candidate with at least two requests advances a CLOCK hand: the victim's
-    //               frequency is decremented, and the victim moves to the front of the main region. An entry that is
-    //               hit before the hand returns loses nothing; any other entry is evicted after one or two rounds.
+    // Lenient mode also admits any candidate with three requests. The cache therefore follows changes in popularity
+    // quickly. In a workload that loops over the keys, however, every key reaches three requests, so the cache churns
+    // like LRU.
     //
-    // The hand advances at half the rate of such candidates. It therefore passes an entry twice between two hits only
-    // in loops of more than three times the cache size, whose keys the frequency sketch forgets anyway.
+    // Strict mode rejects the candidate, so part of a loop stays cached. To keep formerly popular entries from staying
+    // forever, victims are aged as in the CLOCK algorithm. Among the rejected candidates with at least two requests,
+    // every second one ages the victim: the victim's frequency is decremented, and it moves to the front of the main
+    // region. An entry that is hit before it becomes the victim again regains its frequency. Any other entry is evicted
+    // after one or two rounds.
+    //
+    // Aging on every second rejection is slow enough for loops. An entry is aged twice between two hits only in a loop
+    // of more than three times the cache size, and the frequency sketch forgets the keys of such a loop anyway.
     //
     // Source of CLOCK: Corbató, "A Paging Experiment with the Multics System", 1968.
     private const int MinFrequencyToAge = 2;
@@ -30,8 +34,8 @@ internal struct AdmissionPolicy
     public bool IsStrict { get; set; }
 
     /// <summary>
-    /// Decides whether to admit a candidate to the main region or to retain the victim, given the recent request
-    /// frequency of each.
+    /// Decides whether a new entry (the candidate) replaces the entry that would be evicted next (the victim), based on
+    /// how often each was requested recently.
     /// </summary>
     public AdmissionDecision Decide(int candidateFrequency, int victimFrequency)
     {

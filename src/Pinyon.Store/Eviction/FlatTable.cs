@@ -79,7 +79,8 @@ internal sealed class FlatTable<TValue>
         if (_keys[hole] == 0) return false;
         for (int next = NextIndex(hole); _keys[next] != 0; next = NextIndex(next))
         {
-            // Skip a key whose home index is after the hole in probe order: moving it would make it unreachable.
+            // Do not shift this key back into the freed position (the hole) if the key's home index is after the hole.
+            // A lookup probes forward from the home index, so it would no longer find the key.
             if (ProbeDistance(GetHomeIndex(_keys[next]), next) < ProbeDistance(hole, next)) continue;
             _keys[hole] = _keys[next];
             _values[hole] = _values[next];

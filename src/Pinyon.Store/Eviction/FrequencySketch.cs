@@ -12,18 +12,18 @@ internal sealed unsafe class FrequencySketch
     //
     //     block  [ 128 counters, a key uses one │ 128 counters, a key uses one ]      estimate = the smaller counter
     //
-    // Updates are conservative: a counter is raised only up to the key's new estimate, because a higher counter is
-    // shared with another key. Counters age incrementally: after every IncrementsPerAging increments, a CLOCK hand
-    // halves all counters of the next block. This keeps the sketch about equally full for any number of distinct keys,
-    // avoids a pause to halve the whole sketch, and halves both counters of a key together.
+    // An update raises each of the key's counters only up to the key's new estimate (conservative update). A counter
+    // that is already higher owes its count to another key. Old counts fade gradually: after every IncrementsPerAging
+    // increments, all counters of one block are halved, and the blocks take turns. This keeps the sketch from
+    // saturating for any number of distinct keys, and avoids a pause to halve the whole sketch.
     //
     // A maximum of three is enough, because AdmissionPolicy does not distinguish higher frequencies, and smaller
     // counters allow more counters. On the benchmark traces, 2-bit counters beat 4-bit counters at every size, even
     // with unlimited memory.
     //
-    // A key's block index is its fingerprint scaled to the number of blocks, so a larger sketch can inherit the counts:
-    // each new block covers part of one or two old blocks, and takes the maximum of their counters. Each sketch has its
-    // own memory mapping, so the smaller sketch's memory returns to the operating system immediately.
+    // The sketch can grow without losing its counts. A key's block index is its fingerprint scaled to the number of
+    // blocks, so each new block covers part of one or two old blocks, and takes the maximum of their counters. Each
+    // sketch has its own memory mapping, so the smaller sketch's memory returns to the operating system immediately.
     //
     // Sources: Cormode & Muthukrishnan 2005 (count-min sketch); Einziger, Friedman & Manes, "TinyLFU", ACM ToS 2017;
     // Estan & Varghese 2002 (conservative update).

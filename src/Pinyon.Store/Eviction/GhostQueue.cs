@@ -130,8 +130,8 @@ internal sealed class GhostQueue
     }
 
     /// <summary>
-    /// Frees a position in the full ring buffer by closing the holes nearest to the oldest keys. If the first hole is
-    /// too far away, drops the oldest key instead.
+    /// Frees a position in the full ring buffer by shifting the oldest keys forward into the first gap that removed
+    /// keys have left. If that gap is too far from the oldest key, drops the oldest key instead.
     /// </summary>
     private void CompactRing()
     {

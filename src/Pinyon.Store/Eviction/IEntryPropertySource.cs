@@ -1,8 +1,8 @@
 namespace Pinyon.Store.Eviction;
 
 /// <summary>
-/// Provides an eviction policy with an entry's charge and key hash, which are computed instead of stored. Implemented
-/// by the shard and by test fixtures.
+/// Computes an entry's charge (the amount that it counts against the capacity) and key hash for an eviction policy,
+/// because neither is stored in the entry. Implemented by the shard and by test fixtures.
 /// </summary>
 internal interface IEntryPropertySource
 {

@@ -16,12 +16,15 @@ namespace Pinyon.Store.Eviction;
 internal interface IEvictionPolicy
 {
     /// <summary>
-    /// The maximum total charge of the policy's entries, in bytes or entries. The shard may adjust the capacity
-    /// slightly at run time.
+    /// The limit on the total size of the policy's entries, measured in bytes or as a number of entries. The shard may
+    /// adjust the capacity slightly at run time.
     /// </summary>
     long Capacity { get; set; }
 
-    /// <summary>The total charge of all entries that the policy tracks, in bytes or entries.</summary>
+    /// <summary>
+    /// The total size of all entries that the policy tracks, in the same unit as <see cref="Capacity"/>: bytes or a
+    /// number of entries.
+    /// </summary>
     long TotalCharge { get; }
 
     /// <summary>
@@ -31,13 +34,14 @@ internal interface IEvictionPolicy
     long OverheadBytes { get; }
 
     /// <summary>
-    /// Starts tracking a newly stored entry. The entry's queue links are uninitialized, and its policy bits are 0.
+    /// Starts tracking a newly stored entry. When this method is called, the entry's queue links are uninitialized, and
+    /// the header bits that are reserved for the eviction policy are 0.
     /// </summary>
     void Add(uint entry, ulong hash, long now);
 
     /// <summary>
-    /// Records an access to an entry: a read, or a write that did not change the entry's charge. Reads are buffered, so
-    /// they are reported with a delay and some are dropped.
+    /// Records an access to an entry: a read, or an overwrite that did not change the entry's size. Reads are buffered,
+    /// so they are reported with a delay, and some are never reported.
     /// </summary>
     void RecordHit(uint entry, ulong hash, long now);
 
@@ -57,8 +61,9 @@ internal interface IEvictionPolicy
     void Resize(uint entry, int oldCharge, ulong hash, long now);
 
     /// <summary>
-    /// Updates the policy's references to an entry that was copied, with its links and policy bits, from block
-    /// <paramref name="from"/> to block <paramref name="to"/>.
+    /// Updates the eviction policy's references to an entry that has moved in memory from block <paramref name="from"/>
+    /// to block <paramref name="to"/>. The caller has already copied the entry, including its queue links and policy
+    /// bits.
     /// </summary>
     void Move(uint from, uint to);
 

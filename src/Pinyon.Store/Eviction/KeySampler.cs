@@ -4,19 +4,21 @@ using System.Runtime.CompilerServices;
 namespace Pinyon.Store.Eviction;
 
 /// <summary>
-/// Selects a fraction of all keys by fingerprint, and computes the capacity that a shadow cache for those keys needs in
-/// order to behave like the real cache.
+/// Selects a sample of the keys for the shadow caches, which are small simulations of the real cache. Also computes how
+/// large a shadow cache must be to behave, for the sampled keys, like the real cache.
 /// </summary>
 internal sealed class KeySampler
 {
-    // A key is sampled if its mixed fingerprint is below a threshold. Source: Waldspurger et al., "Cache Modeling and
-    // Optimization using Miniature Simulations", USENIX ATC 2017.
+    // A key is sampled if its rehashed (mixed) fingerprint is below a threshold. Only sampled keys are replayed on the
+    // shadow caches, which are scaled-down simulations of the real cache. Source: Waldspurger et al., "Cache Modeling
+    // and Optimization using Miniature Simulations", USENIX ATC 2017.
     //
-    // The threshold sets only the expected fraction of keys. For example, a 1/8 sample of a loop of 1,020 keys has 128
-    // ± 11 keys. A shadow cache of 125 entries would then hold either the whole loop or much less of it than the real
-    // cache of 1,000 entries does. The shadow cache is therefore scaled by the actual fraction of currently cached keys
-    // that are sampled. To know that fraction for any threshold, the cached keys are counted in bands of the mixed
-    // fingerprint, with four bands per power of two. A threshold is always a band boundary.
+    // The actual number of sampled keys varies by chance, which can distort the simulation. For example, a real cache
+    // of 1,000 entries almost holds a loop of 1,020 keys. A 1/8 sample of that loop has 128 ± 11 keys, so a shadow
+    // cache of 125 entries might hold the whole loop or much less of it. A shadow cache is therefore sized by the
+    // fraction of the currently cached keys that are actually sampled. To know that fraction for any threshold, the
+    // cached keys are counted in ranges (bands) of the mixed fingerprint, with four bands per power of two. A threshold
+    // is always a band boundary.
     //
     //     mixed fingerprint   0 ─ … ─┬─ 2^30 ─┬┬┬─ 2^31 ──┬──┬──┬── 2^32
     //     band                  …    │ 11 … 8 │ 7 … 4     3  2  1  0
@@ -54,8 +56,9 @@ internal sealed class KeySampler
     }
 
     /// <summary>
-    /// Sets the sampling rate to the highest rate at which the sampled entries fit in a shadow cache. Keeps the current
-    /// rate if the sample fits and fills more than half of the shadow cache.
+    /// Sets the key sampling rate as high as possible, such that the sampled entries still fit in a shadow cache (a
+    /// small simulation of the real cache). Keeps the current rate if the sample fits and fills more than half of the
+    /// shadow cache.
     /// </summary>
     /// <param name="entries">The capacity of the real cache, in entries.</param>
     /// <param name="maxSampled">The maximum capacity of the shadow cache, in entries.</param>
@@ -92,8 +95,8 @@ internal sealed class KeySampler
     }
 
     /// <summary>
-    /// Returns the index of the band that contains a key's mixed fingerprint. Band 0 has the highest values. The
-    /// position of the leading one bit selects a group of four bands, and the next two bits select the band.
+    /// Returns the index of the band (a range of hash values in which keys are counted) that contains a key's rehashed
+    /// fingerprint. Band 0 has the highest values, and each power of two is divided into four bands.
     /// </summary>
     private static int GetBand(uint fingerprint)
     {

@@ -62,7 +62,8 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
         set
         {
             field = value;
-            // Rebalance the sublists now, because Add skips that step while the policy is over capacity.
+            // If the entries fit the new capacity, rebalance the young and old sublists now. Add may have skipped
+            // rebalancing, because the entries exceeded the previous capacity.
             if (TotalCharge <= value) Rebalance();
         }
     }
@@ -93,8 +94,8 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
         double entryCapacity = (double)Capacity * Count / Math.Max(TotalCharge, 1);
         _tolerance = (int)Math.Clamp(entryCapacity / 50, 1, MaxTolerance);
 
-        // Do not rebalance while over capacity. An old entry is about to be evicted, and rebalancing before that would
-        // move the new entry into the young sublist.
+        // Rebalance the young and old sublists only if no eviction is due. The old sublist is too long until one of its
+        // entries is evicted, so rebalancing now would wrongly move the new entry into the young sublist.
         if (TotalCharge <= Capacity) Rebalance();
     }
 

@@ -1,19 +1,21 @@
 namespace Pinyon.Store.Eviction;
 
 /// <summary>
-/// Records for <see cref="MidpointLruPolicy"/> when each entry was added, or the eviction count at which it last moved
-/// to the front. A record (stamp) is dropped once it can no longer affect a decision.
+/// Stores one value (a stamp) per entry for <see cref="MidpointLruPolicy"/>: either the time when the entry was added,
+/// or the number of evictions so far when the entry last moved to the front of the LRU list. A stamp is dropped once it
+/// is too old to affect the policy's decisions.
 /// </summary>
 internal sealed class MidpointStampTable(long expectedEntries, MidpointSettings settings)
 {
-    // Each entry has at most one 32-bit stamp. The stamp holds the insertion time until the entry first moves to the
-    // front, and from then on the eviction count at the entry's last move. An entry in the old sublist that has moved
-    // before is always old enough for promotion.
+    // Each entry has at most one 32-bit value, called its stamp. At first, the stamp is the time when the entry was
+    // added, which determines when the entry is old enough to be promoted. Once the entry has moved to the front of the
+    // LRU list, that time no longer matters. The stamp then holds the number of evictions at the entry's last move,
+    // which indicates how far the entry has since drifted from the front.
     //
     //     stamp    [ 31 bits: milliseconds or evictions │ 1 bit: moved ]    both values wrap; only differences are used
     //
     // An entry without a stamp is treated as added or moved long ago, so a stamp can be dropped once it is old enough.
-    // Each time a stamp is set, a CLOCK hand examines the next few table positions and drops obsolete stamps.
+    // Each time a stamp is set, Sweep examines the next few table positions and drops such obsolete stamps.
     private const uint MovedBit = 1;
     private const int PositionsPerSweep = 4;
     private const int InitialCapacityDivisor = 8;
@@ -30,7 +32,10 @@ internal sealed class MidpointStampTable(long expectedEntries, MidpointSettings 
 
     public void Remove(uint entry) => _stamps.Remove(entry, out _);
 
-    /// <summary>Transfers an entry's stamp to its new reference after the entry was moved in memory.</summary>
+    /// <summary>
+    /// Transfers an entry's stamp (the record of when it was added or last moved to the front) to the entry's new
+    /// reference, after the entry was moved in memory.
+    /// </summary>
     public void OnRelocated(uint from, uint to)
     {
         if (_stamps.Remove(from, out uint stamp)) _stamps.Set(to, stamp);
@@ -49,12 +54,14 @@ internal sealed class MidpointStampTable(long expectedEntries, MidpointSettings 
         _stamps.TryGet(entry, out uint stamp) && IsMoved(stamp) ? GetElapsed(stamp, evictions) : evictions;
 
     /// <summary>
-    /// Examines the next few table positions and drops stamps that are too old to affect any decision.
+    /// Examines the next few positions of the stamp table, and drops the stamps that are too old to affect whether a
+    /// hit moves their entry to the front of the LRU list.
     /// </summary>
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     /// <param name="evictions">The total number of evictions so far.</param>
     /// <param name="maxDrift">
-    /// The number of evictions after which a young entry has certainly left the first quarter of its sublist.
+    /// The number of evictions after which an entry that moved to the front has certainly left the first quarter of the
+    /// young sublist.
     /// </param>
     public void Sweep(long now, long evictions, int maxDrift)
     {
@@ -68,7 +75,8 @@ internal sealed class MidpointStampTable(long expectedEntries, MidpointSettings 
             }
             else
             {
-                // Do not advance the hand, because the removal may shift another stamp into this position.
+                // Remove the obsolete stamp but stay at this table position, because the removal may shift another
+                // stamp into it.
                 _stamps.Remove(entry, out _);
             }
         }

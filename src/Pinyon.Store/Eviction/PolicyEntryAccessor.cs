@@ -47,8 +47,8 @@ internal readonly unsafe struct PolicyEntryAccessor(byte* origin, IEntryProperty
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public int GetBits(uint entry) => (int)(GetField(entry, EntryLayout.HeaderOffset) >> EntryLayout.PolicyShift);
 
-    // Sets the policy's bits with a single 32-bit store, because lock-free readers may read the rest of the header
-    // concurrently.
+    // Sets the eviction policy's bits in the entry's header. The header is written with a single 32-bit store, so that
+    // concurrent lock-free readers always see its other fields intact.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void SetBits(uint entry, int bits)
     {

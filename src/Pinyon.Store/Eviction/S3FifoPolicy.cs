@@ -18,8 +18,8 @@ internal sealed class S3FifoPolicy : IEvictionPolicy
     //             ghost (keys of 9/10 of the entries)  evicted
     //                └── added again: to main
     //
-    // A simulator may add an entry first and evict afterwards. To ensure that the victim is one of the earlier entries,
-    // a new entry stays pending, outside both queues, until the next call other than Evict.
+    // A new entry stays outside both queues (pending) until the next call other than Evict. This keeps a caller that
+    // adds first and evicts afterwards, such as a cache simulator, from evicting the new entry itself.
     //
     // Source: Yang et al., "FIFO queues are all you need for cache eviction", SOSP 2023.
     private const int MaxHits = 3;
@@ -75,7 +75,8 @@ internal sealed class S3FifoPolicy : IEvictionPolicy
 
     public void RecordMiss(ulong hash)
     {
-        // Misses are ignored. The ghost queue is checked later, when the key is added.
+        // Ignore the miss. Whether the key was evicted recently matters only when it is stored again, and Add checks
+        // that.
     }
 
     public void Remove(uint entry, ulong hash)

@@ -8,10 +8,13 @@ namespace Pinyon.Store.Eviction;
 /// </summary>
 internal sealed class ShadowCache
 {
-    // Nodes are indexes into parallel arrays. Nodes 1 to _nodeCapacity hold entries, and the last three nodes are the
-    // sentinels of the circular window, probation and protected queues. A node uses 13 bytes: 4 for the fingerprint, 2
-    // + 2 for the queue links, 2 for the hash chain link, 1 for the state, and 2 for a hash chain head. The state byte
-    // is [ queue │ 2 bits: request frequency, 1 to 3 ].
+    // The simulated cache is stored in parallel arrays, and a "node" is an index into them. Nodes 1 to _nodeCapacity
+    // hold entries. The last three nodes are the sentinels of three circular lists: W-TinyLFU's window, probation and
+    // protected queues.
+    //
+    // A node uses 13 bytes: 4 for the key's fingerprint, 2 + 2 for the queue links, 2 for the hash chain link, 2 for a
+    // hash chain head, and 1 for the state. The state's low two bits hold the request frequency (1 to 3), and the bits
+    // above them hold one of the following queue numbers.
     private const int Window = 0;
     private const int Probation = 1;
     private const int Protected = 2;

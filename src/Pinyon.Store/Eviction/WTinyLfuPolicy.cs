@@ -43,9 +43,9 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     /// </summary>
     public const double ProtectedFraction = 0.8;
 
-    // The number of cache entries per 64-byte block of the frequency sketch. Doubling the sketch (21 entries per block)
-    // closes only 1% more of the hit-rate gap to the optimal policy when the capacity is in entries. When the capacity
-    // is in bytes, the extra memory displaces entries.
+    // Sizes the frequency sketch: it gets one 64-byte block for this many entries in the cache. A sketch of twice that
+    // size barely improved the hit rate in benchmarks (by 1% of the gap to the optimal policy), and its extra memory
+    // would displace entries.
     private const int EntriesPerBlock = 42;
     private const int QueueShift = 2;
     private const int FrequencyMask = (1 << QueueShift) - 1;
@@ -55,9 +55,10 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     private const int MaxMovesPerRequest = 4;
     private const int MinEntriesForAverage = 64;
 
-    // Admission starts when the window is within capacity / SlackDivisor of its target size. The margin is needed
-    // because a shard that is out of pages evicts before it adds: the window is still within its target at that moment,
-    // but the new entry is about to overfill it.
+    // The LRU window counts as full when its size is within (cache capacity / SlackDivisor) of its target size. Only
+    // when the window is full does its oldest entry compete for admission to the main region. The margin is needed
+    // because a shard evicts before it adds an entry, so at that moment the window is still slightly below its target
+    // size.
     private const int SlackDivisor = 128;
 
     private readonly PolicyEntryAccessor _entries;
@@ -114,7 +115,8 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     public double WindowFraction => _tuner.Parameters.WindowFraction;
 
     /// <summary>
-    /// Whether the <see cref="AdmissionPolicy"/> currently uses strict mode, in which a candidate loses ties.
+    /// Whether the <see cref="AdmissionPolicy"/> currently uses strict mode, in which a new entry replaces an existing
+    /// entry only if it was requested more often.
     /// </summary>
     public bool IsStrict => _admission.IsStrict;
 
@@ -158,7 +160,8 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
 
     public void RecordMiss(ulong hash)
     {
-        // Misses are ignored. The value that is loaded after a miss arrives through Add, which counts the request once.
+        // Ignore the miss. The value is usually loaded and stored next, and Add counts that request, so counting it
+        // here would count it twice.
     }
 
     public void Remove(uint entry, ulong hash)
@@ -253,7 +256,8 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
 
     private void Tune()
     {
-        // Estimate the capacity in entries from the average charge of the current entries.
+        // Estimate how many entries the cache can hold, by dividing its capacity by the average size of the current
+        // entries. Use the initial estimate while there are too few entries for an average.
         long entryCapacity = Count < MinEntriesForAverage
             ? _expectedEntries
             : (long)((double)_capacity * Count / Math.Max(TotalCharge, 1));
@@ -270,9 +274,10 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     /// </summary>
     private void Rebalance()
     {
-        // Move the window's excess entries to probation only while the main region has free space. The shard reports
-        // most hits while the policy is one entry over capacity, so this must work then too. The slack prevents an
-        // entry from displacing a victim without an admission decision.
+        // Shrink an oversized LRU window by moving its oldest entries to the main region's probation queue. Stop
+        // shortly (by _slack) before the main region is full, because further entries would displace existing ones
+        // without passing the admission check. Test the main region's free space rather than the whole cache's, because
+        // most hits are reported during a write, when the cache is one entry over capacity.
         long mainCapacity = _capacity - _windowCapacity;
         for (int i = 0; i < MaxMovesPerRequest && _window.TotalCharge > _windowCapacity; i++)
         {

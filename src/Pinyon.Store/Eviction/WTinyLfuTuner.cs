@@ -8,9 +8,10 @@ namespace Pinyon.Store.Eviction;
 /// </summary>
 internal sealed class WTinyLfuTuner
 {
-    // Nine shadow caches, one per configuration, receive the requests for a sample of the keys (see KeySampler). Their
-    // hit counts are compared once per period, which is as many requests as a quarter of the real cache's entries. Each
-    // configuration has two exponentially decaying hit counts:
+    // The tuner runs nine small simulated caches (shadow caches), each with a different window size and admission mode.
+    // They receive the requests for a sample of the keys (see KeySampler). Their hit counts are compared once per
+    // period; a real cache of n entries has a period of n / 4 requests. Each configuration has two exponentially
+    // decaying hit counts:
     //
     //     long-term   Decays by 0.5% per period, so it covers requests for a few dozen times the cache size. The
     //                 configuration with the most hits is the target, and the window takes a small step toward it. The
@@ -59,7 +60,8 @@ internal sealed class WTinyLfuTuner
     private int _target = InitialIndex;
 
     /// <summary>
-    /// Creates the shadow caches, sized for a real cache of about <paramref name="entries"/> entries.
+    /// Creates a tuner whose shadow caches (small simulations of the eviction policy) are sized for a real cache of
+    /// about <paramref name="entries"/> entries.
     /// </summary>
     /// <param name="entries">The estimated number of entries in the real cache.</param>
     /// <param name="capacity">
@@ -80,8 +82,8 @@ internal sealed class WTinyLfuTuner
     }
 
     /// <summary>
-    /// The memory that the shadow caches and their sketch use, in bytes. The size is constant, and is precomputed
-    /// because every write reads it.
+    /// The memory that the tuner's simulated caches and their frequency sketch use, in bytes. The size is constant, and
+    /// is precomputed because every write to the store reads it.
     /// </summary>
     public long Bytes { get; }
 
@@ -94,7 +96,8 @@ internal sealed class WTinyLfuTuner
     /// </summary>
     public void Resize(long entries)
     {
-        // When sampling, aim for 7/8 of the shadow capacity, because the sample may contain more keys than expected.
+        // Choose the fraction of keys to sample. If the real cache is too large to simulate in full, aim to fill only
+        // 7/8 of a simulated (shadow) cache, because a random sample may contain more keys than expected.
         _sampler.AdjustRate(
             entries,
             entries <= _maxShadowCapacity
@@ -110,7 +113,10 @@ internal sealed class WTinyLfuTuner
     /// <summary>Notifies the key sampler that a key was removed from the real cache.</summary>
     public void OnRemoved(uint fingerprint) => _sampler.OnRemoved(fingerprint);
 
-    /// <summary>Replays a request on the shadow caches if the key is in the sample.</summary>
+    /// <summary>
+    /// Replays a request on the shadow caches (the simulations of each policy configuration), if the key is one of the
+    /// sampled keys.
+    /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void RecordRequest(uint fingerprint)
     {
@@ -168,7 +174,8 @@ internal sealed class WTinyLfuTuner
 
     private void ReplayOnShadows(uint fingerprint)
     {
-        // Remix the fingerprint, because sampled keys have similar fingerprints and would cluster in the sketch.
+        // Rehash the key's fingerprint before counting it in the frequency sketch. Keys are sampled by fingerprint, so
+        // the sampled fingerprints are not uniformly distributed and would collide in the sketch.
         fingerprint *= HashMultiplier;
         _sketch.Increment(fingerprint);
         int frequency = _sketch.Estimate(fingerprint);

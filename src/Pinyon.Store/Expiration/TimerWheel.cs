@@ -106,7 +106,8 @@ internal sealed class TimerWheel(EntryMemory entries)
         (int level, ulong start) = FindEarliestBucket();
         if (level < 0 || start > (ulong)now)
         {
-            // No non-empty bucket is due yet, so the wheel's time can advance without moving any entry.
+            // Advance the wheel's time to now without moving any entry, because the wheel is empty or its earliest
+            // non-empty bucket is not due yet.
             _time = Math.Max(_time, (ulong)now);
             return false;
         }
@@ -154,7 +155,9 @@ internal sealed class TimerWheel(EntryMemory entries)
             if (_occupied[level] == 0) continue;
 
             int shift = level * DigitBits;
-            // A mask of the bits of this level's digit and all lower digits. At the top level, all bits are set.
+            // Compute the start time of this level's first non-empty bucket. The mask covers the time bits that this
+            // wheel level and all lower levels represent. Those bits are cleared in the wheel's time, and the bucket
+            // number is inserted.
             ulong lowerDigitsMask = ((ulong)BucketsPerLevel << shift) - 1;
             ulong start =
                 (_time & ~lowerDigitsMask) | ((ulong)BitOperations.TrailingZeroCount(_occupied[level]) << shift);

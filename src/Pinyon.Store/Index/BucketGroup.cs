@@ -24,11 +24,11 @@ internal readonly unsafe struct BucketGroup(byte* start, int buckets)
     //     │ 12 references of 32 bits; 0 = free   │ 12 tags of 8 bits      │ overflow │ count │ unused │
     //     └──────────────────────────────────────┴────────────────────────┴──────────┴───────┴────────┘
     //
-    // The low 32 bits of a key's hash select its home bucket, and the lowest byte is its tag. If the home bucket is
-    // full, the entry is stored in the next bucket with a free position, wrapping around, and the overflow count of
-    // each skipped bucket is incremented. A lookup stops at the first bucket whose overflow count is 0, so a removal
-    // needs no deletion marker. "count" is the number of entries in the whole group, and is stored in the first bucket
-    // only.
+    // The low 32 bits of a key's hash select its preferred (home) bucket. The lowest byte is stored as the entry's tag,
+    // so that a lookup compares only the keys whose tag matches. If the home bucket is full, the entry is stored in the
+    // next bucket with a free position, wrapping around, and the overflow count of each skipped bucket is incremented.
+    // A lookup stops at the first bucket whose overflow count is 0, so a removal needs no deletion marker. "count" is
+    // the number of entries in the whole group, and is stored in the first bucket only.
     //
     // The maximum load factor is 15/16. At that load, the group grows by one bucket.
     public const int MaxBuckets = SizeClasses.MaxGroupBuckets;
@@ -69,8 +69,9 @@ internal readonly unsafe struct BucketGroup(byte* start, int buckets)
     public void Clear() => new Span<byte>(start, buckets * BucketBytes).Clear();
 
     /// <summary>
-    /// Returns the first entry in the hash's home bucket whose tag matches the hash, or 0 if there is none. Safe
-    /// without the shard's lock, but the result may then be wrong.
+    /// Returns the entry that most likely has the given key hash: the first entry in the hash's home bucket whose tag
+    /// (the low byte of its hash) matches. Returns 0 if there is none. Safe to call without the shard's lock, but the
+    /// result may then be wrong.
     /// </summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public uint FindFirstCandidate(ulong hash)
@@ -141,7 +142,8 @@ internal readonly unsafe struct BucketGroup(byte* start, int buckets)
     }
 
     /// <summary>
-    /// Removes an entry from the bucket group, and decrements the overflow counts of the buckets that it had skipped.
+    /// Removes an entry from the bucket group. If the entry had overflowed from its home bucket into a later one, also
+    /// decrements the overflow count of each bucket that it skipped.
     /// </summary>
     public void Remove(uint entry, ulong hash)
     {

@@ -35,7 +35,8 @@ internal sealed unsafe class EntryIndex
     // Hashing with Partial Expansions", 1980, without its uneven load.
     private const int BucketsShift = 32;
     private const int DepthShift = 40;
-    // The first bytes of the directory, which are already counted in the shard's fixed overhead.
+    // The index directory can grow to this size without reserving pages from the memory budget, because the shard's
+    // fixed overhead already includes these bytes.
     private const int PrechargedDirectoryBytes = 4096;
 
     private readonly int _shardBits;
@@ -84,7 +85,8 @@ internal sealed unsafe class EntryIndex
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public uint Find(scoped ReadOnlySpan<byte> key, ulong hash)
     {
-        // Fast path: the key almost always belongs to the first entry with a matching tag in its home bucket.
+        // Try the most likely entry first: the first one in the key's home bucket whose stored hash byte matches.
+        // Search the whole bucket group only if that entry does not have the key.
         ulong directoryEntry = _directory[GetDirectoryIndex(hash)];
         var group = new BucketGroup(_entries.GetAddress((uint)directoryEntry), (byte)(directoryEntry >> BucketsShift));
         uint entry = group.FindFirstCandidate(hash);
@@ -146,7 +148,8 @@ internal sealed unsafe class EntryIndex
         if (!group.IsFull) return 0;
         if (group.BucketCount < BucketGroup.MaxBuckets) return CountFreeGroups(group.BucketCount + 1) > 0 ? 0 : 1;
 
-        // A split creates two groups, and each may need a new page. Doubling the directory may need more pages.
+        // The bucket group is full and at its maximum size, so it must be split. Count one page for each of the two new
+        // groups, plus the pages for doubling the index directory if the split requires that.
         int directory = GetLocalDepth(hash) == _depth ? PagesToDouble() : 0;
         return directory + 2;
     }
@@ -328,9 +331,9 @@ internal sealed unsafe class EntryIndex
         return group;
     }
 
-    // Frees a bucket group, and compacts one page of its size class if that class has many free blocks. Hash ranges
-    // fill at the same rate, so many groups outgrow a size class at about the same time. Compacting immediately,
-    // instead of only when pages run out, returns those pages early.
+    // Frees the memory of an index bucket group. If many blocks of that size are now free, also compacts one page of
+    // them, so that the page can be reused early. This case is common: all groups fill at the same rate, so many of
+    // them move to a larger block size at about the same time.
     private void Free(uint group, int buckets)
     {
         _allocator.Free(group);
@@ -354,8 +357,8 @@ internal sealed unsafe class EntryIndex
     }
 
     /// <summary>
-    /// Returns a hash that lies in a bucket group's range: the hash of one of its entries or, for an empty group, a
-    /// hash derived from its position in the directory.
+    /// Returns a hash that the index maps to the given bucket group. This is the key hash of one of the group's entries
+    /// or, if the group is empty, a hash computed from the group's position in the index directory.
     /// </summary>
     private ulong FindHashInGroup(uint group, int buckets)
     {
@@ -371,8 +374,9 @@ internal sealed unsafe class EntryIndex
     }
 
     /// <summary>
-    /// Writes the encoded group <paramref name="directoryEntry"/> to every directory entry of the hash range that
-    /// contains <paramref name="hash"/>.
+    /// Makes a bucket group visible to readers by writing <paramref name="directoryEntry"/>, which encodes the group's
+    /// location, to the index directory. Every directory position of the hash range that contains
+    /// <paramref name="hash"/> is updated.
     /// </summary>
     private void Publish(ulong hash, ulong directoryEntry)
     {

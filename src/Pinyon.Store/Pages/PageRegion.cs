@@ -6,10 +6,11 @@ namespace Pinyon.Store.Pages;
 /// </summary>
 internal sealed class PageRegion
 {
-    // Pages are handed out from the start of the region, regardless of the shard. The used memory is therefore dense
-    // and suits the operating system's huge pages, which avoid TLB misses. Huge pages then waste half a huge page per
-    // region on average, instead of per shard. The region has only as many pages as the shards' limits add up to, so
-    // the process cannot use more than that.
+    // The minimum region size at which the operating system is asked to use huge pages, which avoid TLB misses.
+    //
+    // Huge pages suit a region because all shards rent their pages from its start, so the used memory is dense. Only
+    // one huge page per region is partly unused, instead of one per shard. Huge pages cannot push the process over its
+    // memory budget, because the region is only as large as the shards' page limits together.
     private const long MinBytesForHugePages = 16 << 20;
 
     /// <summary>
@@ -51,8 +52,8 @@ internal sealed class PageRegion
     public PageState[] States { get; }
 
     /// <summary>
-    /// Returns the number of an unused page and marks it as rented. A page is always available, provided that no shard
-    /// exceeds its page limit.
+    /// Rents an unused memory page to a shard, and returns the page's number. A page is always available, provided that
+    /// no shard exceeds its page limit.
     /// </summary>
     public int Rent()
     {

@@ -5,14 +5,17 @@ namespace Pinyon.Store.Pages;
 /// <summary>The table of block sizes (size classes) that a shard's slab allocator uses.</summary>
 internal sealed class SizeClasses
 {
-    // An entry uses the smallest block that fits it. Up to 256 bytes, the sizes grow in steps of 4 bytes, which wastes
-    // at most 3 bytes. Above that, there are 16 sizes per doubling, which wastes at most 1/16 of a block:
+    // An entry uses the smallest block size (size class) that fits it. Up to 256 bytes, the sizes grow in steps of 4
+    // bytes, which wastes at most 3 bytes. Above that, there are 16 sizes per doubling, which wastes at most 1/16 of a
+    // block:
     //
     //     24 28 32 … 252 256 | 272 288 … 496 512 | 544 … 1024 | … | … 15 KiB 16 KiB      at most a quarter of a page
     //
-    // The entry classes are followed by two classes for the segments of large values (a quarter page and a full page),
-    // and by one class for each size of an index bucket group. Every class in use leaves one page partly empty, so a
-    // shard with few pages uses coarser steps: 16 bytes, and then 8 sizes per doubling.
+    // Two more size classes hold the segments of large values (a quarter page and a full page), and there is one class
+    // for each size of an index bucket group.
+    //
+    // Every size class in use leaves one page partly empty. A shard with few pages therefore uses fewer classes: steps
+    // of 16 bytes up to 256 bytes, and then 8 sizes per doubling.
     private const int MinBlockBytes = 24;
     private const int MaxFineBlockBytes = 256;
     private const int MinPagesForFineSteps = 1024;

@@ -56,7 +56,8 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
     public int PinnedPages { get; private set; }
 
     /// <summary>
-    /// The number of additional pages that the allocator can use before it reaches its limit, including warm pages.
+    /// The number of additional pages that the allocator can use before it reaches its page limit. Empty pages that the
+    /// allocator retains for reuse count as available.
     /// </summary>
     public int AvailablePages => _maxPages - PagesInUse;
 
@@ -253,8 +254,8 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
     private ref uint FreeListLink(uint block) => ref *(uint*)(_origin + ((nuint)block << PageRegion.UnitBits));
 
     /// <summary>
-    /// Returns the size class that is the best candidate for compaction: the entry or segment class with the most
-    /// pages' worth of free blocks. Returns −1 if no class has at least one page's worth.
+    /// Returns the size class whose compaction would free the most pages, judged by its number of free blocks. The size
+    /// classes of the hash index are not considered. Returns −1 if no class has enough free blocks to free a page.
     /// </summary>
     public int FindMostFragmentedClass()
     {
@@ -279,7 +280,8 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
         ref SizeClassState state = ref _classes[sizeClass];
         state.FreeBlocks += delta;
         _freeBytes += (long)delta * classes.GetBlockBytes(sizeClass);
-        // Only entries and quarter-page segments are tracked for compaction. The index compacts its own bucket groups.
+        // Do not mark the remaining size classes as compactable. A full-page segment leaves no free space in its page,
+        // and the hash index compacts its own blocks.
         if (sizeClass > classes.QuarterSegmentClass) return;
 
         ulong bit = 1UL << sizeClass;

@@ -1,8 +1,7 @@
 namespace Pinyon.Store.Removals;
 
 /// <summary>
-/// The reason why an entry was removed from its shard, which selects the statistics counter to increment. An overwrite
-/// usually updates the entry without removing it, so <see cref="Replaced"/> is rare.
+/// The reason why an entry was removed from its shard. The reason selects the statistics counter to increment.
 /// </summary>
 internal enum RemovalReason : byte
 {

@@ -13,11 +13,13 @@ namespace Pinyon.Store.Removals;
 /// <param name="maxBytes">The maximum total size of the tombstones, in bytes.</param>
 internal sealed unsafe class TombstoneQueue(EntryMemory entries, TombstoneWatermarks watermarks, long maxBytes)
 {
-    // A member that missed a removal must not resurrect the value. The key is therefore retained for a while as a
-    // tombstone with the removal's version. Readers do not see a tombstone, the eviction policy does not track it (this
-    // queue uses its links instead), and the timer wheel expires it. If a tombstone must be dropped early, the
-    // watermark of its key's partition is raised to the tombstone's version. A watermark covers many keys, so it may
-    // reject more writes than the tombstone would have, but never fewer.
+    // A tombstone records the key and version of a removal, so that a delayed older write cannot restore the value. It
+    // is stored as an entry that readers do not see and that the timer wheel expires. The eviction policy does not
+    // track tombstones, so this queue can reuse the policy's link fields in each entry.
+    //
+    // If a tombstone is dropped early for lack of space, the key's tombstone watermark is raised to the tombstone's
+    // version, and writes at or below that version are rejected. Many keys share one watermark, so it may reject more
+    // writes than the tombstone would have, but never fewer.
     private readonly LinkedQueue _queue =
         new(new PolicyEntryAccessor(entries.Origin, new ChargeCalculator(entries, countsEntries: false)), "tombstones");
 

@@ -6,8 +6,8 @@ namespace Pinyon.Store.Removals;
 /// </summary>
 internal sealed class TombstoneWatermarks
 {
-    // All shards share the watermarks, because the keys of one partition are spread over all shards. A watermark only
-    // increases.
+    // Maps a key to the index of its tombstone watermark, or is null if all keys share one watermark. The mapping is
+    // independent of the key's shard, so all shards share this object.
     private readonly Func<ReadOnlySpan<byte>, int>? _selector;
     private readonly ulong[] _versions;
 

@@ -269,8 +269,9 @@ internal sealed unsafe class EntryRegistry : IDisposable
         EntryInfo info = Memory.ReadInfo(entry, Memory.ReadShape(entry));
         if (info.TimeToIdle == 0) return;
 
-        // Only extend the expiration time, so the timer wheel needs no update. A caller with an older clock reading has
-        // no effect.
+        // Update the expiration time only if the new time is later, which it may not be if the caller read the clock
+        // before another thread did. A later time needs no timer wheel update, because the wheel rechecks each entry
+        // when it is due.
         long expirationTime = Expiry.Compute(info.ExpiresAt, info.TimeToIdle, now);
         if (expirationTime <= Memory.ExpirationTime(entry)) return;
         _sequence.BeginWrite();
@@ -292,7 +293,8 @@ internal sealed unsafe class EntryRegistry : IDisposable
         {
             if (fired == 0) continue;
             if (Memory.ExpirationTime(fired) <= now) Remove(fired, Memory.ComputeHash(fired), RemovalReason.Expired);
-            // An access extended the entry's time to idle after it was scheduled, so schedule it again.
+            // Schedule the entry again instead of removing it. It has not expired, because an access restarted its time
+            // to idle after it was scheduled.
             else Wheel.Schedule(fired);
         }
 

@@ -17,9 +17,10 @@ namespace Pinyon.Store.Shards;
 internal sealed class HeldEntryTracker(
     EntryBlocks blocks, ChargeCalculator charge, SharedShardState shared, long maxBytes)
 {
-    // An uncommitted entry has memory but is not in the index yet. A pinned entry is in the index until it is evicted,
-    // removed or replaced. From then on it is detached: new readers cannot find it, but its blocks are freed only when
-    // the last pin is released.
+    // An uncommitted entry is one whose value is still being written: it has memory but is not in the index yet. A
+    // pinned entry is one whose memory a reader is accessing directly. If a pinned entry is evicted, removed or
+    // replaced, it becomes detached: new readers cannot find it, but its memory is freed only when the last pin is
+    // released.
     //
     //     uncommitted ── commit ──► entry ── pin (1, 2, …) ──► pinned ── last unpin ──► entry
     //       └── discard ──► free                                 └── removal ──► detached ── last unpin ──► free
@@ -50,8 +51,8 @@ internal sealed class HeldEntryTracker(
     public bool IsPinned(uint entry) => _pinCounts.Count > 0 && _pinCounts.ContainsKey(entry);
 
     /// <summary>
-    /// Acquires quota for a new uncommitted entry of <paramref name="bytes"/> bytes. Returns false if the shard's or
-    /// the store's limit would be exceeded.
+    /// Reserves <paramref name="bytes"/> bytes of the memory quota for uncommitted entries (values that are still being
+    /// written). Returns false if the shard's or the store's limit would be exceeded.
     /// </summary>
     public bool TryAcquireUncommittedQuota(long bytes) => TryAcquire(shared.UncommittedQuota, bytes);
 

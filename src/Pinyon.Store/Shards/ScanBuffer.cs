@@ -9,10 +9,11 @@ namespace Pinyon.Store.Shards;
 /// </summary>
 internal sealed class ScanBuffer : IScanValueSource
 {
-    // The entries of one bucket group (at most about 90) are filtered in place under the shard's lock. The keys and
-    // metadata of matching entries are copied into reusable buffers, which the store retains for the next scan. A
-    // rejected entry therefore costs only one filter call, and nothing is allocated once the buffers are large enough.
-    // A value is copied only when the sink requests it, which takes the lock again.
+    // A scan processes one bucket group of the index (at most about 90 entries) at a time. Under the shard's lock, it
+    // filters the entries and copies the keys and metadata of the matching ones into this object's buffers. A rejected
+    // entry therefore costs only one filter call. The store reuses the buffers for the next scan, so nothing is
+    // allocated once they are large enough. A value is copied only when the scan's sink requests it, which takes the
+    // lock again.
     private const int InitialKeyBufferBytes = 4 << 10;
     private const int MaxRetainedKeyBufferBytes = 64 << 10;
 

@@ -239,8 +239,9 @@ internal sealed class Shard : IDisposable
     /// </summary>
     public void Dispose() => _registry.Dispose();
 
-    // Returns whether the value is within the size limit and the entry would fit in an empty shard. An entry whose
-    // lengths fit in the compact header fits in even the smallest shard, so the full calculation is skipped for it.
+    // Returns whether the value is within the size limit and the entry would fit in an empty shard. The size
+    // calculation is skipped for a short key and value (under 256 bytes and 16 KiB), which fit in even the smallest
+    // shard.
     private bool CanHold(int keyLength, int valueLength)
     {
         if (valueLength > _limits.MaxValueBytes) return false;
@@ -253,8 +254,9 @@ internal sealed class Shard : IDisposable
         options.Version > 0 && options.ExpiresAt > now;
 
     /// <summary>
-    /// Handles the removal of a key that has no live entry. The removal may still add a tombstone, or replace the
-    /// existing tombstone with one that has a higher version or expires later.
+    /// Handles the removal of a key that has no live entry. The removal may still store a tombstone, so that a delayed
+    /// older write is rejected. An existing tombstone is replaced only by one that has a higher version or expires
+    /// later.
     /// </summary>
     private WriteResult RemoveAbsentLocked(
         uint tombstone, scoped EntryKey key, scoped in WriteOptions options, long now)
@@ -308,19 +310,20 @@ internal sealed class Shard : IDisposable
             return true;
         }
 
-        // The new expiration needs different header sections, so copy the value out and store the entry again. The
-        // statistics do not count this as a replacement.
+        // Copy the value out and store the entry again, because its header does not have the right fields for the new
+        // expiration. The statistics do not count this as a replacement.
         byte[] copy = ArrayPool<byte>.Shared.Rent(shape.ValueLength);
         Span<byte> value = copy.AsSpan(0, shape.ValueLength);
         _memory.TryCopyValue(entry, in shape, value);
         StoreOutcome outcome = _writer.Store(entry, key, value, in updated, expirationTime, now);
         ArrayPool<byte>.Shared.Return(copy);
-        // Freeing space evicted the entry and it was then added again, so count a write to keep the statistics
-        // balanced.
+        // Count a write if the old entry was evicted to make space for its own copy. That eviction was counted, so
+        // without the write, the entry count would no longer equal writes minus removals.
         if (outcome == StoreOutcome.Added) _registry.Counters.Writes++;
         if (outcome != StoreOutcome.NoSpace) return true;
         entry = _registry.FindLive(key, now);
-        // Evict the entry, because it must not stay in the store with its old expiration.
+        // There was no space to store the entry with its new expiration. Evict it, so that it does not stay in the
+        // store with the old expiration.
         if (entry != 0) _registry.Remove(entry, key.Hash, RemovalReason.Evicted);
         return false;
     }

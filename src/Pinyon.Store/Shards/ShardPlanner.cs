@@ -11,8 +11,8 @@ internal static class ShardPlanner
 {
     private const int ShardsPerCore = 4;
 
-    // The minimum size of a shard. A smaller shard has too few entries for good eviction decisions, and too few pages
-    // for all size classes.
+    // The minimum memory budget of a shard. A smaller shard would have too few entries for good eviction decisions, and
+    // too few memory pages to give each block size its own page.
     private const long MinShardBytes = 4 << 20;
     private const long MinShardEntries = 4000;
 
@@ -35,7 +35,8 @@ internal static class ShardPlanner
     public static Shard[] CreateShards(StoreOptions options, int count, SharedShardState shared)
     {
         ShardLimits limits = GetLimits(options, count);
-        // The number of shards that get one extra entry, because MaxEntries may not divide evenly.
+        // MaxEntries may not divide evenly among the shards. Distribute the remainder by allowing this many shards one
+        // more entry.
         long remainder = options.MaxEntries % count;
         int shardsPerRegion = (int)Math.Clamp(ShardLimits.MaxRegionBytes / limits.BudgetBytes, 1, count);
         var shards = new Shard[count];
@@ -56,7 +57,8 @@ internal static class ShardPlanner
     /// down, so that the sum does not exceed the store's limit.
     /// </summary>
     public static ShardLimits GetLimits(StoreOptions options, int count) => new(
-        // Cap the budget at one region's size, which it can exceed if a low MaxEntries allows only a few shards.
+        // Cap a shard's memory budget at the size of one page region, the most that a shard can address. The cap
+        // matters when a large budget is divided among few shards because MaxEntries is low.
         Math.Min(options.BudgetBytes / count, ShardLimits.MaxRegionBytes),
         options.MaxValueBytes,
         options.MaxEntries / count,

@@ -18,9 +18,8 @@ namespace Pinyon.Store.Shards;
 /// <param name="registry">The shard's entries and the data structures that track them.</param>
 internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuffer readBuffer, EntryRegistry registry)
 {
-    // A read finds the entry, copies the value, and then checks the sequence lock for a concurrent write. After a
-    // conflict, the read retries. After this many attempts, it takes the shard's lock, copies the value to a temporary
-    // buffer, and calls the sink after releasing the lock.
+    // The number of lock-free attempts after which a read takes the shard's lock instead. An attempt finds the entry
+    // and copies the value, and is repeated if the sequence lock shows that a write happened in the meantime.
     private const int MaxOptimisticAttempts = 8;
     private const int SlowPathStateBits =
         EntryLayout.ExtendedSection | EntryLayout.IdleSection | EntryLayout.TombstoneBit;
@@ -34,8 +33,8 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
     public ReadStatus Read<TSink>(scoped ReadOnlySpan<byte> key, ulong hash, long now, ref TSink sink)
         where TSink : IEntrySink, allows ref struct
     {
-        // Fast path for almost all reads: an unexpired entry in a single block, with no time to idle and no concurrent
-        // write. All other cases fall back to ReadSlow.
+        // Try the lock-free fast path, which handles almost all reads: an unexpired entry in a single memory block,
+        // with no time to idle and no concurrent write. All other cases fall back to ReadSlow.
         uint startSequence = sequence.BeginRead();
         uint entry = _index.Find(key, hash);
         if (entry == 0) return ReadSlow(key, hash, now, ref sink);
@@ -56,8 +55,8 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
 
     private bool IsReadValid(uint startSequence) => (startSequence & 1) == 0 && sequence.IsUnchanged(startSequence);
 
-    // Trims the sink's buffer to the value's length. Throws if the buffer is too short, unless it is empty or the sink
-    // allows truncation.
+    // Trims the buffer that the sink supplied to the length of the value. Throws if the buffer is too short, unless it
+    // is empty (which skips the copy) or the sink accepts a truncated value.
     private static Span<byte> TrimBuffer<TSink>(Span<byte> buffer, long length)
         where TSink : IEntrySink, allows ref struct =>
         buffer.IsEmpty || (TSink.AllowsTruncation && buffer.Length < length) ? buffer : buffer[..(int)length];
@@ -136,7 +135,8 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
                 continue;
             }
 
-            // 3. Get a buffer from the sink, unless an earlier attempt got one for the same metadata.
+            // 3. Ask the sink for a buffer to copy the value into. Reuse the buffer of an earlier attempt if the
+            //    entry's metadata has not changed since.
             if (!hasReserved || info != reservedInfo)
             {
                 target = TrimBuffer<TSink>(sink.Reserve(in info), info.Length);
@@ -144,7 +144,8 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
                 hasReserved = true;
             }
 
-            // 4. Copy the value. Retry if a write has happened since step 1.
+            // 4. Copy the value. Retry if a write has happened since this attempt began, because the copy may be
+            //    corrupt.
             if (!_memory.TryCopyValue(entry, in shape, target) || !IsReadValid(startSequence)) continue;
             sink.Commit(in info);
             if (readBuffer.RecordHit(entry, key.Hash)) TryDrainReadBuffer(now);

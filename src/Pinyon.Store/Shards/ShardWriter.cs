@@ -13,9 +13,9 @@ namespace Pinyon.Store.Shards;
 /// <param name="reclaimer">Frees space before each write.</param>
 internal sealed class ShardWriter(EntryRegistry registry, SequenceLock sequence, SpaceReclaimer reclaimer)
 {
-    // A write frees space, allocates blocks, fills them while readers cannot reach them, and then publishes the entry
-    // through the registry. The exception is a new value of the same size class as the old value, which is overwritten
-    // in place.
+    // A write has four steps: it frees space, allocates memory blocks, fills them while readers cannot reach them, and
+    // then makes the entry visible by adding it to this registry. If the new value needs the same block size as the old
+    // value, the old block is overwritten in place instead.
     private readonly EntryRegistry _registry = registry;
     private readonly SequenceLock _sequence = sequence;
     private readonly SpaceReclaimer _reclaimer = reclaimer;
@@ -70,8 +70,8 @@ internal sealed class ShardWriter(EntryRegistry registry, SequenceLock sequence,
             return StoreOutcome.NoSpace;
         }
 
-        // Readers cannot reach the new blocks yet, so they are filled outside the sequence lock, and a slow copy does
-        // not make readers retry.
+        // Allocate and fill the new entry without signaling a write on the sequence lock. This is safe because readers
+        // cannot reach the entry yet, and it keeps a slow copy from forcing lock-free readers to retry.
         uint target = _blocks.Allocate(in shape, in plan);
         _memory.WriteHeader(target, in shape, in options, expirationTime);
         _blocks.Fill(target, in shape, key.Bytes, value);
@@ -79,8 +79,8 @@ internal sealed class ShardWriter(EntryRegistry registry, SequenceLock sequence,
     }
 
     /// <summary>
-    /// Stores a tombstone for a key that has no live entry. If the tombstone does not fit, raises the key's tombstone
-    /// watermark instead.
+    /// Stores a tombstone (the record of a removal) for a key that has no live entry. If the tombstone does not fit,
+    /// raises the key's tombstone watermark to the removal's version instead, which also rejects older writes.
     /// </summary>
     /// <param name="replaced">The key's older tombstone, which is removed, or 0 if there is none.</param>
     /// <param name="key">The removed key.</param>
@@ -167,7 +167,8 @@ internal sealed class ShardWriter(EntryRegistry registry, SequenceLock sequence,
     {
         EntryShape shape = _memory.ReadShape(uncommitted);
         BlockPlan plan = shape.PlanBlocks(_memory.Classes);
-        // The entry's bytes were charged to the budget when it was allocated, so add only its policy charge.
+        // Count the entry only against the eviction policy's capacity. Its bytes were already counted against the
+        // memory budget when the entry was allocated.
         EntryWeight added = _registry.GetWeight(in plan) with { Bytes = 0 };
         BlockPlan none = BlockPlan.None;
         if (!_reclaimer.TryMakeSpace(in none, key, added, replaces, now)) return StoreOutcome.NoSpace;
@@ -232,9 +233,10 @@ internal sealed class ShardWriter(EntryRegistry registry, SequenceLock sequence,
     {
         EntryShape shape = _memory.ReadShape(entry);
         var newShape = EntryShape.Create(shape.KeyLength, shape.ValueLength, in options, _memory.Classes);
-        // A large entry may keep header sections that it does not need, because dropping them would mean copying the
-        // value. This requires the idle section: without it, the timer section could not distinguish "never expires"
-        // from the maximum time to live.
+        // Check whether the entry's optional header sections can hold the new expiration. Normally they must be exactly
+        // the sections that the new expiration needs. A large entry may also keep unneeded sections, because dropping
+        // them would mean copying the value. That requires the idle section, which is the only one that can record "no
+        // time to live".
         bool allowsSpareSections = shape.Has(EntryLayout.ExtendedSection) && shape.Has(EntryLayout.IdleSection);
         bool fits = allowsSpareSections ? (newShape.State & ~shape.State) == 0 : newShape.State == shape.State;
         if (!fits) return false;
@@ -254,15 +256,16 @@ internal sealed class ShardWriter(EntryRegistry registry, SequenceLock sequence,
     }
 
     /// <summary>
-    /// Prepares to overwrite an entry when pages are scarce. An entry with segments is removed first to free its pages.
-    /// Any other entry is marked as recently used, so that other entries are evicted before it.
+    /// Prepares to overwrite an entry when few memory pages are free. A large entry (one with segments) is removed now,
+    /// so that the new value can reuse its pages. A small entry is marked as recently used, so that it is not evicted
+    /// to make space for its own replacement.
     /// </summary>
     private void PrepareToReplace(uint existing, ulong hash, long now)
     {
         if (_memory.IsTombstone(existing)) return;
 
-        // Remove a large old value before allocating the new one, because holding both could evict many other entries.
-        // The key is briefly absent instead.
+        // Remove a large old value before allocating the new one, because making space for both at once could evict
+        // many other entries. The price is that readers briefly see the key as absent.
         if (_memory.ReadShape(existing).PlanBlocks(_memory.Classes).HasSegments)
         {
             _registry.Remove(existing, hash, RemovalReason.Replaced);

@@ -13,14 +13,14 @@ namespace Pinyon.Store.Shards;
 /// </param>
 internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequence, ReadBuffer readBuffer)
 {
-    // Space is freed before anything is written. TryMakeSpace evicts until the new entry's blocks and index position
-    // can be allocated, and its weight fits in both the policy's capacity and the budget. The eviction policy does not
-    // track the new entry yet, so no policy can evict it during its own write, and a stored value can always be read
-    // immediately.
+    // Space is freed before anything is written. TryMakeSpace evicts until there are enough memory pages for the new
+    // entry and its index position, and the entry fits both the eviction policy's capacity and the memory budget. The
+    // eviction policy does not track the new entry yet, so it cannot evict the entry during its own write, and a stored
+    // value can always be read immediately.
     //
-    // When no page is available and a size class has a page's worth of free blocks, the least used page of that class
-    // is compacted. Otherwise an entry is evicted, which frees its blocks. When no entries remain, the oldest tombstone
-    // is dropped.
+    // To free a page, compaction is tried first: if the free blocks of one size add up to a whole page, the entries in
+    // the least used page of that size are moved into them. Otherwise an entry is evicted. If no entries remain, the
+    // oldest tombstone is dropped.
     private const int CapacityStepDivisor = 512;
 
     private readonly SlabAllocator _allocator = registry.Allocator;
@@ -62,8 +62,9 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
                 return false;
             }
 
-            // There are enough pages. Continue until the entry also fits the policy's capacity and the budget, or
-            // until no other entry is left to evict.
+            // Enough memory pages are free, but the new entry must also fit the eviction policy's capacity and the
+            // memory budget. If it does not, raise the capacity if there are spare pages, and otherwise evict. If
+            // nothing is left to evict, accept the entry anyway.
             if (FitsCapacity(GetNetWeight(key, added, replaces))) return true;
             if (TryRaiseCapacity(GetPagesNeeded(in plan, key.Hash))) continue;
             if (!TryEvict(now)) return true;
@@ -84,8 +85,8 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
     public bool HasEnoughPages(in BlockPlan plan, ulong hash) =>
         GetPagesNeeded(in plan, hash) <= _allocator.AvailablePages;
 
-    // Returns the net weight that a write adds. The replaced entry is looked up on every call, because it may have been
-    // evicted in the meantime.
+    // Returns how much a write increases the shard's usage: the new entry's weight minus that of the entry that it
+    // replaces. The replaced entry is looked up on every call, because it may have been evicted in the meantime.
     private EntryWeight GetNetWeight(scoped EntryKey key, EntryWeight added, bool replaces) =>
         replaces ? added - registry.GetWeight(key) : added;
 
@@ -99,8 +100,8 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
     private int GetPagesNeeded(in BlockPlan plan, ulong hash) =>
         plan.GetPagesNeeded(_allocator) + registry.Index.GetPagesNeeded(hash);
 
-    // Reserves as many allocator pages as the eviction policy's tables have grown by, so that the shard stays within
-    // its budget. Returns false if not enough pages are available.
+    // Pays for the growth of the eviction policy's tables by taking the same amount of memory pages away from the entry
+    // allocator, so that the shard stays within its memory budget. Returns false if too few pages are free.
     private bool TryReservePolicyPages()
     {
         long grownBytes = Math.Max(0, registry.PolicyGrowthBytes);
@@ -126,8 +127,9 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
         return registry.TryEvict(now);
     }
 
-    // Adapts the eviction policy's capacity to fragmentation. When pages run out, this method lowers the capacity to
-    // slightly below the current total charge. TryRaiseCapacity raises it again while spare pages remain.
+    // Lowers the eviction policy's capacity to slightly below the current size of the entries. Called when the memory
+    // pages have run out, which shows that fragmentation makes part of the capacity unusable. TryRaiseCapacity raises
+    // the capacity again when there are spare pages.
     private void LowerCapacity(long growth)
     {
         if (registry.CountsEntries) return;

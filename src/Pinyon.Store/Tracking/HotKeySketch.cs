@@ -78,8 +78,9 @@ internal sealed class HotKeySketch
     }
 
     /// <summary>
-    /// Returns the tracked keys in descending order of read rate. Omits unreliable keys, which inherited at least half
-    /// of their count from a displaced key.
+    /// Returns the tracked keys in descending order of read rate. A newly tracked key starts with the read count of the
+    /// key that it displaced. Keys for which that inherited amount is at least half of the count are omitted, because
+    /// their rate is unreliable.
     /// </summary>
     /// <param name="count">The maximum number of keys to return.</param>
     public IReadOnlyList<HotEntry> GetTop(int count) =>

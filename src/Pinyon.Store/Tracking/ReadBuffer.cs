@@ -12,20 +12,19 @@ namespace Pinyon.Store.Tracking;
 internal sealed unsafe class ReadBuffer
 {
     // Updating the eviction policy's queues requires the shard's lock, and waiting for the lock would cost more than
-    // the read. A reader therefore records the read in a small ring buffer. When a reader finds its ring full and the
-    // lock free, it drains that ring into the policy. A writer drains all rings before it evicts. If the lock is busy,
-    // the oldest reads are overwritten; losing some reads barely affects the policy. Source: Ding, Jiang and Zhang,
-    // "BP-Wrapper", 2009.
+    // the read. A reader therefore only records the read in a small ring buffer, called a stripe. When a reader finds
+    // its stripe full and the lock free, it drains the stripe into the policy. If the lock is busy, the oldest reads
+    // are overwritten; losing some reads barely affects the policy. A writer drains all stripes before it evicts.
+    // Source: Ding, Jiang and Zhang, "BP-Wrapper", 2009.
     //
-    // Each thread with a small managed thread ID has its own ring (a stripe), so recording needs no atomic instruction.
-    // An atomic instruction would cost as much as the rest of the read, because it also prevents the processor from
-    // overlapping the next read. A reader drains only its own stripe: other stripes are in other cores' caches, and
-    // fetching them would cost both cores more than the reads themselves. Threads with higher IDs share the last stripe
+    // Each thread with a small managed thread ID has its own stripe, so recording needs no atomic instruction, which
+    // would cost as much as the rest of the read. A reader drains only its own stripe, because fetching other stripes
+    // from other cores' caches would cost more than the reads themselves. Threads with higher IDs share the last stripe
     // and update its counters atomically, so the hit and miss counts are exact.
     //
-    // On the shared stripe, one thread can overtake another by a whole ring and leave one thread's entry paired with
-    // the other's hash. An entry may also have been removed or replaced since it was read. Before a read is applied to
-    // the policy, the index is therefore checked for that entry under that hash.
+    // Before a recorded read is applied to the policy, it is checked against the index, because the record may be
+    // invalid. The entry may have been removed or replaced since the read. On the shared stripe, two threads may also
+    // have written the same position, which pairs one thread's entry with the other thread's hash.
     private const int StripeCount = 32;
     private const int SharedStripe = StripeCount - 1;
     // Only one read in eight is passed to the hot key sketch, which is enough to detect hot keys.
@@ -46,7 +45,7 @@ internal sealed unsafe class ReadBuffer
 
     public long Misses => _stripes.Sum(holder => holder?.Stripe.Misses ?? 0);
 
-    /// <summary>Records a cache hit in the current thread's stripe.</summary>
+    /// <summary>Records a cache hit in the current thread's ring buffer (stripe).</summary>
     /// <returns>True if the stripe is full and should be drained into the eviction policy.</returns>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool RecordHit(uint entry, ulong hash)
@@ -61,7 +60,7 @@ internal sealed unsafe class ReadBuffer
         return number - stripe.Drained >= Mask;
     }
 
-    /// <summary>Records a cache miss in the current thread's stripe.</summary>
+    /// <summary>Records a cache miss in the current thread's ring buffer (stripe).</summary>
     /// <returns>True if the stripe is full and should be drained into the eviction policy.</returns>
     public bool RecordMiss(ulong hash)
     {

@@ -21,8 +21,8 @@ internal unsafe struct ReadBufferStripe
     public long Misses;
 
     /// <summary>
-    /// The number of recorded reads that were applied to the eviction policy or overwritten before that. Written only
-    /// under the shard's lock.
+    /// The number of recorded reads that are no longer pending, because they were applied to the eviction policy or
+    /// lost when the ring buffer overflowed. Written only under the shard's lock.
     /// </summary>
     public long Drained;
 
