@@ -111,8 +111,8 @@ public static class PinyonAspireExtensions
             .ExcludeFromManifest());
     }
 
-    // Returns the seed address at which other members join a server. Only this first contact goes through Aspire's
-    // proxy, because members then advertise the ports on which they actually listen.
+    // Returns the address that other members contact to join the cluster through the given server. The address is that
+    // of Aspire's proxy for the server. After joining, members connect directly, because each advertises its real port.
     private static ReferenceExpression GetSeedAddress(IResourceBuilder<ExecutableResource> server) =>
         ReferenceExpression.Create($"127.0.0.1:{server.GetEndpoint(PeerEndpointName).Property(EndpointProperty.Port)}");
 

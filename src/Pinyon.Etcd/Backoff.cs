@@ -17,8 +17,8 @@ internal sealed class Backoff(int seed)
     private TimeSpan _nextDelay = MinDelay;
 
     /// <summary>
-    /// Whether no retry delay has been requested since the last <see cref="Reset"/>, which means that the current
-    /// failure is the first in a row.
+    /// Whether the current failure is the first of a series, that is, no retry delay has been requested since the last
+    /// <see cref="Reset"/>.
     /// </summary>
     public bool IsFirstFailure => _nextDelay == MinDelay;
 

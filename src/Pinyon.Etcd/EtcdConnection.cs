@@ -37,8 +37,8 @@ internal sealed class EtcdConnection(Uri endpoint, GrpcChannel channel) : IDispo
     /// <returns>False if the lease has expired or was revoked.</returns>
     public async Task<bool> RenewLeaseAsync(long leaseId, CancellationToken cancellationToken)
     {
-        // Open a new keep-alive stream for each renewal, so that each renewal has its own deadline. A shared stream
-        // could not provide that.
+        // Open a new keep-alive stream for each lease renewal, so that each renewal has its own timeout. A gRPC
+        // deadline applies to a whole stream, not to the individual messages on it.
         using AsyncDuplexStreamingCall<LeaseKeepAliveRequest, LeaseKeepAliveResponse> call =
             _leases.LeaseKeepAlive(CreateCallOptions(cancellationToken));
         await call.RequestStream.WriteAsync(new LeaseKeepAliveRequest { ID = leaseId }, cancellationToken);
@@ -108,8 +108,8 @@ internal sealed class EtcdConnection(Uri endpoint, GrpcChannel channel) : IDispo
         return UnsafeByteOperations.UnsafeWrap(end);
     }
 
-    // Creates call options with the call timeout. This uses the system clock, because a gRPC deadline is a wall-clock
-    // time.
+    // Creates gRPC call options whose deadline is CallTimeout from now. Uses the system clock rather than an injected
+    // one, because gRPC compares the deadline with the real time.
     private static CallOptions CreateCallOptions(CancellationToken cancellationToken) =>
         new(deadline: TimeProvider.System.GetUtcNow().UtcDateTime + CallTimeout, cancellationToken: cancellationToken);
 

@@ -68,7 +68,8 @@ internal sealed class EtcdConnectionFactory : IDisposable
         X509Certificate2Collection caCertificates = [];
         if (options.CaCertificateFile is { } caFile)
         {
-            // Reject a CA file without certificates, because the connection would otherwise trust the system's CAs.
+            // Load the trusted CA certificates, and reject a file that contains none. With an empty list, the
+            // connection would silently fall back to the system's trusted CAs.
             caCertificates.ImportFromPemFile(caFile);
             if (caCertificates.Count == 0) throw new IOException($"{caFile} has no certificate in PEM format.");
         }
@@ -90,7 +91,8 @@ internal sealed class EtcdConnectionFactory : IDisposable
         }
         catch (Exception exception) when (IsCertificateFileError(exception))
         {
-            // The files are probably being replaced right now, so keep using the previous certificates.
+            // Keep using the previous certificates. The files are probably unreadable only because they are being
+            // replaced right now.
             return _credentials;
         }
     }

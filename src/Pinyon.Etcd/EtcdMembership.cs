@@ -104,8 +104,9 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IAsyncDispos
         }
         catch (TimeoutException)
         {
-            // Complete the registration task, so that a later name conflict is only logged. If a conflict was detected
-            // just now, awaiting the task throws it to the caller.
+            // Give up waiting for etcd and mark the registration as complete, so that a name conflict that is found
+            // later is logged instead of being thrown to a caller that has moved on. If the registration has already
+            // completed, await it, so that a name conflict that was found just now is thrown.
             if (!_registered.TrySetResult()) await _registered.Task;
             EtcdLog.JoinTimedOut(_logger);
         }
@@ -158,8 +159,8 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IAsyncDispos
 
     private async Task DeregisterAsync(EtcdConnection etcd)
     {
-        // Write the Left state before revoking the lease, so that other members do not probe this member after its port
-        // has closed.
+        // Mark this member as Left in etcd before revoking its etcd lease. Other members then know that it left on
+        // purpose. If its registration simply disappeared, they would probe it to check whether it is still alive.
         using var timeout = new CancellationTokenSource(LeaveTimeout, _time);
         ByteString entry = MemberRegistrationCodec.Serialize(_self, MemberState.Left);
         await etcd.PutAsync(_codec.GetKey(_self), entry, _leaseId, timeout.Token);
@@ -167,13 +168,13 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IAsyncDispos
     }
 
     /// <summary>
-    /// Runs an etcd operation repeatedly until this provider stops, with exponential backoff and the next endpoint for
-    /// each attempt.
+    /// Runs an etcd operation repeatedly until this provider stops. Each attempt uses the next etcd endpoint, after a
+    /// delay with exponential backoff.
     /// </summary>
     /// <param name="operationName">The operation's name, for log messages.</param>
     /// <param name="operation">
-    /// The operation. It must reset the backoff only once it has fully succeeded, because an etcd server that is full
-    /// or has no leader still serves some calls.
+    /// The operation. It must reset the backoff only after all of its steps have succeeded. An etcd server that is full
+    /// or has no leader still answers some calls, so an earlier reset would cause rapid retries.
     /// </param>
     private async Task RunWithRetriesAsync(
         string operationName, Func<EtcdConnection, Backoff, CancellationToken, Task> operation)
@@ -239,11 +240,12 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IAsyncDispos
 
     private void Stop(NameConflictException conflict)
     {
-        // Signal the name conflict first, because the next statements complete JoinAsync, whose caller may check this
-        // token.
+        // Cancel the name conflict token before completing the tasks that JoinAsync waits for, so that the caller of
+        // JoinAsync already sees the token as canceled.
         _ = _nameTaken.CancelAsync();
         if (!_registered.TrySetException(conflict)) EtcdLog.NameConflict(_logger, conflict.Message);
-        // Complete the listing task too, because JoinAsync waits for both the registration and the first listing.
+        // Stop waiting for the first member list from etcd too. JoinAsync waits for both that list and the
+        // registration, and would otherwise not report the name conflict until it times out.
         _listed.TrySetResult();
         _stopping.Cancel();
     }

@@ -12,7 +12,8 @@ internal sealed class MemberRegistration
     public int Weight { get; set; } = 1;
 
     /// <summary>
-    /// The member's 64-bit run ID, as a hexadecimal string because some JSON parsers lose precision in large numbers.
+    /// The member's run ID, a random 64-bit number that identifies one start of its process. It is a hexadecimal
+    /// string, because some JSON parsers lose precision in large numbers.
     /// </summary>
     public string RunId { get; set; } = "0";
 

@@ -24,14 +24,15 @@ internal sealed class ClusterLocker(CacheGroup group, string prefix, TimeSpan ma
         TimeSpan timeout, ILogger? logger, CancellationToken token) =>
         new(AcquireAsync(lockName, timeout, token));
 
-    // The synchronous wait is limited to twice the maximum lock time, so that no thread blocks forever. After that
-    // time, the caller runs its factory without the lock.
+    // Acquires the distributed lock synchronously. Waits for at most twice the maximum lock time, so that no thread
+    // blocks forever. If the wait times out, FusionCache runs the caller's factory without the lock.
     object? IFusionCacheDistributedLocker.AcquireLock(
         string cacheName, string cacheInstanceId, string operationId, string key, string lockName,
         TimeSpan timeout, ILogger? logger, CancellationToken token) =>
         BlockingCall.Run(linkedToken => AcquireAsync(lockName, timeout, linkedToken), 2 * maxLockTime, token);
 
-    // The cancellation token is ignored, because a canceled caller must still release its lock.
+    // Releases the distributed lock. Ignores the cancellation token, because the lock must be released even if the
+    // caller was canceled.
     ValueTask IFusionCacheDistributedLocker.ReleaseLockAsync(
         string cacheName, string cacheInstanceId, string operationId, string key, string lockName,
         object? lockObj, ILogger? logger, CancellationToken token) =>

@@ -7,8 +7,9 @@ namespace Pinyon.FusionCache;
 /// received them.
 /// </summary>
 /// <remarks>
-/// The auto-recovery of FusionCache 2.9.0 retries removals, but drops an "entry set" notification if it finds the entry
-/// in the distributed cache. Removing by tag and clearing the cache are also sent as "entry set" notifications.
+/// FusionCache 2.9.0 retries failed "remove" notifications itself. It does not retry an "entry set" notification if the
+/// entry is in the distributed cache, so a member that missed the notification would keep its stale value. This also
+/// affects removing by tag and clearing the cache, which FusionCache sends as "entry set" notifications.
 /// </remarks>
 internal sealed class NotificationRetryQueue : IDisposable
 {
@@ -51,8 +52,9 @@ internal sealed class NotificationRetryQueue : IDisposable
 
     public Task SendAsync(BackplaneMessage message, CancellationToken cancellationToken)
     {
-        // Queue the notification for retry before sending it, so that a newer notification that arrives during the send
-        // can remove it from the queue.
+        // Queue the notification for retry before sending it, not after the send has failed. A newer notification for
+        // the same key may arrive during the send, and it can cancel the retry only if this notification is already
+        // queued.
         lock (_lock)
         {
             DropOlder(message);
@@ -65,8 +67,9 @@ internal sealed class NotificationRetryQueue : IDisposable
     }
 
     /// <summary>
-    /// Cancels the retry of any notification for the same key that is older than <paramref name="message"/>. Delivering
-    /// the older notification later could undo a clear.
+    /// Cancels the pending retry of any notification for the same key that is older than <paramref name="message"/>. If
+    /// the older notification arrived after the newer one, it could undo the newer one's effect, such as clearing the
+    /// cache.
     /// </summary>
     public void DropOlder(BackplaneMessage message) => Drop(message.CacheKey!, message.Timestamp - 1);
 
@@ -97,8 +100,10 @@ internal sealed class NotificationRetryQueue : IDisposable
             string[] keys;
             lock (_lock) keys = [.. _pending.Keys];
 
-            // While one member is down, every send fails although the other members receive the notification. Each
-            // round therefore resumes where the previous round stopped, so that all notifications get their turn.
+            // Retry the pending notifications, continuing from where the previous round stopped. While one member is
+            // down, every send counts as failed, although the other members receive it. A round stops after
+            // MaxFailuresPerRound failures, so if it always started at the beginning, the later notifications would
+            // never be retried.
             for (int i = 0, failed = 0; i < keys.Length && failed < MaxFailuresPerRound; i++)
             {
                 _cursor = (_cursor + 1) % keys.Length;

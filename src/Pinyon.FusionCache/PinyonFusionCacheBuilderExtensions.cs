@@ -68,8 +68,8 @@ public static class PinyonFusionCacheBuilderExtensions
     }
 
     /// <summary>
-    /// Builds a key prefix from a cache or group name. The name is URL-escaped, so it cannot contain braces, which
-    /// would form a hash tag, or a colon, which ends the prefix.
+    /// Builds a key prefix from a cache or group name. The name is URL-escaped to remove two kinds of characters: a
+    /// colon would end the prefix early, and braces would form a hash tag that puts all keys in one hash slot.
     /// </summary>
     private static string CreateKeyPrefix(string name) => $"/{Uri.EscapeDataString(name)}:";
 }

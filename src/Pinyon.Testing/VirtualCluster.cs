@@ -29,8 +29,8 @@ public sealed class VirtualCluster
     private static readonly TimeSpan FailureDetectionDelay = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// How long <see cref="HealAsync"/> waits after links are restored, so that lost requests time out and fallback
-    /// nodes deliver their hints to the owners.
+    /// How long <see cref="HealAsync"/> waits after the network is restored. During this time, lost requests time out,
+    /// and nodes that accepted writes in place of an unreachable owner deliver those writes to the owner.
     /// </summary>
     private static readonly TimeSpan RecoveryTime = TimeSpan.FromSeconds(5);
 
@@ -213,8 +213,8 @@ public sealed class VirtualCluster
             foreach (VirtualNode node in _nodes) await InRealTimeAsync(() => node.DisposeAsync().AsTask());
         }
 
-        // Awaiting the test here makes the task complete on the simulation thread, even if the test completes on
-        // another thread.
+        // Wrap the test in an async method, so that the returned task always completes on the simulation thread. The
+        // test's own task may complete on another thread.
         async Task TestAsync() => await test(this);
     }
 

@@ -31,7 +31,8 @@ public sealed class VirtualNode
                 "VirtualCluster does not support keyed nodes. Call AddPinyon without a key.");
         }
 
-        // Resolve the options now. That runs ApplyTestSettings, which gives Member its configured weight.
+        // Resolve the options now, so that ApplyTestSettings runs and copies the node's configured weight into the
+        // Member property before the cluster reads that property.
         _ = _services.GetRequiredService<IOptionsMonitor<PinyonOptions>>().CurrentValue;
     }
 
@@ -85,7 +86,8 @@ public sealed class VirtualNode
         (options.PeerEndpoint, options.PeerSecretFile, options.PeerCertificate) = (null, null, null);
         for (int i = 0; i < options.Groups.Count; i++)
         {
-            options.Groups[i] = options.Groups[i].Clone();   // the test may share one instance between nodes
+            // Copy the group's options before changing them, because the test may pass one instance to all nodes.
+            options.Groups[i] = options.Groups[i].Clone();
             options.Groups[i].LoadScheduler = new ImmediateScheduler();
         }
     }

@@ -19,8 +19,8 @@ internal sealed class InProcessPeer(
     InProcessTransport transport, Member member, TimeProvider time, Member? sender, IPeerObserver? observer) : IPeer
 {
     /// <summary>
-    /// How long a request waits without any reply from the member before it fails, provided that the link is down so
-    /// that a ping would fail too. This imitates the keep-alive of a real peer connection.
+    /// How long a request over a failed link waits without any reply from the member before it reports the member as
+    /// unreachable. This imitates a real peer connection, which detects the failure with keep-alive pings.
     /// </summary>
     private static readonly TimeSpan KeepAliveTimeout = TimeSpan.FromSeconds(1.5);
 
@@ -51,7 +51,8 @@ internal sealed class InProcessPeer(
         cancellationToken.ThrowIfCancellationRequested();
         transport.CountRequest(member, request.Operation);
         using var timedOut = new CancellationTokenSource(timeout, time);
-        // Not disposed, because a late keep-alive timer callback may still cancel it.
+        // Create the token source that the keep-alive timer cancels when the member is unreachable. Do not dispose it,
+        // because a timer callback may still run and cancel it after this method has returned.
         var unreachable = new CancellationTokenSource();
         using var linked =
             CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timedOut.Token, unreachable.Token);
@@ -148,7 +149,8 @@ internal sealed class InProcessPeer(
     }
 
     /// <summary>
-    /// Simulates the handshake of a new peer connection, in which both members exchange their invalidation watermarks.
+    /// Simulates the handshake of a new peer connection. Both members exchange their invalidation watermarks: the
+    /// versions at or below which cleared or invalidated entries count as removed.
     /// </summary>
     private void Open(IPeerHandler handler)
     {

@@ -17,8 +17,8 @@ internal sealed class ManualTimeProvider : TimeProvider
 {
     private readonly Lock _lock = new();
 
-    // The scheduled timers, ordered by due time. Changing or removing a timer leaves a stale item in the queue, which
-    // is skipped because its sequence number no longer matches the timer's.
+    // The scheduled timers, ordered by due time. When a timer is rescheduled or removed, its old item stays in this
+    // queue. Such an item is recognized and skipped later, because its sequence number no longer matches the timer's.
     private readonly PriorityQueue<ManualTimer, (TimeSpan Due, long Sequence)> _timers = new();
     private readonly List<(int Count, TaskCompletionSource Reached)> _waiters = [];
     private readonly DateTimeOffset _start = new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero);

@@ -52,7 +52,8 @@ internal sealed class NodeTimeProvider(ManualTimeProvider sharedClock, TimeSpan 
         TaskCompletionSource? thawed = _thawed;
         _thawed = null;
         ThawedAt = sharedClock.GetTimestamp();
-        // Dequeue one callback at a time, because a callback may dispose other timers that are due.
+        // Run the timer callbacks that became due while the node was frozen. Dequeue them one at a time, because a
+        // callback may dispose another timer, whose queued callback must then not run.
         while (DequeueDeferred() is { } fire) fire();
         thawed?.SetResult();
     }

@@ -57,7 +57,8 @@ internal sealed class VirtualTimeContext : SynchronizationContext
     /// </summary>
     public async Task InRealTimeAsync(Func<Task> work)
     {
-        // Allow other threads for the rest of the run, because tasks that the work starts may outlive it.
+        // Stop treating continuations from other threads as a test error. Do so for the rest of the test, because
+        // background tasks that the work starts may continue after it has completed.
         _allowsOtherThreads = true;
         Interlocked.Increment(ref _realTimeWorkCount);
         try

@@ -11,18 +11,20 @@ namespace Pinyon.Blocking;
 internal sealed class BlockingCall : SynchronizationContext
 {
     /// <summary>
-    /// How long a thread-pool thread blocks before the pool's minimum size is raised. A request that takes longer may
-    /// be waiting for a timer or a socket, which needs a free pool thread.
+    /// How long a synchronous cache call may block a thread-pool thread before the pool's minimum thread count is
+    /// raised by one. A call that takes longer may be waiting for a timer or a socket, whose completion needs another
+    /// free pool thread.
     /// </summary>
     private static readonly TimeSpan SpareThreadDelay = TimeSpan.FromMilliseconds(2);
 
     /// <summary>
-    /// Extra time added to the timeout, so that the request's own deadline expires first and produces a more specific
-    /// error.
+    /// Extra time that the blocked thread waits beyond the request's timeout. This lets the request time out by itself
+    /// first, which produces a more specific error.
     /// </summary>
     private static readonly TimeSpan TimeoutMargin = TimeSpan.FromSeconds(1);
 
-    // Uses the system clock, not an injected one, because it measures how long a real thread is blocked.
+    // The time at which the call started blocking. It comes from the system clock, not an injected one, because a real
+    // thread is waiting.
     private readonly long _startTimestamp = TimeProvider.System.GetTimestamp();
     private readonly Queue<(SendOrPostCallback Callback, object? State)> _posted = new();
     private bool _isCompleted;
@@ -82,8 +84,9 @@ internal sealed class BlockingCall : SynchronizationContext
 
     private bool Wait(Task task, TimeSpan timeout)
     {
-        // The continuation is posted to this context, which wakes this thread if the task completes on another thread.
-        // It also observes an exception that occurs after the timeout.
+        // Register a continuation that wakes this blocked thread when the task completes, even on another thread. The
+        // wake-up happens because the continuation is posted to this synchronization context. The continuation also
+        // reads the task's exception, so that a failure after the timeout is not reported as unobserved.
         task.GetAwaiter().UnsafeOnCompleted(() => _ = task.Exception);
         if (RunPosted(task, SpareThreadDelay)) return true;
 
@@ -113,8 +116,8 @@ internal sealed class BlockingCall : SynchronizationContext
     }
 
     /// <summary>
-    /// Stops queuing continuations for the caller's thread. Pending and future continuations of background work that
-    /// the request started run on the thread pool.
+    /// Detaches this synchronization context from the caller's thread, which is about to return. Any remaining
+    /// continuations, such as those of background work that the request started, run on the thread pool instead.
     /// </summary>
     private void Detach()
     {

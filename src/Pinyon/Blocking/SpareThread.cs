@@ -5,7 +5,8 @@ namespace Pinyon.Blocking;
 /// pool's maximum is never changed.
 /// </summary>
 /// <remarks>
-/// Without this, the pool adds only a few threads per second, and each new thread picks up another caller that blocks.
+/// Above its minimum, the pool adds only a few threads per second. Under load, each new thread would pick up another
+/// synchronous caller and block too, so no thread would be free to complete the requests.
 /// </remarks>
 internal sealed class SpareThread : IDisposable
 {

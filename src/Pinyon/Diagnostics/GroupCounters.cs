@@ -11,13 +11,14 @@ internal sealed class GroupCounters
     public StripedCounter Hits { get; } = new();
 
     /// <summary>
-    /// The number of reads served from an L1 cache. The statistics report each as both a get and a hit.
+    /// The number of reads that were served from the application's in-process object cache (L1). The group's statistics
+    /// count each such read as both a get and a hit.
     /// </summary>
     public StripedCounter L1Hits { get; } = new();
 
     /// <summary>
-    /// The number of loads for which the caller ran its own factory. The statistics report each as both a requested and
-    /// a started load.
+    /// The number of times that a caller ran its own factory callback to produce a missing value. The group's
+    /// statistics count each such call as both a requested load and a started load.
     /// </summary>
     public StripedCounter FactoryCalls { get; } = new();
 

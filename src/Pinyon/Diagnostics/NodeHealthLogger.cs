@@ -11,8 +11,8 @@ internal sealed class NodeHealthLogger(ILogger logger, NodeCounters counters, IN
     private const int ChecksPerProgressLine = 5;
 
     /// <summary>
-    /// The number of one-second checks after which a slot import is first logged. Imports that finish within a second
-    /// are not logged.
+    /// The progress of importing slots from other members is checked once per second, and is first logged at the check
+    /// with this number. An import that finishes within a second is therefore not logged.
     /// </summary>
     private const int FirstLoggedCheck = 2;
 

@@ -52,12 +52,13 @@ internal sealed class RequestMeasurement : IDisposable
     public string? TraceParent => _activity is { IdFormat: ActivityIdFormat.W3C } ? _activity.Id : null;
 
     /// <summary>
-    /// Awaits <paramref name="request"/>, records its result as named by <paramref name="getResultTag"/> or its
-    /// failure, and disposes this measurement.
+    /// Awaits <paramref name="request"/>, records its outcome and duration, and disposes this measurement. If the
+    /// request succeeds, <paramref name="getResultTag"/> converts its result to the tag that is recorded.
     /// </summary>
     public ValueTask<T> CompleteAsync<T>(ValueTask<T> request, Func<T, string> getResultTag)
     {
-        // Restore the caller's activity. The request has already started, and continues in its own activity.
+        // Make the caller's tracing activity current again, so that the caller's later work is not traced as part of
+        // this request. The request is not affected, because it captured its own activity when it started.
         if (_activity is not null) Activity.Current = _callerActivity;
         return AwaitAsync(request, getResultTag);
     }

@@ -11,8 +11,8 @@ namespace Pinyon.Diagnostics;
 internal sealed class RingMismatchDetector
 {
     /// <summary>
-    /// The number of one-second samples with a ring mismatch that must be exceeded before the mismatch counts as
-    /// persistent.
+    /// A ring mismatch (another member uses a different member list) is checked for once per second. It counts as
+    /// persistent once it has been seen in more than this many checks.
     /// </summary>
     private const int PersistenceThreshold = 10;
 
@@ -28,7 +28,10 @@ internal sealed class RingMismatchDetector
 
     public bool IsPersistent => _isPersistent;
 
-    /// <summary>Records one sample. Call it once per second, and not concurrently.</summary>
+    /// <summary>
+    /// Records whether another member reported a different member list (ring checksum) during the last second. Call it
+    /// once per second, and not concurrently.
+    /// </summary>
     /// <param name="ringChecksum">This node's ring checksum. When it changes, earlier mismatches are discarded.</param>
     /// <param name="sawMismatch">Whether a different ring checksum was seen since the previous call.</param>
     /// <param name="now">The current monotonic time in milliseconds, greater than 0.</param>

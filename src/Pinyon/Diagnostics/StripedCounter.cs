@@ -17,8 +17,8 @@ internal sealed class StripedCounter
         (int)BitOperations.RoundUpToPowerOf2((uint)Math.Min(Environment.ProcessorCount, 8));
 
     /// <summary>
-    /// The distance between two cells, in array elements. It equals 128 bytes, because processors fetch cache lines in
-    /// pairs.
+    /// The distance between two cells of the counter, in array elements (128 bytes). This prevents false sharing
+    /// between cells, even on processors that fetch 64-byte cache lines in pairs.
     /// </summary>
     private const int Stride = 16;
 

@@ -5,7 +5,7 @@ namespace Pinyon.Routing;
 
 /// <summary>
 /// Assigns hash slots to members by consistent hashing with bounded loads: each slot goes to the first member clockwise
-/// on the hash ring that has not reached its cap.
+/// on the hash ring that does not yet own its maximum number of slots (its cap).
 /// </summary>
 internal sealed class CappedRing
 {
@@ -32,20 +32,24 @@ internal sealed class CappedRing
      * [1] V. Mirrokni, M. Thorup, M. Zadimoghaddam, "Consistent Hashing with Bounded Loads", SODA 2018.
      */
 
-    /// <summary>A cap percentage that disables the cap, which gives plain consistent hashing.</summary>
+    /// <summary>
+    /// The cap percentage that places no limit on the number of slots per member, which gives plain consistent hashing.
+    /// </summary>
     public const int Uncapped = int.MaxValue;
 
     private const int SlotShift = 18;
 
-    // The multiplier that maps a turn number to a slot. It is odd, so that every slot is visited exactly once, and it
-    // is derived from the golden ratio, so that consecutive turns land far apart on the ring.
+    // Defines the order in which slots are assigned to members: in turn n, slot (n * TurnStride) mod 16,384 is
+    // assigned. The stride is odd, so every slot is assigned exactly once. It is derived from the golden ratio, so
+    // consecutive turns assign slots that are far apart on the hash ring.
     private const int TurnStride = 0x9E37;
 
     private readonly ImmutableArray<Member> _members;
     private readonly HashRing _ring;
     private readonly int[] _positions = new int[KeySlot.Count];
     private readonly ushort[] _firstChoices = new ushort[KeySlot.Count];
-    // For each member, the turns of the slots whose first choice is that member, in ascending order.
+    // For each member, the slots that it would own if there were no cap on slots per member. Each slot is identified by
+    // its turn (its position in the assignment order), and the turns are sorted in ascending order.
     private readonly ushort[][] _firstChoiceTurns;
     private readonly int _capPercent;
 
@@ -96,8 +100,8 @@ internal sealed class CappedRing
         Span<ulong> unassigned = stackalloc ulong[KeySlot.Count / 64];
         unassigned.Clear();
 
-        // 1. Give each member the slots that have it as their first choice, earliest turns first, up to its cap. Mark
-        //    the remaining slots as unassigned.
+        // 1. Give each member the slots for which it is the nearest member on the hash ring, in assignment order, until
+        //    the member has its maximum number of slots. Mark its remaining slots as unassigned.
         int[] capacity = ComputeCapacities(excluded);
         var retained = new int[capacity.Length];
         for (int member = 0; member < capacity.Length; member++)
@@ -108,8 +112,9 @@ internal sealed class CappedRing
             foreach (ushort turn in firstChoiceTurns.AsSpan(retained[member])) MarkUnassigned(unassigned, turn);
         }
 
-        // 2. Assign the remaining slots in turn order. A slot may displace one with a later turn, which is then
-        //    reassigned when its own turn comes.
+        // 2. Give each unassigned slot, in assignment order, to the next member on the hash ring that has room. A full
+        //    member makes room by giving up a slot that comes later in the order. That slot becomes unassigned, and
+        //    this loop reaches it later.
         for (int word = 0; word < unassigned.Length; word++)
         {
             while (unassigned[word] != 0)
@@ -125,8 +130,11 @@ internal sealed class CappedRing
 
     private static void MarkUnassigned(Span<ulong> unassigned, int turn) => unassigned[turn >> 6] |= 1UL << (turn & 63);
 
-    /// <summary>Finds the owner for the slot of one turn, displacing a slot of a later turn if necessary.</summary>
-    /// <returns>The index of the first member clockwise that is below its cap at this turn.</returns>
+    /// <summary>
+    /// Finds the owner for the slot at position <paramref name="turn"/> in the assignment order. Earlier slots have
+    /// priority, so a full member gives up one of its later slots, which is then marked as unassigned.
+    /// </summary>
+    /// <returns>The index of the first member clockwise on the hash ring that can take the slot.</returns>
     private int FindOwner(int turn, int[] capacity, int[] retained, Span<ulong> unassigned)
     {
         for (int position = _positions[SlotAt(turn)]; ; position = position + 1 == _ring.Count ? 0 : position + 1)
@@ -148,8 +156,9 @@ internal sealed class CappedRing
         }
     }
 
-    // Computes how many slots each member may own. Uses only integer arithmetic, so that all machines compute the same
-    // caps. A cap is never less than the member's fair share rounded up, so that the caps cover all slots.
+    // Computes the maximum number of slots that each member may own. Uses only integer arithmetic, so that all machines
+    // compute the same limits. A limit is never less than the member's fair share rounded up, so that every slot can
+    // get an owner.
     private int[] ComputeCapacities(ReadOnlySpan<int> excluded)
     {
         long total = _members.Sum(member => member.Weight);

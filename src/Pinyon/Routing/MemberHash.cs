@@ -4,8 +4,8 @@ using System.Text;
 namespace Pinyon.Routing;
 
 /// <summary>
-/// A stable 64-bit hash function that gives the same result on every member. Used for points on the hash ring, the ring
-/// checksum and tags.
+/// A stable 64-bit hash function that gives the same result on every member. It places members on the hash ring,
+/// computes the checksum of the member list, and hashes entry tags.
 /// </summary>
 /// <remarks>
 /// The function must never change: members with different hash functions would disagree about the owners of keys.

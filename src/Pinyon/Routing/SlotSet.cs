@@ -97,8 +97,9 @@ internal sealed class SlotSet
 
     public Enumerator GetEnumerator() => new(_bits);
 
-    // Intersects this set with (mask XOR flip). Most results are empty or equal to this set. Those cases return an
-    // existing instance, so that an idle node does not allocate.
+    // Returns the slots of this set that are in mask (if flip is 0) or that are not in mask (if flip has all bits set).
+    // If the result is empty or equals this set, as it usually does, an existing instance is returned to avoid an
+    // allocation.
     private SlotSet Masked(SlotSet mask, ulong flip)
     {
         Span<ulong> bits = stackalloc ulong[WordCount];

@@ -7,8 +7,8 @@ using System.Text;
 namespace Pinyon.Routing;
 
 /// <summary>
-/// Maps each hash slot to its preference list: the owner, followed by the fallback nodes. The table is a pure function
-/// of the members' names and weights.
+/// Maps each hash slot to its preference list: the slot's owner, followed by the members that take over in turn if the
+/// owner is unreachable (the fallback nodes). The table depends only on the members' names and weights.
 /// </summary>
 /// <remarks>
 /// Members are identified by their index in <see cref="Members"/>. A slot's first fallback node, which is also its
@@ -22,16 +22,17 @@ internal sealed class SlotTable
     public const int None = -1;
 
     /// <summary>
-    /// The number of virtual nodes for each unit of a member's weight. More virtual nodes spread the slots more evenly,
-    /// up to the granularity of slots (100 members have 164 each), but cost build time (3.5 ms for 51,200) and 8 bytes
-    /// each.
+    /// The number of positions on the hash ring (virtual nodes) that a member gets for each unit of its weight. More
+    /// virtual nodes spread the slots more evenly, but each uses 8 bytes, and the ring takes longer to build (3.5 ms
+    /// for 100 members).
     /// </summary>
     public const int VirtualNodes = 512;
 
     /// <summary>
-    /// The maximum total number of virtual nodes, which limits the ring to 40 MB. The virtual nodes per member are
-    /// halved when the total weight exceeds 10,000, and again each time it doubles. A membership change that crosses
-    /// such a threshold moves slots between all members.
+    /// The maximum number of virtual nodes on the hash ring, which limits the ring's memory to 40 MB. To stay within
+    /// this limit, each member gets half as many virtual nodes once the members' total weight exceeds 10,000, and half
+    /// again each time the total doubles. A membership change that crosses such a threshold moves slots between all
+    /// members.
     /// </summary>
     public const int MaxVirtualNodes = 10_000 * VirtualNodes;
 
@@ -47,20 +48,22 @@ internal sealed class SlotTable
 
     private const ushort Unknown = ushort.MaxValue;
 
-    // Caches the tables that are still in use, by ring checksum. A table is reused when a member leaves and returns,
-    // and when one process hosts several nodes.
+    // Weak references to the slot tables that are in use in this process, keyed by the checksum of their member list.
+    // This avoids recomputing a table when a member leaves and returns, or when one process hosts several nodes.
     private static readonly ConcurrentDictionary<ulong, WeakReference<SlotTable>> LiveTables = new();
 
-    // The table whose data this one shares. This reference keeps its weak cache entry alive.
+    // The slot table that computed the assignments that this table reuses, or this table itself. LiveTables refers to
+    // that table only weakly, so this strong reference keeps it cached while this table is in use.
     private readonly SlotTable _shared;
     private readonly CappedRing _ring;
     private readonly ushort[] _owners;
-    // The member indexes of the replicas, indexed by rank (starting at 1) and then by slot. Computed lazily, because
-    // each distinct preference list prefix needs its own slot assignment. Races are harmless: all threads write the
-    // same value.
+    // Caches the members that follow the owner in each slot's preference list: _replicas[n][slot] is the index of the
+    // nth member after the owner. Elements are computed on first use, because that requires rerunning the slot
+    // assignment without the preceding members. No lock is needed, because concurrent threads compute the same value.
     private readonly ushort[]?[] _replicas;
 
-    // Caches, for each member and rank, the slots in whose preference list the member has that rank.
+    // Caches the results of SlotsAtRank: the slots for which a member is the owner (rank 0), the first fallback node
+    // (rank 1), and so on.
     private readonly ConcurrentDictionary<(int Member, int Rank), SlotSet> _slotsByRank = new();
 
     public SlotTable(MembershipSnapshot members, int capPercent = CapPercent)
@@ -97,8 +100,8 @@ internal sealed class SlotTable
     public int OwnerOf(int slot) => _owners[slot];
 
     /// <summary>
-    /// Returns the slot table for a set of members. Reuses the computed assignments of a live table whose members
-    /// differ only in their addresses or states.
+    /// Returns the slot table for a set of members. If a table with the same member names and weights is still in use
+    /// in this process, its slot assignments are reused instead of being computed again.
     /// </summary>
     public static SlotTable Of(MembershipSnapshot members)
     {
@@ -137,8 +140,9 @@ internal sealed class SlotTable
     }
 
     /// <summary>
-    /// Returns the index of the member at a rank in a slot's preference list, where 0 is the owner and 1 is the first
-    /// fallback node. Returns <see cref="None"/> if the list is shorter.
+    /// Returns the index of the member at position <paramref name="rank"/> in a slot's preference list. Position 0 is
+    /// the slot's owner, position 1 is the member that takes over if the owner is unreachable, and so on. Returns
+    /// <see cref="None"/> if the list is shorter.
     /// </summary>
     public int MemberAt(int slot, int rank)
     {
@@ -157,8 +161,9 @@ internal sealed class SlotTable
     }
 
     /// <summary>
-    /// Returns the slots in whose preference list <paramref name="member"/> has the given rank. Returns the empty set
-    /// if the member is <see cref="None"/>.
+    /// Returns the slots that have <paramref name="member"/> at position <paramref name="rank"/> of their preference
+    /// list. For example, rank 0 returns the slots that the member owns. Returns the empty set if the member is
+    /// <see cref="None"/>.
     /// </summary>
     public SlotSet SlotsAtRank(int member, int rank) => member == None
         ? SlotSet.Empty
@@ -167,8 +172,9 @@ internal sealed class SlotTable
             static (key, table) => SlotSet.All.Where(slot => table.MemberAt(slot, key.Rank) == key.Member),
             this);
 
-    // Computes the member at a rank by reassigning the slots without the members of lower rank. The result is cached
-    // for all slots whose preference lists start with the same members.
+    // Computes the member at the given position (rank) of a slot's preference list: the member that would own the slot
+    // if all members before that position were removed. The same computation also gives the answer for all other slots
+    // whose lists start with the same members, so those results are cached too.
     private int ComputeMemberAt(int slot, int rank)
     {
         var prefix = new int[rank];
@@ -193,8 +199,9 @@ internal sealed class SlotTable
         return member;
     }
 
-    // Returns whether a slot's preference list starts with the given members. A rank that another thread is still
-    // filling in may appear unknown; that slot is then computed later.
+    // Returns whether a slot's preference list starts with the given members, using only cached positions. May wrongly
+    // return false while another thread is still filling the cache. That is harmless, because the caller then only
+    // skips caching a result for this slot.
     private bool StartsWith(int slot, int[] prefix)
     {
         for (int rank = 0; rank < prefix.Length; rank++)

@@ -62,7 +62,10 @@ internal static class Quantity
         return string.Create(CultureInfo.InvariantCulture, $"{tenths / 10:0.#}{unit}");
     }
 
-    /// <summary>Formats a size rounded up to a whole number of units, which a user can copy into a setting.</summary>
+    /// <summary>
+    /// Formats a size in the largest unit that fits, rounded up to a whole number: <c>2GB</c> for 1.5 GB. The result
+    /// has no fraction, so a user can copy it into a setting.
+    /// </summary>
     public static string FormatSizeRoundedUp(long bytes)
     {
         (string unit, long unitBytes) = GetSizeUnit(bytes);

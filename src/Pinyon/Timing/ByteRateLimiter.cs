@@ -9,8 +9,8 @@ namespace Pinyon.Timing;
 internal sealed class ByteRateLimiter(long bytesPerSecond, TimeProvider time)
 {
     /// <summary>
-    /// The maximum idle time that is credited to later sends. The credit compensates for late timers and for the
-    /// duration of the calls themselves.
+    /// The maximum unused time that senders may make up for by sending faster than the rate limit. Without this
+    /// allowance, late timers and the duration of the sends themselves would keep the actual rate below the limit.
     /// </summary>
     private static readonly TimeSpan MaxBurst = TimeSpan.FromMilliseconds(100);
 
@@ -19,8 +19,8 @@ internal sealed class ByteRateLimiter(long bytesPerSecond, TimeProvider time)
     private TimeSpan _nextFreeAt;
 
     /// <summary>
-    /// Charges <paramref name="bytes"/> against the rate limit, and waits until the rate allows for them and for all
-    /// bytes charged earlier.
+    /// Counts <paramref name="bytes"/> against the rate limit, and waits until enough time has passed to send those
+    /// bytes and all previously counted bytes at the permitted rate.
     /// </summary>
     public Task ThrottleAsync(long bytes, CancellationToken cancellationToken)
     {

@@ -6,17 +6,18 @@ namespace Pinyon.Timing;
 /// </summary>
 internal sealed class HybridClock
 {
-    // A reading has 48 bits of milliseconds and 16 bits of counter. A full counter carries into the milliseconds, so
-    // the clock never waits and never repeats a value.
+    // A reading of this hybrid logical clock has 48 bits of milliseconds and 16 bits of counter. When the counter
+    // overflows, it carries into the milliseconds, so the clock never waits and never repeats a value.
     //
-    // The clock advances with elapsed time and with the clocks of other members. Elapsed time comes from a monotonic
-    // source, so jumps of the wall clock have no effect. When another member's clock is ahead, this clock increases its
-    // offset to match and continues to run from there. The classic hybrid clock instead pauses until the wall clock
-    // catches up. That would not work here: write deadlines are compared with this clock, and a paused clock would
-    // accept writes after their deadline.
+    // The milliseconds are the monotonic time since startup plus an offset, so jumps of the wall clock have no effect.
+    // When another member's clock is ahead, this clock increases its offset to match and keeps running from there. The
+    // classic hybrid logical clock would instead stand still until the wall clock catches up. That would not work here:
+    // the deadlines of writes are compared with this clock, so a clock that stands still would accept writes that are
+    // too late.
     //
-    // The offset is stored in ticks. If it were rounded to milliseconds, each member would add its own millisecond
-    // boundary to those of the others, and the clock of n busy members would run n times too fast.
+    // The offset is stored in ticks, not in whole milliseconds. With a rounded offset, every member would adopt each
+    // other member's step to the next millisecond and then add its own, so the clocks of n busy members would run n
+    // times too fast.
     //
     // Based on Kulkarni, Demirbas et al., "Logical Physical Clocks" (2014).
 
@@ -29,14 +30,16 @@ internal sealed class HybridClock
     private const ulong MaxSkewMilliseconds = 60_000;
 
     /// <summary>
-    /// How far other members can advance this clock beyond the local wall clock, in milliseconds (one day).
+    /// How far this hybrid logical clock may run ahead of the local wall clock when it adopts the readings of other
+    /// members, in milliseconds (one day).
     /// </summary>
     private const ulong MaxLeadMilliseconds = 86_400_000;
 
     /// <summary>
-    /// How far a remote reading may be ahead of the local wall clock and still be accepted, in milliseconds (one day
-    /// and one minute). This limit exceeds <see cref="MaxLeadMilliseconds"/> so that two members whose wall clocks
-    /// differ by less than a minute always accept each other's readings.
+    /// How far another member's hybrid logical clock may be ahead of the local wall clock before its readings are
+    /// rejected, in milliseconds (one day and one minute). A member's hybrid logical clock can legitimately be a day
+    /// ahead of that member's wall clock (<see cref="MaxLeadMilliseconds"/>). The extra minute allows for the
+    /// difference between the two members' wall clocks.
     /// </summary>
     private const ulong MaxAcceptedLeadMilliseconds = MaxLeadMilliseconds + MaxSkewMilliseconds;
 
@@ -123,22 +126,25 @@ internal sealed class HybridClock
     public bool IsPlausible(ulong remote) =>
         remote <= Now || remote >> CounterBits <= WallMilliseconds + MaxAcceptedLeadMilliseconds;
 
-    /// <summary>Advances this clock to a reading received from another member, if that reading is ahead.</summary>
+    /// <summary>
+    /// Advances this hybrid logical clock to a reading received from another member, if that reading is ahead.
+    /// </summary>
     /// <remarks>
     /// <para>
     /// A reading that fails <see cref="IsPlausible"/> is counted in <see cref="TimesAhead"/> but otherwise ignored.
     /// Adopting it would spread one member's wrong date to all members for as long as any of them runs.
     /// </para>
     /// <para>
-    /// An accepted reading advances the clock to at most one day ahead of the wall clock, one minute less than the
-    /// acceptance limit. If both limits were equal, one member could adopt a reading at the limit that is then rejected
-    /// by another member whose wall clock is slightly behind.
+    /// This clock never advances to more than one day ahead of the wall clock, although readings of up to a day and a
+    /// minute ahead are plausible. Because of that extra minute, a member whose wall clock is slightly behind still
+    /// accepts this clock's readings.
     /// </para>
     /// </remarks>
     public void Observe(ulong remote)
     {
         ulong now = Now;
-        // Record an equal reading too, or this node could generate the same value as its next version.
+        // If the other member's reading equals this clock's, record it as the last used version. Otherwise this node
+        // could generate that same value as its next version, instead of a higher one.
         if (remote == now) Atomic.Raise(ref _last, remote);
         if (remote <= now) return;
 

@@ -1,16 +1,18 @@
 namespace Pinyon.Timing;
 
 /// <summary>
-/// Invokes a callback periodically on a dedicated thread, or with a timer if the clock is not the system clock.
+/// Invokes a callback periodically on a dedicated thread. With a clock other than the system clock, as in tests, a
+/// timer is used instead.
 /// </summary>
 /// <remarks>
-/// A timer wakes a thread-pool thread, which then spins while looking for more work. At ten ticks per second, that
-/// spinning was most of an idle node's CPU time. A dedicated thread also continues to run when the application has
-/// exhausted the thread pool.
+/// A dedicated thread uses less CPU than a timer. A timer wakes a thread-pool thread, which then spins while looking
+/// for more work; at ten ticks per second, that spinning would be most of an idle node's CPU time. A dedicated thread
+/// also continues to run when the application has exhausted the thread pool.
 /// </remarks>
 internal sealed class Ticker : IAsyncDisposable
 {
-    // Never disposed, because the event's wait handle is never created.
+    // Signals the thread to stop. The event needs no disposal, because it allocates an operating system handle only if
+    // its WaitHandle property is read, which this class never does.
     private readonly ManualResetEventSlim _stop = new(initialState: false, spinCount: 0);
     private readonly TaskCompletionSource _stopped = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
