@@ -15,7 +15,7 @@ internal sealed class LoadRun(LoadOptions options, ProgressLine progress, TimePr
 
     /// <summary>Runs the load.</summary>
     /// <returns>The report, or null and an error message if nothing could be measured.</returns>
-    public async Task<(Report? Report, string? Fault)> RunAsync(CancellationToken cancellationToken)
+    public async Task<(Report? Report, string? Error)> RunAsync(CancellationToken cancellationToken)
     {
         // 1. Connect to the servers and write every key.
         var values = new ValueText(options.ValueSize, new Random(options.Seed));

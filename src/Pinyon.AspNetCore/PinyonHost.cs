@@ -20,7 +20,7 @@ namespace Pinyon;
 public sealed class PinyonHost : IAsyncDisposable
 {
     private readonly ServiceProvider _services;
-    private NodeHostedService? _port;
+    private NodeHostedService? _nodeService;
 
     private PinyonHost(ServiceProvider services) => _services = services;
 
@@ -46,9 +46,9 @@ public sealed class PinyonHost : IAsyncDisposable
         var host = new PinyonHost(services.BuildServiceProvider());
         try
         {
-            NodeHostedService port = host._services.GetRequiredService<NodeHostedService>();
-            host._port = port;
-            await port.StartingAsync(cancellationToken);
+            NodeHostedService nodeService = host._services.GetRequiredService<NodeHostedService>();
+            host._nodeService = nodeService;
+            await nodeService.StartingAsync(cancellationToken);
             return host;
         }
         catch
@@ -61,16 +61,12 @@ public sealed class PinyonHost : IAsyncDisposable
     /// <summary>Migrates the node's entries to the remaining members, leaves the cluster, and stops the node.</summary>
     public async ValueTask DisposeAsync()
     {
-        if (Interlocked.Exchange(ref _port, null) is not { } port)
-        {
-            await _services.DisposeAsync();
-            return;
-        }
-
+        NodeHostedService? nodeService = Interlocked.Exchange(ref _nodeService, null);
         try
         {
-            await port.LeaveAsync();
-            await port.StoppedAsync(CancellationToken.None);
+            if (nodeService is null) return;
+            await nodeService.LeaveAsync();
+            await nodeService.StoppedAsync(CancellationToken.None);
         }
         finally
         {

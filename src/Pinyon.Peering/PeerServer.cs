@@ -116,7 +116,7 @@ internal sealed class PeerServer : IAsyncDisposable
         PeerConnections = _listener?.PeerConnectionCount ?? 0,
         BulkConnections = _connectionLimiter.Count,
         Closed = _context.Closed.Value,
-        Refused = _context.Refused.Value,
+        Rejected = _context.Rejected.Value,
         DeferredReplies = DeferredReplies.Count,
         BufferedBytes = _context.Memory.Bytes,
     };

@@ -56,5 +56,5 @@ internal sealed class AdminRoutes(
     private StatisticsReport CreateStatisticsReport() => new(
         node.Statistics,
         keyspaces.ToDictionary(group => group.Key, group => group.Value.Statistics, StringComparer.Ordinal),
-        new ClientStatistics(connections.Count, connections.Evicted, connections.Refused, bodies.ReservedBytes));
+        new ClientStatistics(connections.Count, connections.Evicted, connections.Rejected, bodies.ReservedBytes));
 }

@@ -47,7 +47,7 @@ internal readonly record struct StoreStatistics
     public long Evicted { get; init; }
 
     /// <summary>The number of writes that were rejected because the value was too large to fit.</summary>
-    public long Refused { get; init; }
+    public long Rejected { get; init; }
 
     /// <summary>
     /// The number of tombstones that are currently stored. Tombstones count toward <see cref="Bytes"/> but not toward

@@ -27,7 +27,7 @@ internal readonly record struct PeerPortStatistics
     /// <summary>
     /// The number of requests that were rejected because too many requests of the same kind were already waiting.
     /// </summary>
-    public long Refused { get; init; }
+    public long Rejected { get; init; }
 
     /// <summary>
     /// The number of replies that were too large for a peer connection and are waiting to be fetched over a bulk

@@ -56,7 +56,7 @@ public sealed class SlowReaderTests
         await using LocalCluster cluster = await LocalCluster.StartAsync(2, "--request-timeout", ReadTimeout);
         await StoreAsync(cluster, HostileKind.LargeValueKey);
         using var member = new HostileClients();
-        HostileKind deferred = HostileKind.All.Single(kind => kind.Name == "parked");
+        HostileKind deferred = HostileKind.All.Single(kind => kind.Name == "deferred");
         foreach (ServerNode owner in cluster.Nodes)
         {
             await member.OpenAsync(

@@ -75,8 +75,8 @@ public sealed class LargeValueTests : IAsyncDisposable
 
         await node.GetGroup(PinyonNodeOptions.DefaultGroup).GetAsync(key, Token);
 
-        BudgetStatistics wholes = node.Budgets.Reassembly.Statistics;
-        (wholes.PeakBytes, wholes.Bytes).ShouldBe((LargeLength, 0));
+        BudgetStatistics reassembly = node.Budgets.Reassembly.Statistics;
+        (reassembly.PeakBytes, reassembly.Bytes).ShouldBe((LargeLength, 0));
     }
 
     [Fact]

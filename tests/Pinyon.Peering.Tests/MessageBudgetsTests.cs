@@ -159,7 +159,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         fault.Failure.ShouldBe(PeerFailure.Busy);
         fault.Message.ShouldContain("bytes of the message budget");
         _held.Requests.ShouldBeEmpty();
-        Owners.RequestsReceived.Statistics.Refused.ShouldBe(1);
+        Owners.RequestsReceived.Statistics.Rejected.ShouldBe(1);
     }
 
     [Fact]

@@ -109,7 +109,7 @@ public sealed class AdmissionTests
         store.Put("key", new string('v', length), new WriteOptions(8))
             .ShouldBe(new WriteResult(WriteStatus.TooLarge, 7));
 
-        store.Statistics.ShouldBe(before with { Refused = before.Refused + 1 });
+        store.Statistics.ShouldBe(before with { Rejected = before.Rejected + 1 });
         store.Get("key").ShouldBe("old");
         pins.ForEach(pin => pin.Dispose());
     }

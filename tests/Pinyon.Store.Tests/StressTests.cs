@@ -103,10 +103,10 @@ public sealed class StressTests
         for (int round = 0; round < 3; round++)
         {
             int length = 0;
-            foreach (ReadOnlyMemory<byte> piece in pin.Segments)
+            foreach (ReadOnlyMemory<byte> segment in pin.Segments)
             {
-                piece.Span.CopyTo(buffer.AsSpan(length));
-                length += piece.Length;
+                segment.Span.CopyTo(buffer.AsSpan(length));
+                length += segment.Length;
             }
 
             if (!IsSigned(buffer.AsSpan(0, length), number)) faults.Add($"torn while pinned: {number}, round {round}");

@@ -1,14 +1,14 @@
 namespace Pinyon.HitRates.Caches;
 
-/// <summary>The kind of cache that requests run through, and its bound.</summary>
+/// <summary>Selects the cache through which a trace is replayed, and the unit of its capacity.</summary>
 internal enum CacheDriver
 {
-    /// <summary>A policy without a store, bounded by entries.</summary>
+    /// <summary>An eviction policy without a store, limited by entry count.</summary>
     Policy,
 
-    /// <summary>A whole store with its own choice of shards, bounded by entries.</summary>
+    /// <summary>A complete store with its default shard count, limited by entry count.</summary>
     Store,
 
-    /// <summary>A whole store, bounded by bytes.</summary>
+    /// <summary>A complete store, limited by bytes.</summary>
     StoreBytes,
 }

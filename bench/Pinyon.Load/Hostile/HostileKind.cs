@@ -27,12 +27,12 @@ internal sealed record HostileKind(string Name, bool UsesPeerPort, byte[] Bytes,
 
     public static HostileKind[] All { get; } =
     [
-        Client("idle", "GET /a HTTP/1.1\r\nHost: a\r\n\r\n", "sends one request and stays"),
+        Client("idle", "GET /a HTTP/1.1\r\nHost: a\r\n\r\n", "sends one request, then stays idle"),
         Client("head", "GET /a HTTP/1.1\r\nHost: a\r\nX: ", "sends half of a request's headers"),
         Client("body",
             $"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: {AnnouncedBytes}\r\n\r\n{{\"a\": \"{new('x', 1000)}",
             "announces a body of 60 MB and sends 1 KB"),
-        Client("reader", $"GET /{LargeValueKey} HTTP/1.1\r\nHost: a\r\n\r\n", "asks for 8 MB and reads nothing"),
+        Client("reader", $"GET /{LargeValueKey} HTTP/1.1\r\nHost: a\r\n\r\n", "requests 8 MB and reads nothing"),
         Member("silent", "sends nothing"),
         Member("byte", "sends the first byte of the peer protocol's preface", (byte)'p'),
         Member("preface", "sends the preface of HTTP/2", Http2Bytes.Preface),
@@ -40,22 +40,22 @@ internal sealed record HostileKind(string Name, bool UsesPeerPort, byte[] Bytes,
         Member("hello", "opens a peer connection and sends no request", PeerProtocolBytes.Hello),
         Member("frame", "sends 1 MB of a frame, but not its end",
             [.. PeerProtocolBytes.Hello, .. PeerProtocolBytes.Frame(1, new byte[FrameBytes - 1], FrameBytes)]),
-        Member("unread", "asks for 100 values of 60 KB and reads nothing",
+        Member("unread", "requests 100 values of 60 KB and reads nothing",
             [.. PeerProtocolBytes.Hello, .. Repeat(
                 i => PeerProtocolBytes.Frame(i, PeerProtocolBytes.Request(PeerProtocolBytes.Get, SmallValueKey)))]),
-        Member("parked", "asks for 100 values of 8 MB and fetches none",
+        Member("deferred", "requests 100 values of 8 MB and fetches none",
             [.. PeerProtocolBytes.Hello, .. Repeat(
                 i => PeerProtocolBytes.Frame(i, PeerProtocolBytes.Request(PeerProtocolBytes.Get, LargeValueKey)))]),
-        Member("forged", "replicates a version of the far future",
+        Member("forged", "replicates a version that is far in the future",
             [.. PeerProtocolBytes.Hello,
             .. PeerProtocolBytes.Frame(
                 1, PeerProtocolBytes.Request(PeerProtocolBytes.Replicate, SmallValueKey, version: ulong.MaxValue))]),
         Member("write", "announces a value of 60 MB and sends 1 KB",
             [.. Http2Bytes.Preface, .. Http2Bytes.Call(1),
                 .. Http2Bytes.FirstChunk(1, AnnouncedBytes, StartOfWrite())]),
-        Member("calls", "begins 100 calls and sends nothing of them",
+        Member("calls", "starts 100 calls and sends no data",
             [.. Http2Bytes.Preface, .. Repeat(i => Http2Bytes.Call((2 * i) + 1))]),
-        Member("reset", "begins 100 calls and cancels each at once",
+        Member("reset", "starts 100 calls and cancels each immediately",
             [.. Http2Bytes.Preface, .. Repeat(i => CancelledCall((2 * i) + 1))]),
     ];
 

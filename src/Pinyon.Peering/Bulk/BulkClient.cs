@@ -201,7 +201,7 @@ internal sealed class BulkClient : IDisposable
             // the request's timeout.
             var options = new CallOptions(cancellationToken: timeouts.Token);
             var call = _invoker.AsyncServerStreamingCall(
-                BulkMethods.Fetch, host: null, options, new Ticket { Number = replyId });
+                BulkMethods.Fetch, host: null, options, new FetchRequest { ReplyId = replyId });
             return await ReadAsync(call, call.ResponseStream, _budgets.RepliesReceived, timeouts, window);
         }
         catch

@@ -11,20 +11,20 @@ internal sealed class BulkMethods : IServiceMethodProvider<BulkService>
 {
     public const string Service = "pinyon.peer.v2.Bulk";
 
-    private static readonly Marshaller<Ticket> ReplyIdMarshaller = new(
+    private static readonly Marshaller<FetchRequest> FetchRequestMarshaller = new(
         static (replyId, context) =>
         {
             context.SetPayloadLength(replyId.CalculateSize());
             Google.Protobuf.MessageExtensions.WriteTo(replyId, context.GetBufferWriter());
             context.Complete();
         },
-        static context => Ticket.Parser.ParseFrom(context.PayloadAsReadOnlySequence()));
+        static context => FetchRequest.Parser.ParseFrom(context.PayloadAsReadOnlySequence()));
 
     public static Method<Chunk, Chunk> Ask { get; } =
         new(MethodType.DuplexStreaming, Service, "Ask", Chunk.Marshaller, Chunk.Marshaller);
 
-    public static Method<Ticket, Chunk> Fetch { get; } =
-        new(MethodType.ServerStreaming, Service, "Fetch", ReplyIdMarshaller, Chunk.Marshaller);
+    public static Method<FetchRequest, Chunk> Fetch { get; } =
+        new(MethodType.ServerStreaming, Service, "Fetch", FetchRequestMarshaller, Chunk.Marshaller);
 
     public void OnServiceMethodDiscovery(ServiceMethodProviderContext<BulkService> context)
     {

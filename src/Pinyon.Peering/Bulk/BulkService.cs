@@ -4,7 +4,7 @@ using Pinyon.Messages;
 using Pinyon.Messages.Budget;
 using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Connections.Serving;
-using Ticket = Pinyon.Peering.Wire.Ticket;
+using FetchRequest = Pinyon.Peering.Wire.FetchRequest;
 
 namespace Pinyon.Peering.Bulk;
 
@@ -35,10 +35,10 @@ internal sealed class BulkService(
         IAsyncStreamReader<Chunk> request, IServerStreamWriter<Chunk> reply, ServerCallContext call) =>
         RunWithTimeoutsAsync(call, timeouts => HandleCallAsync(request, reply, timeouts));
 
-    public Task FetchAsync(Ticket replyId, IServerStreamWriter<Chunk> reply, ServerCallContext call) =>
+    public Task FetchAsync(FetchRequest request, IServerStreamWriter<Chunk> reply, ServerCallContext call) =>
         RunWithTimeoutsAsync(call, async timeouts =>
         {
-            using PeerReply deferred = deferredReplies.Remove(replyId.Number)
+            using PeerReply deferred = deferredReplies.Remove(request.ReplyId)
                 ?? throw new RpcException(new Status(StatusCode.NotFound, "No deferred reply has this ID."));
             using OutgoingMessage message = Encode(deferred);
             timeouts.BeginTransfer(options.MaxMessageBytes);

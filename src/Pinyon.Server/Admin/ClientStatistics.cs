@@ -10,11 +10,11 @@ namespace Pinyon.Server.Admin;
 /// <param name="ConnectionsEvicted">
 /// The number of idle connections that were closed to admit a new connection at the connection limit.
 /// </param>
-/// <param name="ConnectionsRefused">
-/// The number of new connections that were refused because the limit was reached and every open connection was serving
-/// a request.
+/// <param name="ConnectionsRejected">
+/// The number of new connections that were rejected because the limit was reached and every open connection was
+/// serving a request.
 /// </param>
 /// <param name="BodyBytes">The memory used by in-flight request bodies, in bytes.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct ClientStatistics(
-    int Connections, long ConnectionsEvicted, long ConnectionsRefused, long BodyBytes);
+    int Connections, long ConnectionsEvicted, long ConnectionsRejected, long BodyBytes);

@@ -18,7 +18,7 @@ internal static class CommandLine
     /// The flags that the server accepts for compatibility with other cache servers. They may also be written with a
     /// single hyphen (<c>-port</c>), as is usual for Go programs.
     /// </summary>
-    private static readonly string[] GoFlags = [.. Settings.OfOtherCaches.Select(row => row.Flag), "--name", "--etcd"];
+    private static readonly string[] GoFlags = [.. Settings.ImitatedFlags.Select(row => row.Flag), "--name", "--etcd"];
 
     /// <summary>
     /// Splits the command line into flags, and returns their values by flag. A flag has one value for each time that it

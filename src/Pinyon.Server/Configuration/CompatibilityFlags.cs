@@ -26,9 +26,9 @@ internal sealed class CompatibilityFlags(
     private const int ApiPort = 9999;
     private const string AddressVariable = "IP_ADDRESS";
 
-    private const string NoVirtualNodes = "--replicas counts the virtual nodes of the Python cache, and has no effect: "
-        + "every member's share of the keys is capped near the mean. To keep entries on more members, give a group "
-        + "replicas: --groups 'default;replicas=1'.";
+    private const string ReplicasHasNoEffect =
+        "--replicas has no effect: it is the Python cache's number of virtual nodes, and Pinyon balances keys "
+        + "automatically. To replicate entries, use --groups 'default;replicas=1'.";
 
     private static readonly int[] GeecachePorts = [8001, 8002, 8003];
 
@@ -62,7 +62,10 @@ internal sealed class CompatibilityFlags(
         else if (settings.IsGiven("--port", "--ip", "--regport")) TranslateLrucache(port ?? 8080);
 
         if (!settings.TryRead("--replicas", WholeNumber, out _)) return;
-        (settings.IsGiven("--address") ? warnings : errors).Add(NoVirtualNodes);
+
+        // Without the Python cache's --address, the user probably meant the replicas of a group.
+        List<string> messages = settings.IsGiven("--address") ? warnings : errors;
+        messages.Add(ReplicasHasNoEffect);
     }
 
     private void TranslateLrucache(int port)

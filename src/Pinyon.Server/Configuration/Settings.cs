@@ -12,7 +12,7 @@ namespace Pinyon.Server.Configuration;
 internal static class Settings
 {
     private const string ImpliesInsecure = "A non-loopback address implies --insecure-peers, because the original has "
-        + "no protection either, unless --tokens or --http-cert is set. Add --peer-secret-file to keep others out.";
+        + "no protection either, unless --tokens or --http-cert is set. Add --peer-secret-file to exclude others.";
 
     private const string HidesSdcsKeys = "SDCS keys that start with this path must be requested with the prefix /sdcs.";
 
@@ -21,7 +21,7 @@ internal static class Settings
         ("Name and addresses", Addresses), ("Client security", ClientSecurity), ("Cluster", Cluster),
         ("Peer security", PeerSecurity), ("Groups", Groups), ("Memory and limits", Limits),
         ("Logs, metrics and traces", Telemetry), ("Compatibility APIs and the shell", CompatibilityApis),
-        ("Flags of other caches (one hyphen works too)", OfOtherCaches),
+        ("Flags of other caches (one hyphen works too)", ImitatedFlags),
     ];
 
     public static IReadOnlyList<Setting> All { get; } = [.. Sections.SelectMany(section => section.Rows)];
@@ -30,7 +30,7 @@ internal static class Settings
     /// The command-line flags of other cache servers that Pinyon accepts for compatibility.
     /// <see cref="CompatibilityFlags"/> translates them into Pinyon's own settings.
     /// </summary>
-    public static Setting[] OfOtherCaches =>
+    public static Setting[] ImitatedFlags =>
     [
         new("--port PORT", "LRUcache, GeeCache (8001 to 8003) and the Python cache: the HTTP port; the peer port is "
             + "PORT - 100. springcache: the peer port. Implies --root-api documents, except with --address, --peer or "

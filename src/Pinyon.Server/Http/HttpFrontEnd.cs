@@ -124,7 +124,7 @@ internal sealed partial class HttpFrontEnd(
     [LoggerMessage(1, LogLevel.Error, "A {Method} request failed unexpectedly.")]
     private static partial void LogUnexpectedError(ILogger logger, string method, Exception exception);
 
-    [LoggerMessage(2, LogLevel.Debug, "A {Method} request was refused with {Status}: {Reason}")]
+    [LoggerMessage(2, LogLevel.Debug, "A {Method} request was rejected with {Status}: {Reason}")]
     private static partial void LogRejected(ILogger logger, string method, int status, string reason);
 
     [LoggerMessage(3, LogLevel.Debug, "The transfer of a value to a client was interrupted: {Reason}")]

@@ -18,7 +18,7 @@ internal struct ShardCounters
     public long Removed;
     public long Expired;
     public long Evicted;
-    public long Refused;
+    public long Rejected;
     public long Tombstones;
     public long TombstonesDroppedEarly;
     public long HeldBytes;
@@ -36,7 +36,7 @@ internal struct ShardCounters
         Removed += other.Removed;
         Expired += other.Expired;
         Evicted += other.Evicted;
-        Refused += other.Refused;
+        Rejected += other.Rejected;
         Tombstones += other.Tombstones;
         TombstonesDroppedEarly += other.TombstonesDroppedEarly;
         HeldBytes += other.HeldBytes;
@@ -55,7 +55,7 @@ internal struct ShardCounters
         Removed = Removed,
         Expired = Expired,
         Evicted = Evicted,
-        Refused = Refused,
+        Rejected = Rejected,
         Tombstones = Tombstones,
         TombstonesDroppedEarly = TombstonesDroppedEarly,
         HeldBytes = HeldBytes,

@@ -28,7 +28,7 @@ internal sealed class LargeValueAccessor(
             registry.ThrowIfClosed();
             if (length > maxValueBytes || !writer.CanHold(key.Bytes.Length, (int)length))
             {
-                registry.Counters.Refused++;
+                registry.Counters.Rejected++;
                 return BeginWriteStatus.TooLarge;
             }
 

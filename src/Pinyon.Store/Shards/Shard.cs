@@ -82,7 +82,7 @@ internal sealed class Shard : IDisposable
             uint entry = _preconditions.ExcludeTombstone(existing);
             if (!canHold)
             {
-                _registry.Counters.Refused++;
+                _registry.Counters.Rejected++;
                 return new(WriteStatus.TooLarge, _preconditions.GetVersion(entry) ?? 0);
             }
 

@@ -214,7 +214,7 @@ internal sealed class ShardWriter(EntryRegistry registry, SequenceLock sequence,
     {
         if (outcome == StoreOutcome.NoSpace)
         {
-            _registry.Counters.Refused++;
+            _registry.Counters.Rejected++;
             uint entry = _registry.Index.Find(key.Bytes, key.Hash);
             bool isLive = entry != 0 && !_memory.IsTombstone(entry);
             return new(WriteStatus.TooLarge, isLive ? _memory.Version(entry) : 0);

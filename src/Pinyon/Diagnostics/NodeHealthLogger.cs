@@ -54,7 +54,7 @@ internal sealed class NodeHealthLogger(ILogger logger, NodeCounters counters, IN
         _writesPastDeadline.LogIfDue(node.WritesPastDeadline, now);
         _leasesLost.LogIfDue(node.LeasesLost, now);
         _clocksAhead.LogIfDue(node.ClocksAhead, now);
-        _budgetTimeouts.LogIfDue(node.Messages.Refused, now);
+        _budgetTimeouts.LogIfDue(node.Messages.Rejected, now);
         _missingGroups.LogIfDue(counters.MissingGroups.Value, now);
     }
 

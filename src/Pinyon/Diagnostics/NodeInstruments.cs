@@ -62,9 +62,9 @@ internal sealed class NodeInstruments : IDisposable
         AddCounter("pinyon.clocks.ahead", "{clock}",
             "Times that another member's clock was more than a minute ahead of this node's.",
             node => node.ClocksAhead);
-        AddCounter("pinyon.messages.refused", "{message}",
+        AddCounter("pinyon.messages.rejected", "{message}",
             "Large messages that timed out waiting for the message budget.",
-            node => node.Messages.Refused);
+            node => node.Messages.Rejected);
         AddCounter("pinyon.membership.errors", "{error}",
             "Exceptions thrown by the membership provider.",
             node => node.MembershipErrors);
@@ -114,7 +114,7 @@ internal sealed class NodeInstruments : IDisposable
             "pinyon.expirations", "{entry}", "Entries removed because they expired.", group => group.Store.Expired);
         AddGroupCounter("pinyon.writes.too_large", "{write}",
             "Writes rejected because the value is too large for the store.",
-            group => group.Store.Refused);
+            group => group.Store.Rejected);
         AddGroupUpDownCounter(
             "pinyon.entries", "{entry}", "Entries currently stored on this node.", group => group.Store.Entries);
         AddGroupUpDownCounter("pinyon.memory.usage", "By",
@@ -164,9 +164,9 @@ internal sealed class NodeInstruments : IDisposable
         AddCounter("pinyon.peer_port.closed", "{connection}",
             "Connections to the peer port that were closed for failing to authenticate or exceeding a limit.",
             node => node.PeerPort.Closed);
-        AddCounter("pinyon.peer_port.refused", "{request}",
+        AddCounter("pinyon.peer_port.rejected", "{request}",
             "Requests from other members that were rejected because too many were already waiting.",
-            node => node.PeerPort.Refused);
+            node => node.PeerPort.Rejected);
         AddUpDownCounter("pinyon.peer_port.deferred_replies", "{reply}",
             "Replies that are too large for a peer connection and are waiting to be fetched.",
             node => node.PeerPort.DeferredReplies);

@@ -185,7 +185,7 @@ internal sealed class SlotImporter(
         lock (_lock) return _lastTransferClocks.TryGetValue(source, out ulong last) && last == clock;
     }
 
-    // Starts serving the transferred slots. A repeated transfer is ignored, because it could bring back slots that this
+    // Starts serving the transferred slots. A repeated transfer is ignored, because it could restore slots that this
     // node has since migrated onward.
     private Task AcceptTransferAsync(string source, SlotSet slots, ulong clock) => views.UpdateSlotStatesAsync(view =>
     {

@@ -12,7 +12,7 @@ internal static class ClientRows
             Time = "{ServerHost.IdleTimeout} while idle, {ServerHost.HeadersTimeout} to send the request headers",
             WhenFull = "The connection that has been idle longest is closed; if none is idle, the new connection is "
                 + "closed",
-            Shown = ["clients.connections", "clients.connectionsEvicted", "clients.connectionsRefused"],
+            Shown = ["clients.connections", "clients.connectionsEvicted", "clients.connectionsRejected"],
             Test = "SlowClientsTests.TenThousandSlowClients_OnOneNode_AreBoundedAndDoNotAffectOthers",
         },
         new()

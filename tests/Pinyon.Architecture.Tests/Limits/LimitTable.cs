@@ -157,7 +157,7 @@ internal static class LimitTable
                 + "invalidations, and {PeerRequestLimiter.MaxOthers} other requests",
             Time = "The request's deadline",
             WhenFull = "Further requests of the same kind fail as busy",
-            Shown = ["node.peerPort.refused"],
+            Shown = ["node.peerPort.rejected"],
             Test = "PeerRequestLimiterTests.Loads_ThatHoldAllPermits_RejectTheNextLoadButNoRevocation",
         },
         new()
@@ -237,7 +237,7 @@ internal static class LimitTable
             WhenFull = "Further messages wait in a queue and fail with 503 at their deadline",
             Shown =
             [
-                "node.messages.requestsReceived.bytes", "node.messages.repliesSent.waiting", "node.messages.refused",
+                "node.messages.requestsReceived.bytes", "node.messages.repliesSent.waiting", "node.messages.rejected",
             ],
             Test = "MessageBudgetsTests.ManyAtOnce_SetAndGet_AllSucceedWithinTheBudgets",
         },

@@ -41,10 +41,10 @@ public sealed class RapidResetGuardTests
     [InlineData(1)]
     [InlineData(10)]
     [InlineData(4096)]
-    public async Task Calls_ThatComeTogether_AreSeenOneByOneAndWhole(int piece)
+    public async Task Calls_ThatComeTogether_AreSeenOneByOneAndWhole(int chunkSize)
     {
         byte[] bytes = [.. Numbers(50).SelectMany(static call => Frame(Headers, call, 100))];
-        Task sending = SendAsync(piece, bytes);
+        Task sending = SendAsync(chunkSize, bytes);
         var seen = new ArrayBufferWriter<byte>();
 
         while (await _input.ReadAsync(Token) is { Buffer: { IsEmpty: false } shown })
@@ -111,10 +111,10 @@ public sealed class RapidResetGuardTests
         return frame;
     }
 
-    private async Task SendAsync(int piece, byte[] bytes)
+    private async Task SendAsync(int chunkSize, byte[] bytes)
     {
         byte[] preface = new byte[24];
-        foreach (byte[] part in preface.Concat(bytes).Chunk(piece)) await _sent.Writer.WriteAsync(part, Token);
+        foreach (byte[] part in preface.Concat(bytes).Chunk(chunkSize)) await _sent.Writer.WriteAsync(part, Token);
         await _sent.Writer.CompleteAsync();
     }
 

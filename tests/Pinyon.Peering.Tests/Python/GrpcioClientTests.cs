@@ -31,18 +31,18 @@ public sealed class GrpcioClientTests
             new Dictionary<string, string?>
             {
                 ["whole"] = "OK",
-                ["pieces"] = "OK",
+                ["chunks"] = "OK",
                 ["half"] = "INVALID_ARGUMENT",
                 ["garbage"] = "INVALID_ARGUMENT",
                 ["too long"] = "RESOURCE_EXHAUSTED",
                 ["compressed"] = "UNIMPLEMENTED",
-                ["parked"] = "OK",
-                ["parked again"] = "NOT_FOUND",
+                ["deferred"] = "OK",
+                ["deferred again"] = "NOT_FOUND",
                 ["absent"] = "UNIMPLEMENTED",
             },
             ignoreOrder: true);
-        ResultOf(cases["pieces"]).Value.ToArray().ShouldBe("key"u8.ToArray());
-        ResultOf(cases["parked"]).Value.Length.ShouldBe(200_000);
+        ResultOf(cases["chunks"]).Value.ToArray().ShouldBe("key"u8.ToArray());
+        ResultOf(cases["deferred"]).Value.Length.ShouldBe(200_000);
         handler.Requests.Select(asked => asked.Items[0].Value.Length).ShouldBe([200_000, 200_000]);
     }
 

@@ -8,7 +8,7 @@ import grpc
 from grpc_tools import protoc
 
 
-def main(port, protos, ticket, request):
+def main(port, protos, reply_id, request):
     with tempfile.TemporaryDirectory() as out:
         arguments = ["protoc", f"-I{protos}", f"--python_out={out}", f"--grpc_python_out={out}"]
         if protoc.main([*arguments, "pinyon/peer/v2/bulk.proto"]) != 0:
@@ -33,13 +33,13 @@ def main(port, protos, ticket, request):
         report(case, lambda: stub.Ask(chunks(data, size), **{"timeout": 30, **options}))
 
     ask("whole", request)
-    ask("pieces", request, size=7_000)
+    ask("chunks", request, size=7_000)
     ask("half", request[:-1])
     ask("garbage", b"\x01\x00\x00\x00\xff")
     ask("too long", b"\xff\xff\xff\x7f\x00")
     ask("compressed", request, compression=grpc.Compression.Gzip)
-    report("parked", lambda: stub.Fetch(bulk_pb2.Ticket(number=ticket), timeout=30))
-    report("parked again", lambda: stub.Fetch(bulk_pb2.Ticket(number=ticket), timeout=30))
+    report("deferred", lambda: stub.Fetch(bulk_pb2.FetchRequest(reply_id=reply_id), timeout=30))
+    report("deferred again", lambda: stub.Fetch(bulk_pb2.FetchRequest(reply_id=reply_id), timeout=30))
     report("absent", lambda: channel.unary_stream("/pinyon.peer.v2.Bulk/Absent", bytes, bytes)(b"", timeout=30))
 
 

@@ -18,7 +18,7 @@ def main(protos, reply):
         from pinyon.peer.v2 import bulk_pb2, bulk_pb2_grpc
 
     class Bulk(bulk_pb2_grpc.BulkServicer):
-        """Answers by the length of the request; always with the same reply, in pieces of 5 bytes."""
+        """Answers by the length of the request; always with the same reply, in chunks of 5 bytes."""
 
         def Ask(self, request_iterator, context):
             request = b"".join(chunk.data for chunk in request_iterator)

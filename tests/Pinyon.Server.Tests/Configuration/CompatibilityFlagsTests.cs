@@ -41,7 +41,7 @@ public sealed class CompatibilityFlagsTests : IDisposable
     [InlineData("-ip=pine", "--ip takes an IP address such as 127.0.0.1, not 'pine'.")]
     [InlineData("-ip=10.0.0.7 --insecure-peers off", "--peer-listen (from the flags of LRUcache) is 10.0.0.7:7980, ")]
     [InlineData("-ip=10.0.0.7 --peer-listen 10.0.0.7:1", "--peer-listen is 10.0.0.7:1, where non-members")]
-    [InlineData("--replicas 1", "--replicas counts the virtual nodes of the Python cache")]
+    [InlineData("--replicas 1", "--replicas has no effect: it is the Python cache's number of virtual nodes")]
     [InlineData("--api-port 8080", "--http (default) and --api-port both use port 8080;")]
     [InlineData("--api-group users", "--api-group is 'users', but the groups are default.")]
     [InlineData("--basepath /", "--basepath takes a path of letters")]

@@ -61,9 +61,9 @@ public sealed class GhostQueueTests
     public void Queue_RandomOperations_RemembersTheLatestEvictedKeys()
     {
         const int Seed = 7;
-        const int Room = 500;
+        const int Capacity = 500;
         var random = new Random(Seed);
-        var ghosts = new GhostQueue(Room);
+        var ghosts = new GhostQueue(Capacity);
         LinkedList<ulong> model = [];
         for (int i = 0; i < 30_000; i++)
         {
@@ -77,7 +77,7 @@ public sealed class GhostQueueTests
                 ghosts.Add(hash);
                 model.Remove(hash);
                 model.AddLast(hash);
-                if (model.Count > Room) model.RemoveFirst();
+                if (model.Count > Capacity) model.RemoveFirst();
             }
 
             ghosts.Count.ShouldBe(model.Count, $"seed {Seed}, step {i}");

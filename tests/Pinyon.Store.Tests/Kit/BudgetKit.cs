@@ -64,7 +64,7 @@ public abstract class BudgetKit(StoreSetup setup) : StoreKit(setup)
         store.Put("new", tooLarge, new WriteOptions(9)).ShouldBe(new WriteResult(WriteStatus.TooLarge, 0));
         store.Put("key1", tooLarge, new WriteOptions(9)).ShouldBe(new WriteResult(WriteStatus.TooLarge, 8));
 
-        store.Statistics.ShouldBe(before with { Refused = 2 });
+        store.Statistics.ShouldBe(before with { Rejected = 2 });
         store.Get("key1").ShouldBe("value");
     }
 

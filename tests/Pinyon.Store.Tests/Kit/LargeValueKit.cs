@@ -283,7 +283,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
         return bytes;
     }
 
-    private static byte[] Join(EntryPin pin) => [.. pin.Segments.SelectMany(piece => piece.ToArray())];
+    private static byte[] Join(EntryPin pin) => [.. pin.Segments.SelectMany(segment => segment.ToArray())];
 
     private static UncommittedEntry Begin(EntryStore store, string key, long length)
     {

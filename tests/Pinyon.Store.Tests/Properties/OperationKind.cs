@@ -5,7 +5,7 @@ public enum OperationKind
     Read,
     Write,
     WriteDraft,
-    Lend,
+    Pin,
     Remove,
     Expire,
     RaiseWatermark,

@@ -51,7 +51,7 @@ internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int
             case OperationKind.WriteDraft:
                 WriteUncommitted(store, in options, now).ShouldBe(model.Write(Name, Value, options, now));
                 break;
-            case OperationKind.Lend:
+            case OperationKind.Pin:
                 PinEntry(store, now).ShouldBe(model.Read(Name, now));
                 break;
             case OperationKind.Remove:
@@ -87,8 +87,8 @@ internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int
 
     private string? PinEntry(EntryStore store, long now)
     {
-        if (!store.TryPin(new EntryKey(Name.Bytes()), now, out EntryPin? lent)) return null;
-        using EntryPin pin = lent;
-        return System.Text.Encoding.UTF8.GetString([.. pin.Segments.SelectMany(piece => piece.ToArray())]);
+        if (!store.TryPin(new EntryKey(Name.Bytes()), now, out EntryPin? pinned)) return null;
+        using EntryPin pin = pinned;
+        return System.Text.Encoding.UTF8.GetString([.. pin.Segments.SelectMany(segment => segment.ToArray())]);
     }
 }

@@ -1,7 +1,7 @@
 using Grpc.Core;
 using Pinyon.Peering;
 using Pinyon.Peering.Bulk;
-using Ticket = Pinyon.Peering.Wire.Ticket;
+using FetchRequest = Pinyon.Peering.Wire.FetchRequest;
 
 namespace Pinyon.TestKit.Network;
 
@@ -31,10 +31,10 @@ internal sealed class SimulatedCalls(SimulatedNetwork network, Member from, Memb
             network.Call(from, to, options, (service, read, write) =>
             ServeAsync(read, write, call, async context =>
             {
-                var tickets = new BulkMessages<Ticket>(read, BulkMethods.Fetch.RequestMarshaller);
-                if (await tickets.MoveNext(context.CancellationToken))
+                var fetches = new BulkMessages<FetchRequest>(read, BulkMethods.Fetch.RequestMarshaller);
+                if (await fetches.MoveNext(context.CancellationToken))
                 {
-                    await service.FetchAsync(tickets.Current, Chunks(write), context);
+                    await service.FetchAsync(fetches.Current, Chunks(write), context);
                 }
             }));
         _ = new BulkMessages<TRequest>(requests, method.RequestMarshaller).WriteAsync(request);

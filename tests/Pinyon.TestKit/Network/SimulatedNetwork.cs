@@ -59,10 +59,10 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     public void Listen(Member member, IPeerHandler handler)
     {
         (PeeringOptions options, MessageBudgets budgets) = _processes[member.Address];
-        var parked = new DeferredReplyStore(options.TimeProvider);
+        var deferredReplies = new DeferredReplyStore(options.TimeProvider);
         _ports[member.Address] = new Port(
-            new PeerPortContext(handler, parked, NullLogger.Instance, options.TimeProvider),
-            new BulkService(handler, parked, budgets, options, NullLogger.Instance));
+            new PeerPortContext(handler, deferredReplies, NullLogger.Instance, options.TimeProvider),
+            new BulkService(handler, deferredReplies, budgets, options, NullLogger.Instance));
     }
 
     public void SetLink(Member from, Member to, InProcessLinkState link)

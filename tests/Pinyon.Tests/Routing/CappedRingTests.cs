@@ -49,7 +49,7 @@ public sealed class CappedRingTests
     {
         var ring = new HashRing(members, VirtualNodes, MemberHash.PointOf);
         long total = members.Members.Where((_, i) => !without.Contains(i)).Sum(member => (long)member.Weight);
-        long[] room = [.. members.Members.Select((member, i) =>
+        long[] freeSlots = [.. members.Members.Select((member, i) =>
         {
             long slots = (long)KeySlot.Count * member.Weight;
             return without.Contains(i) ? 0 : Math.Max(slots * cap / (100 * total), (slots + total - 1) / total);
@@ -59,8 +59,8 @@ public sealed class CappedRingTests
         {
             int slot = (turn * Stride) & (KeySlot.Count - 1);
             int position = ring.PositionOf((uint)slot << 18);
-            while (room[ring.MemberAt(position)] == 0) position = (position + 1) % ring.Count;
-            room[ring.MemberAt(position)]--;
+            while (freeSlots[ring.MemberAt(position)] == 0) position = (position + 1) % ring.Count;
+            freeSlots[ring.MemberAt(position)]--;
             owners[slot] = (ushort)ring.MemberAt(position);
         }
 

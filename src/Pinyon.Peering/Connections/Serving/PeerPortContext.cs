@@ -26,6 +26,6 @@ internal sealed record PeerPortContext(
     /// <inheritdoc cref="PeerPortStatistics.Closed"/>
     public StripedCounter Closed { get; } = new();
 
-    /// <inheritdoc cref="PeerPortStatistics.Refused"/>
-    public StripedCounter Refused { get; } = new();
+    /// <inheritdoc cref="PeerPortStatistics.Rejected"/>
+    public StripedCounter Rejected { get; } = new();
 }

@@ -201,7 +201,7 @@ internal sealed class ServerConnection : IDisposable
         PeerOperation operation = request!.Operation;
         if (!_requestLimiter.HasPermit(operation))
         {
-            _context.Refused.Add(1);
+            _context.Rejected.Add(1);
             Reject(requestId, RejectionCode.Busy, "Too many requests of this kind are in progress.");
             return;
         }

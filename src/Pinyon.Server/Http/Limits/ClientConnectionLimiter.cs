@@ -11,13 +11,13 @@ internal sealed class ClientConnectionLimiter(int maxConnections)
     // client to send a complete request or to read the response). Idle connections are queued, with the longest idle
     // first. At the limit, a new connection evicts the head of the queue. Ten thousand silent clients therefore only
     // evict each other, while a client that sends its request promptly is served. If no connection is idle, the new
-    // connection is refused.
+    // connection is rejected.
 
     private readonly Lock _lock = new();
     private readonly LinkedList<Permit> _idle = [];
     private int _count;
     private long _evicted;
-    private long _refused;
+    private long _rejected;
 
     /// <summary>The number of open client connections.</summary>
     public int Count => Volatile.Read(ref _count);
@@ -26,9 +26,9 @@ internal sealed class ClientConnectionLimiter(int maxConnections)
     public long Evicted => Interlocked.Read(ref _evicted);
 
     /// <summary>
-    /// The total number of new connections that were refused because the limit was reached and no connection was idle.
+    /// The number of new connections that were rejected because the limit was reached and no connection was idle.
     /// </summary>
-    public long Refused => Interlocked.Read(ref _refused);
+    public long Rejected => Interlocked.Read(ref _rejected);
 
     /// <summary>
     /// Admits a new connection, which starts out idle. If the limit has been reached, first evicts the connection that
@@ -49,7 +49,7 @@ internal sealed class ClientConnectionLimiter(int maxConnections)
                 victim = _idle.First?.Value;
                 if (victim is null)
                 {
-                    _refused++;
+                    _rejected++;
                     return null;
                 }
 

@@ -24,5 +24,5 @@ internal readonly record struct BudgetStatistics
     /// <summary>
     /// The total number of messages that timed out waiting for the budget. Their requests failed as busy.
     /// </summary>
-    public long Refused { get; init; }
+    public long Rejected { get; init; }
 }

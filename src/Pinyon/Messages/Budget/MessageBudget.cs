@@ -31,7 +31,7 @@ internal sealed class MessageBudget(long capacity, TimeProvider time)
     private readonly Lock _lock = new();
     private readonly BudgetQueue _queue = new(capacity);
     private long _waited;
-    private long _refused;
+    private long _rejected;
     private ITimer? _stallTimer; // Runs only while messages are waiting.
 
     public BudgetStatistics Statistics
@@ -46,7 +46,7 @@ internal sealed class MessageBudget(long capacity, TimeProvider time)
                     PeakBytes = _queue.PeakBytes,
                     Waiting = _queue.Waiting,
                     Waited = _waited,
-                    Refused = _refused,
+                    Rejected = _rejected,
                 };
             }
         }
@@ -169,7 +169,7 @@ internal sealed class MessageBudget(long capacity, TimeProvider time)
         lock (_lock)
         {
             if (!_queue.Remove(waiter)) return false;
-            _refused += timedOut ? 1 : 0;
+            _rejected += timedOut ? 1 : 0;
             AdmitLocked();
             return true;
         }

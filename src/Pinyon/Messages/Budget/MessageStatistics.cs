@@ -24,6 +24,6 @@ internal readonly record struct MessageStatistics
     public BudgetStatistics RepliesReceived { get; init; }
 
     /// <summary>The total number of messages of all four kinds that timed out waiting for the message budget.</summary>
-    public long Refused =>
-        RequestsSent.Refused + RequestsReceived.Refused + RepliesSent.Refused + RepliesReceived.Refused;
+    public long Rejected =>
+        RequestsSent.Rejected + RequestsReceived.Rejected + RepliesSent.Rejected + RepliesReceived.Rejected;
 }

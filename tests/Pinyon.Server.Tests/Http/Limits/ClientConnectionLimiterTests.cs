@@ -18,7 +18,7 @@ public sealed class ClientConnectionLimiterTests
         _closed.ShouldBe(["first"]);
         queue.Count.ShouldBe(2);
         queue.Evicted.ShouldBe(1);
-        queue.Refused.ShouldBe(0);
+        queue.Rejected.ShouldBe(0);
     }
 
     [Fact]
@@ -57,7 +57,7 @@ public sealed class ClientConnectionLimiterTests
         Acquire(queue, "second").ShouldBeNull();
 
         _closed.ShouldBeEmpty();
-        queue.Refused.ShouldBe(1);
+        queue.Rejected.ShouldBe(1);
         queue.Count.ShouldBe(1);
     }
 

@@ -94,13 +94,13 @@ public sealed class GossipLimitsTests
     [InlineData(0, 0, 60_000, 1)]
     [InlineData(0, 0, 1, 17)]
     [InlineData(0, 0, 200, 16)]
-    public void Read_RumorWithOversizedText_IsDamaged(int accuser, int zone, int endpoint, int doors)
+    public void Read_RumorWithOversizedText_IsDamaged(int accuser, int zone, int endpoint, int endpointCount)
     {
         // Such a rumor would fill every message that spreads it, and the memory of all members.
         Member subject = new("subject", "10.0.0.3:1")
         {
             Zone = new string('x', zone),
-            ClientEndpoints = Enumerable.Range(0, doors).ToImmutableSortedDictionary(
+            ClientEndpoints = Enumerable.Range(0, endpointCount).ToImmutableSortedDictionary(
                 i => new string((char)('a' + i), endpoint), _ => Sender.Address),
         };
 

@@ -112,7 +112,7 @@ public sealed class MessageBudgetTests
 
         (await waiting).ShouldBeNull();
         _budget.Statistics.ShouldBe(
-            new BudgetStatistics { Bytes = Capacity, PeakBytes = Capacity, Waited = 1, Refused = 1 });
+            new BudgetStatistics { Bytes = Capacity, PeakBytes = Capacity, Waited = 1, Rejected = 1 });
     }
 
     [Fact]
