@@ -35,7 +35,7 @@ internal sealed partial class GuidePage(string name)
         bool isApart = await CanUnshareAsync();
         Tier.RequireProgram("curl");
         if (text.Contains("$ etcd ")) Tier.RequireProgram("etcd");
-        Assert.SkipWhen(text.Contains("/etc/hosts") && !isApart, "This machine allows no mounts of one's own.");
+        Assert.SkipWhen(text.Contains("/etc/hosts") && !isApart, "This machine does not allow mount namespaces.");
         await using FileStream? turn = isApart ? null : await RunScript.ReservePortsAsync();
 
         ShownCommand[] commands = ShownCommand.In(text);

@@ -17,7 +17,7 @@ public sealed class StartAndStopTests
 
         int code = await node.ExitAsync(TestContext.Current.CancellationToken);
 
-        Assert.SkipWhen(code == 77, "This machine allows no users of one's own.");
+        Assert.SkipWhen(code == 77, "This machine does not allow user namespaces.");
         code.ShouldBe(0, node.Output);
     }
 

@@ -27,7 +27,7 @@ public sealed class ProcessCpuTests
     [Fact]
     public void Read_ThisProcess_AgreesWithTheRuntime()
     {
-        Assert.SkipUnless(OperatingSystem.IsLinux(), "/proc is Linux's");
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "Only Linux has /proc.");
         TimeSpan before = Environment.CpuUsage.TotalTime;
         TimeSpan? read = ProcessCpu.Read(Environment.ProcessId);
         TimeSpan after = Environment.CpuUsage.TotalTime;
