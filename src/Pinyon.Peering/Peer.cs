@@ -71,8 +71,8 @@ internal sealed class Peer : IPeer
             : SendBulkAsync(request, timeout, cancellationToken);
 
     /// <summary>
-    /// Returns whether this client's member is the gossip recipient <paramref name="receiver"/>, comparing name,
-    /// address and run ID.
+    /// Returns whether this client sends to the member that <paramref name="receiver"/> identifies. The name, the
+    /// address and the run ID must all match.
     /// </summary>
     public bool IsClientFor(GossipPeer receiver) =>
         _member.Name == receiver.Name && _member.Address == receiver.Address && _member.RunId == receiver.RunId;

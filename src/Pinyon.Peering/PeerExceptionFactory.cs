@@ -52,8 +52,8 @@ internal static class PeerExceptionFactory
             return "the host name does not resolve";
         }
 
-        // Use the standard text of the socket error code. The exception's own message may include the address, which
-        // the surrounding message already contains.
+        // For a socket error, use the standard text of its error code instead of the exception's message. That message
+        // may include the member's address, which the caller already puts in its own message.
         string description = exception is SocketException socket
             ? new SocketException((int)socket.SocketErrorCode).Message
             : exception.Message;

@@ -18,8 +18,8 @@ namespace Pinyon.Peering;
 internal sealed class PeerIdentity : IDisposable
 {
     /// <summary>
-    /// The maximum size of a credential file in bytes. The files are read every second, and a path could name an
-    /// endless device such as /dev/zero.
+    /// The maximum size of a credential file, in bytes. Without a limit, a path to an endless device such as /dev/zero
+    /// would be read forever.
     /// </summary>
     private const int MaxFileBytes = 1 << 20;
 
@@ -120,7 +120,8 @@ internal sealed class PeerIdentity : IDisposable
         PeerCredentials credentials = _credentials.Current;
         return new SslClientAuthenticationOptions
         {
-            // The host name (SNI) would be sent unencrypted. The validation callback checks the name instead.
+            // Leave the host name empty, because TLS would send it unencrypted (SNI). The validation callback below
+            // checks the member's name instead.
             TargetHost = "",
             ClientCertificateContext = credentials.LocalCertificate,
             EnabledSslProtocols = PeerProtocols.Tls,

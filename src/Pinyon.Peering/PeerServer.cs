@@ -27,16 +27,9 @@ namespace Pinyon.Peering;
 /// </remarks>
 internal sealed class PeerServer : IAsyncDisposable
 {
-    // The HTTP/2 flow-control windows are 1 MB per stream and 8 MB per connection. That is enough to transfer one large
-    // value without pauses, or a thousand small requests on one connection. Larger windows would let a peer make this
-    // node buffer more unread data.
-    //
-    // Members need only a few connections to each other. When the connection limit is reached, the oldest connection is
-    // closed, starting with unauthenticated ones.
-
     /// <summary>
-    /// The maximum number of concurrent gRPC calls across all bulk connections. Each call uses about 25 KB, regardless
-    /// of its request.
+    /// The maximum number of concurrent gRPC calls across all HTTP/2 connections to the peer port. Each call uses about
+    /// 25 KB of memory, regardless of the size of its request.
     /// </summary>
     private const int MaxCalls = 2_000;
 
@@ -82,7 +75,8 @@ internal sealed class PeerServer : IAsyncDisposable
     {
         ArgumentNullException.ThrowIfNull(endpoint);
         DeferredReplies = new DeferredReplyStore(options.TimeProvider);
-        // Suppress exceptions from the logger, which would terminate the listener's thread.
+        // Wrap the logger so that it never throws. An exception from the logger would terminate the thread that accepts
+        // connections.
         var logger = new NonThrowingLogger(loggers.CreateLogger<PeerListener>());
         _context = new PeerPortContext(handler, DeferredReplies, logger, options.TimeProvider)
         {
@@ -127,8 +121,8 @@ internal sealed class PeerServer : IAsyncDisposable
     internal DeferredReplyStore DeferredReplies { get; }
 
     /// <summary>
-    /// Returns the current members. Without TLS, connections from their addresses get priority when the connection
-    /// limit is reached.
+    /// A function that returns the cluster's current members. Without TLS, the server recognizes members by their
+    /// addresses, and closes other connections first when it reaches its connection limit.
     /// </summary>
     internal Func<IEnumerable<Member>> Members { get; init; } = static () => [];
 
@@ -189,7 +183,8 @@ internal sealed class PeerServer : IAsyncDisposable
         var options = new KestrelServerOptions
         {
             AddServerHeader = false,
-            // TLS is terminated before Kestrel sees the connection, so Kestrel cannot know the scheme.
+            // Accept requests with any URL scheme (http or https). The listener decrypts TLS before Kestrel sees the
+            // connection, so Kestrel cannot know which scheme is correct.
             AllowAlternateSchemes = true,
             ApplicationServices = _application.Services,
         };
@@ -228,8 +223,9 @@ internal sealed class PeerServer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns whether a connection counts as a member's for the connection limit. With TLS, every established
-    /// connection does; without TLS, the remote address must be a member's.
+    /// Returns whether a connection comes from a cluster member, which gives it priority when the connection limit is
+    /// reached. With TLS this is always true, because only members can complete the handshake. Without TLS, the remote
+    /// address must be a member's address.
     /// </summary>
     private bool IsMember(EndPoint? remoteEndPoint) =>
         _options.Identity is not null || _memberAddresses.Contains(remoteEndPoint);

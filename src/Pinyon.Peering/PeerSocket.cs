@@ -4,11 +4,11 @@ using System.Net.Sockets;
 namespace Pinyon.Peering;
 
 /// <summary>
-/// Opens connections to another node's peer port asynchronously, with TLS if an identity is configured.
+/// Opens connections to another node's peer port asynchronously, with TLS if credentials are configured.
 /// </summary>
 /// <remarks>
-/// Peer connections that carry requests do not use this class, because each of them connects synchronously on its
-/// dedicated thread.
+/// Gossip, probes and HTTP/2 bulk connections use this class. The long-lived connections for small requests do not:
+/// each of them connects synchronously on its own thread.
 /// </remarks>
 internal static class PeerSocket
 {

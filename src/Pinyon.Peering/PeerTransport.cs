@@ -29,7 +29,8 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
 
     private readonly PeeringOptions _options;
     private readonly PeerConnectionOptions _connectionOptions;
-    // Always uses the system clock, not the one in the options, because it measures how long real threads are blocked.
+    // Give the watchdog the system clock, even if the options have another clock. The watchdog measures how long real
+    // threads are blocked, which requires real time.
     private readonly ReadLoopWatchdog _watchdog = new(TimeProvider.System);
     private readonly ConcurrentDictionary<Peer, bool> _peers = [];
     private readonly GossipClient _gossip;
@@ -74,7 +75,9 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
     /// <inheritdoc/>
     MessageBudgets IPeerTransport.Budgets => Budgets;
 
-    /// <summary>The number of member clients that this transport has created and that have not been disposed.</summary>
+    /// <summary>
+    /// The number of <see cref="Peer"/> clients that this transport has created and that have not been disposed yet.
+    /// </summary>
     internal int PeerCount => _peers.Count;
 
     /// <summary>Creates a membership provider that discovers members by gossiping over their peer ports.</summary>

@@ -20,10 +20,11 @@ internal sealed record PeeringOptions
     /// in memory. The default is 128 MB, and the minimum is <see cref="MaxMessageBytes"/>.
     /// </summary>
     /// <remarks>
-    /// Sent requests, received requests, sent replies and received replies each get a quarter. A message that is larger
-    /// than its quarter is transferred alone. A message that does not fit waits until its request's deadline and then
-    /// fails as busy. A higher value allows more concurrent large transfers, but uses more memory outside the cache's
-    /// own budget: a message needs up to twice its length while it is encoded or decoded.
+    /// Sent requests, received requests, sent replies and received replies each get a quarter of the budget. A message
+    /// waits until its quarter has enough free bytes; if the request's deadline passes first, the request fails as
+    /// busy. A message that is larger than a whole quarter waits until that quarter is unused. A higher value allows
+    /// more concurrent large transfers, but uses more memory in addition to the memory for cache entries. A message
+    /// needs up to twice its length while it is encoded or decoded.
     /// </remarks>
     public long MaxInFlightBytes { get; init; } = 128 << 20;
 

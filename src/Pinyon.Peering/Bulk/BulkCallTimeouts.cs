@@ -4,13 +4,14 @@ using Pinyon.Messages.Budget;
 namespace Pinyon.Peering.Bulk;
 
 /// <summary>
-/// Cancels a bulk gRPC call when its deadline passes, its caller cancels, or the other side transfers data too slowly.
+/// Cancels a gRPC call that transfers a large message when its deadline passes, its caller cancels, or the other side
+/// transfers data too slowly.
 /// </summary>
 /// <remarks>
-/// One timer enforces both the deadline and the minimum transfer rate. During a transfer the timer is set to whichever
-/// comes first, and it is reset after every 64 KB. A member that announces a large message and then stops sending
-/// therefore holds the message budget for a few seconds rather than until the deadline, and for only about one second
-/// if other messages are waiting.
+/// One timer enforces both the deadline and the minimum transfer rate. During a transfer, the timer is restarted after
+/// every 64 KB, and fires after 5 seconds or at the deadline, whichever comes first. A member that stops sending in the
+/// middle of a message therefore cannot occupy the message budget (the memory for large messages) until the deadline.
+/// If other messages are waiting for that memory, the call is cancelled after only about one second.
 /// </remarks>
 internal sealed class BulkCallTimeouts : IDisposable
 {
@@ -28,8 +29,8 @@ internal sealed class BulkCallTimeouts : IDisposable
     private static readonly TimeSpan MaxTimeout = TimeSpan.FromDays(1);
 
     /// <summary>
-    /// Extra time added to the call's timer while the call waits for the message budget. The wait then times out first,
-    /// so that the failure is reported as busy.
+    /// How much the call's timer is extended while the call waits for memory in the message budget. The extension makes
+    /// that wait time out before the call does, so the failure is reported as "busy" rather than "timed out".
     /// </summary>
     private static readonly TimeSpan BudgetWaitMargin = TimeSpan.FromSeconds(1);
 
@@ -94,14 +95,15 @@ internal sealed class BulkCallTimeouts : IDisposable
     };
 
     /// <summary>
-    /// Returns the total time allowed for transferring a large value, however slow its reader is: 15 seconds plus one
-    /// second per megabyte.
+    /// Returns the maximum total time for transferring a large value of <paramref name="bytes"/> bytes: 15 seconds plus
+    /// one second per megabyte.
     /// </summary>
     public static TimeSpan GetTransferTimeout(long bytes) => TimeSpan.FromSeconds(15 + (bytes / (double)(1 << 20)));
 
     /// <summary>
-    /// Replaces the request's deadline with the time allowed for transferring <paramref name="bytes"/>. Called once the
-    /// reply is available.
+    /// Replaces the call's deadline with a new one that allows enough time to transfer a reply of
+    /// <paramref name="bytes"/> bytes. Called once the reply is available, because the request's own timeout does not
+    /// apply to the transfer.
     /// </summary>
     public void BeginTransfer(long bytes)
     {
@@ -151,7 +153,8 @@ internal sealed class BulkCallTimeouts : IDisposable
     }
 
     /// <summary>
-    /// Cancels the call because its transfer has stalled while other messages are waiting for the budget that it holds.
+    /// Cancels the call because its transfer has stalled. Cancelling frees the call's bytes in the message budget, for
+    /// which other messages are waiting.
     /// </summary>
     public void AbortStalled()
     {
@@ -162,7 +165,7 @@ internal sealed class BulkCallTimeouts : IDisposable
         }
         catch (ObjectDisposedException)
         {
-            // The call has completed in the meantime.
+            // Ignore the exception: the call has already completed, so there is nothing to cancel.
         }
     }
 

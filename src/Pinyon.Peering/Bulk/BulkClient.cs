@@ -17,13 +17,16 @@ namespace Pinyon.Peering.Bulk;
 /// </remarks>
 internal sealed class BulkClient : IDisposable
 {
-    /// <summary>The server's HTTP/2 flow-control window for one stream, in bytes.</summary>
+    /// <summary>
+    /// The server's HTTP/2 flow-control window for one stream, in bytes. A larger window would let a peer make the
+    /// server buffer more unread data.
+    /// </summary>
     public const int StreamWindow = 1 << 20;
 
     /// <summary>
-    /// The client's HTTP/2 flow-control window: how many bytes of a reply the member may send before they are read. A
-    /// streamed value reserves this much message budget until it has been read, which can take long if this node's own
-    /// client is slow.
+    /// The client's HTTP/2 flow-control window: how many bytes of a reply the member may send before this node reads
+    /// them. The window is small because a streamed reply reserves this many bytes of the message budget until it has
+    /// been read completely, which can take a long time.
     /// </summary>
     private const int ReplyWindow = 256 << 10;
 
@@ -34,9 +37,9 @@ internal sealed class BulkClient : IDisposable
     public const int ConnectionWindow = 8 << 20;
 
     /// <summary>
-    /// The maximum number of request bytes that may be buffered unread at the member. Without this limit, requests that
-    /// wait there for the message budget could fill the connection's window, and block the request that holds the
-    /// budget.
+    /// The maximum number of request bytes that this client sends ahead of what the member has read. The member does
+    /// not read a request while that request waits for memory. Without this limit, such waiting requests could fill the
+    /// connection's flow-control window, and so block the request whose completion would free the memory.
     /// </summary>
     private const int MaxUnreadBytes = (ConnectionWindow / 2) - StreamWindow;
 
@@ -49,11 +52,13 @@ internal sealed class BulkClient : IDisposable
     private readonly GrpcChannel? _channel;
     private readonly CallInvoker _invoker;
 
-    // Never disposed: it has neither a timer nor a wait handle, and calls may register callbacks on it at any time.
+    // This token source is never disposed, because a call may register a callback on it at any time. It has neither a
+    // timer nor a wait handle, so nothing leaks.
     private readonly CancellationTokenSource _closed = new();
-    private volatile bool _isClosed; // Set before the calls are cancelled.
+    private volatile bool _isClosed; // Set by Dispose before it cancels the active calls.
 
-    // Simulation tests pass `calls` to carry the messages. Otherwise the client creates its own gRPC channel.
+    // Simulation tests pass an invoker that carries the messages without a network. If the invoker is null, the client
+    // creates its own gRPC channel.
     public BulkClient(
         Member member, PeeringOptions options, MessageBudgets budgets, CallInvoker? invoker = null)
     {
@@ -122,8 +127,8 @@ internal sealed class BulkClient : IDisposable
         KeepAlivePingTimeout = KeepAlive,
         InitialHttp2StreamWindowSize = ReplyWindow,
 
-        // TLS is set up in this callback rather than with an https address, so that each new connection uses the
-        // current certificates.
+        // Perform the TLS handshake in this callback instead of using an https address, so that each new connection
+        // uses the latest certificates.
         ConnectCallback = (_, cancellationToken) => PeerSocket.ConnectAsync(
             member.Address, options.Identity, member.Name, SslApplicationProtocol.Http2, cancellationToken),
     };
@@ -148,8 +153,8 @@ internal sealed class BulkClient : IDisposable
 
     private async ValueTask<PeerReply> CallAsync(PeerRequest request, BulkCallTimeouts timeouts)
     {
-        // 1. Reserve the message budget before the request is copied into chunks. A single large value is streamed
-        //    without copying, so it does not count.
+        // 1. Reserve memory for the request in the message budget, before the request is copied into chunks.
+        //    A single large value is streamed without being copied, so its length is not reserved.
         long length = LengthOf(request);
         OutgoingMessage.ThrowIfTooLong(length, _options.MaxMessageBytes);
         bool isUrgent = request.Operation.IsUrgent();
@@ -183,22 +188,22 @@ internal sealed class BulkClient : IDisposable
 
         reservation.Dispose();
 
-        // 3. Read the reply. A reply without values bypasses the budget, so that a write that has been applied never
-        //    fails as busy.
+        // 3. Read the reply. If the operation's replies carry no values, do not wait for the message budget.
+        //    That wait could time out, and a write that the member has already applied would then fail as busy.
         MessageBudgets replyBudgets = request.Operation.HasLargeReplies() ? requestBudgets : MessageBudgets.Unbounded;
         return await ReadAsync(call, call.ResponseStream, replyBudgets.RepliesReceived, timeouts);
     }
 
     private async ValueTask<PeerReply> FetchAsync(ulong replyId, BulkCallTimeouts timeouts)
     {
-        // The member immediately sends a full flow-control window of the reply, so reserve that much budget before
-        // making the call.
+        // Reserve memory for one flow-control window in the message budget before making the call, because the member
+        // sends that much of the reply immediately.
         BudgetReservation window =
             await timeouts.ReserveAsync(_budgets.RepliesReceived, ReplyWindow, timeouts.Remaining);
         try
         {
-            // Send no gRPC deadline: the reply already exists, and the time to transfer it is limited separately from
-            // the request's timeout.
+            // Set no gRPC deadline on this call. The member has already executed the request, so the request's timeout
+            // must not cut off the transfer of the reply. The transfer has its own time limit.
             var options = new CallOptions(cancellationToken: timeouts.Token);
             var call = _invoker.AsyncServerStreamingCall(
                 BulkMethods.Fetch, host: null, options, new FetchRequest { ReplyId = replyId });
@@ -223,8 +228,8 @@ internal sealed class BulkClient : IDisposable
         }
         catch (Exception error) when (error is RpcException or OperationCanceledException or InvalidOperationException)
         {
-            // The member replied before reading the whole request, or the connection broke. Reading the reply reveals
-            // which.
+            // Ignore the failed write. Either the member replied before reading the whole request, or the connection
+            // broke. The caller reads the reply next, which reports the actual outcome.
         }
     }
 
@@ -260,7 +265,7 @@ internal sealed class BulkClient : IDisposable
                 return streamed!;
             }
 
-            window?.Dispose(); // The reply is not streamed, so its whole length is reserved instead.
+            window?.Dispose(); // Not streamed: release the window, and reserve the reply's whole length below.
             using BudgetReservation reservation =
                 await timeouts.ReserveAsync(budget, message.Length, timeouts.Remaining);
             ProtocolError error = ReplyCodec.Read(await message.ReadAsync(), out PeerReply? reply);
@@ -273,8 +278,8 @@ internal sealed class BulkClient : IDisposable
         }
         catch (PeerException error)
         {
-            // A reply that exceeds this node's size limit counts as invalid. TooLarge is reserved for rejected
-            // requests.
+            // Report a reply that exceeds this node's size limit as InvalidMessage instead of TooLarge. Callers take
+            // TooLarge to mean that the request was rejected, but here the member has executed it.
             PeerFailure failure = error.Failure is PeerFailure.TooLarge ? PeerFailure.InvalidMessage : error.Failure;
             throw new PeerException(failure, $"the reply was rejected: {error.Message}") { IsReplyFailure = true };
         }

@@ -9,7 +9,8 @@ using FetchRequest = Pinyon.Peering.Wire.FetchRequest;
 namespace Pinyon.Peering.Bulk;
 
 /// <summary>
-/// The server side of bulk.proto. Executes large requests from other members, and returns deferred replies.
+/// Implements the gRPC service of bulk.proto. It executes large requests from other members, and lets members fetch
+/// replies that were too large for their peer connection.
 /// </summary>
 internal sealed class BulkService(
     IPeerHandler handler,
@@ -19,16 +20,16 @@ internal sealed class BulkService(
     ILogger logger)
 {
     /// <summary>
-    /// The bytes of message budget that are reserved while a large value is streamed: one chunk in this process's
-    /// buffer and one in the connection.
+    /// The number of bytes that a reply reserves in the message budget while it streams a large value. Only two chunks
+    /// are in memory at a time: one in the send buffer and one in the connection.
     /// </summary>
     private const int StreamingReservationBytes = 2 * Chunk.MaxLength;
 
     /// <summary>The maximum duration of a call, which applies if the client sends a later deadline or none.</summary>
     private static readonly TimeSpan MaxCallTimeout = TimeSpan.FromSeconds(30);
 
-    // A separate budget for urgent requests, such as invalidation and replication. Ordinary requests may be waiting for
-    // them, so they must never queue behind ordinary requests.
+    // A separate memory budget for urgent requests, such as invalidation and replication. An ordinary request may hold
+    // its memory while it waits for an urgent request, so sharing one budget could cause a deadlock.
     private readonly MessageBudget _urgentBudget = new(options.MaxInFlightBytes / 4, options.TimeProvider);
 
     public Task HandleCallAsync(
@@ -47,7 +48,8 @@ internal sealed class BulkService(
 
     private async Task RunWithTimeoutsAsync(ServerCallContext call, Func<BulkCallTimeouts, Task> handleCall)
     {
-        // gRPC enforces only the client's deadline. Use a separate timer that also enforces this node's limits.
+        // Run the call under this node's own timer, and cap its duration at MaxCallTimeout. gRPC alone would enforce
+        // only the client's deadline, which may be far away or missing.
         TimeSpan remaining = call.Deadline - options.GrpcTime.GetUtcNow().UtcDateTime;
         var timeout = TimeSpan.FromTicks(Math.Clamp(remaining.Ticks, 0, MaxCallTimeout.Ticks));
         using var timeouts = new BulkCallTimeouts(options.TimeProvider, timeout, call.CancellationToken);
@@ -65,7 +67,8 @@ internal sealed class BulkService(
         }
         catch (IOException error)
         {
-            // Either the value was replaced while the member was reading it slowly, or the member has disconnected.
+            // Report an I/O error as "busy". Either the cached value was replaced while the member was still reading
+            // it, or the member has disconnected.
             throw BulkStatusMapper.ToStatus(new PeerException(PeerFailure.Busy, error.Message));
         }
     }
@@ -80,8 +83,8 @@ internal sealed class BulkService(
         await message.ReadFirstChunkAsync();
         timeouts.StopProgressTimeout();
 
-        // 2. A single large value is left in the stream for the handler to read. Any other message is read completely,
-        //    after reserving its length in the message budget.
+        // 2. Decode the request. If it carries a single large value, leave the value in the stream for the handler.
+        //    Otherwise reserve the message's length in the message budget, and read the whole message into memory.
         using BudgetReservation reservation = TryReadHead(message, out PeerRequest? request)
             ? BudgetReservation.None
             : await timeouts.ReserveAsync(BudgetFor(message), message.Length, timeouts.WaitTimeout);
@@ -94,7 +97,8 @@ internal sealed class BulkService(
             }
         }
 
-        // 3. Execute the request and send the reply. The request's budget is released as soon as the reply is encoded.
+        // 3. Execute the request and send the reply. Release the request's reserved memory as soon as the reply is
+        //    encoded, because sending can take a long time.
         using PeerReply response = await HandleAsync(request!, reservation, timeouts);
         using OutgoingMessage encoded = Encode(response);
         reservation.Dispose();
@@ -108,7 +112,7 @@ internal sealed class BulkService(
         ProtocolError error = RequestCodec.Read(head, value, out PeerRequest? partialRequest);
         if (error is not ProtocolError.None) return false;
 
-        // An update needs its whole value in memory.
+        // Do not stream the value of an update request, because an update needs the whole value in memory.
         if (partialRequest!.Operation is PeerOperation.Update) return false;
 
         message.SkipHead(head.Length);
@@ -159,8 +163,8 @@ internal sealed class BulkService(
     }
 
     /// <summary>
-    /// Waits for a handler that is still running after its call has been cancelled, then discards the reply and
-    /// releases the request's message budget.
+    /// Waits for a request handler that is still running after its gRPC call was cancelled. Then discards the handler's
+    /// reply, and releases the memory that the request reserved in the message budget.
     /// </summary>
     private async Task ObserveAbandonedHandlerAsync(
         Task<PeerReply> running, PeerOperation operation, BudgetReservation reservation)
@@ -173,7 +177,7 @@ internal sealed class BulkService(
             }
             catch (OperationCanceledException)
             {
-                // The handler eventually observed the cancellation.
+                // Ignore the exception: the handler has stopped because the call was cancelled.
             }
             catch (Exception error)
             {

@@ -9,8 +9,8 @@ namespace Pinyon.Peering.Bulk;
 internal static class BulkStatusMapper
 {
     /// <summary>
-    /// The gRPC trailer that gives the retry delay in milliseconds (gRPC proposal A6). RESOURCE_EXHAUSTED with this
-    /// trailer means "busy"; without it, the message exceeds the size limit.
+    /// The name of the gRPC trailer that gives a retry delay in milliseconds (gRPC proposal A6). The status
+    /// RESOURCE_EXHAUSTED means "busy" if it has this trailer, and "message too large" if it does not.
     /// </summary>
     private const string RetryPushbackTrailer = "grpc-retry-pushback-ms";
 
@@ -39,8 +39,9 @@ internal static class BulkStatusMapper
     {
         StatusCode.DeadlineExceeded => PeerFailure.TimedOut,
 
-        // A local transport exception, such as RST_STREAM or GOAWAY, means that the reply is lost, whichever status
-        // code it maps to. The exception is UNKNOWN, which indicates a server that does not speak HTTP/2.
+        // Report the member as unreachable if gRPC created the status from a local transport error, such as a reset
+        // stream, because the reply is then lost. Exclude the status UNKNOWN: it indicates a server that was reached
+        // but does not speak HTTP/2.
         not StatusCode.Unknown when status.Status.DebugException is not (null or RpcException) =>
             PeerFailure.Unreachable,
         StatusCode.Unavailable => PeerFailure.Unreachable,

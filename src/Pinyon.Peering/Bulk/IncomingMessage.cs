@@ -10,8 +10,8 @@ namespace Pinyon.Peering.Bulk;
 /// Reads a message from a gRPC stream of chunks in two steps: first its length and header, then the rest.
 /// </summary>
 /// <remarks>
-/// The caller reserves the message budget between the two steps. Nothing is read during that wait, so HTTP/2 flow
-/// control pauses the sender.
+/// Between the two steps, the caller reserves memory for the message in the message budget, and may have to wait for
+/// it. Nothing is read during that wait, so HTTP/2 flow control pauses the sender.
 /// </remarks>
 internal sealed class IncomingMessage(IAsyncStreamReader<Chunk> chunks, BulkCallTimeouts timeouts, int maxLength)
 {
@@ -44,12 +44,15 @@ internal sealed class IncomingMessage(IAsyncStreamReader<Chunk> chunks, BulkCall
     }
 
     /// <summary>
-    /// Returns true if the message's header and metadata are complete in the first chunk and its payload is large
-    /// enough to stream. The caller streams the payload if it turns out to be a single value, and otherwise calls
+    /// Tries to open a stream over the message's payload, so that a large value need not be read into memory. The
+    /// caller uses the stream if the payload turns out to be a single value, and otherwise calls
     /// <see cref="ReadAsync"/>.
     /// </summary>
     /// <param name="head">A copy of the message's header and metadata.</param>
     /// <param name="value">A stream over the payload.</param>
+    /// <returns>
+    /// True if the first chunk contains the whole header and metadata, and the payload is larger than 64 KB.
+    /// </returns>
     public bool TryBeginValue(out ReadOnlyMemory<byte> head, [NotNullWhen(true)] out IncomingValue? value)
     {
         int length = MessageReader.GetPayloadOffset(FirstBytes);
@@ -91,7 +94,8 @@ internal sealed class IncomingMessage(IAsyncStreamReader<Chunk> chunks, BulkCall
     /// <exception cref="PeerException">The stream has fewer or more bytes than announced.</exception>
     public async ValueTask<ReadOnlyMemory<byte>> ReadAsync()
     {
-        // The array is not pooled, because the decoded keys and values are slices of it.
+        // Allocate a new array instead of renting one from a pool. The decoded keys and values are slices of the array,
+        // so it stays in use after this method returns.
         byte[] message = GC.AllocateUninitializedArray<byte>(Length);
         int count = ConsumeChunk(sizeof(uint), message);
         timeouts.StartProgressTimeout();

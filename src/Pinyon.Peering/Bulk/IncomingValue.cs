@@ -52,7 +52,7 @@ internal sealed class IncomingValue(IncomingMessage message, int length) : Value
         }
         catch (Exception exception)
         {
-            cancellationToken.ThrowIfCancellationRequested(); // gRPC reports cancellation with its own exception type.
+            cancellationToken.ThrowIfCancellationRequested(); // Throw the standard exception instead of gRPC's own.
             if (TranslateException is null) throw;
             throw TranslateException(exception);
         }
@@ -64,8 +64,8 @@ internal sealed class IncomingValue(IncomingMessage message, int length) : Value
     }
 
     /// <summary>
-    /// Aborts the call because the reader has stalled while other messages wait for the budget. The reader's next read
-    /// fails.
+    /// Aborts the gRPC call because this stream's consumer has stopped reading, and other messages are waiting for the
+    /// memory that the call has reserved. The consumer's next read fails.
     /// </summary>
     private void AbortStalled()
     {

@@ -13,21 +13,22 @@ internal sealed class OutgoingMessage(int maxLength) : IBufferWriter<byte>, IDis
 {
     /// <summary>
     /// The size in bytes of the largest buffer that is rented from the shared array pool. Larger buffers are allocated
-    /// normally, because the pool would retain many of them (see decision record 6).
+    /// normally, because the pool would keep many of them in memory after use. See
+    /// docs/decisions/0006-message-budget.md.
     /// </summary>
     private const int MaxPooledLength = 128 << 10;
 
     /// <summary>
-    /// The number of bytes after which the progress timeout applies to sending. A receiver that is still waiting for
-    /// its message budget accepts only its 1 MB flow-control window plus socket buffers, so a receiver that has
-    /// accepted more has started reading.
+    /// The number of bytes that are sent before the sender starts to require a minimum transfer rate. Up to this point
+    /// a stall is normal, because the receiver may be waiting for memory before it reads. A waiting receiver accepts
+    /// only its 1 MB flow-control window plus socket buffers, so one that has accepted 2 MB has started reading.
     /// </summary>
     private const int MaxUnreadBytes = 2 << 20;
 
     /// <summary>
-    /// The number of chunks after which the sender yields its thread. Flow control normally forces such pauses. After
-    /// the receiver cancels the call, however, writes are discarded without blocking, and the cancellation itself needs
-    /// a free thread.
+    /// The number of chunks that the sender writes before it yields its thread. Once the receiver has cancelled the
+    /// call, writes are discarded and never block. Without yielding, the send loop could then occupy the thread that is
+    /// needed to process the cancellation.
     /// </summary>
     private const int ChunksPerYield = 4;
 

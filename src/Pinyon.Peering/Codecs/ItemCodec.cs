@@ -131,7 +131,8 @@ internal static class ItemCodec
             return ValidateDetail(operation, item);
         }
 
-        // The arguments are evaluated in wire order, which is the order of the bits in the field mask.
+        // Do not reorder the arguments and initializers below. Each one reads the next field from the message, so their
+        // order must match the wire format.
         ValueStream? stream = null;
         item = new PeerItem(
             cacheKey,
@@ -269,14 +270,16 @@ internal static class ItemCodec
     private static ProtocolError ValidateKey(PeerOperation operation, int length) => operation switch
     {
         PeerOperation.Clear or PeerOperation.Scan => length == 0 ? ProtocolError.None : ProtocolError.KeyTooLong,
-        // The key, a member name, is omitted when the sender only queries the slots.
+        // Accept an empty key. Here the key is the sender's name, which is omitted if the sender only asks which slots
+        // this node serves.
         PeerOperation.ImportSlots => ProtocolError.None,
         PeerOperation.RemoveTag when length > PeerItem.MaxTagLength => ProtocolError.BadTag,
         _ => length == 0 ? ProtocolError.EmptyKey : ProtocolError.None,
     };
 
-    // Checks that an item has update or scan parameters exactly when the operation is Update or Scan, and that a
-    // replicated item has an entry state. Other operations may also carry an entry state.
+    // Validates the operation-specific data of an item. Update parameters are required for Update and forbidden
+    // otherwise, and likewise scan parameters for Scan. An entry state is required for Replicate and optional
+    // otherwise.
     private static ProtocolError ValidateDetail(PeerOperation operation, in PeerItem item)
     {
         bool hasUpdate = item.Update is not null;

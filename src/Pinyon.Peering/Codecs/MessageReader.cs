@@ -104,8 +104,8 @@ internal ref struct MessageReader
     }
 
     /// <summary>
-    /// Reads a signed 64-bit integer. Values above 2^63-1 become negative, which callers use to reject out-of-range
-    /// durations.
+    /// Reads a signed 64-bit integer. An unsigned value above 2^63-1 is returned as a negative number, so callers
+    /// detect an out-of-range duration by checking the sign.
     /// </summary>
     public long ReadInt64() => (long)ReadUInt64();
 
@@ -118,7 +118,7 @@ internal ref struct MessageReader
 
     /// <summary>Reads a value's length from the metadata and returns the corresponding slice of the payload.</summary>
     /// <param name="stream">
-    /// Receives the value instead of the return value if the payload is streamed; otherwise null.
+    /// If the value is streamed, the stream that delivers it, and the returned slice is then empty. Otherwise null.
     /// </param>
     public ReadOnlyMemory<byte> ReadValue(out ValueStream? stream)
     {

@@ -18,8 +18,8 @@ internal ref struct MessageWriter
     /// </summary>
     public MessageWriter(IBufferWriter<byte> writer, int headerLength, long metadataLength, long payloadLength)
     {
-        // Clamp an oversized length to int.MaxValue. No writer can provide that much, so the writer rejects the message
-        // with its own size error.
+        // Compute the total length, and request a buffer of at most int.MaxValue bytes. An oversized message needs no
+        // check here: the buffer writer cannot provide that many bytes, and throws its own size error.
         long length = sizeof(ushort) + headerLength + sizeof(uint) + metadataLength + payloadLength;
         _writer = writer;
         _bytes = writer.GetSpan((int)Math.Min(length, int.MaxValue));

@@ -47,7 +47,8 @@ internal static class NameCache
     private static string? Decode(ReadOnlySpan<byte> bytes) =>
         Utf8.IsValid(bytes) ? Encoding.UTF8.GetString(bytes) : null;
 
-    // Hashes every byte, because the names in a cluster often differ in a single digit at any position.
+    // Returns the cache bucket for a name. The hash covers every byte, because the names in a cluster often differ in
+    // only one digit, which can be at any position.
     private static int GetBucketIndex(ReadOnlySpan<byte> bytes)
     {
         ulong hash = (ulong)bytes.Length;

@@ -21,7 +21,9 @@ internal enum ProtocolError
     /// <summary>The group name is empty or longer than 255 characters.</summary>
     BadGroup,
 
-    /// <summary>The lease holder's name in the request header is longer than 255 characters.</summary>
+    /// <summary>
+    /// The name of the sender that requests a read lease, given in the request header, is longer than 255 characters.
+    /// </summary>
     BadLeaseHolder,
 
     /// <summary>The request has no items, but its operation requires at least one.</summary>
@@ -50,26 +52,29 @@ internal enum ProtocolError
     /// <summary>A tag is empty or longer than <see cref="PeerItem.MaxTagLength"/> bytes.</summary>
     BadTag,
 
-    /// <summary>A replicated item has no entry state, or an entry state has no version.</summary>
+    /// <summary>
+    /// An item of a replication request lacks its <see cref="PeerEntryState"/>, or a <see cref="PeerEntryState"/> has
+    /// version zero.
+    /// </summary>
     NoState,
 
     UnknownStatus,
 
     /// <summary>
-    /// An item's update is missing, has an unknown kind or a negative offset, or is attached to an operation other than
-    /// <see cref="PeerOperation.Update"/>.
+    /// An item's update parameters are invalid. They are missing from a <see cref="PeerOperation.Update"/> request, are
+    /// present in another request, or have an unknown kind or a negative offset.
     /// </summary>
     BadUpdate,
 
     /// <summary>
-    /// An item's scan parameters are missing, have a count of zero or an overlong pattern, or are attached to an
-    /// operation other than <see cref="PeerOperation.Scan"/>.
+    /// An item's scan parameters are invalid. They are missing from a <see cref="PeerOperation.Scan"/> request, are
+    /// present in another request, or have a count of zero or a pattern that is too long.
     /// </summary>
     BadScan,
 
     /// <summary>
-    /// A <see cref="PeerStatus.Moved"/> result has no owner or an owner with an invalid name, address or weight, or
-    /// another result has an owner.
+    /// A result's owner field is invalid. A redirect (<see cref="PeerStatus.Moved"/>) must name an owner with a valid
+    /// name, address and weight, and other results must not name an owner.
     /// </summary>
     BadOwner,
 }

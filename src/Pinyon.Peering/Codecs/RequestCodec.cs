@@ -85,8 +85,8 @@ internal static class RequestCodec
     }
 
     /// <summary>
-    /// Returns whether the encoded request that begins with <paramref name="start"/> has an urgent operation, which
-    /// bypasses the ordinary message budget.
+    /// Returns whether an encoded request is urgent, given only its first bytes. Urgent requests, such as invalidation
+    /// and replication, do not wait for memory behind ordinary requests.
     /// </summary>
     public static bool IsUrgent(ReadOnlySpan<byte> start)
     {

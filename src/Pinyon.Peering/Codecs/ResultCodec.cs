@@ -103,7 +103,8 @@ internal static class ResultCodec
         if (!Enum.IsDefined(status)) return ProtocolError.UnknownStatus;
         if (!Fields.All.HasFlag(fields)) return ProtocolError.Unsupported;
 
-        // The arguments are evaluated in wire order, which is the order of the bits in the field mask.
+        // Do not reorder the arguments and initializers below. Each one reads the next field from the message, so their
+        // order must match the wire format.
         ValueStream? stream = null;
         result = new PeerResult(
             status,
@@ -189,7 +190,8 @@ internal static class ResultCodec
         page = null;
         ulong nextCursor = message.ReadUInt64();
         long count = message.ReadInt64();
-        // Bound the count even when no keys follow, because callers sum the counts.
+        // Reject a negative or huge number of matching keys. Callers add up these numbers from many pages, and the sum
+        // must not overflow.
         if (count is < 0 or > int.MaxValue) return ProtocolError.TooManyItems;
 
         ProtocolError error = message.ReadCount(RequestCodec.MaxItems, sizeof(ushort) + 1, out int length);

@@ -4,7 +4,10 @@ using Pinyon.Messages;
 
 namespace Pinyon.Peering.Codecs;
 
-/// <summary>Encodes and decodes the message that carries a group's invalidation watermarks.</summary>
+/// <summary>
+/// Encodes and decodes the message that carries a group's invalidation watermarks: the versions at or below which the
+/// group's entries count as removed.
+/// </summary>
 internal static class WatermarksCodec
 {
     // Wire format:

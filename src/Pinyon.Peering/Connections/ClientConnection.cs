@@ -90,7 +90,8 @@ internal sealed class ClientConnection
     public FrameWriter Writer { get; }
 
     /// <summary>
-    /// The buffer into which the driver must receive the next bytes from the connection. Never empty.
+    /// The free buffer space into which the socket reader must put the next received bytes before it calls
+    /// <see cref="Receive"/>. Never empty.
     /// </summary>
     public Memory<byte> ReceiveBuffer => _reader.ReceiveBuffer;
 
@@ -126,7 +127,8 @@ internal sealed class ClientConnection
             return replyTask;
         }
 
-        // The caller is about to block this thread, so send any frames that write coalescing has held back.
+        // If the caller is synchronous, send the queued frames now. The writer may have delayed them to batch them with
+        // this thread's later frames, but this thread is about to block until the reply arrives.
         if (isBlocking) Writer.Flush();
         pending.RegisterCancellation();
         return replyTask;
@@ -154,7 +156,9 @@ internal sealed class ClientConnection
         _keepAlive.Start();
     }
 
-    /// <summary>Processes bytes that the driver has received into <see cref="ReceiveBuffer"/>.</summary>
+    /// <summary>
+    /// Processes the bytes that have just been read from the socket into <see cref="ReceiveBuffer"/>.
+    /// </summary>
     /// <param name="count">The number of bytes. Zero means that the member has closed the connection.</param>
     /// <param name="onReply">
     /// Called for each request whose reply has arrived. The callback is responsible for completing the request.
@@ -277,9 +281,11 @@ internal sealed class ClientConnection
     }
 
     /// <summary>
-    /// Decodes a reply, rejection or deferred-reply frame and stores the outcome in <paramref name="pending"/>.
+    /// Decodes the member's response to a request, and stores the reply or the error in <paramref name="pending"/>. If
+    /// the response says that the reply is too large for this connection, starts fetching the reply over the bulk
+    /// connection instead.
     /// </summary>
-    /// <returns>True if the request can be completed now; false if its deferred reply is being fetched.</returns>
+    /// <returns>True if the request can be completed now; false if its reply is still being fetched.</returns>
     private bool ProcessResponse(PendingRequest pending, FrameHeader frame, ReadOnlyMemory<byte> message)
     {
         switch (frame.Type)
@@ -329,7 +335,10 @@ internal sealed class ClientConnection
         pending.SetOutcome(reply, exception);
     }
 
-    /// <summary>Fetches a deferred reply within the request's remaining time, and then completes the request.</summary>
+    /// <summary>
+    /// Fetches a reply that was too large for the peer connection, and then completes the request. The fetch is limited
+    /// to the time left until the request's deadline.
+    /// </summary>
     private async Task FetchAsync(PendingRequest pending, ulong replyId)
     {
         try

@@ -5,9 +5,9 @@ namespace Pinyon.Peering.Connections;
 /// <summary>A growable buffer of encoded frames that are waiting to be written to a peer connection.</summary>
 internal sealed class FrameBuffer : IBufferWriter<byte>
 {
-    // Frames are stored in a list of blocks, and no frame spans two blocks. A single growing array would instead leave
-    // its discarded copies to the garbage collector, doubling the memory used for a slow reader. The first block is
-    // permanent, and the others are rented from the array pool.
+    // Frames are stored in a list of blocks, and no frame spans two blocks. A single array is avoided because each
+    // resize would leave the old array as garbage, which doubles the memory used when the other side reads slowly. The
+    // first block is permanent, and the others are rented from the array pool.
 
     private const int FirstBlockSize = 16 << 10;
     private const int BlockSize = 64 << 10;
@@ -92,8 +92,8 @@ internal sealed class FrameBuffer : IBufferWriter<byte>
         return _currentBlock.AsSpan(_end);
     }
 
-    // Ensures that count more bytes can be written. If the current block is too small, the partly written frame is
-    // moved to a new block.
+    // Ensures that the current block has space for the given number of additional bytes. If it does not, moves the
+    // partly written frame to a new block.
     private void EnsureCapacity(int count)
     {
         if (_currentBlock.Length - _end >= count) return;

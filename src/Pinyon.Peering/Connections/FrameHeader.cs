@@ -30,7 +30,7 @@ internal readonly record struct FrameHeader(uint Length, uint RequestId, FrameTy
 
     /// <summary>
     /// The maximum length in bytes of a reply on a peer connection: a 64 KB value plus metadata. A larger reply would
-    /// delay the replies behind it, so it is deferred and fetched over the bulk connection.
+    /// delay the replies behind it, so the client fetches it over the separate HTTP/2 bulk connection instead.
     /// </summary>
     public const int MaxReplyLength = 65 << 10;
 

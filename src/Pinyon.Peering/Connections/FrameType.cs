@@ -16,8 +16,8 @@ internal enum FrameType : byte
     Cancel = 3,
 
     /// <summary>
-    /// The invalidation watermarks of one group. Both sides send these frames after the hello, and there is no
-    /// response.
+    /// The invalidation watermarks of one group: the versions at or below which its entries count as removed. Both
+    /// sides send these frames after the hello message, and there is no response.
     /// </summary>
     Watermarks = 4,
 

@@ -27,14 +27,14 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
     public static readonly TimeSpan WriteTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// The maximum number of bytes in one socket write, so that the write timeout measures progress rather than total
-    /// size.
+    /// The maximum number of bytes in one socket write. Each write has its own timeout, so a large backlog does not
+    /// time out as long as the other side keeps reading.
     /// </summary>
     private const int MaxWriteBytes = 64 << 10;
 
     /// <summary>
-    /// The number of coalesced frames at which the writer sends without waiting for a flush. One socket write costs
-    /// about as much as processing ten frames.
+    /// The maximum number of frames that the writer delays in order to combine them into one socket write. Larger
+    /// batches would gain little, because one socket write costs only about as much as processing ten frames.
     /// </summary>
     private const int MaxCoalescedFrames = 12;
 
@@ -45,7 +45,8 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
     private int _coalescingThreadId;
     private int _coalescedFrames;
 
-    // Starts as true, so that frames are only queued until the connection is opened.
+    // True while a socket write is in progress, during which new frames are only queued. It starts as true, so that
+    // nothing is sent before the connection is opened.
     private bool _isSending = true;
 
     /// <summary>The number of bytes that are queued behind the write in progress.</summary>
@@ -55,12 +56,12 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
     public long BufferedBytes => (long)QueuedBytes + Volatile.Read(ref _sending).Length;
 
     /// <summary>
-    /// Starts sending on <paramref name="stream"/>: first the hello and the watermarks, then the frames that are
-    /// already queued.
+    /// Starts sending on <paramref name="stream"/>: first the hello message, then this node's invalidation watermarks,
+    /// and then the frames that are already queued.
     /// </summary>
     /// <param name="stream">The connection.</param>
     /// <param name="hello">This side's encoded hello message, or empty if it has already been sent.</param>
-    /// <param name="watermarks">This node's invalidation watermarks.</param>
+    /// <param name="watermarks">For each group, the versions at or below which entries count as removed.</param>
     public void Open(Stream stream, ReadOnlySpan<byte> hello, IEnumerable<GroupWatermarks> watermarks)
     {
         _stream = stream;
@@ -114,7 +115,8 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
     }
 
     /// <summary>
-    /// Starts sending the frames that write coalescing has delayed, unless a write is already in progress.
+    /// Starts sending the frames that were delayed to be combined into one socket write. Does nothing if a write is
+    /// already in progress.
     /// </summary>
     public void Flush()
     {
@@ -133,11 +135,11 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
     }
 
     /// <summary>
-    /// Coalesces the frames that the current thread adds into one socket write, by queuing the flush on
-    /// <paramref name="scheduler"/>.
+    /// Delays the frames that the current thread adds from now on, so that they are sent in one socket write. The write
+    /// happens in a task that this method queues on <paramref name="scheduler"/>.
     /// </summary>
     /// <param name="scheduler">
-    /// The current thread's scheduler. If this thread blocks, another of the scheduler's threads flushes.
+    /// The current thread's scheduler. If this thread blocks, another of the scheduler's threads sends the frames.
     /// </param>
     public void CoalesceUntilNextTask(TaskScheduler scheduler)
     {
@@ -147,13 +149,15 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
             _coalescingThreadId = Environment.CurrentManagedThreadId;
         }
 
-        // HideScheduler prevents the continuations of the socket write from being queued on that scheduler too.
+        // Queue the flush on the scheduler. HideScheduler keeps the continuations of the socket write from being queued
+        // on that scheduler too.
         new Task(static writer => ((FrameWriter)writer!).Flush(), this, TaskCreationOptions.HideScheduler)
             .Start(scheduler);
     }
 
-    // Returns whether the frame that was just added should be delayed for write coalescing. The number of delayed
-    // frames is limited, so that the other side can start processing while this thread adds more.
+    // Returns whether to delay the frame that was just added, in order to send it in one socket write with this
+    // thread's next frames. Only a few frames are delayed, so that the other side can start processing them while this
+    // thread adds more.
     private bool ShouldCoalesceLocked() =>
         ++_coalescedFrames < MaxCoalescedFrames
         && (WriteCoalescer.TryDeferFlush(this) || Environment.CurrentManagedThreadId == _coalescingThreadId);
@@ -178,8 +182,8 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
         }
         catch (Exception exception)
         {
-            // The writer stays in the sending state, so later frames are never sent. Their requests fail when the
-            // connection closes.
+            // Report the failed write, which closes the connection and thereby fails the pending requests. _isSending
+            // stays true, so no later frame is written to the broken stream.
             onError(exception);
         }
     }

@@ -60,14 +60,15 @@ internal sealed class KeepAliveMonitor(ClientConnection connection, PeerConnecti
 
     private void Check()
     {
-        // A timer that fires much too late means that this process was paused. The response may then have arrived
-        // without being read yet, so the member is not blamed.
+        // Detect a pause of this process, which makes the timer fire much too late. After a pause the connection is not
+        // closed, because the member's response may have arrived without having been read yet.
         bool wasPaused = _time.GetElapsedTime(_timerSetAt) - _timerDelay > _responseTimeout / 2;
         int state = Volatile.Read(ref _state);
         TimeSpan idleTime = _time.GetElapsedTime(Volatile.Read(ref _lastReceived));
         if (state == AwaitingNothing && idleTime < _pingDelay)
         {
-            // Add a millisecond, because timers may round down.
+            // Check again when the ping is due. Add a millisecond, because the timer may round the delay down and fire
+            // too early.
             CheckAfter(_pingDelay - idleTime + TimeSpan.FromMilliseconds(1));
             return;
         }

@@ -29,8 +29,8 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
     public CancellationToken CallerToken { get; set; }
 
     /// <summary>
-    /// Whether the caller is synchronous and blocks its own thread. Completing such a request only wakes that thread,
-    /// and runs no caller code inline.
+    /// Whether the caller is synchronous and blocks its thread until the reply arrives. Completing such a request only
+    /// wakes that thread, so the completing thread never runs the caller's code.
     /// </summary>
     public bool IsBlocking { get; set; }
 
@@ -95,8 +95,8 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
         }
         finally
         {
-            // Disposing the registration waits for a running cancellation callback, which could otherwise cancel the
-            // next request that reuses this instance.
+            // Dispose the cancellation registration before this instance returns to the pool. Disposing waits for a
+            // running cancellation callback, which could otherwise cancel the next request that reuses this instance.
             _cancellationRegistration.Dispose();
             _cancellationRegistration = default;
             _reply = null;
@@ -123,7 +123,8 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
 
     private void OnCancelled(CancellationToken cancellationToken)
     {
-        // Read the request ID before failing the request, because this instance is reset and reused afterwards.
+        // If the request waits for a load, save its ID in order to tell the server about the cancellation. Read the ID
+        // before failing the request, because this instance may be reused for another request afterwards.
         uint? loadId = Request?.Operation.WaitsForLoads() == true ? Id : null;
         if (owner.TryFail(this, new OperationCanceledException(cancellationToken)) && loadId is { } id)
         {

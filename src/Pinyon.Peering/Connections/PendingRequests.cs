@@ -41,8 +41,8 @@ internal sealed class PendingRequests(
     public IPeerObserver? Observer { get; } = observer;
 
     /// <summary>
-    /// Called with the request ID when a caller cancels a request that waits for a load, so that the server can be told
-    /// to stop waiting too.
+    /// Called with the request ID when a caller cancels a request that is waiting for the server to load a key. The
+    /// callback tells the server to stop waiting too.
     /// </summary>
     public Action<uint>? OnLoadCancelled { get; init; }
 

@@ -16,7 +16,8 @@ internal enum RejectionCode : byte
     Busy = 3,
 
     /// <summary>
-    /// The request was executed, but its reply was dropped because the server cannot store more deferred replies.
+    /// The request was executed, but its reply was dropped. The reply had to be stored until the client fetched it over
+    /// the bulk connection, and the server's store for such replies was full.
     /// </summary>
     ReplyLost = 4,
 

@@ -5,9 +5,9 @@ namespace Pinyon.Peering.Connections;
 /// socket write.
 /// </summary>
 /// <remarks>
-/// A thread that has read many frames produces many more: replies, invalidations, and its callers' next requests, which
-/// are mostly for other members. Frames from other threads are still sent immediately, together with any delayed frames
-/// on the same connection.
+/// A thread that has read a batch of frames usually writes many frames in response, often to several members: replies,
+/// invalidations, and the next requests of its callers. Only that thread's frames are delayed. A frame from another
+/// thread is sent immediately, together with any delayed frames on the same connection.
 /// </remarks>
 internal sealed class WriteCoalescer
 {

@@ -20,20 +20,21 @@ namespace Pinyon.Peering.Gossip;
 internal sealed class GossipClient(PeeringOptions options, Func<GossipPeer, Peer?> findPeer) : IGossipTransport
 {
     /// <summary>
-    /// The maximum number of messages that are sent concurrently over new connections. Further messages are dropped,
-    /// which gossip tolerates. The limit is needed because a sender can name arbitrary reply addresses.
+    /// The maximum number of gossip messages that are sent concurrently over new connections. Further messages are
+    /// dropped, which gossip tolerates. Without a limit, another node could make this node open any number of
+    /// connections, by sending messages that ask for replies to arbitrary addresses.
     /// </summary>
     public const int MaxConcurrentSends = 64;
 
     /// <summary>
-    /// The limit on concurrent sends at which messages to unknown members are dropped, which reserves the rest of
-    /// <see cref="MaxConcurrentSends"/> for members and seeds.
+    /// A gossip message to an unknown node is dropped if this many messages are already being sent. The rest of
+    /// <see cref="MaxConcurrentSends"/> thus stays available for messages to known members and seeds.
     /// </summary>
     public const int MaxSendsToUnknownMembers = MaxConcurrentSends / 2;
 
     /// <summary>
-    /// The maximum number of IP addresses that receive a message when a seed's host name resolves to several, as a
-    /// service name shared by all members does.
+    /// The maximum number of IP addresses to which one gossip message for a seed is sent. A seed's host name can
+    /// resolve to many addresses, for example if it is a service name that all members share.
     /// </summary>
     private const int MaxAddresses = 16;
 
@@ -109,8 +110,8 @@ internal sealed class GossipClient(PeeringOptions options, Func<GossipPeer, Peer
     }
 
     /// <summary>
-    /// Builds everything that is sent on a single-use connection: a hello, the gossip message and a ping. The pong
-    /// confirms that the recipient has read the message.
+    /// Encodes all bytes for a connection that carries only one gossip message: a hello message, the gossip message and
+    /// a ping. The recipient's answer to the ping confirms that it has read the gossip message.
     /// </summary>
     private static byte[] EncodeWithHelloAndPing(ReadOnlyMemory<byte> message)
     {

@@ -10,9 +10,9 @@ namespace Pinyon.Peering.Identity;
 /// needs no CA.
 /// </summary>
 /// <remarks>
-/// The HMAC covers the certificate's public key, and TLS proves that the peer has the private key. A recorded
-/// certificate is therefore useless to an attacker, and nothing on the wire makes the secret easier to guess than 128
-/// random bits.
+/// The HMAC covers the certificate's public key, and TLS proves that the peer has the matching private key. An attacker
+/// who copies a certificate therefore cannot use it. The secret itself is never sent, so an attacker would have to
+/// guess its 128 or more random bits.
 /// </remarks>
 internal sealed class ClusterSecret
 {
@@ -56,7 +56,8 @@ internal sealed class ClusterSecret
     }
 
     /// <summary>
-    /// Generates a key pair and a self-signed certificate that carries the proof of membership for this secret.
+    /// Generates a key pair and a self-signed certificate. The certificate contains an HMAC made with this secret,
+    /// which proves to other members that this node knows the secret.
     /// </summary>
     /// <param name="name">The member's name.</param>
     /// <param name="now">The current time. The certificate is valid from one day earlier.</param>
@@ -70,8 +71,8 @@ internal sealed class ClusterSecret
     }
 
     /// <summary>
-    /// Verifies a certificate's proof of membership against this secret. Returns the member's name, or null if the
-    /// proof is missing or invalid.
+    /// Verifies that the HMAC in a certificate was made with this secret. Returns the member name in the certificate,
+    /// or null if the HMAC is missing or invalid.
     /// </summary>
     public string? GetVerifiedName(X509Certificate2 certificate)
     {

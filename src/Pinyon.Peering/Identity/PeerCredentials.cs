@@ -24,7 +24,8 @@ internal abstract class PeerCredentials(
         {
             TrustMode = X509ChainTrustMode.CustomRootTrust,
             RevocationMode = X509RevocationMode.NoCheck,
-            // An untrusted certificate must not cause this node to contact other hosts.
+            // Never download missing certificates of the chain. The URLs come from the untrusted certificate, so its
+            // sender could make this node contact any host.
             DisableCertificateDownloads = true,
         };
         policy.CustomTrustStore.AddRange(authorities);

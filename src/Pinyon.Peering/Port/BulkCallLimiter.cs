@@ -35,8 +35,8 @@ internal sealed class BulkCallLimiter(int maxCalls)
         private TaskCompletionSource? _released;
 
         /// <summary>
-        /// Whether this connection may start another call, because either the total is below the limit or the
-        /// connection is below its fair share.
+        /// Whether this connection may start another gRPC call. It may if all connections together are below the call
+        /// limit, or if this connection has fewer calls than its equal share of that limit.
         /// </summary>
         public bool HasPermit => Volatile.Read(ref limiter._activeCalls) < limiter._maxCalls
             || Volatile.Read(ref _activeCalls) < Math.Max(1, limiter._maxCalls / limiter._connections);

@@ -27,7 +27,8 @@ internal sealed class Http2FrameScanner(RapidResetGuard resetGuard)
     public long Position { get; private set; }
 
     /// <summary>
-    /// The byte offsets just after the header of each HEADERS frame whose call has not been passed to Kestrel yet.
+    /// The positions in the connection's input at which new gRPC calls start, for the calls that Kestrel has not been
+    /// allowed to read yet. Each position is the byte offset just after the 9-byte header of the call's HEADERS frame.
     /// </summary>
     public Queue<long> PendingCallOffsets { get; } = [];
 

@@ -5,8 +5,8 @@ using System.Net.Sockets;
 namespace Pinyon.Peering.Port;
 
 /// <summary>
-/// Caches the resolved IP addresses of the cluster's members. Without TLS, the peer port uses them to give members
-/// priority under its connection limit.
+/// Caches the resolved IP addresses of the cluster's members. Without TLS, the peer port recognizes members by these
+/// addresses, and closes other connections first when it reaches its connection limit.
 /// </summary>
 /// <param name="members">Returns the current members.</param>
 /// <param name="time">The clock that determines when the host names are resolved again.</param>

@@ -50,8 +50,8 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
     CancellationToken IHostApplicationLifetime.ApplicationStopped => default;
 
     /// <summary>
-    /// Signals shutdown, which ends streaming health-watch calls. Those calls would otherwise prevent the server from
-    /// stopping.
+    /// Signals that the server is shutting down. The signal ends the gRPC health service's streaming Watch calls, which
+    /// would otherwise stay open and prevent the server from stopping.
     /// </summary>
     public void StopApplication() => _stopping.Cancel();
 
@@ -110,12 +110,14 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
         services.AddSingleton<IHostApplicationLifetime>(this);
         services.AddGrpc(static options => options.MaxReceiveMessageSize = Chunk.MaxLength);
 
-        // Disable compression. The size limit applies to the compressed message, and 64 KB could expand to 64 MB.
+        // Disable gRPC compression. The message size limit applies only to the compressed bytes, so a message of 64 KB
+        // could expand to 64 MB in memory.
         services.PostConfigure<GrpcServiceOptions>(static options => options.CompressionProviders.Clear());
         services.AddSingleton(bulk);
         services.AddSingleton<IServiceMethodProvider<BulkService>, BulkMethods>();
 
-        // Report healthy whenever the port responds. The node's readiness is reported by its admin endpoints instead.
+        // Register a gRPC health check that always reports healthy, so it shows only that the peer port responds.
+        // Whether the node is ready to serve is reported by its admin endpoints instead.
         services.AddGrpcHealthChecks(static options => options.Services.Map(BulkMethods.Service, static _ => true))
             .AddCheck("port", static () => HealthCheckResult.Healthy());
         PeerReflection.AddTo(services);

@@ -25,21 +25,23 @@ namespace Pinyon.Peering.Port;
 internal sealed class PeerListener : IConnectionListener
 {
     /// <summary>
-    /// The maximum number of connections that are accepted in a row before the pending handshakes are serviced again.
+    /// The maximum number of connections that the listener accepts in a row before it continues the handshakes of the
+    /// connections that it has already accepted.
     /// </summary>
     private const int MaxAcceptBatch = 100;
 
     /// <summary>
-    /// The maximum number of attempts to start a thread for a member's connection. Each retry first closes an
-    /// unauthenticated connection, but other code may take the thread that this frees.
+    /// The maximum number of attempts to start the reading thread of a member's connection. Before each retry, the
+    /// listener closes a non-member's connection to free a thread. Several attempts may be needed, because other code
+    /// can take the freed thread first.
     /// </summary>
     private const int MaxThreadStartAttempts = 5;
 
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// How long the listener pauses between polls when many connections are pending. Each poll then costs about 100 µs,
-    /// so it pays to let events accumulate.
+    /// How long the listener pauses between polls of its sockets when many connections are in their handshake. Polling
+    /// that many sockets takes about 100 µs, so the pause saves CPU time by letting each poll handle more events.
     /// </summary>
     private static readonly TimeSpan OverloadPause = TimeSpan.FromMilliseconds(5);
 
@@ -48,8 +50,9 @@ internal sealed class PeerListener : IConnectionListener
     /// </summary>
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
 
-    // The limit for peer connections and, separately, for pending connections. Exceeding it closes the oldest one. A
-    // member completes its handshake in milliseconds, so its pending connection is never the oldest.
+    // The maximum number of established peer connections and, separately, of connections that are still in their
+    // handshake. Above the limit, the oldest connection is closed. Members finish their handshake in milliseconds, so
+    // the oldest unfinished handshake is unlikely to be a member's.
     private readonly int _maxConnections;
     private readonly Func<EndPoint?, bool> _isMember;
     private readonly PeerPortContext _context;
@@ -200,7 +203,7 @@ internal sealed class PeerListener : IConnectionListener
             }
             catch (SocketException)
             {
-                socket.Dispose(); // The client has already disconnected.
+                socket.Dispose(); // Drop the connection, because the client has already disconnected.
             }
         }
         while (++count < MaxAcceptBatch && _listenSocket.Poll(TimeSpan.Zero, SelectMode.SelectRead));
@@ -242,8 +245,8 @@ internal sealed class PeerListener : IConnectionListener
     }
 
     /// <summary>
-    /// Starts a connection's reading thread. If no thread can be created for a member's connection, closes
-    /// unauthenticated connections to free theirs.
+    /// Starts the thread that reads a connection. If the process cannot create a thread and the connection is a
+    /// member's, closes a non-member's connection to free its thread, and tries again.
     /// </summary>
     private void Start(ServerConnectionDriver connection)
     {

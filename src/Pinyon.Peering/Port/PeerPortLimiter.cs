@@ -1,8 +1,9 @@
 namespace Pinyon.Peering.Port;
 
 /// <summary>
-/// Limits the number of connections on the peer port. When the limit is reached, the oldest unauthenticated connection
-/// is evicted; a member's connection is evicted only for another member's.
+/// Limits the number of connections on the peer port. At the limit, a new connection evicts the oldest connection that
+/// is not a member's. If all connections are members', a new member's connection evicts the oldest one, and any other
+/// new connection is rejected.
 /// </summary>
 /// <param name="maxConnections">The maximum number of connections.</param>
 /// <param name="isMember">
@@ -12,12 +13,13 @@ internal sealed class PeerPortLimiter<T>(int maxConnections, Func<T, bool> isMem
     where T : class
 {
     /// <summary>
-    /// Connections that are not known to be a member's may use only 1/N of the limit, where N is this constant. Each
-    /// can cost as much as a member's connection, without being useful to the cluster.
+    /// The connection limit is divided by this number to get the lower limit for unauthenticated connections, which are
+    /// those not known to come from a member. They cost as many resources as members' connections, but do nothing for
+    /// the cluster.
     /// </summary>
     /// <remarks>
-    /// A member's connection also counts as unauthenticated until its address is known, or if address translation hides
-    /// the address.
+    /// Without TLS, a member's connection also counts as unauthenticated until the member's address is known, or if
+    /// network address translation hides that address.
     /// </remarks>
     public const int UnauthenticatedShareDivisor = 8;
 
@@ -68,7 +70,7 @@ internal sealed class PeerPortLimiter<T>(int maxConnections, Func<T, bool> isMem
         }
     }
 
-    /// <summary>Removes a closed connection, which frees its permit.</summary>
+    /// <summary>Removes a closed connection, so that it no longer counts against the connection limit.</summary>
     public void Release(T connection)
     {
         lock (_lock) _connections.Remove(connection);

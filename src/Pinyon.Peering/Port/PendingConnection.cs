@@ -20,8 +20,8 @@ internal sealed class PendingConnection : IDisposable
     //                  first byte 'p' ─► peer connection, as soon as its hello is complete
 
     /// <summary>
-    /// The size in bytes of the buffer for the hello message, which is more than a valid hello needs. If the buffer
-    /// fills, the connection is passed on as though its hello were complete.
+    /// The size in bytes of the buffer that collects the client's hello message. A valid hello is smaller. If the
+    /// buffer fills anyway, the listener stops waiting and treats the connection as a peer connection.
     /// </summary>
     private const int MaxHelloBytes = 4 << 10;
 

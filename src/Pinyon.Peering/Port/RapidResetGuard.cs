@@ -4,20 +4,19 @@ namespace Pinyon.Peering.Port;
 
 /// <summary>
 /// Defends against the HTTP/2 rapid reset attack, by closing a connection that starts calls only to cancel them. Each
-/// such call costs the client 200 bytes, but costs this node 5 KB and a thread-pool work item.
-/// Kestrel's own defense starts only at thousands of streams on one connection. See
-/// docs/decisions/0030-kestrel-limits.md.
+/// such call costs the client 200 bytes, but costs this node 5 KB and a thread-pool work item. Kestrel's own defense
+/// starts only at thousands of streams on one connection. See docs/decisions/0030-kestrel-limits.md.
 /// </summary>
 /// <remarks>
-/// Members also cancel calls, when their callers cancel or time out, and many at once after this node has been paused.
-/// Those calls are not counted, because a member sends at least part of its message before it cancels.
+/// Only calls that are cancelled before they send any data count as an attack. Members also cancel calls, sometimes
+/// many at once, but a member sends at least part of its message first.
 /// </remarks>
 /// <param name="connection">The connection to protect.</param>
 internal sealed class RapidResetGuard(ConnectionContext connection)
 {
     /// <summary>
-    /// The connection is closed when the number of calls that were cancelled without sending any data exceeds the
-    /// number of completed calls by this much.
+    /// The threshold at which the connection is closed as an attack. A counter increases for each call that the client
+    /// cancels without sending data, decreases for each completed call, and is compared with this value.
     /// </summary>
     public const int MaxExcessResets = 20;
 
@@ -32,8 +31,8 @@ internal sealed class RapidResetGuard(ConnectionContext connection)
     /// <summary>Records that the client has started a call by sending a HEADERS frame.</summary>
     public void OnHeaders(int streamId)
     {
-        // More streams without data than can be open at one time means that some ended without a message, which no
-        // member does.
+        // Track the new stream, and close the connection if more streams are without data than can be open at once.
+        // Some of those streams must have ended without sending a message, which a member never does.
         if (_streamsWithoutData.Add(streamId) && _streamsWithoutData.Count > BulkCallLimiter.MaxCallsPerConnection)
         {
             Close();
@@ -57,7 +56,9 @@ internal sealed class RapidResetGuard(ConnectionContext connection)
         }
     }
 
-    /// <summary>Records that a call has completed, which offsets one suspicious cancellation.</summary>
+    /// <summary>
+    /// Records that a call has completed normally, which lowers the count of suspicious cancellations by one.
+    /// </summary>
     public void OnCallCompleted()
     {
         if (Volatile.Read(ref _excessResets) > 0) Interlocked.Decrement(ref _excessResets);

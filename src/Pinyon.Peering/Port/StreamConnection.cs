@@ -11,8 +11,9 @@ internal sealed class StreamConnection : DefaultConnectionContext, IDuplexPipe
 {
     private readonly Stream _stream;
 
-    // Never disposed, because it has neither a timer nor a wait handle. The base class's token source is not used: it
-    // is cancelled on the thread pool, which crashes the process if the source has been disposed by then.
+    // Signals that the connection has closed. This source replaces the one in the base class, which is cancelled on the
+    // thread pool and crashes the process if it has been disposed by then. This source is never disposed; it has
+    // neither a timer nor a wait handle, so nothing leaks.
     private readonly CancellationTokenSource _closed = new();
 
     /// <summary>Wraps a stream as a Kestrel connection.</summary>

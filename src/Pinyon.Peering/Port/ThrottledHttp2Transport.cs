@@ -6,13 +6,12 @@ namespace Pinyon.Peering.Port;
 
 /// <summary>
 /// Wraps an HTTP/2 connection's input so that Kestrel sees new calls one at a time, and sees no more data once a rapid
-/// reset attack is detected.
-/// See docs/decisions/0030-kestrel-limits.md.
+/// reset attack is detected. See docs/decisions/0030-kestrel-limits.md.
 /// </summary>
 /// <remarks>
 /// Kestrel queues every call to the thread pool as soon as it reads the call, and one read can contain a thousand
-/// calls. This reader yields to the same queue after each call, so that calls from other connections are interleaved.
-/// It also waits while the limit on concurrent calls is reached.
+/// calls. One connection could thus fill the thread pool's queue. This reader therefore yields its thread after each
+/// call, which gives other connections a turn. It also waits while the limit on concurrent calls is reached.
 /// </remarks>
 /// <param name="transport">The underlying connection.</param>
 /// <param name="callQuota">The connection's quota of concurrent calls.</param>
@@ -67,7 +66,7 @@ internal sealed class ThrottledHttp2Transport(
     {
         await Task.Yield();
         await callQuota.WaitAsync();
-        _scanner.PendingCallOffsets.Dequeue(); // Release the next call to Kestrel.
+        _scanner.PendingCallOffsets.Dequeue(); // Let Kestrel read the next call that was held back.
         return Expose(await _input.ReadAsync(cancellationToken));
     }
 
@@ -77,7 +76,8 @@ internal sealed class ThrottledHttp2Transport(
         foreach (ReadOnlyMemory<byte> part in buffer.Slice(_scanner.Position - _consumed)) _scanner.Scan(part.Span);
         if (resetGuard.IsClosed) return new ReadResult(default, isCanceled: false, isCompleted: true);
 
-        // Release the first newly arrived call without yielding, if the connection's quota allows another call.
+        // Let Kestrel read the first new gRPC call immediately, unless earlier calls are still held back or the
+        // connection has reached its limit of concurrent calls. Any further calls are held back for later reads.
         if (!_hasWithheldCalls && callQuota.HasPermit) _scanner.PendingCallOffsets.TryDequeue(out _);
         _hasWithheldCalls = _scanner.PendingCallOffsets.TryPeek(out long next);
         _exposed = _hasWithheldCalls ? buffer.Slice(0, next - _consumed) : buffer;

@@ -13,8 +13,8 @@ internal sealed class ConnectionMemoryLimiter
     public const long MaxBytes = 64 << 20;
 
     /// <summary>
-    /// The minimum change in bytes that a connection reports. Ignoring smaller changes means that few messages need the
-    /// lock.
+    /// The number of bytes by which a connection's memory usage must change before the connection reports it. Each
+    /// report takes a shared lock, so ignoring small changes avoids locking for most messages.
     /// </summary>
     public const int MinReportedChange = 64 << 10;
 

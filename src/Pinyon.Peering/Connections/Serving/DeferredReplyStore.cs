@@ -8,14 +8,14 @@ namespace Pinyon.Peering.Connections.Serving;
 /// them by ID over the bulk connection.
 /// </summary>
 /// <remarks>
-/// A stored reply retains its reservation in the message budget, so the budget bounds the memory of replies larger than
-/// 64 KB.
+/// The store needs no byte limit of its own: each reply larger than 64 KB keeps its bytes reserved in the message
+/// budget while it is stored.
 /// </remarks>
 internal sealed class DeferredReplyStore(TimeProvider time) : IDisposable
 {
-    // All connections share the capacity fairly. When the store is full, a new reply evicts the oldest reply of the
-    // connection that has the most, provided that the new reply's connection has fewer. A member that never fetches its
-    // replies therefore loses only its own.
+    // All connections share the store's capacity fairly. When the store is full, it evicts the oldest reply of the
+    // connection with the most stored replies. If the new reply's own connection has about as many, the new reply is
+    // dropped instead. A member that never fetches its replies therefore loses only its own replies.
 
     /// <summary>The maximum number of stored replies across all connections.</summary>
     public const int MaxCount = 1_024;
@@ -95,8 +95,8 @@ internal sealed class DeferredReplyStore(TimeProvider time) : IDisposable
 
     /// <summary>Makes space by evicting the oldest reply of the connection that has the most stored replies.</summary>
     /// <returns>
-    /// False if no connection has at least two more replies than <paramref name="connectionKey"/>, in which case
-    /// nothing is evicted.
+    /// True if a reply was evicted. False if the connection identified by <paramref name="connectionKey"/> itself has
+    /// the most replies, or only one fewer.
     /// </returns>
     private bool TryEvictLocked(object connectionKey)
     {
@@ -135,7 +135,8 @@ internal sealed class DeferredReplyStore(TimeProvider time) : IDisposable
                 TimeSpan remaining = FetchTimeout - time.GetElapsedTime(first.Since);
                 if (remaining > TimeSpan.Zero)
                 {
-                    // Add a millisecond, because timers may round down.
+                    // Sweep again when the oldest reply expires. Add a millisecond, because the timer may round the
+                    // delay down and fire too early.
                     ScheduleSweepLocked(remaining + TimeSpan.FromMilliseconds(1));
                     return;
                 }

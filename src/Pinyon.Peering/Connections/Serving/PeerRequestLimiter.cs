@@ -3,18 +3,20 @@ using Pinyon.Messages;
 namespace Pinyon.Peering.Connections.Serving;
 
 /// <summary>
-/// Limits the number of in-progress requests on one incoming peer connection. Urgent requests, loads and other requests
-/// have separate limits, so that no category can starve another.
+/// Limits the number of in-progress requests on one incoming peer connection. There are separate limits for urgent
+/// requests (such as invalidation and replication), for loads and for all other requests, so that no category can
+/// starve another.
 /// </summary>
 /// <remarks>
-/// Requests that complete synchronously need no permit. Only the connection's reading thread acquires permits, so a
-/// permit that this thread finds available stays available until it is acquired.
+/// A request that completes synchronously is not counted. <see cref="HasPermit"/> and <see cref="Acquire"/> need no
+/// lock between them, because only the connection's reading thread calls them.
 /// </remarks>
 internal sealed class PeerRequestLimiter
 {
-    // Urgent requests (invalidation and replication) unblock other requests, so they must never wait behind them. Loads
-    // may wait seconds for the origin but are small, so their limit is higher. Other requests wait for invalidations or
-    // replicas, and each may hold a 64 KB value.
+    // The maximum number of in-progress requests in each category:
+    //   * Urgent requests (invalidation and replication) have their own limit, because other requests wait for them.
+    //   * Loads have the highest limit, because they are small and may wait seconds for the origin.
+    //   * Other requests have a lower limit, because each may hold a 64 KB value while it waits.
 
     public const int MaxUrgent = 4_096;
     public const int MaxLoads = 16_384;

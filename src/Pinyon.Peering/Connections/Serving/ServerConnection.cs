@@ -18,12 +18,13 @@ namespace Pinyon.Peering.Connections.Serving;
 internal sealed class ServerConnection : IDisposable
 {
     /// <summary>
-    /// The number of queued reply bytes above which the client counts as slow. Only replies of up to
-    /// <see cref="MaxSmallReplyLength"/> bytes are then sent directly, and larger ones are deferred.
+    /// The number of unsent reply bytes above which the client counts as a slow reader. A slow reader is sent only
+    /// replies of up to <see cref="MaxSmallReplyLength"/> bytes, and must fetch larger replies over the bulk
+    /// connection.
     /// </summary>
     /// <remarks>
-    /// Such a reply has at most 64 bytes with its header, and a client has at most 65,536 pending requests. Only a
-    /// client that ignores that limit can reach twice this size, which closes its connection.
+    /// The connection is closed at twice this number. A correct client never gets there: it has at most 65,536 pending
+    /// requests, and their replies of at most 64 bytes each add up to only 4 MB more.
     /// </remarks>
     public const int MaxUnreadBytes = 4 << 20;
 
@@ -31,12 +32,15 @@ internal sealed class ServerConnection : IDisposable
     public static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
-    /// The maximum length in bytes of a reply that is sent directly to a slow client. It is enough for a rejection, or
-    /// to acknowledge a write or an invalidation.
+    /// The maximum length in bytes of a reply that is still sent on this connection when the client reads too slowly.
+    /// It is enough for a rejection, or to acknowledge a write or an invalidation.
     /// </summary>
     private const int MaxSmallReplyLength = 64 - FrameHeader.HeaderLength;
 
-    /// <summary>How long a reply may wait for the message budget if the request does not specify a wait time.</summary>
+    /// <summary>
+    /// How long a large reply may wait for free memory in the message budget, if the request does not specify a wait
+    /// time.
+    /// </summary>
     private static readonly TimeSpan DefaultBudgetTimeout = TimeSpan.FromSeconds(5);
 
     private readonly PeerPortContext _context;
@@ -46,7 +50,8 @@ internal sealed class ServerConnection : IDisposable
     private readonly FrameWriter _writer;
     private readonly WriteCoalescer _coalescer = new();
     private readonly PeerRequestLimiter _requestLimiter = new();
-    // Identifies this connection to deferred replies, which can outlive it and must not keep its buffers alive.
+    // The key that identifies this connection in the DeferredReplyStore. The connection itself is not the key, because
+    // a stored reply can outlive the connection and would keep its buffers in memory.
     private readonly object _connectionKey = new();
     private readonly ConcurrentDictionary<uint, CancellationTokenSource> _pendingLoads = [];
     private readonly CancellationTokenSource _closing = new();
@@ -75,13 +80,14 @@ internal sealed class ServerConnection : IDisposable
     public int Version { get; private set; }
 
     /// <summary>
-    /// The buffer into which the driver must receive the next bytes from the connection. Never empty.
+    /// The free buffer space into which the socket reader must put the next received bytes before it calls
+    /// <see cref="Receive"/>. Never empty.
     /// </summary>
     public Memory<byte> ReceiveBuffer => _reader.ReceiveBuffer;
 
     /// <summary>
-    /// Processes <paramref name="count"/> bytes that the driver has received into <see cref="ReceiveBuffer"/>, and
-    /// handles each complete request.
+    /// Processes the <paramref name="count"/> bytes that have just been read from the socket into
+    /// <see cref="ReceiveBuffer"/>, and handles each complete request.
     /// </summary>
     /// <returns>False if the connection has closed.</returns>
     public bool Receive(int count)
@@ -197,7 +203,8 @@ internal sealed class ServerConnection : IDisposable
             return;
         }
 
-        // 2. Reject the request before it has any effect if too many requests of its category are in progress.
+        // 2. Reject the request as busy if too many requests of its category (urgent, load or other) are in progress.
+        //    The check comes before the handler runs, so a rejected request has no effect.
         PeerOperation operation = request!.Operation;
         if (!_requestLimiter.HasPermit(operation))
         {
@@ -220,7 +227,8 @@ internal sealed class ServerConnection : IDisposable
             return;
         }
 
-        // 4. Otherwise acquire a permit and reply asynchronously, so that this thread can continue reading.
+        // 4. The handler is still running. Count the request as in progress, and send its reply when it completes,
+        //    so that this thread can continue reading.
         _requestLimiter.Acquire(operation);
         if (loadCancellation is not null && !_pendingLoads.TryAdd(requestId, loadCancellation))
         {
@@ -247,8 +255,8 @@ internal sealed class ServerConnection : IDisposable
     }
 
     /// <summary>
-    /// Returns a token source with which the client can cancel one load. Reuses the source of an earlier load that was
-    /// not cancelled, if there is one.
+    /// Returns a token source for one load request, which is cancelled if the client cancels that request or the
+    /// connection closes. To avoid an allocation, reuses the source of an earlier request that was not cancelled.
     /// </summary>
     private CancellationTokenSource RentCancellationSource() =>
         Interlocked.Exchange(ref _spareCancellation, null)
@@ -297,7 +305,7 @@ internal sealed class ServerConnection : IDisposable
     private async Task CancelAsync(uint requestId)
     {
         if (!_pendingLoads.TryRemove(requestId, out CancellationTokenSource? loadCancellation)) return;
-        await Task.Yield(); // Cancellation callbacks may block, so they must not run on the reading thread.
+        await Task.Yield(); // Leave the reading thread first, because cancellation callbacks may block.
         try
         {
             loadCancellation.Cancel();
@@ -374,7 +382,7 @@ internal sealed class ServerConnection : IDisposable
         }
         catch (Exception error) when (error is IOException or ObjectDisposedException)
         {
-            // The client has already disconnected.
+            // Ignore the failed write: the client has already disconnected.
         }
 
         Close(reason);

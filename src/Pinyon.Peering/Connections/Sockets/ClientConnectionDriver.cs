@@ -20,8 +20,8 @@ internal sealed class ClientConnectionDriver(
 
     public void Start() => RunOnNewThread(Connect);
 
-    // If the process cannot create another thread, only this connection is closed. The next request tries a new
-    // connection.
+    // Runs the action on a new thread. If the process cannot create another thread, closes this connection instead of
+    // throwing. The next request then tries to open a new connection.
     private void RunOnNewThread(Action run)
     {
         try
@@ -45,7 +45,8 @@ internal sealed class ClientConnectionDriver(
     {
         var coalescer = new WriteCoalescer();
 
-        // Uses the system clock, not the one in the options, because it measures how long a real thread is blocked.
+        // Give the read loop the system clock, even if the options have another clock. The loop measures how long a
+        // real thread is blocked, which requires real time.
         var loop = new ReadLoop(watchdog, () => ReplaceBlockedReader(coalescer), TimeProvider.System);
         watchdog.Add(loop);
         try

@@ -35,8 +35,8 @@ internal sealed class CompletionBatch : IThreadPoolWorkItem
     }
 
     /// <summary>
-    /// Completes the remaining requests on the thread pool. Queues this work item again first, so that a blocking
-    /// continuation does not delay the other requests.
+    /// Completes the batch's remaining requests on a thread-pool thread. First queues this batch to the thread pool
+    /// again, so that another thread takes over if a caller's continuation blocks this one.
     /// </summary>
     void IThreadPoolWorkItem.Execute()
     {

@@ -8,18 +8,18 @@ namespace Pinyon.Peering.Connections.Sockets;
 /// <remarks>
 /// <para>
 /// Putting a thread to sleep and waking it costs several times more than handling a reply that arrives within
-/// microseconds. If the previous wait was short, the thread therefore polls the socket for a while before it sleeps,
-/// unless recent polling found nothing. The thread yields between polls, at most half of the processors poll at one
-/// time, and a rarely used connection sleeps immediately.
+/// microseconds. If the previous read waited only briefly, the thread therefore polls the socket for a while before it
+/// sleeps. To limit the CPU cost, the thread yields between polls, polls less often after polling has found nothing,
+/// and polls only while at most half of the processors are polling.
 /// </para>
 /// <para>
-/// An <see cref="System.Net.Security.SslStream"/> must wrap this stream rather than the reverse, so that the socket is
-/// polled and not the decrypted data.
+/// With TLS, the <see cref="System.Net.Security.SslStream"/> must wrap this stream, because polling needs direct access
+/// to the socket.
 /// </para>
 /// <para>
-/// After the first asynchronous read on a socket, all incoming data also wakes a second thread. Only HTTP/2 connections
-/// may therefore use the socket's asynchronous reads. Until a connection's protocol is known, asynchronous reads wait
-/// for <see cref="Signal"/> instead.
+/// Peer connections must avoid the socket's asynchronous read API. Once that API has been used, .NET wakes an
+/// additional thread whenever data arrives. Until a new connection is known to be HTTP/2, <c>ReadAsync</c>
+/// therefore waits for a call to <see cref="Signal"/> instead.
 /// </para>
 /// </remarks>
 internal sealed class PollingSocketStream : Stream
@@ -39,8 +39,8 @@ internal sealed class PollingSocketStream : Stream
     private static readonly long ShortWaitThreshold = TimeProvider.System.TimestampFrequency / 5_000;
 
     /// <summary>
-    /// The number of consecutive unsuccessful polling attempts after which the stream backs off, and polls on only one
-    /// of every <see cref="BackoffPollInterval"/> eligible reads.
+    /// The number of consecutive reads in which polling finds no data before the stream backs off. The stream then
+    /// polls only once in every <see cref="BackoffPollInterval"/> opportunities, until polling finds data again.
     /// </summary>
     private const int MaxEmptyPolls = 4;
 

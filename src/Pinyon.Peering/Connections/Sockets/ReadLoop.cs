@@ -24,14 +24,15 @@ internal sealed class ReadLoop(ReadLoopWatchdog watchdog, Action startReplacemen
     private long _state = Reading;
 
     /// <summary>
-    /// The number of batches that this loop has started to complete. <see cref="ReadLoopWatchdog"/> uses it to detect
-    /// whether the connection is active.
+    /// The number of reply batches (one per socket read) that this loop has started to deliver to callers.
+    /// <see cref="ReadLoopWatchdog"/> watches this number to detect whether the connection is active.
     /// </summary>
     public long BatchCount { get; private set; }
 
     /// <summary>
-    /// Adds a request whose reply has arrived to the current batch. A synchronous caller's request is completed
-    /// immediately instead, because the thread pool may have no free thread to wake that caller.
+    /// Adds a request whose reply has arrived to the batch of requests to complete. If the request's caller is
+    /// synchronous, completes the request immediately instead. The batch may be moved to the thread pool, which may
+    /// have no free thread to wake the blocked caller.
     /// </summary>
     public void Add(PendingRequest request)
     {
@@ -82,8 +83,8 @@ internal sealed class ReadLoop(ReadLoopWatchdog watchdog, Action startReplacemen
     }
 
     /// <summary>
-    /// Starts a replacement reading thread if this loop has been running the continuations of one batch since the
-    /// timestamp <paramref name="cutoff"/> or earlier.
+    /// Starts a replacement reading thread if this loop is blocked in callers' continuations. The loop counts as
+    /// blocked if it started its current batch of continuations at or before the timestamp <paramref name="cutoff"/>.
     /// </summary>
     public void ReplaceIfBlocked(long cutoff)
     {

@@ -70,8 +70,9 @@ internal sealed class ReadLoopWatchdog(TimeProvider time) : IDisposable
                 continue;
             }
 
-            // Set the flag before the final check. A read loop that becomes active after this line wakes the watchdog,
-            // and one that became active earlier is seen by the check.
+            // Set the "asleep" flag first, and then check the read loops once more before sleeping. In this order no
+            // activity is missed: the check sees a loop that became active earlier, and a loop that becomes active
+            // later sees the flag and wakes the watchdog.
             Interlocked.Exchange(ref _isAsleep, 1);
             if (CheckOnce())
             {
