@@ -118,7 +118,7 @@ internal sealed class DiscoveredMemberList(Member self, IMemberProbe probe, Time
         }
         catch (Exception)
         {
-            return true; // The probe was cancelled or failed locally, which is no evidence that the member is dead.
+            return true; // Assume that the member is alive: the probe was cancelled or failed on this node.
         }
     }
 
@@ -129,7 +129,8 @@ internal sealed class DiscoveredMemberList(Member self, IMemberProbe probe, Time
 
     private void Publish()
     {
-        // A snapshot cannot be empty. This happens when this node and all other members have left.
+        // Keep the previous snapshot if no members remain, because a snapshot cannot be empty. No members remain when
+        // this node and all others have left.
         if (_members.Count == 0) return;
         var snapshot = new MembershipSnapshot(_members.Values);
         if (!snapshot.Members.SequenceEqual(Current.Members)) _published.Set(snapshot);

@@ -44,7 +44,7 @@ public sealed class MembershipSnapshot
     /// <param name="name">The member's name, which is case-sensitive.</param>
     public int IndexOf(string name)
     {
-        // Use a binary search, because this lookup runs for requests from other members and must stay fast in large
+        // Use a binary search, because requests from other members trigger this lookup, and it must stay fast in large
         // clusters.
         int low = 0;
         int high = Members.Length - 1;

@@ -66,7 +66,7 @@ public sealed class MutableMembership(IEnumerable<Member> members) : IMembership
         }
     }
 
-    // Wraps the signal in an await so that it resumes on the caller's synchronization context. Calling WaitAsync
-    // directly on the signal would always go through the thread pool.
+    // Returns a task that completes on the caller's synchronization context after the signal completes. Calling
+    // WaitAsync directly on the signal would instead run its continuation on the thread pool.
     private static async Task AwaitOnContextAsync(Task signal) => await signal;
 }

@@ -13,8 +13,8 @@ internal sealed class BatchBuilder<TTarget>(PeerItem[] items)
     private const int MaxItems = 50_000;
 
     /// <summary>
-    /// The size in bytes at which a batch is closed. The last item may exceed this size, but the batch always stays
-    /// within the message size that peers accept.
+    /// The size in bytes at which a batch is full and a new one is started. The last item added may take the batch over
+    /// this size, but never over the maximum message size that peers accept.
     /// </summary>
     private const long MaxBytes = 4 << 20;
 

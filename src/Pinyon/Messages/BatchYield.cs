@@ -2,8 +2,8 @@ namespace Pinyon.Messages;
 
 /// <summary>Lets a loop over the items of a large request yield its thread after every 256 items.</summary>
 /// <remarks>
-/// One request can have 100,000 items. Yielding frees the thread for other work, including reading the peer connection,
-/// which detects that the caller has cancelled or disconnected. The loop can then stop early.
+/// One request can have 100,000 items, and the loop may run on the thread that reads the peer connection. Yielding lets
+/// that thread read again and notice that the caller has cancelled or disconnected. The loop can then stop early.
 /// </remarks>
 internal static class BatchYield
 {

@@ -27,8 +27,9 @@ internal readonly struct Deadline
     }
 
     /// <summary>
-    /// How long the key's owner may wait on behalf of the request: <see cref="Remaining"/> minus 10 percent (at most
-    /// 100 ms). The reserve gives a "timed out" reply time to reach the caller before the deadline.
+    /// How long the node that handles the request may wait, for example for a load. This is <see cref="Remaining"/>
+    /// minus a margin of 10 percent (at most 100 ms). The margin lets a "timed out" reply reach the caller before the
+    /// deadline.
     /// </summary>
     public TimeSpan WaitTimeout
     {

@@ -1,8 +1,8 @@
 namespace Pinyon.Messages;
 
 /// <summary>
-/// The invalidation watermarks of one group. An entry whose version is at or below its watermark has been cleared and
-/// must not be returned.
+/// The invalidation watermarks of one group. A watermark is the version at which the group or a tag was last cleared.
+/// Entries with that version or a lower one count as removed and must not be returned.
 /// </summary>
 /// <param name="Group">The group's name.</param>
 /// <param name="All">The watermark for all entries of the group, or zero if there is none.</param>

@@ -9,13 +9,15 @@ internal interface IPeerHandler
     PeerHello Hello => PeerHello.Unknown;
 
     /// <summary>
-    /// This node's invalidation watermarks for each group. They are sent to each member that connects, so that the
-    /// member learns of clears that it missed.
+    /// For each group, this node's invalidation watermarks: the versions at or below which entries count as removed.
+    /// They are sent to each member that connects, so that the member can apply any clear or tag removal that it
+    /// missed.
     /// </summary>
     IEnumerable<GroupWatermarks> Watermarks => [];
 
     /// <summary>
-    /// Applies invalidation watermarks received from a connecting member, which sends them before its first request.
+    /// Applies the invalidation watermarks that a connecting member sends before its first request. Entries with
+    /// versions at or below a watermark then count as removed on this node too.
     /// </summary>
     void OnWatermarksReceived(GroupWatermarks watermarks)
     {

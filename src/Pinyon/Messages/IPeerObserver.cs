@@ -13,8 +13,9 @@ internal interface IPeerObserver
     PeerHello Hello { get; }
 
     /// <summary>
-    /// This node's invalidation watermarks for each group. They are sent to the member before the first request, so
-    /// that the member learns of clears that it missed.
+    /// For each group, this node's invalidation watermarks: the versions at or below which entries count as removed.
+    /// They are sent to the member before the first request, so that the member can apply any clear or tag removal that
+    /// it missed.
     /// </summary>
     IEnumerable<GroupWatermarks> Watermarks => [];
 

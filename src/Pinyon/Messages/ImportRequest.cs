@@ -4,8 +4,8 @@ using Pinyon.Routing;
 namespace Pinyon.Messages;
 
 /// <summary>
-/// The message with which a node asks another member which of some slots that member serves, and requests their
-/// migration (<see cref="PeerOperation.ImportSlots"/>).
+/// The message with which a node asks another member to migrate a set of hash slots to it
+/// (<see cref="PeerOperation.ImportSlots"/>). The reply lists which of those slots the member currently serves.
 /// </summary>
 /// <param name="Slots">The slots that the sender is asking about.</param>
 /// <param name="Sender">
@@ -17,15 +17,15 @@ internal readonly record struct ImportRequest(
     SlotSet Slots, string Sender = "", ulong RunId = 0, bool IsStarting = false)
 {
     /// <summary>
-    /// The rank of the sender's side of a network partition (its member count, with a tie-breaker), which decides the
-    /// side that drops its old entries. It is 0 unless the receiver was missing from the sender's member list for
-    /// longer than the tombstone lifetime.
+    /// The size of the sender's side of a past network partition: its member count, combined with a tie-breaker. The
+    /// smaller side drops its old entries, because the other side may have removed them. The value is 0 unless the two
+    /// nodes were separated for so long that the records of removals (tombstones) have expired.
     /// </summary>
     public uint PartitionRank { get; init; }
 
     /// <summary>
-    /// The requested slots that no member was serving when the sender started. Null if the sender does not know them
-    /// yet, or has already reported them.
+    /// The subset of <see cref="Slots"/> that no member was serving when the sender started. Null if the sender does
+    /// not know this subset yet, or has already reported it.
     /// </summary>
     public SlotSet? OwnerlessSlots { get; init; }
 

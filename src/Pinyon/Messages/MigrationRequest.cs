@@ -21,8 +21,9 @@ internal readonly record struct MigrationRequest(
 
     /// <summary>
     /// The number of milliseconds since the sender removed the receiver from its member list, or 0 for a normal
-    /// request. A nonzero value warns that the sender has dropped tombstones from that period in these slots of
-    /// <see cref="Group"/>, so the receiver's old entries could resurrect removed keys.
+    /// migration. A nonzero value makes this message a warning about the given slots of <see cref="Group"/>: the sender
+    /// no longer remembers which keys were removed during that time. The receiver's entries from before that time could
+    /// therefore bring removed keys back.
     /// </summary>
     public long OutageMilliseconds { get; init; }
 

@@ -8,8 +8,8 @@ namespace Pinyon.Messages;
 internal sealed record PeerEntryState(ulong Version) : PeerDetail
 {
     /// <summary>
-    /// Whether the entry has been deleted. The item's time to live is then the lifetime of the tombstone; zero means
-    /// that no tombstone is stored.
+    /// Whether the entry has been deleted. The replica then stores a tombstone (a record of the removal) for the
+    /// duration of <see cref="PeerItem.TimeToLive"/>, or no tombstone if that is zero.
     /// </summary>
     public bool IsRemoved { get; init; }
 
@@ -17,8 +17,8 @@ internal sealed record PeerEntryState(ulong Version) : PeerDetail
     public bool IsNegative { get; init; }
 
     /// <summary>
-    /// Whether a fallback node loaded the entry instead of the owner. A provisional entry can replace only another
-    /// provisional entry.
+    /// Whether the entry was loaded by a fallback node, which serves the key while its owner is unreachable. Such a
+    /// provisional entry never replaces a regular entry, only another provisional one.
     /// </summary>
     public bool IsProvisional { get; init; }
 

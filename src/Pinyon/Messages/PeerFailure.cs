@@ -22,9 +22,9 @@ internal enum PeerFailure : byte
     InvalidMessage,
 
     /// <summary>
-    /// The request was rejected because too many requests are queued for the peer, or because either node timed out
-    /// waiting for its message budget. Nothing was changed, unless the budget was needed for the reply (see
-    /// <see cref="PeerException.IsReplyFailure"/>).
+    /// The request failed because of overload. Either too many requests are queued for the peer, or one of the two
+    /// nodes timed out waiting for memory in its message budget. The request had no effect, unless
+    /// <see cref="PeerException.IsReplyFailure"/> is set.
     /// </summary>
     Busy,
 }

@@ -4,18 +4,17 @@ namespace Pinyon.Messages;
 /// The routing and timing fields that every request between members carries in addition to its items.
 /// </summary>
 /// <param name="RingChecksum">
-/// The ring checksum of the slot table that the sender used to choose the receiver. Zero in a ping, which concerns no
-/// key.
+/// A hash of the member list that the sender used to choose the receiver. Zero in a ping, which concerns no key.
 /// </param>
 /// <param name="Clock">The sender's hybrid logical clock.</param>
 /// <param name="IsFinal">
 /// Whether the receiver must serve the request without redirecting, even if its own slot table names another owner. The
-/// receiver grants no lease on such a request, and a fallback node does not check the members that precede it. For
-/// <see cref="PeerOperation.Replicate"/> the flag is stricter instead: the receiver must currently own or be importing
-/// the slot.
+/// receiver grants no lease on such a request. If the receiver is a fallback node, it does not check whether the owner
+/// and the earlier fallback nodes are really down. In <see cref="PeerOperation.Replicate"/> the flag has a different
+/// meaning: the receiver accepts an entry only if it currently owns or is importing the entry's slot.
 /// </param>
 /// <param name="NotAfter">
-/// The write deadline: the hybrid clock value after which the write must not be applied. Zero for reads.
+/// The write deadline: the receiver rejects the write if its hybrid logical clock is past this value. Zero for reads.
 /// </param>
 /// <param name="WaitMilliseconds">
 /// How many milliseconds the receiver may wait for loads before it replies with the results that it has. Zero for
@@ -25,8 +24,9 @@ internal readonly record struct PeerHeader(
     ulong RingChecksum, ulong Clock, bool IsFinal, ulong NotAfter, long WaitMilliseconds = 0)
 {
     /// <summary>
-    /// The receiver's rank in the preference list of the items' slots. Zero means that the receiver is addressed as the
-    /// owner. One means the first fallback node, and so on: the sender considers all members of lower rank to be down.
+    /// The receiver's position in the ordered list of members that can serve the items' slots. Zero addresses the
+    /// receiver as the owner. One addresses it as the first fallback node, two as the second, and so on. The sender
+    /// considers all members earlier in that list to be down.
     /// </summary>
     public int FallbackRank { get; init; }
 
@@ -36,7 +36,8 @@ internal readonly record struct PeerHeader(
     public string LeaseHolder { get; init; } = "";
 
     /// <summary>
-    /// Whether the sender requests a new read lease, or a renewal of its current one, for its near cache.
+    /// Whether the sender asks for a new read lease, or for a renewal of its current one. A read lease permits the
+    /// sender to serve the receiver's keys from its local near cache for a short time.
     /// </summary>
     public bool RequestsLease { get; init; }
 

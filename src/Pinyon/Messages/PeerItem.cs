@@ -51,9 +51,9 @@ internal readonly record struct PeerItem(
     public ImmutableArray<ReadOnlyMemory<byte>> Tags { get; init; }
 
     /// <summary>
-    /// For <see cref="PeerOperation.Replicate"/>, the entry's version and metadata at its owner. For operations that
-    /// are broadcast to all members, the version at or below which entries must be invalidated. Null for other
-    /// operations.
+    /// The version and metadata that accompany the item. In <see cref="PeerOperation.Replicate"/>, they describe the
+    /// entry as its owner stores it. In a clear or a tag removal, the version is the limit at or below which entries
+    /// are invalidated. Null for other operations.
     /// </summary>
     public PeerEntryState? State
     {
@@ -87,8 +87,8 @@ internal readonly record struct PeerItem(
     public long Length => Stream?.Length ?? Value.Length;
 
     /// <summary>
-    /// Whether the key is expected to be read frequently. In a get, the flag means that the sender wants to store the
-    /// entry in its L1 cache.
+    /// Whether the key is expected to be read frequently. In a get request, the flag means that the sender wants to
+    /// store the entry in its in-process (L1) cache.
     /// </summary>
     public bool IsHot { get; init; }
 }

@@ -36,8 +36,8 @@ internal enum PeerOperation : byte
     Explain,
 
     /// <summary>
-    /// Sent by an owner to a lease holder to invalidate the near-cache entries for the given keys, or for the whole
-    /// group if the request has no keys.
+    /// Removes the given keys from the receiver's near cache, or the whole group if the request has no keys. An owner
+    /// sends this request to the members that cache copies of its entries.
     /// </summary>
     Invalidate,
 
@@ -90,30 +90,39 @@ internal enum PeerOperation : byte
     Publish,
 
     /// <summary>
-    /// Acquires the load lease for a key, waiting for up to <see cref="PeerHeader.WaitMilliseconds"/> milliseconds. The
-    /// single item's <see cref="PeerItem.ExpectedVersion"/> is the version that the sender cannot use.
-    /// <see cref="PeerStatus.Found"/> means that a different version is now cached, and
-    /// <see cref="PeerStatus.NotFound"/> means that the sender should retry.
+    /// Acquires a key's load lease, which permits one caller in the cluster to load the key. The request waits for up
+    /// to <see cref="PeerHeader.WaitMilliseconds"/> milliseconds.
     /// </summary>
+    /// <remarks>
+    /// The single item's <see cref="PeerItem.ExpectedVersion"/> is the version of the cached entry that the sender
+    /// wants to replace. The result <see cref="PeerStatus.Found"/> means that a different version is now cached, so no
+    /// load is needed. <see cref="PeerStatus.NotFound"/> means that the sender should retry.
+    /// </remarks>
     AcquireLoadLease,
 
     /// <summary>
-    /// Renews a load lease while the sender's factory is running. The single item carries the lease token in
-    /// <see cref="PeerItem.ExpectedVersion"/>. <see cref="PeerStatus.Found"/> means that the load has exceeded its
-    /// timeout but may still store its value. <see cref="PeerStatus.NotFound"/> means that the lease is gone.
+    /// Extends the sender's load lease (its exclusive permission to load a key) while the load is still running.
     /// </summary>
+    /// <remarks>
+    /// The single item carries the lease token in <see cref="PeerItem.ExpectedVersion"/>. The result
+    /// <see cref="PeerStatus.Found"/> means that the load has exceeded its timeout but may still store its value.
+    /// <see cref="PeerStatus.NotFound"/> means that the lease is gone.
+    /// </remarks>
     RenewLoadLease,
 
     /// <summary>
-    /// Releases a load lease without storing a value. The single item carries the entry's tags, and the lease token in
-    /// <see cref="PeerItem.ExpectedVersion"/>. <see cref="PeerStatus.Found"/> means that no write or invalidation
-    /// occurred during the load.
+    /// Releases the sender's load lease (its exclusive permission to load a key) without storing a value.
     /// </summary>
+    /// <remarks>
+    /// The single item carries the entry's tags, and the lease token in <see cref="PeerItem.ExpectedVersion"/>. The
+    /// result <see cref="PeerStatus.Found"/> means that the key was neither written nor invalidated during the load.
+    /// </remarks>
     ReleaseLoadLease,
 
     /// <summary>
-    /// Stores the value that the sender has loaded, provided that its load lease is still valid. The single item
-    /// carries the lease token in <see cref="PeerItem.ExpectedVersion"/>.
+    /// Stores the value that the sender has loaded, provided that the sender still holds the key's load lease (the
+    /// exclusive permission to load the key). The single item carries the lease token in
+    /// <see cref="PeerItem.ExpectedVersion"/>.
     /// </summary>
     SetWithLoadLease,
 }

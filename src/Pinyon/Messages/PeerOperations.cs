@@ -31,8 +31,7 @@ internal static class PeerOperations
         (PeerOperation.MigrateSlots, Traits.Urgent),
         (PeerOperation.Publish, Traits.Broadcast));
 
-    // For each operation, a bit mask of the statuses that the receiver may return for an item. Operations whose replies
-    // carry values can also return Busy or NotSent.
+    // For each operation, a bit mask of the statuses that the receiver may return for an item.
     private static readonly int[] ValidStatuses = BuildStatusTable(
         (PeerOperation.Get, MaskOf(Found, Unchanged, NotFound, NotSent, Busy)),
         (PeerOperation.Load, MaskOf(Found, NotFound, LoadFailed, NotSent, Busy, TimedOut)),
@@ -122,7 +121,8 @@ internal static class PeerOperations
     private static bool CanReturn(this PeerOperation operation, PeerStatus status) =>
         (ValidStatuses[(int)operation] & (1 << (int)status)) != 0;
 
-    // Replicate is always conditional: it applies only if its version is higher than the replica's.
+    // Returns whether the write is conditional. Replicate always is, because it applies only if its version is higher
+    // than the replica's. Persist is too, because it applies only if the entry has a time to live.
     private static bool HasCondition(PeerOperation operation, in PeerItem item) => operation is PeerOperation.Replicate
         || item.When is not Condition.Always || item.Update is { Kind: PeerUpdateKind.Persist };
 
@@ -131,7 +131,8 @@ internal static class PeerOperations
         var table = new int[Enum.GetValues<PeerOperation>().Length];
         foreach ((PeerOperation operation, int statuses) in rows)
         {
-            // Every operation can return NoSuchGroup, and every operation addressed to a key's owner can return Moved.
+            // Add the statuses that the rows do not list: NoSuchGroup for every operation, and the redirect Moved for
+            // every operation that is addressed to a key's owner.
             table[(int)operation] = statuses | MaskOf(NoSuchGroup) | (operation.IsForOwner() ? MaskOf(Moved) : 0);
         }
 
@@ -177,13 +178,14 @@ internal static class PeerOperations
         Broadcast = 1 << 3,
 
         /// <summary>
-        /// The operation's replies carry values or keys, so they can be large and count against the message budget.
+        /// The operation's replies carry values or keys. They can therefore be large, and must reserve memory in the
+        /// message budget.
         /// </summary>
         HasLargeReplies = 1 << 4,
 
         /// <summary>
-        /// The operation bypasses the message budget, because requests that hold budget may be waiting for it to
-        /// complete.
+        /// The operation never waits behind ordinary requests for memory in the message budget. An ordinary request may
+        /// hold its memory while it waits for this operation, so such a wait could cause a deadlock.
         /// </summary>
         Urgent = 1 << 5,
 

@@ -31,15 +31,15 @@ internal sealed record PeerReply(
     public BudgetReservation Reservation { get; init; } = BudgetReservation.None;
 
     /// <summary>
-    /// The scheduler whose threads loaded this reply's values, or null if nothing was loaded. Set only on the node that
-    /// sends the reply. The reply completes on one of those threads, which may have more loads queued, so the transport
-    /// can coalesce several replies into one write.
+    /// The task scheduler on which this reply's values were loaded, or null if nothing was loaded. Set only on the node
+    /// that sends the reply. The transport uses the scheduler to delay the socket write until the already queued loads
+    /// have run, so that their replies are sent in the same write.
     /// </summary>
     public TaskScheduler? LoadScheduler { get; init; }
 
     /// <summary>
     /// Whether the replying member has joined the cluster, which means that it has requested its slots from the other
-    /// members. Until then the member cannot serve any slot.
+    /// members. Until then, the member cannot serve any slot, and replies with a ring checksum of zero.
     /// </summary>
     public bool HasJoined => RingChecksum != 0;
 
@@ -57,8 +57,8 @@ internal sealed record PeerReply(
     }
 
     /// <summary>
-    /// Releases the reply's message budget and closes its value stream. Call this after the reply has been sent or
-    /// discarded.
+    /// Releases the memory that the reply has reserved in the message budget, and closes its value stream. Call this
+    /// after the reply has been sent or discarded.
     /// </summary>
     public void Dispose()
     {

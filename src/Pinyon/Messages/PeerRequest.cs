@@ -13,14 +13,14 @@ internal sealed record PeerRequest(
 {
     /// <summary>
     /// The maximum number of times that one write may be rejected with <see cref="PeerStatus.DeadlineExceeded"/> before
-    /// the sender stops retrying. Each rejection advances the sender's clock and thus the next deadline, so two
-    /// attempts suffice unless a system clock is being adjusted.
+    /// the sender stops retrying. A rejection advances the sender's hybrid logical clock to the receiver's, so the
+    /// retry gets a later deadline. One retry is therefore enough unless a system clock is being adjusted.
     /// </summary>
     public const int MaxDeadlineRejections = 4;
 
     /// <summary>
-    /// How long the receiver may wait for the message budget when it builds the reply. Set by the transport that
-    /// received the request.
+    /// How long the receiver may wait for free memory in the message budget when it builds a large reply. Set by the
+    /// transport that received the request.
     /// </summary>
     public TimeSpan BudgetTimeout { get; set; }
 }

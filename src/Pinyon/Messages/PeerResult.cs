@@ -26,9 +26,10 @@ internal readonly record struct PeerResult(
     Member? Owner = null)
 {
     /// <summary>
-    /// A bit in the <see cref="Flags"/> of a <see cref="PeerStatus.Moved"/> result that redirects to a fallback node;
-    /// the lower bits hold that node's rank. The bit means that all members of lower rank are down or leaving, so the
-    /// redirected request must set <see cref="PeerHeader.IsFinal"/>.
+    /// A bit in the <see cref="Flags"/> of a redirect (<see cref="PeerStatus.Moved"/>) to a fallback node. The bit
+    /// means that the owner and all earlier fallback nodes are down or leaving. The caller must then set
+    /// <see cref="PeerHeader.IsFinal"/> on its next request, so that it is not redirected again. The lower bits of the
+    /// flags hold the <see cref="PeerHeader.FallbackRank"/> for that request.
     /// </summary>
     public const uint FinalFallbackFlag = 0x100;
 
@@ -47,7 +48,8 @@ internal readonly record struct PeerResult(
     public bool IsHot { get; init; }
 
     /// <summary>
-    /// Whether a clear has invalidated the entry, so that an L1 cache may use it only as a fail-safe value.
+    /// Whether the entry counts as expired because of a clear. An in-process (L1) cache may then return the value only
+    /// as a fail-safe, when loading a fresh value fails.
     /// </summary>
     public bool IsExpired { get; init; }
 

@@ -35,8 +35,8 @@ internal enum PeerStatus : byte
     NoSuchGroup,
 
     /// <summary>
-    /// The values of earlier items filled the reply, so the caller must request this item again. Never the status of
-    /// the first result.
+    /// The item's value was not sent, because the values of earlier items already filled the reply. The caller must
+    /// request this item again. The first result of a reply never has this status.
     /// </summary>
     NotSent,
 
@@ -53,7 +53,8 @@ internal enum PeerStatus : byte
     ConditionFailed,
 
     /// <summary>
-    /// The request timed out while waiting for the group's limit on concurrent loads, or for the message budget.
+    /// The receiver is overloaded. The request timed out while it waited to start a load (each group limits its
+    /// concurrent loads), or while it waited for memory in the message budget.
     /// </summary>
     Busy,
 
@@ -69,9 +70,9 @@ internal enum PeerStatus : byte
     Overflow,
 
     /// <summary>
-    /// The receiver is a fallback node for the key and rejected the write, either because it can reach a member that
-    /// precedes it in the preference list, or because the write depends on an existing entry that the receiver may not
-    /// have. Nothing changed.
+    /// The write was rejected by a fallback node, which serves the key only while its owner is unreachable. Either the
+    /// fallback node can still reach the owner or an earlier fallback node, or the write depends on an existing entry
+    /// that the fallback node may not have. Nothing changed.
     /// </summary>
     RejectedByFallback,
 
@@ -81,8 +82,9 @@ internal enum PeerStatus : byte
     Unchanged,
 
     /// <summary>
-    /// The sender has acquired the load lease and may load the key. <see cref="PeerResult.Version"/> is the lease
-    /// token, and <see cref="PeerResult.Flags"/> holds <c>LoadLeaseFlags</c>.
+    /// The sender has acquired the load lease, which is the exclusive permission to load the key.
+    /// <see cref="PeerResult.Version"/> is the token that identifies the lease, and <see cref="PeerResult.Flags"/>
+    /// holds <c>LoadLeaseFlags</c>.
     /// </summary>
     LoadLeaseGranted,
 }

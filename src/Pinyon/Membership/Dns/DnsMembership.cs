@@ -17,11 +17,15 @@ namespace Pinyon.Membership.Dns;
 internal sealed class DnsMembership : IJoinableMembershipProvider, IPollingMembershipProvider, IAsyncDisposable
 {
     /// <summary>
-    /// The time between DNS lookups. It is fixed because .NET does not expose the TTL of a DNS record (decision 17).
+    /// The time between DNS lookups. It is a fixed value because .NET does not expose the TTL of a DNS record.
+    /// See docs/decisions/0017-gossip-of-our-own.md.
     /// </summary>
     private static readonly TimeSpan PollInterval = TimeSpan.FromSeconds(5);
 
-    /// <summary>How long a starting node waits for a member to reply at every resolved address.</summary>
+    /// <summary>
+    /// How long a starting node waits until a member has replied at each IP address of the DNS name. After this time,
+    /// the node starts with the members that it has found.
+    /// </summary>
     private static readonly TimeSpan JoinTimeout = TimeSpan.FromSeconds(5);
 
     /// <summary>
@@ -31,8 +35,8 @@ internal sealed class DnsMembership : IJoinableMembershipProvider, IPollingMembe
     private static readonly TimeSpan MinPollInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
-    /// The number of DNS lookups after which all known addresses are probed again, because a container can take over
-    /// the address of another one.
+    /// The number of DNS lookups after which all known IP addresses are probed again for their member's name. The
+    /// probes are repeated because a new container can take over the address of an old one.
     /// </summary>
     private const int PollsPerFullProbe = 12;
 
@@ -95,7 +99,8 @@ internal sealed class DnsMembership : IJoinableMembershipProvider, IPollingMembe
         _time = timeProvider ?? TimeProvider.System;
         _start = _time.GetTimestamp();
         _logger = new NonThrowingLogger((loggerFactory ?? NullLoggerFactory.Instance).CreateLogger<DnsMembership>());
-        // The start time serves as the run ID, so in a name conflict the older node has the lower ID.
+        // Use the start time as this node's run ID. If two nodes have the same name, comparing their run IDs then shows
+        // which node started later and must stop.
         _self = self with { RunId = (ulong)_time.GetUtcNow().UtcTicks };
         _members = new DiscoveredMemberList(_self, probe, PollInterval, _time);
         _pollTask = RunAsync();
@@ -120,8 +125,9 @@ internal sealed class DnsMembership : IJoinableMembershipProvider, IPollingMembe
         }
         catch (TimeoutException)
         {
-            // End the join, so that later name conflicts are logged instead of thrown. If a conflict was detected just
-            // now, the await throws it to this caller.
+            // Mark the join as finished, so that a later name conflict is logged rather than thrown from this method.
+            // If marking fails, the join has just finished by itself; await it to throw any name conflict that it
+            // found.
             if (!_joined.TrySetResult()) await _joined.Task;
             DnsLog.JoinIncomplete(_logger, _name.Host);
         }
@@ -169,7 +175,8 @@ internal sealed class DnsMembership : IJoinableMembershipProvider, IPollingMembe
             }
 
             bool isJoining = !_joined.Task.IsCompleted && _time.GetElapsedTime(_start) < JoinTimeout;
-            // Requests for an early poll never shorten the delay below this minimum.
+            // Wait until the next regular lookup, or until an early lookup is requested. Always wait at least
+            // MinPollInterval, so that frequent requests cannot flood the DNS server.
             var minDelay = Task.Delay(MinPollInterval, _time, _disposed.Token);
             Task regularDelay = isJoining ? minDelay : Task.Delay(PollInterval, _time, _disposed.Token);
             await Task.WhenAny(regularDelay, Task.WhenAll(minDelay, _pollRequested.Task));
@@ -206,8 +213,9 @@ internal sealed class DnsMembership : IJoinableMembershipProvider, IPollingMembe
     }
 
     /// <summary>
-    /// Probes the previous addresses of a member that has replied at a new address, and removes or updates them. DNS
-    /// may still list the old addresses.
+    /// Probes the addresses at which the member <paramref name="name"/> was known before it replied at a new address.
+    /// DNS may still list these old addresses. Each one is assigned to the member that now replies there, or forgotten
+    /// if none does.
     /// </summary>
     private async Task CheckOldAddressesAsync(string name)
     {
@@ -236,7 +244,8 @@ internal sealed class DnsMembership : IJoinableMembershipProvider, IPollingMembe
             throw new NameConflictException(member);
         }
 
-        // Omit the run ID, because this provider does not detect a restart at the same address.
+        // Clear the run ID, which identifies one start of the member's process. This provider does not notice when a
+        // member restarts at the same address, so a stored run ID could become outdated.
         return member with { RunId = 0 };
     }
 }

@@ -19,8 +19,9 @@ internal sealed class FailureDetector(string self, MemberTable table, GossipOutb
     //                         ping request ──► 3 others ──► target
     //                         ack, or nack after 400 ms ◄──
     //
-    // This node's timeouts are multiplied by its local health score. A relay that sends neither an ack nor a nack
-    // suggests that the problem is on this node, and worsens the score.
+    // The three other members are the relays. A relay sends a nack if the target does not reply to it. If a relay sends
+    // neither an ack nor a nack, the problem is probably on this node. This node then raises LocalHealthMultiplier,
+    // which lengthens its probe timeouts.
 
     /// <summary>
     /// The maximum number of pending pings that this node relays for other members. Further ping requests are ignored.
@@ -38,14 +39,15 @@ internal sealed class FailureDetector(string self, MemberTable table, GossipOutb
     private Probe? _probe;
 
     /// <summary>
-    /// Lifeguard's local health multiplier for the probe timeouts, from 1 (healthy) to 8. It rises when this node
-    /// itself appears to be slow or cut off.
+    /// The factor by which this node multiplies its probe timeouts, from 1 (healthy) to 8. It rises when this node
+    /// itself appears to be slow or cut off, so that the node does not wrongly suspect other members (Lifeguard).
     /// </summary>
     public int LocalHealthMultiplier { get; private set; } = 1;
 
     /// <summary>
-    /// The time at which the next probe is due, in milliseconds, or null while a probe or a relayed ping is pending.
-    /// The time is in the past if there is no member to probe.
+    /// The time at which the next probe is due, in milliseconds. Null while this node is waiting for the reply to its
+    /// own probe, or to a ping that it sent for another member. If there is no member to probe, the time stays in the
+    /// past.
     /// </summary>
     public long? NextProbeAt => _probe is null && _relays.Count == 0 ? _nextProbeAt : null;
 
@@ -57,8 +59,8 @@ internal sealed class FailureDetector(string self, MemberTable table, GossipOutb
         LocalHealthMultiplier = Math.Clamp(LocalHealthMultiplier + delta, 1, GossipParameters.MaxLocalHealthMultiplier);
 
     /// <summary>
-    /// Inserts a new or returning member at a random position in the current probe round, unless it is already
-    /// included.
+    /// Schedules a probe of a new or returning member, by inserting it at a random position among the members that are
+    /// still to be probed in this round. Does nothing if the member is already among them.
     /// </summary>
     public void AddToRound(string name)
     {
@@ -93,7 +95,10 @@ internal sealed class FailureDetector(string self, MemberTable table, GossipOutb
         return suspect;
     }
 
-    /// <summary>Pings the subject of a ping request on behalf of the requesting member (an indirect probe).</summary>
+    /// <summary>
+    /// Handles a ping request: pings the member that the request names, on behalf of the member that could not reach it
+    /// directly.
+    /// </summary>
     public void RelayPing(GossipMessage request, long now)
     {
         if (table.Find(request.Subject)?.Member is not { } target || _relays.Count >= MaxRelays) return;
@@ -121,8 +126,8 @@ internal sealed class FailureDetector(string self, MemberTable table, GossipOutb
     }
 
     /// <summary>
-    /// Handles a failure to send a message. If the receiver is the current probe's target, starts the indirect probes
-    /// without waiting for the timeout.
+    /// Handles a failure to send a gossip message. If the receiver is the member that is being probed, asks other
+    /// members to ping it now instead of waiting for the direct ping to time out.
     /// </summary>
     public void OnSendFailed(GossipPeer to)
     {

@@ -22,8 +22,9 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
     private static readonly TimeSpan LeaveDelay = TimeSpan.FromMilliseconds(500);
 
     /// <summary>
-    /// How far an incarnation number may be ahead of this node's wall clock, in milliseconds (one day, as for entry
-    /// versions). Without a limit, a rumor with the maximum incarnation could never be refuted.
+    /// How far a rumor's incarnation number may be ahead of this node's wall clock, in milliseconds (one day).
+    /// Incarnation numbers start from the wall clock, and a member refutes a rumor by announcing a higher number.
+    /// Without this limit, a rumor with the largest possible number could never be refuted.
     /// </summary>
     private const ulong MaxIncarnationLead = 86_400_000;
 
@@ -127,8 +128,9 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
         }
         catch (TimeoutException)
         {
-            // End the join, so that later name conflicts are logged instead of thrown. If a conflict was detected just
-            // now, the await throws it to this caller.
+            // Mark the join as finished, so that a later name conflict is logged rather than thrown from this method.
+            // If marking fails, the join has just finished by itself; await it to throw any name conflict that it
+            // found.
             if (!_joined.TrySetResult()) await _joined.Task;
             if (_foreignClusterReply is { From: var other })
             {
@@ -196,9 +198,9 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
     }
 
     /// <summary>
-    /// Handles a message from a node of another cluster. A join attempt gets an empty reply, from which the sender
-    /// learns that the cluster names differ. Any other message is recorded as such a reply to this node's own join
-    /// attempt.
+    /// Handles a gossip message from a node with a different cluster name. If that node is trying to join, sends it an
+    /// empty reply, from which it learns that the names differ. Any other message is taken as such a reply to this
+    /// node's own join attempt, and is saved for the warning that is logged if the join times out.
     /// </summary>
     private void HandleForeignCluster(GossipMessage foreign)
     {
@@ -217,8 +219,9 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
     private ulong WallMilliseconds => (ulong)_time.GetUtcNow().ToUnixTimeMilliseconds();
 
     /// <summary>
-    /// The highest incarnation number that this node accepts in a rumor. It is one day ahead of the wall clock, or of
-    /// the start time plus the uptime if that is later, so that setting the wall clock back has no effect.
+    /// The highest incarnation number that this node accepts in a rumor: the current time in Unix milliseconds plus one
+    /// day. The current time is never taken to be earlier than this node's start time plus its uptime, so setting the
+    /// wall clock back does not lower the limit.
     /// </summary>
     private ulong MaxAcceptedIncarnation =>
         Math.Max(WallMilliseconds, _initialIncarnation + (ulong)Now) + MaxIncarnationLead;
@@ -252,7 +255,8 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
     }
 
     /// <summary>
-    /// Sets the timer for the next tick. Unless a tick has just run, the timer is only moved to an earlier time.
+    /// Sets the timer for the next tick of the gossip state machine. If <paramref name="isTick"/> is false, a tick is
+    /// already scheduled, and this method moves it earlier if necessary but never later.
     /// </summary>
     private void Schedule(bool isTick)
     {
@@ -304,9 +308,9 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
         }
         catch (Exception error)
         {
-            // The receiver is unreachable, and the state machine decides what follows from that. Save the most
-            // informative error for the join warning: a rejection by a node explains more than a socket error or a
-            // timeout.
+            // Save the error for the warning that is logged if joining fails, and tell the state machine that the
+            // receiver is unreachable. Overwrite a saved error only if it is a socket error or a timeout, because other
+            // errors, such as a rejected certificate, explain more.
             if (_sendFailure is null or SocketException or OperationCanceledException) _sendFailure = error;
             Step((node, now) => node.OnSendFailed(outgoing.To, now));
         }
@@ -316,7 +320,8 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
     {
         if (_nameConflict.IsCancellationRequested) return;
         var conflict = new NameConflictException(conflictingMember);
-        // Cancel the token before failing the join, because the caller of JoinAsync may check the token.
+        // Cancel the NameConflict token before making JoinAsync throw, so that the token is already cancelled when the
+        // caller handles the exception.
         _ = _nameConflict.CancelAsync();
         if (!_joined.TrySetException(conflict)) GossipLog.NameConflict(_logger, conflict.Message);
     }

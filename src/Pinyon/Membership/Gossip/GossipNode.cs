@@ -86,14 +86,15 @@ internal sealed class GossipNode
     public long ChangeCount => _table.ChangeCount;
 
     /// <summary>
-    /// Whether this node has started to announce itself. It does so once another member's table has shown that its name
-    /// is free, or if it has no other seed to contact.
+    /// Whether this node has started to tell other members that it exists. It waits until another member's member table
+    /// has shown that its name is not in use, unless it has no other node to contact.
     /// </summary>
     public bool IsAnnounced => _local.IsAnnounced;
 
     /// <summary>
-    /// Whether this node has announced itself and either knows another live member or has no other seed. Announcing is
-    /// not enough: two nodes that start at the same time exchange tables that contain neither of them.
+    /// Whether this node has joined the cluster: it has announced itself, and it either knows another live member or
+    /// has no other node to contact. Announcing alone is not enough, because two nodes that start at the same time can
+    /// both announce themselves before either has learned of the other.
     /// </summary>
     public bool HasJoined => IsAnnounced && (_isAlone || _table.LiveCount > 1);
 
@@ -170,8 +171,8 @@ internal sealed class GossipNode
 
         bool isTable = message.Kind is GossipMessageType.Push or GossipMessageType.PushPull;
 
-        // Until this node has announced itself, it accepts rumors only from a member table, because only a table shows
-        // whether its name is already in use.
+        // Apply the message's rumors, but ignore ordinary gossip until this node has announced itself. Until then, it
+        // accepts only another member's full member table, which shows whether this node's name is already in use.
         if (isTable || IsAnnounced)
         {
             foreach (Rumor rumor in message.Rumors) ReceiveRumor(rumor, isTable, message.From.Name);
@@ -183,8 +184,8 @@ internal sealed class GossipNode
     }
 
     /// <summary>
-    /// Reports that a message to <paramref name="to"/> could not be sent. If that member is being probed, the indirect
-    /// probes start immediately.
+    /// Reports that a gossip message to <paramref name="to"/> could not be sent. If that member is being probed, other
+    /// members are immediately asked to ping it.
     /// </summary>
     /// <returns>The messages to send.</returns>
     public IReadOnlyList<OutgoingGossip> OnSendFailed(GossipPeer to, long now)
@@ -199,7 +200,8 @@ internal sealed class GossipNode
     public IReadOnlyList<OutgoingGossip> Leave(long now)
     {
         AdvanceClock(now);
-        // In a name conflict, announce nothing: members would apply the leave to the other node with this name.
+        // Do not announce the leave if another node has the same name. The members would conclude that the other node
+        // has left.
         if (ConflictingMember is not null) return [];
         _local.Leave(_time);
         if (!IsAnnounced) return [];
@@ -246,16 +248,18 @@ internal sealed class GossipNode
             return;
         }
 
-        // A member table may be out of date. Ignore its dead or departed members if they are unknown here, and treat a
-        // known member that it lists as dead as only suspect.
+        // Distrust the dead and departed members in another node's member table, because the table may be out of date.
+        // Ignore such a member if this node does not know it. If this node knows it, downgrade "dead" to "suspect", so
+        // that the member can refute the claim.
         if (isTable && !rumor.Member.IsLive)
         {
             if (_table.Find(rumor.Name) is null) return;
             if (rumor.State is MemberState.Dead) rumor = rumor.WithState(MemberState.Suspect, from);
         }
 
-        // Accept a death only for a member that has been suspect here for a while; otherwise treat it as a suspicion.
-        // After a network partition, the other side may still report a live member as dead.
+        // Downgrade a report of a member's death to a suspicion, unless this node has already suspected the member for
+        // a while. After a network partition, the other side may still report a live member as dead, and the member
+        // needs time to refute that.
         if (rumor.State is MemberState.Dead && !_table.MayBeDead(rumor.Name, _time))
         {
             rumor = rumor.WithState(MemberState.Suspect, from);
@@ -268,7 +272,8 @@ internal sealed class GossipNode
     {
         bool wasLive = _table.Find(rumor.Name)?.Member.IsLive == true;
         if (!_table.Apply(rumor, _time)) return;
-        // A joining node does not spread the rumors that it receives, because the other members already know them.
+        // Pass the rumor on to other members, unless this node is still joining. A joining node receives its rumors
+        // from the cluster's member table, so the other members already know them.
         if (IsAnnounced) _rumors.Add(rumor);
         if (!wasLive && rumor.Member.IsLive) _prober.AddToRound(rumor.Name);
     }
@@ -285,8 +290,9 @@ internal sealed class GossipNode
     }
 
     /// <summary>
-    /// Requests the member table from a few dead members and from seeds that are not live members, in order to join the
-    /// cluster or heal a network partition. Schedules the next attempt with backoff.
+    /// Contacts a few seeds and dead members and requests their member tables, in order to join the cluster or heal a
+    /// network partition. Seeds that are already live members are skipped. Then schedules the next attempt, with
+    /// backoff.
     /// </summary>
     private void Reconnect()
     {
@@ -296,8 +302,9 @@ internal sealed class GossipNode
             [.. _seeds.Where(seed => !liveAddresses.Contains(seed)).Select(seed => new GossipPeer(seed))];
         GossipPeer[] dead = [.. _table.DeadMembers.Select(GossipPeer.FromMember)];
 
-        // Contact one seed and the two most recently dead members first, because they are the most likely to be on the
-        // other side of a network partition.
+        // Order the candidates, because only the first few are contacted. One seed and the two members that died most
+        // recently come first, as they are the most likely to be alive on the other side of a network partition. The
+        // rest follow in random order.
         _random.Shuffle(seeds);
         GossipPeer[] others = [.. seeds.Skip(1), .. dead.Skip(2)];
         _random.Shuffle(others);
@@ -318,12 +325,12 @@ internal sealed class GossipNode
     }
 
     /// <summary>
-    /// Requests the member table of a ping's sender if its table checksum still differs from this node's after rumors
-    /// have had time to spread.
+    /// Requests the full member table from the sender of a ping if the ping's checksum shows that the two tables
+    /// differ. The request is made only after rumors have had time to remove the difference.
     /// </summary>
     /// <remarks>
-    /// A node that knows no other member requests the table immediately. Such a node has probably restarted and is
-    /// being pinged as its previous process, so it can rejoin even if it has no reachable seed.
+    /// If this node knows no other member, it requests the table immediately. This node has then probably restarted,
+    /// and the ping was meant for its previous process. The request lets it rejoin even if no seed is reachable.
     /// </remarks>
     private void PullTableIfDiverged(GossipMessage ping)
     {
@@ -335,8 +342,9 @@ internal sealed class GossipNode
     }
 
     /// <summary>
-    /// Advances the protocol's clock to <paramref name="now"/>. A gap longer than the probe interval means that this
-    /// process was paused: it counts as a single tick, and worsens the local health score.
+    /// Advances the protocol's clock by the time since the previous call. If more than one probe interval has passed,
+    /// this process must have been paused. The clock then advances by only one tick, so that the pause does not make
+    /// other members time out, and this node lengthens its probe timeouts.
     /// </summary>
     private void AdvanceClock(long now)
     {

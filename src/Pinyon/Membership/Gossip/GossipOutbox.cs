@@ -11,12 +11,16 @@ namespace Pinyon.Membership.Gossip;
 internal sealed class GossipOutbox(GossipPeer self, MemberTable table, RumorQueue rumors)
 {
     /// <summary>
-    /// The byte budget for the rumors in one message, enough for more than a hundred. With this budget, 1,000 members
-    /// that start at once discover each other in 6 s; with the 1.2 KB of a UDP datagram they would need 24 s.
+    /// The maximum total size of the rumors in one gossip message, in bytes, which is enough for more than a hundred
+    /// rumors. With this size, 1,000 members that start at once discover each other in 6 s; with the 1.2 KB of a UDP
+    /// datagram they would need 24 s.
     /// </summary>
     private const int MaxRumorBytes = 8 << 10;
 
-    /// <summary>The maximum size of the rumors in one message of a member table transfer, in bytes.</summary>
+    /// <summary>
+    /// The maximum total size of the rumors in one message when the whole member table is sent, in bytes. A larger
+    /// table is split into several messages.
+    /// </summary>
     private const int MaxTableChunkBytes = 32 << 10;
 
     private List<OutgoingGossip> _messages = [];
@@ -33,8 +37,8 @@ internal sealed class GossipOutbox(GossipPeer self, MemberTable table, RumorQueu
     public void Send(
         GossipPeer to, GossipMessageType kind, uint sequence = 0, string subject = "", bool useNewConnection = false)
     {
-        // If the receiver is considered suspect, dead or departed, put that rumor first so that the receiver can refute
-        // it (Lifeguard's buddy system).
+        // If this node considers the receiver suspect, dead or departed, always include the rumor that says so. The
+        // receiver then learns of the rumor and can refute it (Lifeguard's buddy system).
         List<Rumor> piggybacked = table.Find(to.Name) is { State: not MemberState.Alive } aboutReceiver
             ? [aboutReceiver]
             : [];

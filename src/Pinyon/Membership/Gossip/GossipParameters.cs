@@ -38,13 +38,14 @@ internal static class GossipParameters
     public const int IndirectProbes = 3;
 
     /// <summary>
-    /// Scales the minimum suspicion timeout, which is this value × max(1, log10 n) × <see cref="ProbeInterval"/> in a
-    /// cluster of n members.
+    /// The factor that determines the minimum time for which a member stays suspect before it is declared dead. In a
+    /// cluster of n members, that time is this value × max(1, log10 n) × <see cref="ProbeInterval"/>.
     /// </summary>
     public const int SuspicionMultiplier = 4;
 
     /// <summary>
-    /// The factor by which the suspicion timeout exceeds its minimum while only one member suspects the target.
+    /// The factor by which the time until a suspect member is declared dead is lengthened while only one member
+    /// suspects it. The time shrinks to its minimum as other members confirm the suspicion.
     /// </summary>
     public const int MaxSuspicionTimeoutMultiplier = 6;
 
@@ -77,8 +78,9 @@ internal static class GossipParameters
     public const long JoinRetryInterval = 500;
 
     /// <summary>
-    /// How long a starting node waits for other members after its only seed turned out to be itself, in milliseconds.
-    /// The seed may be a DNS name that also resolves to other members.
+    /// How long a starting node keeps waiting for other members after it has received its own join request through its
+    /// only seed address, in milliseconds. It waits because the seed may be a DNS name that also resolves to other
+    /// members.
     /// </summary>
     public const long SelfSeedTimeout = 1_000;
 
@@ -98,8 +100,8 @@ internal static class GossipParameters
     public const int ReconnectFanout = 5;
 
     /// <summary>
-    /// How long after the last membership change two members' tables may differ before they are exchanged in full, in
-    /// milliseconds. Every ping compares the tables' checksums.
+    /// How long a node waits after a membership change before it requests the full member table of a peer whose table
+    /// differs, in milliseconds. The delay gives rumors time to spread the change.
     /// </summary>
     public const long PushPullDelay = 3_000;
 

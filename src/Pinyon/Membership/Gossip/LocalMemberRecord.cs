@@ -53,7 +53,10 @@ internal sealed class LocalMemberRecord(Rumor self, MemberTable table, RumorQueu
         Update(Rumor, now);
     }
 
-    /// <summary>Marks this node as left, and spreads that if the node has been announced.</summary>
+    /// <summary>
+    /// Marks this node as having left the cluster. If other members have been told about this node, queues a rumor that
+    /// tells them about the leave.
+    /// </summary>
     public void Leave(long now) => Update(Rumor.WithState(MemberState.Left), now);
 
     /// <summary>
@@ -66,8 +69,9 @@ internal sealed class LocalMemberRecord(Rumor self, MemberTable table, RumorQueu
         bool isThisProcess = rumor.Member.RunId == Rumor.Member.RunId;
         if (!isThisProcess && rumor.Member.IsLive && rumor.Member.Address != Rumor.Member.Address)
         {
-            // Check for a name conflict unless this node is announced and its entry supersedes the rumor. In that case
-            // the other node receives this node's entry, and stops by itself.
+            // The rumor describes another live node with this node's name. Record it, so that Tick pings that node to
+            // confirm the conflict. Skip this if this node is announced and its own entry takes precedence over the
+            // rumor: the other node will then receive that entry and stop by itself.
             if (!IsAnnounced || rumor.Supersedes(Rumor)) _possibleConflict ??= rumor;
             return false;
         }
@@ -79,8 +83,8 @@ internal sealed class LocalMemberRecord(Rumor self, MemberTable table, RumorQueu
     }
 
     /// <summary>
-    /// Pings the other node that appears to have this node's name, if any. After three unanswered pings, this node
-    /// claims the name.
+    /// Pings the other node that appears to have this node's name, if there is one. After three unanswered pings, this
+    /// node assumes that the other node is gone, and announces itself under the name.
     /// </summary>
     public void Tick(long now)
     {

@@ -54,8 +54,8 @@ internal sealed class MemberTable
     public Rumor? Find(string name) => _entries.GetValueOrDefault(name)?.Rumor;
 
     /// <summary>
-    /// Stores a rumor if it supersedes the known state of its member, or counts it as a confirmation if it repeats a
-    /// suspicion.
+    /// Stores a rumor if it supersedes the known state of its member. If the rumor instead repeats a known suspicion,
+    /// counts its accuser as a confirmation, which shortens the time until the member is declared dead.
     /// </summary>
     /// <returns>True if the rumor contained new information and should be spread to other members.</returns>
     public bool Apply(Rumor rumor, long now)
@@ -86,8 +86,9 @@ internal sealed class MemberTable
     }
 
     /// <summary>
-    /// Returns true if a report of the member's death is plausible: the member is unknown or not live, or has been
-    /// suspect for at least one probe interval and so has had time to refute.
+    /// Returns whether a report of the member's death should be believed. It is believed if the member is unknown, dead
+    /// or departed, or if the member has been suspect for at least one probe interval and so has had time to refute the
+    /// suspicion.
     /// </summary>
     public bool MayBeDead(string name, long now)
     {
@@ -122,7 +123,8 @@ internal sealed class MemberTable
         List<Member> picked = [];
         for (int i = 0; i < _live.Count && picked.Count < count; i++)
         {
-            // A partial Fisher-Yates shuffle, which stops when enough members have been chosen.
+            // Move a random remaining member to position i. This is a Fisher-Yates shuffle that stops when enough
+            // members have been chosen.
             Swap(i, random.Next(i, _live.Count));
             Member member = _live[i].Rumor.Member;
             if (!except.Contains(member.Name)) picked.Add(member);

@@ -24,9 +24,9 @@ internal sealed class RumorQueue(MemberTable table)
     }
 
     /// <summary>
-    /// Adds the least-sent rumors to <paramref name="rumors"/> until the budget of <paramref name="byteBudget"/> is
-    /// used up, and counts their transmission. Discards rumors that are superseded or have reached the retransmission
-    /// limit.
+    /// Adds queued rumors to the outgoing list <paramref name="rumors"/>, least often sent first, until their total
+    /// size reaches <paramref name="byteBudget"/> bytes. Each added rumor counts as sent once more. Rumors that are
+    /// outdated or have been sent often enough are discarded.
     /// </summary>
     public void FillMessage(List<Rumor> rumors, int byteBudget)
     {
@@ -53,8 +53,8 @@ internal sealed class RumorQueue(MemberTable table)
 
     private bool IsCurrent(Rumor rumor) => table.Find(rumor.Name)?.IsEquivalentTo(rumor) == true;
 
-    // Removes superseded rumors from all queues. Without this, they would accumulate while new rumors fill every
-    // message.
+    // Removes outdated rumors from all queues. FillMessage discards them only when it reaches them, so they would
+    // accumulate as long as newer rumors fill every message.
     private void RemoveSuperseded()
     {
         for (int sendCount = 0; sendCount < _queuesBySendCount.Count; sendCount++)

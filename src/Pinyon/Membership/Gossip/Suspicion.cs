@@ -5,7 +5,7 @@ namespace Pinyon.Membership.Gossip;
 /// more members confirm the suspicion.
 /// </summary>
 /// <remarks>
-/// An unhealthy node suspects healthy members, but no other member confirms that. The timeout with one accuser is
+/// A suspicion that no other member confirms may be the fault of an unhealthy accuser. The timeout with one accuser is
 /// therefore six times as long as with three (Lifeguard, "Suspicion").
 /// </remarks>
 internal sealed class Suspicion
@@ -24,7 +24,8 @@ internal sealed class Suspicion
         _accusers = new HashSet<string>(StringComparer.Ordinal) { accuser };
         _startedAt = now;
         _expectedConfirmations = GossipParameters.SuspicionMultiplier - 2;
-        // The cluster is too small to provide that many confirmations, so expect none.
+        // Expect no confirmations if the cluster has too few members to provide them. The suspect and the first accuser
+        // cannot confirm, so they are subtracted.
         if (memberCount - 2 < _expectedConfirmations) _expectedConfirmations = 0;
         _minTimeout = GossipParameters.SuspicionMultiplier * Math.Max(1, Math.Log10(memberCount))
             * GossipParameters.ProbeInterval;

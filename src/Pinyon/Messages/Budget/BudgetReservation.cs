@@ -29,8 +29,9 @@ internal sealed class BudgetReservation : IDisposable
     public long StalledSince { get; set; }
 
     /// <summary>
-    /// Marks the transfer as stalled until the other side reads or sends more bytes. If the stall lasts too long while
-    /// other messages wait for the budget, the budget aborts the transfer.
+    /// Records that the message's transfer is waiting for the other side to read or send more bytes. If this stall
+    /// lasts too long while other messages are waiting for memory, the <see cref="MessageBudget"/> aborts the transfer
+    /// to free the reserved bytes.
     /// </summary>
     /// <param name="abort">Starts aborting the transfer. Called at most once, on any thread.</param>
     public void MarkStalled(Action abort)
@@ -38,7 +39,7 @@ internal sealed class BudgetReservation : IDisposable
         if (_budget is null) return;
         Volatile.Write(ref _abort, abort);
         _budget.AddStalled(this);
-        if (Interlocked.Read(ref _bytes) == 0) MarkProgressing(); // The reservation was disposed concurrently.
+        if (Interlocked.Read(ref _bytes) == 0) MarkProgressing(); // Undo the mark if Dispose ran concurrently.
     }
 
     /// <summary>Marks the transfer as making progress again, so that the budget does not abort it as stalled.</summary>

@@ -15,14 +15,19 @@ internal readonly record struct BudgetStatistics
     /// <summary>The highest value that <see cref="Bytes"/> has reached.</summary>
     public long PeakBytes { get; init; }
 
-    /// <summary>The number of messages that are currently waiting for the budget.</summary>
+    /// <summary>
+    /// The number of large messages that are currently waiting for free memory in the message budget.
+    /// </summary>
     public long Waiting { get; init; }
 
-    /// <summary>The total number of messages that have had to wait for the budget.</summary>
+    /// <summary>
+    /// The total number of large messages that have had to wait for free memory in the message budget.
+    /// </summary>
     public long Waited { get; init; }
 
     /// <summary>
-    /// The total number of messages that timed out waiting for the budget. Their requests failed as busy.
+    /// The total number of large messages that timed out waiting for free memory in the message budget. Their requests
+    /// failed as busy.
     /// </summary>
     public long Rejected { get; init; }
 }

@@ -11,22 +11,25 @@ namespace Pinyon.Messages.Budget;
 internal sealed class MessageBudget(long capacity, TimeProvider time)
 {
     /// <summary>
-    /// Messages up to this length in bytes do not count against the budget. The limits on requests and connections
-    /// already bound their number, and they should not wait behind large messages.
+    /// The length in bytes up to which a message needs no reservation in the message budget. Small messages should not
+    /// wait behind large ones, and the limits on requests and connections already bound their total memory.
     /// </summary>
     public const int MaxUncountedBytes = 64 << 10;
 
     /// <summary>The upper bound for wait timeouts, because timers do not accept arbitrarily long durations.</summary>
     private static readonly TimeSpan MaxTimeout = TimeSpan.FromDays(1);
 
-    /// <summary>How long a transfer may stall before it is aborted to free the budget for waiting messages.</summary>
+    /// <summary>
+    /// How long a transfer may make no progress before it is aborted, if other messages are waiting for the memory that
+    /// it has reserved.
+    /// </summary>
     public static readonly TimeSpan StallTimeout = TimeSpan.FromSeconds(1);
 
     private static readonly TimeSpan CheckInterval = TimeSpan.FromMilliseconds(100);
 
-    // The stalled transfers, oldest first. A periodic check aborts one of them for each waiting message. Clients that
-    // deliberately stop reading therefore delay others only briefly, and slow clients are tolerated as long as the
-    // budget has free bytes.
+    // The transfers that are waiting for the other side to read or send, oldest first. A periodic check aborts one of
+    // them for each message that is waiting for memory. A client that deliberately stops reading therefore delays
+    // others only briefly, while a slow client is tolerated as long as no message is waiting.
     private readonly LinkedList<BudgetReservation> _stalled = [];
     private readonly Lock _lock = new();
     private readonly BudgetQueue _queue = new(capacity);
@@ -136,7 +139,8 @@ internal sealed class MessageBudget(long capacity, TimeProvider time)
         Task admitted;
         lock (_lock)
         {
-            // Try to admit the waiter immediately, because bytes may have been released since the first attempt.
+            // Queue the waiter and immediately try to admit it. Bytes may have been released since the caller's failed
+            // attempt to reserve them, and no later release might come to wake the waiter.
             _queue.Enqueue(waiter);
             _waited++;
             AdmitLocked();

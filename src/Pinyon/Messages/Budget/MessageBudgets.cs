@@ -45,30 +45,32 @@ internal sealed class MessageBudgets
     public static MessageBudgets Unbounded { get; } = new(long.MaxValue, TimeProvider.System);
 
     /// <summary>
-    /// The budget for this node's outgoing requests, held from before a request is encoded until it has been sent.
+    /// The memory budget for this node's large outgoing requests. A request reserves its bytes before it is encoded,
+    /// and releases them when it has been sent.
     /// </summary>
     public MessageBudget RequestsSent { get; }
 
     /// <summary>
-    /// The budget for requests from other members, held from when a request's length is known until the request has
-    /// been executed.
+    /// The memory budget for large requests from other members. A request reserves its bytes as soon as its length is
+    /// known, and releases them when it has been executed.
     /// </summary>
     public MessageBudget RequestsReceived { get; }
 
     /// <summary>
-    /// The budget for replies to other members, held from before the values are copied until the reply has been sent.
+    /// The memory budget for large replies to other members. A reply reserves its bytes before the values are copied
+    /// into it, and releases them when it has been sent.
     /// </summary>
     public MessageBudget RepliesSent { get; }
 
     /// <summary>
-    /// The budget for replies from other members, held from when a reply's length is known until the reply is passed to
-    /// the caller.
+    /// The memory budget for large replies from other members. A reply reserves its bytes as soon as its length is
+    /// known, and releases them when it is passed to the caller.
     /// </summary>
     public MessageBudget RepliesReceived { get; }
 
     /// <summary>
-    /// The budget for reassembling large values from other members in memory, held until the value is returned to the
-    /// local caller.
+    /// The memory budget for assembling a large value from the chunks that another member sends. The value's bytes stay
+    /// reserved until the value is returned to the local caller.
     /// </summary>
     public MessageBudget Reassembly { get; }
 

@@ -18,8 +18,8 @@ internal static class GossipCodec
     // newer versions can append fields.
 
     /// <summary>
-    /// The maximum size of a received gossip message, in bytes. Messages that this node sends are at most slightly more
-    /// than half of this size.
+    /// The maximum size of a received gossip message, in bytes. It is about twice the size of the largest message that
+    /// this node sends.
     /// </summary>
     public const int MaxLength = 64 << 10;
 

@@ -31,8 +31,9 @@ internal ref struct GossipReader(ReadOnlySpan<byte> bytes)
         ReadBytes(sizeof(ulong)) is { IsEmpty: false } value ? BinaryPrimitives.ReadUInt64LittleEndian(value) : default;
 
     /// <summary>
-    /// Reads a length-prefixed UTF-8 string. Invalid UTF-8 marks the message as malformed, because the replacement
-    /// characters could triple the string's size when it is forwarded.
+    /// Reads a length-prefixed UTF-8 string. Invalid UTF-8 marks the message as malformed. Otherwise each invalid byte
+    /// would become a three-byte replacement character, which could triple the string's size when this node forwards
+    /// it.
     /// </summary>
     public string ReadString()
     {

@@ -3,8 +3,9 @@ namespace Pinyon.Membership.Gossip.Messages;
 /// <summary>A claim about the state of one member (alive, suspect, dead or left) that is spread by gossip.</summary>
 /// <param name="member">The member, with the state that the rumor claims for it.</param>
 /// <param name="incarnation">
-/// The member's incarnation number, which orders the rumors about it. Only the member itself increases it, to refute a
-/// rumor. A process starts with its wall clock in milliseconds, so that it supersedes its earlier processes.
+/// The member's incarnation number. Of two rumors about a member, the one with the higher number wins. Only the member
+/// itself increases the number, to refute a rumor. The number starts at the wall clock in milliseconds, so that a
+/// restarted member supersedes the rumors about its earlier process.
 /// </param>
 /// <param name="accuser">For a suspect member, the name of the member that could not reach it. Empty otherwise.</param>
 internal sealed class Rumor(Member member, ulong incarnation, string accuser = "")
