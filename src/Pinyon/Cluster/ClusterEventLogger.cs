@@ -15,7 +15,8 @@ internal sealed class ClusterEventLogger(NodeContext node) : ILinkObserver, IVie
         if (link.IsLeaving || node.IsLeaving) return;
         string name = link.Member.Name;
         string address = link.Member.Address.ToString();
-        // Connection errors start with the member's name and address, which the log line already contains.
+        // Strip the member's name and address from the start of the error message, because the log line already
+        // contains them.
         string prefix = $"{name} ({address}) ";
         string description = reason.Message.StartsWith(prefix, StringComparison.Ordinal)
             ? reason.Message[prefix.Length..]
@@ -27,7 +28,8 @@ internal sealed class ClusterEventLogger(NodeContext node) : ILinkObserver, IVie
     {
         if (!node.Logger.IsEnabled(LogLevel.Information)) return;
 
-        // A restarted member is logged as joined. Departures are compared by name, so it is not also logged as gone.
+        // Find the members that joined by comparing whole member records, and those that left by comparing only names.
+        // A restarted member is then logged as joined, but not also as having left.
         string joined = FormatNames(GetOtherMembers(after).Except(GetOtherMembers(before)));
         string left = FormatNames(
             GetOtherMembers(before).ExceptBy(GetOtherMembers(after).Select(NameOf), NameOf, StringComparer.Ordinal));

@@ -66,8 +66,8 @@ internal sealed class ClusterView
     public SlotStates States { get; }
 
     /// <summary>
-    /// Delays serving another member's slot until membership has had time to converge. Null if the member list is
-    /// static.
+    /// The delay before this node serves redirected requests for slots that it does not own, which gives a pending
+    /// membership change time to arrive. Null if the member list is static.
     /// </summary>
     public ConvergenceDelay? ConvergenceDelay { get; init; }
 
@@ -103,8 +103,8 @@ internal sealed class ClusterView
     public bool IsServing(int slot) => States.IsServing(slot);
 
     /// <summary>
-    /// Returns true if this node's entries for the slot may be incomplete or stale, because this node is not the slot's
-    /// current owner or because the assigned owner is unreachable.
+    /// Returns true if this node only stands in for the slot's owner, so that its entries may be incomplete or stale.
+    /// That is the case if this node is not the slot's current owner, or if the assigned owner is unreachable.
     /// </summary>
     public bool IsServingAsFallback(int slot) => !IsServing(slot) || GetOwnerLink(slot) is { State: LinkState.Down };
 
@@ -173,8 +173,8 @@ internal sealed class ClusterView
             currentOwner = owner;
         }
 
-        // If the slot is assigned to this node and its current owner is unreachable, this node is about to take the
-        // slot over.
+        // Choose this node if the slot is assigned to it and the member that still serves the slot is unreachable. This
+        // node is about to take the slot over.
         bool isTakingOver = IsAssignedOwner(slot) && currentOwner is { State: LinkState.Down };
         link = isTakingOver ? null : currentOwner;
         if (link is not { State: LinkState.Down }) return 0;
@@ -298,8 +298,9 @@ internal sealed class ClusterView
     /// </summary>
     public SlotSet GetSlotsReplicatedTo(MemberLink link, int count)
     {
-        // The member is a replication target if it is among the first `count` ranks. This node is skipped in the
-        // preference list, so where this node is among those ranks, the member at rank `count` is a target too.
+        // Writes are replicated to the first `count` members of a slot's preference list other than this node. So take
+        // the slots in which the member is among the first `count`. Add the slots in which it comes directly after
+        // those and this node is one of them.
         int member = _links.IndexOf(link);
         SlotSet stored = SlotSet.Empty;
         SlotSet own = SlotSet.Empty;
@@ -322,11 +323,12 @@ internal sealed class ClusterView
     }
 
     /// <summary>
-    /// Returns the read lease under which the sender of a request may add the results to its near cache.
+    /// Returns the read lease that this node grants to the sender of a request. The lease permits the sender to keep
+    /// the results in its near cache.
     /// </summary>
     /// <returns>
-    /// The lease, or null if the sender is unknown or has a different ring checksum, or if the request was redirected
-    /// or addresses this node as a fallback node.
+    /// The lease, or null if the sender must not cache the results: it is unknown or has a different member list, or
+    /// the request was redirected or addresses this node as a fallback node.
     /// </returns>
     public GrantedLease? FindReadLease(PeerHeader header)
     {
@@ -350,10 +352,10 @@ internal sealed class ClusterView
 
     /// <summary>Computes this node's slot states for the next view, after a membership change.</summary>
     /// <remarks>
-    /// This node may have been the fallback node for a slot whose owner is unreachable, and so has the slot's only
-    /// remaining entries. If a reachable member precedes this node in the new preference list, this node serves the
-    /// slot until it has migrated those entries to that member. If this node becomes the assigned owner instead, the
-    /// slot is marked as partly imported, so that the same applies at the next change.
+    /// A slot for which this node has been the fallback node needs special handling, because this node may have its
+    /// only remaining entries. If the new preference list puts a reachable member before this node, this node serves
+    /// the slot until it has migrated the entries to that member. If the slot is now assigned to this node, it is
+    /// marked as partly imported, so that its entries are also migrated if it is reassigned again.
     /// </remarks>
     /// <param name="slots">The slot table of the next view.</param>
     /// <param name="self">This node's index in the next slot table, or a negative number if it owns no slots.</param>
@@ -391,9 +393,9 @@ internal sealed class ClusterView
         return rank < Members.Length && Slots.MemberAt(slot, rank) == _selfIndex;
     }
 
-    // Builds the `moved` reply that redirects a caller. A caller that has already tried another member is sent to the
-    // fallback node if this node sees the owner as down. The caller may have a different member list, and could not
-    // find that fallback node by itself.
+    // Builds the `moved` reply that tells a caller which member to ask instead. A first request is sent to the slot's
+    // current owner. If the caller has already tried another member and this node sees the owner as down, the reply
+    // names the fallback node, because a caller with a different member list could not find that node by itself.
     private PeerResult CreateRedirect(int slot, in PeerHeader header)
     {
         if (header is { FallbackRank: 0, IsFinal: false })
@@ -408,14 +410,16 @@ internal sealed class ClusterView
         }
 
         int rank = ChooseTarget(slot, out MemberLink? link);
-        // The caller failed over from an unreachable member. That may be the member named here, so ping it.
+        // If the caller came here because it could not reach a member, ping the member to which it is now being
+        // redirected. It may be the same member, and this node may not have noticed its failure yet.
         if (header.FallbackRank > 0) _ = link?.ProbeAsync();
         Member next = link?.Member ?? (rank > 0 ? Self : GetCurrentOwner(slot));
         return new PeerResult(PeerStatus.Moved, Flags: (uint)rank, Owner: next);
     }
 
-    // Returns the rank of the later fallback node to which this node, a leaving fallback node, has migrated the slot.
-    // That member has the newer writes. Returns 0 if there was no such migration.
+    // A fallback node that leaves the cluster migrates its slots to a member further down each slot's preference list.
+    // If this node has done that for the slot, returns that member's position in the list, so that requests can be
+    // redirected to it. Otherwise returns 0.
     private int GetSuccessorFallbackRank(int slot, in PeerHeader header)
     {
         if (header.FallbackRank == 0 || States[slot] is not SlotState.Migrated) return 0;
@@ -434,9 +438,10 @@ internal sealed class ClusterView
     private bool AcceptsAsFallback(int slot, in PeerHeader header) =>
         IsFallbackNode(slot, header.FallbackRank) && GetSuccessorFallbackRank(slot, header) == 0;
 
-    // Returns true if a request that was already redirected once is served here although the slot is remote. It is not
-    // served while a leaving member may be migrating the slot, because that member redirects callers to this node
-    // before its last writes have arrived. Nor is it served before membership has had time to converge.
+    // Returns true if this node serves a request for another member's slot because the request has already been
+    // redirected once. There are two exceptions. A leaving member may be migrating the slot here, in which case its
+    // last writes may not have arrived yet. Or this node is still waiting briefly for a membership change that it may
+    // not have seen yet (see ConvergenceDelay).
     private bool AcceptsAsLastHop(int slot, in PeerHeader header)
     {
         if (!header.IsFinal || States[slot] is not SlotState.Remote) return false;

@@ -19,13 +19,14 @@ internal sealed class ConvergenceDelay(MonotonicTime time, TimeSpan requestTimeo
     // 2. The member lists differ permanently. No member serves the slot, so the request would fail forever unless this
     //    node serves it.
     //
-    // Only waiting distinguishes the two. Each slot table has its own delay, so in the first case the view change ends
-    // the delay early.
+    // This node cannot tell the two apart, so it waits briefly before it serves such requests. In the first case, the
+    // new member list arrives during the wait, and replaces this delay together with the slot table.
 
     private const long MaxDelayMilliseconds = 1000;
 
     /// <summary>
-    /// The number of milliseconds without a redirected request after which the next one starts a new delay.
+    /// If no redirected request has arrived for this many milliseconds, the next one starts the convergence delay
+    /// again.
     /// </summary>
     private const long ResetAfterMilliseconds = 10_000;
 

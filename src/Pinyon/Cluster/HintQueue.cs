@@ -12,12 +12,12 @@ namespace Pinyon.Cluster;
 internal sealed class HintQueue(MemberLink replica, TimeProvider time)
 {
     // A write is acknowledged even if a replica is unreachable or has a different view. That replica is then stale: if
-    // it became the owner, it would serve the overwritten value. This queue therefore sends the key's current state
-    // until the replica accepts it. It continues even if this node has since migrated the slot, possibly to that same
-    // member.
+    // it became the owner, it would serve the overwritten value. This queue therefore keeps sending the key's current
+    // state until the replica accepts it, even if this node no longer owns the key.
     //
     // The queue stores keys, not values, and only the latest write of each key. It holds at most 65,536 keys or 8 MB of
-    // keys. Further hints are dropped, and those keys stay stale until ReplicaResync has resynced the member.
+    // keys. Further writes are not queued, and those keys stay stale until ReplicaResync has sent the member all
+    // entries again.
 
     private const int MaxQueuedKeys = 65_536;
     private const int MaxKeysPerBatch = 512;
@@ -45,8 +45,8 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
     private HintQueue? _successor;
 
     /// <summary>
-    /// A counter that increases whenever the member needs another resync, because a hint was dropped or slots were
-    /// scheduled for resync. A resync is complete only if the counter did not change while it ran.
+    /// A counter that increases whenever the member needs another resync (a transfer of all entries of some slots), for
+    /// example because this queue overflowed. A resync is complete only if the counter did not change while it ran.
     /// </summary>
     public long ResyncGeneration
     {
@@ -57,8 +57,8 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
     }
 
     /// <summary>
-    /// The slots that must be resynced to the member, either because a fallback write did not fit in this queue, or
-    /// because the member restarted and needs the replicas stored on this node.
+    /// The slots whose entries must all be sent to the member. Either a write that this node accepted on the member's
+    /// behalf did not fit in this queue, or the member has restarted and needs the replicas that this node stores.
     /// </summary>
     public SlotSet ResyncSlots
     {
@@ -69,8 +69,8 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
     }
 
     /// <summary>
-    /// The slots and the lowest version of the fallback writes that still have to reach their slots' current owner.
-    /// This node must retain those entries until all hints and resyncs have been delivered.
+    /// The slots and the lowest version of the writes that this node accepted as a fallback node and must still deliver
+    /// to their owner. This node must not discard those entries until they have been delivered.
     /// </summary>
     public (SlotSet Slots, ulong Since) PendingForOwner
     {
@@ -83,10 +83,13 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
         }
     }
 
-    /// <summary>Whether no hints are queued or being sent.</summary>
+    /// <summary>Whether no missed writes (hints) are queued for the member or being sent to it.</summary>
     public bool IsEmpty => !_isSending;
 
-    /// <summary>Whether the member has caught up: no hints are queued and no slots are waiting for a resync.</summary>
+    /// <summary>
+    /// Whether the member has received everything that it missed: no single writes (hints) are queued, and no whole
+    /// slots are waiting to be sent (resync).
+    /// </summary>
     public bool IsCaughtUp => IsEmpty && ResyncSlots.IsEmpty;
 
     /// <summary>Whether the queue has reached one sixteenth of its capacity, in keys or in bytes.</summary>
@@ -99,7 +102,7 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
     }
 
     /// <summary>
-    /// Whether the member failed to accept some hints of the latest batch. If so, the queue may never drain.
+    /// Whether the member failed to accept some writes of the latest batch. If so, the queue may never become empty.
     /// </summary>
     public bool LastBatchFailed
     {
@@ -110,8 +113,8 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
     }
 
     /// <summary>
-    /// Queues hints for the member and starts sending them. If the queue has been closed, the hints are rerouted
-    /// instead.
+    /// Queues writes that the member has missed, and starts sending them. If the queue has been closed, the writes are
+    /// passed on as <see cref="Close"/> describes.
     /// </summary>
     public void Add(IReplicationSource source, IReadOnlyList<ReplicaWrite> writes)
     {
@@ -133,15 +136,16 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
     }
 
     /// <summary>
-    /// Schedules a resync that sends the member one group's entries in <paramref name="slots"/>, limited to versions of
-    /// at least <paramref name="minVersion"/>.
+    /// Schedules a resync, which sends the member all of one group's entries in <paramref name="slots"/> that have a
+    /// version of at least <paramref name="minVersion"/>.
     /// </summary>
     public void ScheduleResync(IReplicationSource source, SlotSet slots, ulong minVersion)
     {
         if (slots.IsEmpty) return;
         lock (_lock)
         {
-            _resyncGeneration++; // Prevents a resync that is already running from marking these slots as done.
+            // Increment the generation, so that a resync that is already running does not mark these slots as done.
+            _resyncGeneration++;
             _resyncSlots.UnionWith(slots.Slots());
             _slotsForOwner.UnionWith(slots.Slots());
             _resyncMinVersions[source] =
@@ -177,11 +181,13 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
     }
 
     /// <summary>
-    /// Closes the queue because the member has left or restarted, and reroutes the pending hints and resyncs.
+    /// Closes the queue because the member has left or restarted, and passes on the writes and whole slots that are
+    /// still waiting to be sent to it.
     /// </summary>
     /// <param name="successor">
-    /// The hint queue of the member's new process, which receives all pending and future hints. If null, fallback
-    /// writes are redirected to their slots' new owners, and other hints are dropped.
+    /// If the member has restarted, the queue for its new process, which takes over everything. If null, the data that
+    /// this node stored on the member's behalf goes to the slots' new owners, and the writes that the member missed
+    /// only as a replica are dropped.
     /// </param>
     public void Close(HintQueue? successor = null)
     {
@@ -228,9 +234,11 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
 
     private async Task SendAllAsync()
     {
-        // This background loop must not become part of the trace of the request that started it.
+        // Clear the current activity, so that this background loop does not become part of the trace of the request
+        // that started it.
         Activity.Current = null;
-        await Task.Yield(); // Leave the caller's stack, because the caller may hold a key's lock.
+        // Yield, so that the loop does not run synchronously in the caller, which may hold a key's lock.
+        await Task.Yield();
         while (DequeueBatch(out IReplicationSource? source) is { Count: > 0 } writes)
         {
             IReadOnlyList<ReplicaWrite> undelivered = writes;
@@ -240,14 +248,15 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
             }
             catch (Exception)
             {
-                // After any failure, the whole batch is queued again below.
+                // Ignore the failure: `undelivered` still holds the whole batch, which is queued again below.
             }
 
             lock (_lock)
             {
                 _lastBatchFailed = undelivered.Count > 0;
                 _sending = (null, []);
-                if (_isClosed) continue; // Closing the queue has already rerouted this batch.
+                // Do not queue the batch again if the queue is closed, because Close has already passed it on.
+                if (_isClosed) continue;
                 foreach (ReplicaWrite write in undelivered) AddLocked(source!, write);
             }
 

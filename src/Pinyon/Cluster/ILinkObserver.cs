@@ -17,16 +17,16 @@ internal interface ILinkObserver
     void OnLinkDown(MemberLink link, PeerException reason);
 
     /// <summary>
-    /// Called when a member needs a resync, because it missed writes that its hint queue cannot deliver, for example
-    /// after the queue overflowed.
+    /// Called when a member must be sent all entries of some slots (a resync), because it missed writes that cannot be
+    /// delivered individually, for example after its hint queue overflowed.
     /// </summary>
     void OnResyncNeeded(MemberLink link)
     {
     }
 
     /// <summary>
-    /// Called when a member that was unreachable has received all of its hints and has then stayed reachable for a few
-    /// seconds.
+    /// Called when a member that was unreachable has received all the writes that it missed, and has then stayed
+    /// reachable for a few seconds.
     /// </summary>
     void OnMemberRecovered(MemberLink link)
     {

@@ -9,8 +9,8 @@ namespace Pinyon.Cluster;
 internal interface IReplicationSource
 {
     /// <summary>
-    /// Replicates the entries of <paramref name="writes"/> to a member. Does not throw; writes that fail are queued as
-    /// hints.
+    /// Replicates the entries of <paramref name="writes"/> to a member. Does not throw; writes that fail are added to
+    /// the member's <see cref="HintQueue"/> to be retried.
     /// </summary>
     Task SendAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes);
 
@@ -19,14 +19,14 @@ internal interface IReplicationSource
     Task<IReadOnlyList<ReplicaWrite>> SendHintsAsync(MemberLink replica, IReadOnlyList<ReplicaWrite> writes);
 
     /// <summary>
-    /// Queues fallback writes for the owners that their slots have now, because the member for which they were queued
-    /// has left the cluster.
+    /// Queues writes for the current owners of their keys. This node accepted the writes on behalf of an unreachable
+    /// owner, which has since left the cluster.
     /// </summary>
     void Redirect(IReadOnlyList<ReplicaWrite> writes);
 
     /// <summary>
-    /// Schedules a resync of <paramref name="slots"/> to the owners that they have now, because the member that was due
-    /// to receive the resync has left the cluster. Only entries with a version of at least
+    /// Schedules sending the entries in <paramref name="slots"/> to the slots' current owners, because the member that
+    /// was due to receive them has left the cluster. Only entries with a version of at least
     /// <paramref name="minVersion"/> are sent.
     /// </summary>
     void Redirect(SlotSet slots, ulong minVersion);

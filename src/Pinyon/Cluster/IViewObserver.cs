@@ -28,8 +28,8 @@ internal interface IViewObserver
     }
 
     /// <summary>
-    /// Called when the entries that this node stored earlier as a fallback for a member have become stale. That happens
-    /// when the member has recovered, and when it goes down again after having been reachable. Runs on the thread that
+    /// Called when the entries that this node stored on behalf of a member during an outage of that member have become
+    /// stale. That happens when the member has recovered, and when a new outage begins. Runs on the thread that
     /// detected the change, and must not block or throw.
     /// </summary>
     void OnFallbackEntriesStale(ClusterView view, MemberLink link)

@@ -17,8 +17,8 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
     private static readonly TimeSpan PingTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// How long a returning member must stay reachable before the entries that fallback nodes stored for it are
-    /// considered stale.
+    /// How long a member must stay reachable after an outage before fallback nodes discard the entries that they stored
+    /// on its behalf.
     /// </summary>
     public static readonly TimeSpan RecoveryDelay = TimeSpan.FromSeconds(3);
 
@@ -44,8 +44,8 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
         }
     }
 
-    // Waits for the ping in flight and, if it succeeds, pings again. The member may have answered the first ping just
-    // before the failure that the caller is investigating, so only a failure of that ping is conclusive.
+    // Waits for the ping in flight and, if it succeeds, pings again. Its success is not enough, because that ping
+    // started before the caller asked, and the member may have failed since answering it.
     private async Task<bool> ProbeAgainAsync(Task<bool> previousPing)
     {
         bool isReachable = await previousPing;
@@ -61,12 +61,13 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
     }
 
     /// <summary>
-    /// Pings the member with exponential backoff until it is reachable again. Then waits until it has received all
-    /// hints and <see cref="RecoveryDelay"/> has passed, and reports it as recovered.
+    /// Pings the member with exponential backoff until it is reachable again. Then waits until it has received the
+    /// writes that it missed and <see cref="RecoveryDelay"/> has passed, and reports it as recovered.
     /// </summary>
     public async Task ProbeUntilRecoveredAsync()
     {
-        // These background pings must not become part of the trace of the request that triggered them.
+        // Clear the current activity, so that these background pings do not become part of the trace of the request
+        // that triggered them.
         Activity.Current = null;
         int generation = Interlocked.Increment(ref _generation);
         for (TimeSpan interval = MinInterval;
@@ -88,7 +89,8 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
 
     private async Task<bool> PingAsync()
     {
-        await Task.Yield(); // Leave the caller's stack, because the caller may be the connection that has just closed.
+        // Yield, so that the ping does not run synchronously in the caller, which may be a connection that is closing.
+        await Task.Yield();
         return !link.IsClosed && await link.PingAsync(PingTimeout);
     }
 }

@@ -61,7 +61,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         }
         catch
         {
-            _isClosed = true; // Mark the link as closed so that its read lease record can be removed.
+            // Mark the link as closed, because ReadLeaseGrantor removes a member's lease record only after that.
+            _isClosed = true;
             throw;
         }
     }
@@ -88,18 +89,21 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// </summary>
     public HintQueue Hints { get; }
 
-    /// <summary>The run ID in the member's latest import request, or 0 if the member has not sent one.</summary>
+    /// <summary>
+    /// The run ID (which identifies one start of a process) that the member sent when it last asked this node for its
+    /// slots, or 0 if it has never asked.
+    /// </summary>
     public ulong RunId { get; set; }
 
     /// <summary>
-    /// The set of ownerless slots (<see cref="ImportRequest.OwnerlessSlots"/>) that this node last reported to the
-    /// member, or null if none was reported.
+    /// The slots that no member was serving, as this node last reported them to the member in
+    /// <see cref="ImportRequest.OwnerlessSlots"/>, or null if none were reported.
     /// </summary>
     public SlotSet? ReportedOwnerlessSlots { get; set; }
 
     /// <summary>
-    /// The number of times that the member has restarted without leaving gracefully, as detected from its import
-    /// requests.
+    /// The number of times that the member has restarted without leaving gracefully. This node detects a restart when
+    /// the member asks for its slots again.
     /// </summary>
     public int RestartCount { get; set; }
 
@@ -110,8 +114,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     public bool IsLeaving { get; set; }
 
     /// <summary>
-    /// Whether the member has just joined and has not requested its slots yet. If so, its first import request
-    /// indicates a join rather than a restart that lost data.
+    /// Whether the member has just joined and has not asked for its slots yet. If so, its first request for slots must
+    /// not be mistaken for a restart in which it lost its data.
     /// </summary>
     public bool IsJoining { get; set; }
 
@@ -135,8 +139,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         State is LinkState.Down && Volatile.Read(ref _lastFailure) is { IsConnectionRefused: true };
 
     /// <summary>
-    /// The highest version that this node has written as a fallback for the member, and that the member may not have
-    /// received yet. Reset to 0 when the member has recovered.
+    /// The highest version among the writes that this node accepted on the member's behalf while the member was
+    /// unreachable. Reset to 0 when the member has recovered and has received them.
     /// </summary>
     public ulong LastFallbackVersion => Volatile.Read(ref _lastFallbackVersion);
 
@@ -154,8 +158,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         Member.Name == member.Name && Member.Address == member.Address && Member.RunId == member.RunId;
 
     /// <summary>
-    /// Returns the ring checksum from the member's latest reply and resets it. Returns 0 if no reply has arrived since
-    /// the previous call.
+    /// Returns the ring checksum (the hash of the member list) from the member's latest reply, and resets it. Returns 0
+    /// if no reply has arrived since the previous call.
     /// </summary>
     public ulong TakeRingChecksum() => Interlocked.Exchange(ref _lastRingChecksum, 0);
 
@@ -208,7 +212,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     }
 
     /// <summary>
-    /// Sends a ping (an empty lease renewal) to the member, and marks the member as down if the ping fails.
+    /// Pings the member, and marks it as down if the ping fails. A ping is a read lease renewal request that asks for
+    /// no lease.
     /// </summary>
     /// <returns>
     /// True if the member replied, even with an error. False if it is unreachable or has not joined the cluster yet.
@@ -228,18 +233,21 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
             }
             catch (PeerException exception)
             {
-                // A member replies to pings without delay, so a timeout here, unlike that of a normal request, means
-                // that the member is unresponsive.
-                CountFailedCalls(-1); // Undo the error count, because pings are not counted as calls.
+                // Treat the member as reachable unless the ping could not be delivered or timed out. A timeout counts
+                // as a failure here, because a member answers pings immediately.
+                // Undo the error that OnFailure counted, because pings are not included in the call statistics.
+                CountFailedCalls(-1);
                 if (exception.Failure is not (PeerFailure.Unreachable or PeerFailure.TimedOut)) return true;
 
-                // If the timeout fired much too late, this process was paused, and the reply may be waiting unread.
+                // Retry the ping if its timeout fired much later than scheduled. In that case this process was paused,
+                // and the member may have replied in time.
                 bool wasPaused = exception.Failure is PeerFailure.TimedOut
                     && _node.TimeProvider.GetElapsedTime(sentAt) > timeout + timeout / 2;
                 if ((IsBrokenConnection(exception) || wasPaused) && attempt < MaxPingAttempts) continue;
 
-                // Do not mark a removed member as down only because its connection broke. It may still be running and
-                // migrate a write that it has applied, so that write must not be retried elsewhere.
+                // Mark the member as down, unless it has left the cluster and only its connection broke. Such a member
+                // may still be running, and may pass a write that it has applied to the new owner. Marking it as down
+                // would let the caller retry that write, so that it is applied twice.
                 if (!IsBrokenConnection(exception) || !_isClosed) MarkDown(exception);
                 return false;
             }
@@ -258,7 +266,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         }
         catch (Exception exception) when (exception is PeerException or ObjectDisposedException)
         {
-            // The member is still unreachable, and the request was only best-effort.
+            // Ignore the failure, because the request was only best-effort.
         }
     }
 
@@ -279,9 +287,9 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     }
 
     /// <summary>
-    /// Copies the reachability and join state from the link that this link replaces after the member restarted. If the
-    /// previous process was down, the member stays down until the new process has joined, so that no request waits for
-    /// it.
+    /// Copies the reachability and join state from the link to the member's previous process, after the member has
+    /// restarted. If that process was down, the member stays marked as down until the new process has joined, so that
+    /// no request waits for it.
     /// </summary>
     /// <param name="previous">The link to the member's previous process.</param>
     public void InheritState(MemberLink previous)
@@ -303,14 +311,17 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     private static bool IsBrokenConnection(PeerException exception) =>
         exception is { Failure: PeerFailure.Unreachable, IsUnresponsive: false, IsConnectionRefused: false };
 
-    /// <summary>Records the version of a write that this node accepted as a fallback for the member.</summary>
+    /// <summary>
+    /// Records the version of a write that this node accepted on the member's behalf while the member was unreachable.
+    /// </summary>
     public void RecordFallbackWrite(ulong version) => Atomic.Raise(ref _lastFallbackVersion, version);
 
     /// <inheritdoc cref="ILinkObserver.OnResyncNeeded"/>
     public void NotifyResyncNeeded() => _observer.OnResyncNeeded(this);
 
     /// <summary>
-    /// Records that the member is reachable again and has received all fallback writes, and notifies the observer.
+    /// Records that the member is reachable again and has received all writes that this node accepted on its behalf,
+    /// and notifies the observer.
     /// </summary>
     public void MarkRecovered()
     {
@@ -319,11 +330,12 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     }
 
     /// <summary>
-    /// Stops new work on the link because the member has left or restarted: grants no more read leases, reroutes the
-    /// queued hints, and drops the replication queue. The connections stay open until <see cref="Close"/>.
+    /// Stops new work on the link because the member has left or restarted: grants it no more read leases, and closes
+    /// its hint queue and replication queue. The connections stay open until <see cref="Close"/>.
     /// </summary>
     /// <param name="successor">
-    /// The link to the member's new process, which inherits the hints, or null if there is none.
+    /// The link to the member's new process, which takes over the undelivered writes (hints), or null if the member has
+    /// left.
     /// </param>
     public Task RetireAsync(MemberLink? successor = null)
     {
@@ -379,9 +391,9 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         }
     }
 
-    // Handles a reply from a process that has not joined the cluster yet. If the link was open, the member has
-    // restarted and has no data, so it is marked as down. A new member keeps its state, because the previous owners
-    // still serve its slots and requests are redirected to them.
+    // Handles a reply from a process that has not joined the cluster yet. If the member was reachable before, it has
+    // restarted and lost its data, so mark it as down. Do not mark a new member as down: it redirects requests to the
+    // previous owners, which still serve its slots.
     private void OnNotJoinedReply()
     {
         if (State is LinkState.Open) MarkDown(CreateNotJoinedException());

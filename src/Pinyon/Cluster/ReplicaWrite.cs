@@ -18,8 +18,8 @@ internal readonly record struct ReplicaWrite(CacheKey Key, ulong Version, bool I
     public bool IsFallbackWrite { get; init; }
 
     /// <summary>
-    /// Whether this is a fallback write that must reach the slot's current owner. If the slot migrates, the write is
-    /// redirected until an owner accepts it.
+    /// Whether this node accepted the write on behalf of an unreachable owner, and must deliver it to whichever member
+    /// owns the slot now. If the slot migrates before the delivery, the write is sent to the new owner.
     /// </summary>
     public bool IsForCurrentOwner { get; init; }
 

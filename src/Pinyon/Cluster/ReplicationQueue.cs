@@ -8,8 +8,8 @@ namespace Pinyon.Cluster;
 /// <param name="replica">The link to the member that stores the replicas.</param>
 internal sealed class ReplicationQueue(MemberLink replica)
 {
-    // One call is in flight at a time. Each call carries the consecutive queued keys of one group. The queue stores
-    // only keys, and values are read when they are sent. A slow replica therefore costs at most the memory of one call
+    // The queue sends one batch at a time, and each batch has consecutive queued keys of one group. The queue stores
+    // only keys, and values are read when they are sent. A slow replica therefore costs at most the memory of one batch
     // plus 65,536 keys or 8 MB of keys.
 
     private const int MaxQueuedKeys = 65_536;
@@ -30,7 +30,8 @@ internal sealed class ReplicationQueue(MemberLink replica)
     private bool _isSending;
 
     /// <summary>
-    /// Queues entries for replication and starts sending them. Entries that do not fit are queued as hints instead.
+    /// Queues entries for replication and starts sending them. Entries that do not fit are added to the member's
+    /// <see cref="HintQueue"/> instead.
     /// </summary>
     public void Add(IReplicationSource source, IReadOnlyList<ReplicaWrite> writes)
     {
@@ -72,7 +73,8 @@ internal sealed class ReplicationQueue(MemberLink replica)
 
     private async Task SendAllAsync()
     {
-        // This background loop must not become part of the trace of the request that started it.
+        // Clear the current activity, so that this background loop does not become part of the trace of the request
+        // that started it.
         Activity.Current = null;
         while (DequeueBatch(out IReplicationSource? source) is { Count: > 0 } writes)
         {
@@ -82,7 +84,8 @@ internal sealed class ReplicationQueue(MemberLink replica)
             }
             catch (Exception)
             {
-                // After any failure, queue the batch as hints so that this loop continues and the queue can be closed.
+                // Pass the failed batch to the hint queue, which retries it. The exception must not end this loop,
+                // because CloseAsync waits for the loop to finish normally.
                 source!.QueueHints(replica, writes);
             }
         }

@@ -12,9 +12,9 @@ namespace Pinyon.Cluster;
 /// slot states change.
 /// </summary>
 /// <remarks>
-/// A request keeps using the view with which it started, and writes are synchronized with view changes by
-/// <see cref="WriteBarrier"/>. If a membership snapshot omits this node, the node is assigned no slots and forwards all
-/// requests. If a snapshot has no member that can own slots, the previous view stays in effect.
+/// A request keeps using the view with which it started, and <see cref="WriteBarrier"/> makes a view change wait for
+/// the writes in progress. If the member list omits this node, the node is assigned no slots and sends all requests to
+/// other members. If the list has no member that can own slots, the previous view stays in effect.
 /// </remarks>
 internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
 {
@@ -30,8 +30,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     //    or is answered with `moved`.
     // 5. Notify the observers that the view has changed. Groups detach the in-flight loads of those slots, and
     //    invalidate the entries that this node no longer stores.
-    // 6. If slots were lost, renumber the read leases. Near-cache entries from this node become invalid with the next
-    //    reply, or when their lease expires.
+    // 6. If slots were lost, give the read leases new numbers. Other members then drop their near-cache copies of this
+    //    node's entries when they get the next reply, or when their lease expires.
     // 7. Retire the links of departed members. They are closed once no request that uses the old view can still be
     //    running.
     //
@@ -41,8 +41,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     private static readonly TimeSpan RetryDelay = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// The upper limit on how long to wait for requests that use an old view. The request timeout can be days, and
-    /// without a limit the links of departed members would accumulate.
+    /// The maximum time for which the connections to a departed member stay open for requests in progress. The request
+    /// timeout can be days, and waiting that long would let such connections accumulate.
     /// </summary>
     private static readonly TimeSpan MaxOldViewTimeout = TimeSpan.FromMinutes(1);
 
@@ -188,7 +188,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     void ILinkObserver.OnLinkDown(MemberLink link, PeerException reason)
     {
         Interlocked.Increment(ref _changeCount);
-        // Fallback entries left from an earlier outage of this member, if any, are stale now.
+        // Discard any entries that this node stored on the member's behalf during an earlier outage. The member has
+        // been reachable since then, so they are stale. OnMemberRecovered is called only because it discards them.
         ((ILinkObserver)this).OnMemberRecovered(link);
         _linkObserver.OnLinkDown(link, reason);
         NotifyLinkChanged(link);
@@ -233,12 +234,12 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         {
             try
             {
-                // A null sequence or snapshot violates the membership provider's contract, and is handled like an
-                // exception from the provider.
+                // Throw if the membership provider returns a null sequence or a null snapshot, so that this is handled
+                // like any other failure of the provider.
                 await foreach (MembershipSnapshot? snapshot in _membership.WatchAsync(_disposed.Token)
                     ?? throw CreateNullResultException())
                 {
-                    // The membership provider may ignore the cancellation token.
+                    // Check for disposal here, because the membership provider may ignore the cancellation token.
                     if (_disposed.IsCancellationRequested) return;
                     if (snapshot is null) throw CreateNullResultException();
                     await RefreshAsync();
@@ -286,8 +287,9 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         await PublishAsync(before, PrepareView(snapshot, localMember, before));
     }
 
-    // Pings the members that the membership provider suspects. A replica preserves its entries during failover only if
-    // its own link has marked the owner as down, and there may have been no request that would detect that.
+    // Pings the members that the membership provider suspects of having failed, so that this node marks them as down
+    // even if it sends them no requests. When a failed owner is removed, this node preserves its replicas of that
+    // owner's entries only if it has marked the owner as down.
     private void PingSuspects(MembershipSnapshot snapshot)
     {
         foreach (Member suspect in snapshot.Members.Where(member => member.State is MemberState.Suspect))
@@ -323,7 +325,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// </summary>
     private ClusterView PrepareView(MembershipSnapshot snapshot, Member self, ClusterView? before)
     {
-        // If no member can own slots, this node owns all of them, regardless of its weight.
+        // If the member list has no member that can own slots, make this node the only owner, even if its weight is 0.
         MembershipSnapshot owners = snapshot.SlotOwners
             ?? new MembershipSnapshot([new Member(self.Name, $"{self.Address}") { RunId = self.RunId }]);
         List<MemberLink> createdLinks = [];
@@ -349,7 +351,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         }
         catch
         {
-            // The view was not published, so close its new links. The next attempt creates its own.
+            // Close the links that were created for this view, because the view will not be published. The next attempt
+            // creates new links.
             createdLinks.ForEach(link => link.Close());
             throw;
         }
@@ -379,11 +382,12 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     private async ValueTask PublishAsync(ClusterView before, ClusterView after)
     {
         MemberLink[] departed = [.. before.Links.Except(after.Links)];
-        // Do this before publishing, so that broadcasts never skip a departed member that still serves slots.
+        // Add the departed members to the retired links before publishing the view that omits them. Clears and tag
+        // removals go to both sets of links, so they never miss a departed member that still serves slots.
         lock (_retiredLinksLock) _retiredLinks.AddRange(departed);
         Volatile.Write(ref _current, after);
-        // This is also the full fence that SlotWriteBarrier needs between publishing the view and reading the write
-        // counts.
+        // Count the view change. The interlocked increment is also the memory fence that SlotWriteBarrier requires
+        // between publishing the view above and counting the writes in progress below.
         Interlocked.Increment(ref _changeCount);
         SlotSet lostSlots = before.ServedSlots - after.ServedSlots;
         await WriteBarrier.DrainAsync(lostSlots);
@@ -403,10 +407,9 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         foreach (MemberLink link in departed) _ = RetireAsync(link);
     }
 
-    // Retires the link to a departed member, and closes it later. The link stays open for the request timeout, because
-    // requests that use an old view may still be in flight. It also stays open while the member still serves slots, so
-    // that broadcasts reach the member. If a member leaves repeatedly, only its newest link is retained for that
-    // purpose.
+    // Stops new work on the link to a departed member, and closes the link later. The link stays open for the request
+    // timeout, because requests that started before the member left may still use it. The member's newest link also
+    // stays open while the member still serves slots, so that clears and tag removals reach it.
     private async Task RetireAsync(MemberLink link)
     {
         Task retirement = link.RetireAsync(Current.FindLink(link.Member.Name));

@@ -46,8 +46,8 @@ internal sealed class AtomicUpdater(
     {
         while (true)
         {
-            // 1. Read the current entry. An append or set-range on a large value takes a separate path that does not
-            //    copy it.
+            // 1. Read the current entry. An append or set-range on a large value is instead applied completely by
+            //    TryUpdateLargeValue, which avoids copying the value.
             if (TryUpdateLargeValue(item, notAfter) is { } changed) return changed;
             if (!TryLookup(item, out EntryLookupResult lookup, out EntryMetadata metadata))
             {
@@ -61,7 +61,8 @@ internal sealed class AtomicUpdater(
                 item, old, writer.MaxValueBytes, out ReadOnlyMemory<byte> value);
             if (failure is { } status) return new PeerResult(status, Version: lookup.VisibleVersion);
 
-            // 3. Assign a version above the current one, and reject the update if that version is past the deadline.
+            // 3. Assign a version above the current one. Versions are timestamps, so reject the update if the new
+            //    version is later than the write's deadline.
             WriteOptions options = WriteRules.CompareAndSet(lookup.Version, clock.Next(lookup.Version));
             if (options.Version > notAfter)
             {
@@ -200,8 +201,8 @@ internal sealed class AtomicUpdater(
         }, uncommitted).Status;
     }
 
-    // Writes the modified value with the entry's existing flags, tags and expiration. A loaded entry becomes an
-    // ordinary written entry: it is no longer refreshed, and loses its stale-if-error period.
+    // Writes the modified value with the entry's existing flags, tags and expiration. If a loader created the entry, it
+    // now counts as written by a caller: it is no longer reloaded in the background, nor served after it has expired.
     private WriteStatus WriteChanged(
         in CacheKey key,
         in EntryLookupResult lookup,
@@ -229,8 +230,8 @@ internal sealed class AtomicUpdater(
         };
         if (metadata.RefreshAt == 0) return writer.Expire(item.Key, newOptions).Status;
 
-        // A loaded entry stores its refresh and expiration times in its prefix, so the whole entry must be rewritten.
-        // The refresh stays scheduled only if it is due before the new expiration time.
+        // Rewrite the whole entry, because an entry that is scheduled for a background refresh stores its refresh and
+        // expiration times in front of its value. Keep the refresh only if it is due before the new expiration time.
         byte[]? stored = reader.ReadStored(item.Key, out EntryInfo info);
         if (stored is null || info.Version != lookup.Version) return WriteStatus.ConditionFailed;
         bool keepsRefresh = expiresAt == 0 || metadata.RefreshAt < expiresAt;

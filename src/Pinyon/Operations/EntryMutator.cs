@@ -43,7 +43,7 @@ internal sealed class EntryMutator(
         };
 
     /// <summary>
-    /// Returns the entry prefix for a value that a caller writes, which contains only the item's tags.
+    /// Returns the metadata that is stored in front of a value that a caller writes. It contains only the item's tags.
     /// </summary>
     public static EntryPrefix CreatePrefix(in PeerItem item) =>
         new() { Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags) };
@@ -57,8 +57,8 @@ internal sealed class EntryMutator(
             WriteResult result = Write(item, new WriteOptions(version, When: Condition.IfNewer), received);
             if (result.Status is not WriteStatus.ConditionFailed) return ToResult(result.Status, version);
 
-            // The stored entry has a higher version. Retry with a version above it, so that the acknowledged write
-            // wins.
+            // The write was refused because the stored entry has a higher version. Retry with a version above that one,
+            // because a set must replace the existing entry.
             conflictingVersion = result.CurrentVersion;
             version = clock.Next(conflictingVersion);
         }
@@ -66,8 +66,9 @@ internal sealed class EntryMutator(
         return WriteRules.DeadlineExceeded(version);
     }
 
-    // Stores a value that was loaded under a load lease. The entry's version is the lease token, issued when the load
-    // started, so the value cannot override a later write or invalidation.
+    // Stores a value that a caller computed while it held the key's load lease (the exclusive right to load the key).
+    // The value gets the version that was issued with the lease, before the load started. It is therefore rejected if
+    // the key has been written or invalidated since.
     private PeerResult SetWithLease(in PeerItem item, UncommittedEntry? received)
     {
         if (reader.IsSuperseded(item.ExpectedVersion, CreatePrefix(item).Tags))

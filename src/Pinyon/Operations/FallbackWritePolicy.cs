@@ -20,18 +20,19 @@ internal static class FallbackWritePolicy
     // Conditional writes and updates are always refused, because the fallback node may not have the current entry.
     //
     // A fallback node that is leaving would lose the writes that it accepts, so it redirects them to the next fallback
-    // node, if there is one. That request is final, because the earlier members are already known to be down.
+    // node, if there is one. That node accepts them without pinging the earlier members again.
 
     /// <summary>
-    /// Pings the members that precede this node in the preference lists of the request's slots, except those known to
-    /// be down, and waits for the results.
+    /// Pings the owners and earlier fallback nodes of the request's slots, to find out whether they are really
+    /// unreachable, and waits for the results. Members that are already marked as down are skipped.
     /// </summary>
     public static async ValueTask ProbePredecessorsAsync(ClusterView view, PeerRequest request)
     {
         HashSet<MemberLink> toProbe = GetLivePredecessors(view, request);
 
-        // If this node has no open link yet, ping all members to synchronize its clock. A node that has just started
-        // could otherwise assign a version below the entry's current version.
+        // If this node is not in contact with any member yet, ping them all, because their replies advance its hybrid
+        // logical clock. A node that has just started could otherwise give the write a lower version than the entry
+        // has.
         if (!view.Links.Any(static link => link.State is LinkState.Open))
         {
             toProbe.UnionWith(view.Links.Where(static link => link.State is not LinkState.Down));
@@ -41,18 +42,22 @@ internal static class FallbackWritePolicy
     }
 
     /// <summary>
-    /// Starts pinging the members that precede this node in the preference lists of a fallback load, without waiting.
-    /// If this node detected the owner's failure only seconds later, it would invalidate the entries that it had loaded
-    /// until then (see <see cref="IViewObserver.OnFallbackEntriesStale"/>).
+    /// Starts pinging the owners and earlier fallback nodes of the keys that this node is about to load as a fallback
+    /// node. Does not wait for the results.
     /// </summary>
+    /// <remarks>
+    /// When this node marks a member as down, it discards the entries that it stored for that member earlier (see
+    /// <see cref="IViewObserver.OnFallbackEntriesStale"/>). Detecting the failure now keeps the new entries from being
+    /// discarded too.
+    /// </remarks>
     public static void StartProbingPredecessors(ClusterView view, PeerRequest request)
     {
         foreach (MemberLink link in GetLivePredecessors(view, request)) _ = link.ProbeAsync();
     }
 
     /// <summary>
-    /// Returns whether this node must refuse a fallback write, because the write is conditional or an update, or
-    /// because a member earlier in the preference list is not down.
+    /// Returns whether this node must refuse a write that was sent to it as a fallback node. It refuses conditional
+    /// writes and atomic updates, and any write while the owner or an earlier fallback node is not down.
     /// </summary>
     /// <param name="view">The current cluster view.</param>
     /// <param name="request">The write request.</param>

@@ -34,12 +34,14 @@ internal sealed class GroupInvalidator(
     NodeContext node)
     : IViewObserver, IWatermarkSource
 {
-    // Always raise the watermark before detaching loads. If a load completes between the two steps, the watermark then
-    // invalidates the entry that the load stores.
+    // Every invalidation first raises the watermark, and then detaches the loads in progress, which stops them from
+    // storing their results. If a load completes between the two steps, the raised watermark invalidates its entry. In
+    // the opposite order, a load that started between the steps would not be detached.
 
     /// <summary>
-    /// The slots that this node has migrated away, each set with this node's clock value at that time. Entries with a
-    /// higher version were written later, as a fallback for the new owner, and may not have reached that owner yet.
+    /// The sets of slots that this node has migrated away, each with the version that was current at that time. Only
+    /// entries up to that version may be discarded. This node accepted any later entries as a fallback node, and the
+    /// new owner may not have received them yet.
     /// </summary>
     private readonly List<(SlotSet Slots, ulong Version)> _migratedSlots = [];
 
@@ -52,8 +54,8 @@ internal sealed class GroupInvalidator(
     private readonly Lock _invalidationLock = new();
 
     /// <summary>
-    /// The slots and the version whose invalidation is postponed until the pending hints for those slots have been
-    /// delivered.
+    /// The slots whose entries must still be invalidated, and the version up to which. The invalidation is postponed
+    /// because some of those entries are queued for delivery to their owner (as hints).
     /// </summary>
     private (SlotSet Slots, ulong Version) _postponed = (SlotSet.Empty, 0);
 
@@ -68,8 +70,9 @@ internal sealed class GroupInvalidator(
     {
         get
         {
-            // A lite member may have little memory and merge tag watermarks early. Do not share its merged watermark,
-            // which would invalidate unrelated entries on other members.
+            // On a lite member (weight 0), report 0 instead of the watermark that covers all tagged entries. A node
+            // raises that watermark when it runs out of memory for individual tags, which may happen early on a lite
+            // member. Sharing it would invalidate entries with unrelated tags on the other members.
             ulong all = watermarks.Group;
             ulong otherTags = node.Self is { Weight: 0 } ? 0 : watermarks.OtherTags;
             KeyValuePair<ulong, ulong>[] tags = watermarks.ToArray();
@@ -84,8 +87,8 @@ internal sealed class GroupInvalidator(
     }
 
     /// <summary>
-    /// Clears the group or removes a tag on this node by raising the matching watermark, and detaches all loads in
-    /// progress.
+    /// Clears the group or removes a tag on this node, by raising the group's or the tag's invalidation watermark.
+    /// Loads that are in progress will not store their results.
     /// </summary>
     /// <param name="item">The tag to remove, as the item's key. An item without a key clears the whole group.</param>
     /// <param name="notAfter">
@@ -98,8 +101,9 @@ internal sealed class GroupInvalidator(
 
         if (item.State is { } highest)
         {
-            // In the second round of the broadcast, adopt the highest watermark of all members and advance the clock
-            // past it. Ignore a watermark that is more than a day ahead of this node's clock.
+            // This is the second round of the broadcast, which carries the highest watermark of all members. Use that
+            // watermark, and advance the clock past it so that new writes are not invalidated. Ignore it if it is more
+            // than a day ahead of this node's clock.
             node.Clock.Observe(highest.Version);
             ulong credible = CredibleOrZero(highest.Version);
             if (credible > 0) node.Clock.Next(credible);
@@ -113,13 +117,14 @@ internal sealed class GroupInvalidator(
     }
 
     /// <summary>
-    /// Applies watermarks from another member that this node has missed. They take effect after the near-cache entries
-    /// on other members have been invalidated.
+    /// Starts applying the clears and tag removals that this node has missed, which another member reported as
+    /// invalidation watermarks. They take effect once other members have dropped their near-cache copies of this node's
+    /// entries.
     /// </summary>
     void IWatermarkSource.Raise(GroupWatermarks missed) => _ = RaiseAsync(missed);
 
-    // Invalidates near caches before raising the watermarks, as a write does. Otherwise this node could reload a key
-    // while other members still serve the cleared value from their near caches.
+    // Applies the invalidation watermarks that this node has missed. Other members' near caches are invalidated first,
+    // as in a write. Otherwise this node could reload a key while other members still serve the cleared value.
     private async Task RaiseAsync(GroupWatermarks missed)
     {
         ulong all = CredibleOrZero(missed.All);
@@ -134,12 +139,14 @@ internal sealed class GroupInvalidator(
         flights?.DetachAll();
     }
 
-    // Before a new view is published, invalidates leftover entries in the slots that this node gains, so that they
-    // cannot reappear among the entries that it imports. These entries are not leftovers and are retained:
-    // * entries and loads from serving as the fallback for an unreachable owner;
+    // Invalidates old entries that this node still has in the slots that the new view gives it, so that they cannot
+    // reappear among the entries that it is about to receive. These entries are retained, because they are still
+    // needed:
+    // * entries and loads from serving as the fallback node for an unreachable owner;
     // * entries that a leaving member is already migrating to this node;
     // * replicas, because their owner may have been killed;
-    // * spare replicas, but only while a member earlier in the preference list is down.
+    // * spare replicas (copies from when this node was a replica), while a member before this node in the slot's
+    //   preference list is down.
     void IViewObserver.OnViewChanging(ClusterView before, ClusterView after)
     {
         SlotSet storedSlots = after.GetStoredSlots(replicaCount);
@@ -163,7 +170,8 @@ internal sealed class GroupInvalidator(
         ForgetMigrated(migrated);
         if (!migrated.IsEmpty) _migratedSlots.Add((migrated, now));
         _fullyMigratedSlots = (_fullyMigratedSlots - migrated) | (migrated & before.ServedSlots);
-        // In slots that this node now replicates, newer entries are replicas and not hints, so they need no protection.
+        // Forget the migration of slots for which this node is now a replica. The record only protects newer entries
+        // that the owner may not have yet, and a replica's newer entries come from the owner.
         ForgetMigrated(after.GetReplicaSlots(replicaCount));
         DetachLoads(before.ServedSlots - after.ServedSlots);
         InvalidateLeftovers(
@@ -175,13 +183,13 @@ internal sealed class GroupInvalidator(
             ? SlotSet.Empty
             : view.States.SpareSlots - view.GetStoredSlots(replicaCount);
 
-    // Invalidates the entries that this node stored as a fallback for a member that has recovered. The most recent
-    // entries are retained: they may still be on their way to the member, or be needed again if other nodes have
-    // already seen the member fail again.
+    // Invalidates the entries that this node stored on behalf of a member while that member was unreachable. Entries
+    // from the last few seconds are retained: they may still be on their way to the member, or be needed again if the
+    // member has already failed again.
     void IViewObserver.OnFallbackEntriesStale(ClusterView view, MemberLink link)
     {
-        // Retain the entries if the member is leaving, because it has migrated its data here, or if hints for it are
-        // still pending, because it may fail again before receiving them.
+        // Keep the entries in two cases. A leaving member has migrated its data to this node, so the entries are not
+        // stale. A member that has not received all missed writes (hints) yet may fail again before it gets them.
         if (link.IsLeaving || !link.Hints.IsCaughtUp) return;
         SlotSet slots = view.GetSlotsAssignedTo(link) - view.GetStoredSlots(replicaCount) - GetSpareSlots(view);
         InvalidateSlots(view, slots, HybridClock.Subtract(node.Clock.Now, LinkProber.RecoveryDelay));
@@ -204,8 +212,9 @@ internal sealed class GroupInvalidator(
         DetachLoads(slots);
     }
 
-    // Invalidates the entries of the given slots up to a version, except entries that a hint queue must still send,
-    // because the queue stores only keys. Tick invalidates those entries later.
+    // Invalidates the entries of the given slots up to a version. Entries that are still queued for delivery to their
+    // owner (hints) are left for Tick to invalidate later, because the hint queue holds only their keys and reads the
+    // values from the store.
     private void InvalidateSlots(ClusterView view, SlotSet slots, ulong version)
     {
         if (slots.IsEmpty) return;
@@ -223,7 +232,10 @@ internal sealed class GroupInvalidator(
         }
     }
 
-    /// <summary>Completes the postponed invalidation of slots whose hints have now been delivered.</summary>
+    /// <summary>
+    /// Invalidates the slots whose invalidation was postponed, if their queued writes (hints) have now been delivered
+    /// to the owner.
+    /// </summary>
     public void Tick(ViewPublisher views)
     {
         lock (_invalidationLock)
@@ -239,8 +251,8 @@ internal sealed class GroupInvalidator(
         }
     }
 
-    // Returns the slots and lowest version of the pending hints for each member. Each hint queue is read twice, because
-    // a hint can move from one queue to another during the first pass.
+    // Returns, for each member, the slots and the lowest version of the writes that are still queued for it (hints).
+    // Each queue is read twice, because a single pass could miss a hint that moves to a queue that was already read.
     private static IEnumerable<(SlotSet Slots, ulong Since)> GetPendingHints(ClusterView view) =>
         view.Links.Concat(view.Links).Select(static link => link.Hints.PendingForOwner);
 
@@ -253,8 +265,9 @@ internal sealed class GroupInvalidator(
         }
     }
 
-    // Detaches the loads and revokes the load leases in the given slots. A caller that joined such a load later could
-    // get a value that is older than a write at the slot's other owner.
+    // Stops the loads in progress in the given slots from storing their results or accepting more callers, and revokes
+    // the slots' load leases. These slots have changed owner, so such a load may return a value that is older than a
+    // write at the other owner.
     private void DetachLoads(SlotSet slots)
     {
         if (slots.IsEmpty) return;

@@ -8,8 +8,8 @@ namespace Pinyon.Operations;
 internal static class GroupStoreFactory
 {
     /// <summary>
-    /// The store gets one 8-byte tombstone watermark per this many bytes of budget. From 64 MB on, every slot has its
-    /// own watermark.
+    /// The bytes of memory budget for which the store gets one tombstone watermark, an 8-byte version that stands in
+    /// for evicted tombstones. With a budget of 64 MB or more, every hash slot has its own.
     /// </summary>
     private const long BytesPerWatermark = 4096;
 
@@ -18,8 +18,9 @@ internal static class GroupStoreFactory
     /// <param name="bytes">The memory budget in bytes. A smaller value is raised to the store's minimum.</param>
     public static EntryStore Create(GroupOptions options, long bytes)
     {
-        // Use one tombstone watermark per slot if the budget allows. With a single watermark, evicting any tombstone
-        // would make the store reject every older entry that another member migrates or replicates to it.
+        // Give the store as many tombstone watermarks as the memory budget allows, up to one per slot. When a tombstone
+        // is evicted, its watermark rejects all older entries that other members send for the keys that share it. More
+        // watermarks mean that fewer unrelated keys are affected.
         bytes = Math.Max(bytes, StoreOptions.MinBudgetBytes);
         var watermarkCount = (int)Math.Clamp(bytes / BytesPerWatermark, 1, KeySlot.Count);
         return new EntryStore(new StoreOptions

@@ -9,8 +9,8 @@ using Pinyon.Store;
 namespace Pinyon.Operations;
 
 /// <summary>
-/// Applies a write to one key and, atomically with the write, detaches the key's load in progress and revokes its load
-/// lease. This prevents an older loaded value from overwriting the write.
+/// Applies a write to one key, and in the same atomic step prevents any load of that key that is in progress from
+/// storing its result. An older loaded value therefore cannot overwrite the write.
 /// </summary>
 /// <param name="mutator">Applies callers' writes to the store.</param>
 /// <param name="intake">Applies the entries that other members replicate to this node.</param>
@@ -26,7 +26,10 @@ internal sealed class KeyWriter(
     HotKeyTracker hotKeys,
     ViewPublisher views)
 {
-    /// <summary>The load leases granted to callers. A write to a key revokes the key's lease.</summary>
+    /// <summary>
+    /// The load leases, each of which allows one caller to load a key and store the result. A write to a key revokes
+    /// the key's lease.
+    /// </summary>
     public required LoadLeaseTable LoadLeases { get; init; }
 
     /// <summary>Applies one item of a write request to the local store.</summary>
@@ -46,7 +49,7 @@ internal sealed class KeyWriter(
         if (ApplyUnderLoadLease(request, item, epoch, received) is { } applied) return applied;
         if (request.Operation is PeerOperation.SetWithLoadLease) return new PeerResult(PeerStatus.NotFound);
         PeerResult result = ApplyToKey(request, item, epoch, received);
-        // Revoke any load lease that was granted while the write was being applied.
+        // Revoke any load lease that was granted during the write, so that its holder cannot store an older value.
         if (request.Operation.IsApplied(result.Status)) LoadLeases.Revoke(item.Key);
         return result;
     }
@@ -64,7 +67,8 @@ internal sealed class KeyWriter(
         TaskCompletionSource<LoadLeaseFlags>? waiters = null;
         lock (lease.Lock)
         {
-            // This lease has been revoked, and its lock does not protect a newer lease for the key.
+            // If the lease was revoked before this lock was acquired, continue as if the key had no lease. The key may
+            // have a new lease by now, but this lock does not protect that one.
             if (lease.IsRevoked) return null;
             if (isSetWithLease && !lease.HasToken(item.ExpectedVersion)) return new PeerResult(PeerStatus.NotFound);
             result = ApplyToKey(request, item, epoch, received);
@@ -94,8 +98,8 @@ internal sealed class KeyWriter(
             }
         }
 
-        // Only a write that replaces or removes the whole entry changes the key's hot mark. Partial updates such as
-        // increment do not.
+        // Update whether the key is marked as hot (eligible for near caches), but only if the write replaces or removes
+        // the whole entry. Partial updates such as increment leave the mark unchanged.
         bool replacesEntry = request.Operation.IsForOwner() && item.Update is null or { ReturnsOldValue: true };
         if (replacesEntry && request.Operation.IsApplied(result.Status)) hotKeys.Mark(item.Key.Hash, item.IsHot);
         return result;

@@ -25,15 +25,18 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     private const int SweepEntriesPerTick = 2_000;
 
     /// <summary>
-    /// The number of entries to sweep per tick while slots contain invalidated entries. It is high because those
-    /// entries must be removed before the slots migrate back to this node.
+    /// The number of entries that one maintenance tick scans for removal while some slots contain invalidated entries.
+    /// It is high because such a slot cannot be migrated back to this node until those entries are gone.
     /// </summary>
     private const int SlotSweepEntriesPerTick = 100_000;
 
-    /// <summary>The divisor of the group's memory that gives the budget for tag watermarks (1/64).</summary>
+    /// <summary>The invalidation watermarks of removed tags may use 1/64 of the group's memory.</summary>
     private const int WatermarkMemoryDivisor = 64;
 
-    /// <summary>The memory limit for active load leases, in bytes. It allows about 15,000 leases.</summary>
+    /// <summary>
+    /// The memory limit, in bytes, for tracking the keys that callers are currently loading (load leases). It allows
+    /// about 15,000 leases.
+    /// </summary>
     private const int MaxLoadLeaseBytes = 8 << 20;
 
     /// <summary>
@@ -130,7 +133,10 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <summary>The group's invalidation watermarks, which record clears and tag removals.</summary>
     public InvalidationWatermarks Watermarks => _watermarks;
 
-    /// <summary>The load leases that this node has granted to callers that run their own factories.</summary>
+    /// <summary>
+    /// The load leases that this node has granted. A load lease makes one caller in the cluster responsible for
+    /// computing a key's missing value.
+    /// </summary>
     public LoadLeaseTable LoadLeases { get; }
 
     /// <summary>The group's near cache and lease-holder tracking, or null if near caching is disabled.</summary>
@@ -246,7 +252,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     public PeerResult Explain(in CacheKey key)
     {
         EntryLookupResult lookup = _reader.Peek(key, out _);
-        _hotKeys.Tick(_node.Time.Now); // Without a near cache, nothing else updates the set of hot keys.
+        // Update the hot keys here, because the periodic update runs only if the group has a near cache.
+        _hotKeys.Tick(_node.Time.Now);
         PeerResult result = lookup.State is EntryState.Found
             ? PeerResultMapper.ToResult(lookup)
             : new PeerResult(PeerStatus.NotFound);
@@ -265,7 +272,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         if (lookup.IsRefreshDue) _readThrough?.Refresh(key);
     }
 
-    // Load notifications and periodic maintenance.
+    // The following methods handle completed loads and periodic maintenance.
 
     /// <inheritdoc/>
     void IFlightObserver.OnStored(Flight flight) => NearCache?.Invalidator.InvalidateAfterLoad(flight.Key);

@@ -18,14 +18,14 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Mono
     public const int MaxListedPerPage = 10_000;
 
     /// <summary>
-    /// The maximum number of entries to examine per page when only counting. The scan can exceed it by the entries of
-    /// one index group.
+    /// The maximum number of entries to examine per page when only counting. A page can exceed it slightly, because the
+    /// store scans its hash index in groups of entries.
     /// </summary>
     public const int MaxCountedPerPage = 100_000;
 
     /// <summary>
-    /// The maximum key bytes to examine per page, which bounds the size of the reply and the cost of pattern matching.
-    /// The scan can exceed it by the keys of one index group. It does not apply when counting without a pattern.
+    /// The maximum total size of the keys to examine per page, which bounds the size of the reply and the cost of
+    /// pattern matching. A page can exceed it slightly. It does not apply when counting without a pattern.
     /// </summary>
     private const int MaxPageKeyBytes = 256 << 10;
 

@@ -6,8 +6,8 @@ using Pinyon.Replication;
 namespace Pinyon.Operations;
 
 /// <summary>
-/// The write path of a group, used for local callers, requests from other members and replication. A write passes the
-/// write barrier, invalidates near caches, is applied, is replicated and is then acknowledged.
+/// Executes all writes to a group on this node, whether they come from local callers, other members or replication. It
+/// checks ownership, invalidates near caches, applies the write, replicates it and then acknowledges it.
 /// </summary>
 /// <param name="keyWriter">Applies each write to the local store.</param>
 /// <param name="valueReceiver">Receives large values into the store.</param>
@@ -23,7 +23,10 @@ internal sealed class WritePipeline(
     ViewPublisher views,
     NodeContext node)
 {
-    /// <summary>The marker used instead of a write barrier epoch for an item that was redirected or refused.</summary>
+    /// <summary>
+    /// Marks an item that was redirected or refused, and is therefore not written. It takes the place of the epoch
+    /// number that <see cref="SlotWriteBarrier.Enter"/> returns for the other items.
+    /// </summary>
     private const int NotAdmitted = -1;
 
     /// <summary>Executes a write request: a set, delete, update, clear, tag removal or replication.</summary>
@@ -33,8 +36,8 @@ internal sealed class WritePipeline(
     /// </exception>
     public async ValueTask<PeerResult[]> WriteAsync(PeerRequest request, CancellationToken cancellationToken)
     {
-        // 0. If the value is large, first receive it directly into the store, before the write can block other
-        //    operations.
+        // 0. If the value is a large stream, receive it into the store first. The later steps can block other
+        //    operations, so they must not wait for a slow sender.
         if (request.Items is not [{ Stream: not null }])
         {
             return await WriteAsync(request, received: null, cancellationToken);
@@ -49,8 +52,9 @@ internal sealed class WritePipeline(
     private async ValueTask<PeerResult[]> WriteAsync(
         PeerRequest request, ReceivedValue? received, CancellationToken cancellationToken)
     {
-        // 1. Check ownership: each item enters its slot's write barrier, or is redirected. A fallback node first checks
-        //    whether the owner is really down.
+        // 1. Check ownership. If the write was sent to this node as a fallback node, first ping the owner to see
+        //    whether it is really down. Then redirect each item that this node may not write, and register the others
+        //    in the write barrier, which keeps their slots from migrating until the write ends.
         if (request.Header is { FallbackRank: > 0, IsFinal: false })
         {
             await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
@@ -61,8 +65,8 @@ internal sealed class WritePipeline(
         if (!isAnyAdmitted) return results;
         try
         {
-            // 2. Stop granting near-cache entries for these keys, and invalidate the existing ones. If a lease holder
-            //    does not reply, this waits until its read lease expires.
+            // 2. Remove these keys from other members' near caches, and keep them out until the write ends. If a member
+            //    does not reply, wait until its read lease (its permission to use its near cache) expires.
             using NearCacheWriteScope writeScope = await InvalidateNearCachesAsync(request);
 
             // 3. Apply each item, unless it is now past its deadline or its slot has moved. Cancellation is checked
@@ -77,14 +81,15 @@ internal sealed class WritePipeline(
                 if (BatchYield.IsDueAfter(i)) isCancelled = await BatchYield.YieldAsync(cancellationToken);
             }
 
-            // 4. Replicate. First release the space reserved for a received large value, so that two owners that
-            //    replicate to each other cannot deadlock waiting for that space.
+            // 4. Send the write to the replicas. First release the store memory that was reserved for receiving a large
+            //    value. Otherwise two owners that replicate large values to each other could each wait for the other's
+            //    reservation.
             received?.Dispose();
             if (replicas.NeedsReplication(request)) await replicas.ReplicateAsync(request, results);
             if (isCancelled) cancellationToken.ThrowIfCancellationRequested();
 
-            // 5. Acknowledge by returning the results. Leaving this scope allows near-cache grants for these keys
-            //    again.
+            // 5. Acknowledge the write by returning the results. Disposing writeScope then allows other members to put
+            //    these keys in their near caches again.
             return results;
         }
         finally
@@ -93,9 +98,9 @@ internal sealed class WritePipeline(
         }
     }
 
-    // Enters the write barrier for each item that this node may write, and returns the barrier epochs. Other items get
-    // a redirect or a refusal as their result. Broadcasts and replication do not require ownership and skip the
-    // barrier.
+    // Registers each item that this node may write in the write barrier, so that its slot cannot migrate during the
+    // write, and returns the epochs that are needed to unregister them. The other items get a redirect or a refusal as
+    // their result. Clears, tag removals and replicated entries need no ownership, and are not registered.
     private int[] EnterBarrier(PeerRequest request, PeerResult[] results, out bool isAnyAdmitted)
     {
         var epochs = new int[results.Length];
@@ -106,7 +111,8 @@ internal sealed class WritePipeline(
         {
             int slot = request.Items[i].Key.Slot;
             epochs[i] = views.WriteBarrier.Enter(slot);
-            // Read the view only after entering the barrier, so that a concurrent view change waits for this write.
+            // Read the view only after entering the barrier. A concurrent view change is then either visible here, or
+            // waits for this write to finish.
             ClusterView view = views.Current;
             bool isMoved = view.ShouldRedirect(slot, request.Header, out results[i]);
             bool mayWrite = !isMoved && !FallbackWritePolicy.IsRefused(view, request, i, out results[i]);

@@ -37,7 +37,8 @@ internal static class WriteRules
         new(PeerStatus.ConditionFailed, Version: visibleVersion);
 
     /// <summary>
-    /// Returns the result for a write that was rejected because its version would be past the write's deadline.
+    /// Returns the "deadline exceeded" result for a write that came too late: the version (a timestamp) that it would
+    /// have received is past the write's deadline.
     /// </summary>
     public static PeerResult DeadlineExceeded(ulong version) => new(PeerStatus.DeadlineExceeded, Version: version);
 }

@@ -32,8 +32,9 @@ internal sealed class WriteValueReceiver(
             return new ReceivedValue(request, moved); // Redirect the write before reading any of the value.
         }
 
-        // Do not wait for free space when receiving a replica. The owner pins the value while sending it, and must not
-        // be blocked by another member during that time (see ReplicationCall).
+        // For a replicated value, fail immediately instead of waiting for free store memory. The sending owner holds
+        // some of its own limited memory while it sends, so two owners that wait for each other could deadlock (see
+        // ReplicationCall).
         TimeSpan timeout = request.Operation is PeerOperation.Replicate ? TimeSpan.Zero : request.BudgetTimeout;
         (UncommittedEntry? uncommitted, BeginWriteStatus status) = await largeValueWriter.ReceiveAsync(
             item.Key, CreatePrefixBytes(request.Operation, item), item.Stream!, timeout, cancellationToken);

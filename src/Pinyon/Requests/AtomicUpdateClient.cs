@@ -5,8 +5,8 @@ using Pinyon.Messages;
 namespace Pinyon.Requests;
 
 /// <summary>
-/// The caller's side of atomic updates such as increment and append. Validates the arguments, sends the update to the
-/// key's owner and decodes the result.
+/// Performs atomic updates, such as increment and append, for callers on this node. Validates the arguments, sends the
+/// update to the key's owner and decodes the result.
 /// </summary>
 internal sealed class AtomicUpdateClient(RequestRouter router)
 {

@@ -11,9 +11,9 @@ namespace Pinyon.Requests;
 /// <summary>Sends a group-wide operation, either a clear or a tag removal, to every member.</summary>
 internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, NodeContext node)
 {
-    // A broadcast has two rounds. In the first, each member raises its invalidation watermark to its own clock. That
-    // alone is not enough: an entry that the owner has invalidated can reach a replica later, with a version above the
-    // replica's watermark:
+    // A clear or tag removal is broadcast in two rounds. In the first, each member raises its invalidation watermark
+    // (the version up to which entries count as removed) to its own hybrid logical clock. That alone is not enough: an
+    // entry that the owner has invalidated can reach a replica later, with a version above the replica's watermark:
     //
     //   owner                        replica, whose clock is behind
     //   x = 1, version 7 ───────┐
@@ -24,12 +24,12 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     // issue only versions above it, so a later exchange of watermarks (WatermarkRegistry) cannot invalidate a newer
     // write.
 
-    // The membership can change during a broadcast. A member that joins meanwhile is included, because it may already
-    // store older entries. A member that is leaving is included until it has migrated its slots.
+    // The membership can change during a broadcast. The broadcast is also sent to a member that joins meanwhile,
+    // because that member may already store older entries, and to a leaving member until it has migrated its slots.
 
     /// <summary>
-    /// Whether the broadcast succeeds even though some members are down, provided that at least one slot owner is up. A
-    /// skipped member receives the watermark when it reconnects.
+    /// Whether a clear or tag removal succeeds even though some members are down, provided that at least one slot owner
+    /// is up. A skipped member learns of the invalidation when it reconnects.
     /// </summary>
     public bool SkipUnreachableMembers { get; init; }
 
@@ -61,8 +61,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     }
 
     /// <summary>
-    /// Relays another member's broadcast to all members in this node's view, because the sender's view may be
-    /// incomplete.
+    /// Forwards another member's clear or tag removal to all members that this node knows, because the sender may not
+    /// know all of them.
     /// </summary>
     public Task RelayAsync(PeerRequest request, CancellationToken cancellationToken)
     {
@@ -107,7 +107,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             ItemOutcome outcome =
                 FailureMapper.ResolveStatus(await SendAsync(link, request, deadline, cancellationToken));
 
-            // A lite member may have different groups. If it lacks this group, it has nothing to invalidate.
+            // Ignore "no such group" from a lite member (weight 0, owns no keys). It need not have this group, and then
+            // has nothing to invalidate.
             if (link.Member.Weight == 0 && outcome.Error?.Failure is CacheFailure.NoSuchGroup) return 0;
             if (outcome.Error is { } error) failed.Enqueue(new MemberFailure(link, error));
             return outcome.Result.Version;
@@ -120,10 +121,11 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         }
     }
 
-    // Makes a best effort to deliver the watermark to members that did not reply. Such a member may be unreachable only
-    // from this node, so another member is asked to relay the request (ring 0 forces the relay). Or the member may be
-    // reconnecting and have received the watermarks just before this one was raised, so the watermark is also sent to
-    // it directly, without a deadline.
+    // Tries two more ways to deliver the invalidation watermark to the members that did not reply:
+    // * Asks another member to relay the request, in case they are unreachable only from this node. A ring checksum of
+    //   0 in the request makes that member relay it.
+    // * Sends the request to them directly, without a deadline. A member that has just reconnected may have exchanged
+    //   watermarks with this node before this watermark was raised, and would otherwise miss it.
     private async Task NotifyUnreachableAsync(
         PeerRequest request, MemberFailure[] failed, CancellationToken cancellationToken)
     {
@@ -144,8 +146,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         await pings;
     }
 
-    // Returns a fresh deadline for the follow-up requests. An unresponsive member may have used up the original
-    // deadline, and may be skipped only after the other members have tried to reach it.
+    // Returns a new deadline for the second round of a broadcast and for relaying it. Waiting for an unresponsive
+    // member may have used up the original deadline, but the other members must still get these requests.
     private Deadline CreateFollowUpDeadline() => Deadline.After(views.OldViewTimeout, node.TimeProvider);
 
     private PeerHeader CreateHeader(Deadline deadline)
@@ -158,8 +160,9 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     private bool IsFailure(MemberFailure member) =>
         views.CurrentAndDepartingLinks.Contains(member.Link) && !(SkipUnreachableMembers && MaySkip(member.Link));
 
-    // Returns whether a failed member can be ignored: either it is a lite member, whose near-cache entries the owners
-    // have already invalidated, or it is down while some slot owner is still up.
+    // Returns whether the broadcast may succeed without a member on which it failed. That is true for a lite member
+    // (weight 0), because the key owners have already invalidated its cached copies. It is also true for a member that
+    // is down, as long as at least one slot owner is up.
     private bool MaySkip(MemberLink link) => link.Member.Weight == 0
         || (link.State is LinkState.Down && !(SlotSet.All - views.Current.SlotsWithOwnerDown).IsEmpty);
 
@@ -186,8 +189,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
                 return outcome;
             }
 
-            // The member rejected the request as past its deadline because its clock is ahead. Retry with a deadline
-            // based on the clock value in its reply.
+            // Retry with a later deadline, computed from the clock value in the member's reply. The member's clock is
+            // ahead of this node's, so it rejected the request as too late.
             ulong now = node.Clock.Now;
             ulong notAfter = HybridClock.Add(Math.Max(now, outcome.Result.Version), deadline.Remaining);
             request = request with { Header = request.Header with { Clock = now, NotAfter = notAfter } };

@@ -10,9 +10,9 @@ namespace Pinyon.Requests;
 /// </summary>
 internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, NodeContext node)
 {
-    // Each member lists only the keys that it owns in its own view, so replicas do not cause duplicates while the
-    // members agree. Members are scanned in name order, and the cursor names the next member. If that member has left,
-    // the scan continues with the member after it.
+    // A scan visits the members in name order, and its cursor names the member to ask next. If that member has left,
+    // the scan continues with the member after it. Each member lists only the keys that it owns, not its replicas, so
+    // no key is listed twice as long as the members agree on the owners.
 
     private const int EnumerationPageSize = 1_000;
 
@@ -117,7 +117,8 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
             throw FailureMapper.ToException(exception, PeerOperation.Scan, item);
         }
 
-        // Require the position to increase, so that a faulty member cannot make the scan loop forever.
+        // Accept the page only if it is the last one or its cursor has advanced, so that a faulty member cannot make
+        // the scan loop forever.
         return outcome switch
         {
             { Error: { } error } => throw error,

@@ -4,14 +4,14 @@ using Pinyon.Messages;
 namespace Pinyon.Requests;
 
 /// <summary>
-/// Decides whether, when and where to retry the items of a request after their member became unreachable.
+/// Decides whether, when and where to retry the items of a request after the member to which they were sent became
+/// unreachable.
 /// </summary>
-/// <param name="views">The source of the current cluster view.</param>
-/// <param name="node">The node's shared clocks.</param>
 internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
 {
-    // Each link tracks whether its member is down, and that state selects the target of a retry: the next member in the
-    // slot's preference list, or the same member over a new connection. The time of the retry depends on the request:
+    // If the member that failed is marked as down, the request is retried at the next member in the slot's preference
+    // list. Otherwise it is retried at the same member over a new connection. When it is retried depends on the
+    // request, where a plain write is a small, unconditional set or delete:
     //
     //   a read, or a request that was never sent   immediately
     //   a plain write; the process has exited      immediately, because nothing can apply the first attempt any more
@@ -21,21 +21,25 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     //                                              the write, and a retry would undo other callers' later writes
     //   a conditional write or an update           never, because the outcome is unknown
     //
-    // A fallback node refuses a write while it can reach a member that precedes it in the preference list. This node
-    // then pings that member too, because it may have just recovered. If it is still down, the write is retried at the
-    // fallback node, which may not have detected the failure yet.
+    // A fallback node refuses a write while it can reach the owner or an earlier fallback node. After a refusal, this
+    // node pings those members, because one may have just recovered. If they are still down, the write is retried at
+    // the same fallback node, which may have detected their failure by then.
 
     /// <summary>
-    /// The maximum number of failover retries per request. The link states usually settle after one or two.
+    /// The maximum number of times that one request is retried because a member was unreachable. One or two retries
+    /// usually suffice to find out which members are down.
     /// </summary>
     public const int MaxRetries = 6;
 
-    /// <summary>The delay before retrying a write that a fallback node refused.</summary>
+    /// <summary>
+    /// The delay before retrying a write that a fallback node refused, for example because it could still reach the
+    /// key's owner.
+    /// </summary>
     private static readonly TimeSpan RefusalRetryDelay = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// The deadline of a single attempt of a plain write, measured from sending. A member does not apply the attempt
-    /// after this time.
+    /// How long one attempt of a small, unconditional write stays valid after it is sent. The receiving member rejects
+    /// the attempt after this time, so that the write can then be retried safely at another member.
     /// </summary>
     public static readonly TimeSpan WriteAttemptTimeout = TimeSpan.FromSeconds(1.5);
 
@@ -63,7 +67,8 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
         broken.RemoveWhere(link => link.State is LinkState.Down);
         if (unresponsive.Count > 0)
         {
-            // A large or conditional write can be applied until the request's deadline, so a retry is never safe.
+            // Do not retry a large or conditional write. The unresponsive member may still apply the first attempt at
+            // any time until the request's deadline, so no time for a safe retry remains.
             if (!call.IsSmallAndUnconditional) return [];
             long safeRetryTime = call.SentAt + (long)WriteAttemptTimeout.TotalMilliseconds + 1;
             if (safeRetryTime - node.Time.Now >= call.Deadline.Remaining.TotalMilliseconds) return [];

@@ -24,8 +24,8 @@ internal static class FailureMapper
             return new CacheException(CacheFailure.OutcomeUnknown, message, exception);
         }
 
-        // "Busy" guarantees that a write was not applied. Here only the reply was rejected and the write may have been
-        // applied, so report a timeout instead.
+        // Report a timeout instead of "busy" if it was a write's reply that could not be received. "Busy" promises the
+        // caller that the write was not applied, but this write reached the member and may have been applied.
         if (exception is { IsReplyFailure: true, Failure: PeerFailure.Busy } && operation.IsWrite())
         {
             return new CacheException(CacheFailure.TimedOut, exception.Message, exception);
@@ -87,7 +87,8 @@ internal static class FailureMapper
         };
 
     // Returns whether the request was certainly not applied: it was never sent, or was rejected as too large or busy.
-    // An update that returns the old value is excluded, because its reply may have caused the rejection.
+    // For an update that returns the old value, such a rejection proves nothing, because the update may have been
+    // applied and only its large reply rejected.
     private static bool WasNotApplied(PeerException exception, in PeerItem item)
     {
         if (exception.WasNeverSent) return true;

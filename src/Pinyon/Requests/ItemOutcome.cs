@@ -9,8 +9,8 @@ namespace Pinyon.Requests;
 internal readonly record struct ItemOutcome(PeerResult Result, CacheException? Error = null)
 {
     /// <summary>
-    /// The position of the contacted member in the slot's preference list: 0 for the owner, higher for a fallback node,
-    /// or -1 if the member was the target of a redirect and was not chosen from this node's view.
+    /// The position of the contacted member in the slot's preference list: 0 for the owner, and 1 or more for a
+    /// fallback node. It is -1 if this node did not choose the member itself, but followed a redirect to it.
     /// </summary>
     public int Rank { get; init; }
 
@@ -24,8 +24,8 @@ internal readonly record struct ItemOutcome(PeerResult Result, CacheException? E
     public bool IsFallbackRead(PeerOperation operation) => Rank > 0 && Error is null && operation.IsRead();
 
     /// <summary>
-    /// Whether the item is a candidate for failover, because the contacted member was unreachable or was a fallback
-    /// node that refused the write.
+    /// Whether the item should be considered for a retry at another member, because the contacted member was
+    /// unreachable or was a fallback node that refused the write.
     /// </summary>
     public bool NeedsFailover =>
         ((Rank >= 0 || FailedLink is not null) && Error is { Failure: CacheFailure.OwnerUnreachable }) || IsRefused;

@@ -23,8 +23,8 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
     public long LoadTimeoutMilliseconds => router.LocalGroup.LoadLeases.LoadTimeoutMilliseconds;
 
     /// <summary>
-    /// The group's invalidation watermarks, which record clears and tag removals. Every member has them, including lite
-    /// members.
+    /// The group's invalidation watermarks: the versions up to which clears and tag removals have invalidated entries.
+    /// Every member has them, including members that own no keys.
     /// </summary>
     public InvalidationWatermarks Watermarks { get; } = router.LocalGroup.Watermarks;
 
@@ -42,9 +42,9 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
     public async ValueTask<(PeerResult Result, EntryChangeToken? Permit)> ReadAsync(
         PeerItem item, CancellationToken cancellationToken)
     {
-        // A key that this node owns needs no read lease. A write first marks the key's stripe, then increments the
-        // key's change counter, and is then applied. So if the stripe is unmarked after the token was created, every
-        // write has either completed or will still increment the counter and invalidate the token.
+        // If this node owns the key and no write to it is in progress, the caller may cache the result without a read
+        // lease from another member. Create the change token first, and check for writes second. A write that starts
+        // after the check increments the key's change counter before it is applied, which invalidates the token.
         router.LocalGroup.Counters.Gets.Add(1);
         NearCacheCoordinator? nearCache = item.IsHot ? router.LocalGroup.NearCache : null;
         EntryChangeToken? changeToken = nearCache?.CreateChangeToken(item.Key);

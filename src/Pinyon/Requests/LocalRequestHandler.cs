@@ -7,8 +7,8 @@ using Pinyon.Operations;
 namespace Pinyon.Requests;
 
 /// <summary>
-/// Executes the items of a local caller's request that this node serves itself, with the same semantics as a request
-/// from another member.
+/// Executes the parts of a request from a caller on this node whose keys this node serves itself. They are handled in
+/// the same way as a request from another member.
 /// </summary>
 internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher views, NodeContext node)
 {
@@ -43,7 +43,8 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher v
         };
         if (!call.StreamsLargeValue && results[0].Stream is not null)
         {
-            // Buffer the large previous value that an update returned as a stream.
+            // Read the stream into memory, because the caller expects bytes. An atomic update returns the previous
+            // value as a stream if that value is large.
             results[0] = await results[0].ReadToEndAsync(cancellationToken);
         }
 
@@ -55,7 +56,7 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher v
 
     /// <summary>
     /// Records a redirect for each item whose slot is currently served by another member, and returns the indexes of
-    /// those items. Writes make this check at the write barrier instead.
+    /// those items. Not used for writes, because <see cref="WritePipeline"/> checks their ownership itself.
     /// </summary>
     private List<int> RedirectForeignItems(RoutedRequest call, Batch<RequestTarget> batch, in PeerHeader header)
     {
@@ -96,7 +97,8 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher v
         }
         finally
         {
-            // Leave the loader's thread, because the caller's continuation may block.
+            // If the load completed asynchronously, this code runs on the loader's thread. Switch to another thread, so
+            // that a caller that blocks after its await does not block a loader thread.
             if (isAsynchronous) await Task.Yield();
         }
     }

@@ -26,9 +26,9 @@ internal sealed class PeerRequestSender(
     ViewPublisher views,
     NodeContext node)
 {
-    // A write that a member rejects as past its deadline was not applied. It is resent to the same member with a new
-    // deadline based on the clock value in the rejection. This can repeat, because that clock may jump again while the
-    // members' clocks converge.
+    // A member rejects a write whose deadline has passed on the member's own clock, without applying it. This class
+    // then resends the write to the same member, with a new deadline based on the clock value in the rejection. This
+    // can repeat, because the member's hybrid logical clock jumps ahead whenever it sees a faster clock.
     //
     // Resending after "moved" or "deadline exceeded" is safe, because the reply proves that the first attempt is
     // finished. After a broken connection or a timeout, the first attempt could still arrive and overwrite another
@@ -67,16 +67,17 @@ internal sealed class PeerRequestSender(
     }
 
     /// <summary>
-    /// Buffers the large value that a reply streams, within the request's deadline and the reassembly budget.
+    /// Reads a reply's streamed large value into memory. First reserves the value's size in the reassembly budget,
+    /// which limits the memory of all values that are being read in this way.
     /// </summary>
     /// <exception cref="PeerException">
-    /// The value did not arrive in time, or the reassembly budget had no space for it.
+    /// The value did not arrive before the request's deadline, or the reassembly budget had no space for it.
     /// </exception>
     public async ValueTask<PeerReply> ReadToEndAsync(
         RoutedRequest call, PeerReply reply, CancellationToken cancellationToken)
     {
-        // Charge the buffer to the reassembly budget only while it is being filled. After that, the memory belongs to
-        // the caller.
+        // Reserve the value's size in the memory budget for incoming values, but only until this method returns. After
+        // that, the filled buffer belongs to the caller.
         long length = reply.Results[0].Length;
         using BudgetReservation? share =
             await reassemblyBudget.ReserveAsync(length, call.Deadline.Remaining, cancellationToken);
@@ -150,9 +151,10 @@ internal sealed class PeerRequestSender(
         return [];
     }
 
-    // Records the send time and returns how long this write attempt stays valid. A small, unconditional write gets a
-    // short timeout, because failover must wait for the attempt to expire. Other writes get all the remaining time: a
-    // large value needs it for the transfer, and a conditional write is never retried.
+    // Records the send time of a write, and returns how long the receiving member may apply this attempt. A small,
+    // unconditional write gets a short time, because it can be retried at another member only after that time has
+    // passed. Other writes get all of the request's remaining time: a large value needs it for the transfer, and a
+    // conditional write is never retried.
     private TimeSpan StartWriteAttempt(RoutedRequest call)
     {
         call.SentAt = node.Time.Now;
@@ -194,8 +196,9 @@ internal sealed class PeerRequestSender(
         }
     }
 
-    // Pings a member outside this node's view, and throws if its process has exited. That exception tells the caller
-    // that a plain write is safe to retry. For known members, the link provides this information.
+    // Pings a member that is not in this node's member list, and throws if the connection is refused. A refusal shows
+    // that the member's process has exited and can no longer apply a write, so the exception lets the caller retry the
+    // write elsewhere. For members in the list, MemberLink makes this check.
     private async Task ThrowIfExitedAsync(IPeer peer, Deadline deadline, CancellationToken cancellationToken)
     {
         var header = new PeerHeader(RingChecksum: 0, node.Clock.Now, IsFinal: false, NotAfter: 0);
@@ -206,7 +209,8 @@ internal sealed class PeerRequestSender(
         }
         catch (PeerException exception) when (!exception.IsConnectionRefused)
         {
-            // The process may still be running and may have applied the write, so the original error stands.
+            // Ignore any failure other than a refused connection, because it does not prove that the process has
+            // exited. The caller then rethrows the write's original error.
         }
     }
 

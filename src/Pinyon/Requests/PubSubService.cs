@@ -15,8 +15,8 @@ namespace Pinyon.Requests;
 internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeContext node)
 {
     /// <summary>
-    /// The maximum combined size of a message and its channel name, in bytes. This is the most that a peer connection
-    /// carries.
+    /// The maximum combined size of a message and its channel name, in bytes. It equals the size limit of a request on
+    /// the TCP connection between two members.
     /// </summary>
     public const int MaxMessageBytes = 64 << 10;
 
@@ -77,7 +77,8 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
                 return new PeerResult(PeerStatus.Busy);
             }
 
-            // Switch threads: a subscriber may block, and the read loop of a peer connection must not.
+            // Switch threads before calling the subscribers. A subscriber may block, which would stall the loop that
+            // reads the sending member's connection.
             await Task.Yield();
             await NotifySubscribersAsync(item);
             return new PeerResult(PeerStatus.Found);
@@ -104,7 +105,8 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
     {
         try
         {
-            // A process that has exited has no subscribers, but the member may have restarted since, so ping it first.
+            // If the member's process is known to have exited, ping it first. The member may have restarted since, with
+            // new subscribers, and sending fails immediately until a ping has found it reachable.
             if (link.HasExited) await link.ProbeAsync().WaitAsync(cancellationToken);
             using PeerReply reply = await link.SendAsync(request, timeout, cancellationToken);
             return reply.Results[0].Status is PeerStatus.Busy

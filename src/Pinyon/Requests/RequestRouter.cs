@@ -9,8 +9,8 @@ using Pinyon.Operations;
 namespace Pinyon.Requests;
 
 /// <summary>
-/// The caller's side of a group. Routes each item of a request to the member that owns its key, in at most one hop, and
-/// handles redirects and failover.
+/// Routes the requests that callers on this node make to one group. Sends each key directly to the member that owns it,
+/// follows redirects, and fails over if that member is unreachable.
 /// </summary>
 internal sealed class RequestRouter(
     LocalGroup localGroup, MessageBudget reassemblyBudget, ViewPublisher views, TimeSpan timeout, NodeContext node)
@@ -142,17 +142,18 @@ internal sealed class RequestRouter(
     // Routes a batch: sends each item to its owner, then resolves redirects and failures.
     private async ValueTask<ItemOutcome[]> RouteBatchAsync(RoutedRequest call, CancellationToken cancellationToken)
     {
-        // 1. Serve what the near cache has, and send all other items to their owners in parallel.
+        // 1. Serve the keys that are in the near cache, and send all other items to their owners in parallel.
         await SendBatchesAsync(call, PlanFirstAttempt(call), cancellationToken);
 
-        // 2. Follow redirects and fail over for the items that the first round did not resolve.
+        // 2. Retry the items that were redirected to another member, or whose member was unreachable.
         await ResolveRemainingAsync(call, cancellationToken);
         LocalGroup.Replicas.FallbackReads.Add(call.Outcomes.Count(outcome => outcome.IsFallbackRead(call.Operation)));
         return call.Outcomes;
     }
 
-    // Routes a single item, with the same steps as a batch. The first request is sent inline, because another async
-    // state machine would add about 10% to the cost of the request.
+    // Sends a single item to its owner, then follows redirects and fails over as RouteBatchAsync does. The first
+    // request is sent here instead of in an async helper method, because that method's state machine would add about
+    // 10% to the cost of the request.
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<T> RouteSingleAsync<T>(
         RoutedRequest call, Func<PeerResult, T> convertResult, CancellationToken cancellationToken)
@@ -218,8 +219,8 @@ internal sealed class RequestRouter(
         }
     }
 
-    // Follows redirects until none is left or the deadline passes. During a slot migration the redirect target can
-    // redirect again, so back off exponentially from the third redirect on.
+    // Resends redirected items until none is redirected again or the deadline passes. During a slot migration, two
+    // members can briefly redirect a request to each other, so back off exponentially from the third redirect on.
     private async ValueTask FollowRedirectsAsync(RoutedRequest call, CancellationToken cancellationToken)
     {
         TimeSpan delay = MinRedirectDelay;

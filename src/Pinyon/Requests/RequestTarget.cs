@@ -23,16 +23,17 @@ internal readonly record struct RequestTarget(
     public int OutcomeRank => IsFinal || UnknownMember is not null ? -1 : Rank;
 
     /// <summary>
-    /// Returns this target with the request marked final, unless the target is a fallback node or is down.
+    /// Returns this target with <see cref="IsFinal"/> set, which tells the member to serve the request instead of
+    /// redirecting it again. The flag is cleared instead if the target is a fallback node or is down.
     /// </summary>
     public RequestTarget AsFinal() => this with { IsFinal = Rank == 0 && Link is not { State: LinkState.Down } };
 
     /// <summary>
-    /// Returns this target with the fallback rank that a redirect assigned to it, or unchanged if the redirect names an
-    /// owner.
+    /// If a redirect names a fallback node, returns this target with that node's position in the slot's preference list
+    /// as its <see cref="Rank"/>. If the redirect names an owner, returns this target unchanged.
     /// </summary>
     /// <param name="flags">
-    /// The flags of the redirect, which encode the fallback rank and whether the next request is final.
+    /// The flags of the redirect, which encode that position and the new value of <see cref="IsFinal"/>.
     /// </param>
     public RequestTarget WithFallbackRank(uint flags) =>
         (flags & ~PeerResult.FinalFallbackFlag) is > 0 and <= ClusterView.MaxFallbackNodes and var rank

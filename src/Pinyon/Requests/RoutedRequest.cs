@@ -14,11 +14,11 @@ namespace Pinyon.Requests;
 internal sealed record RoutedRequest(
     ClusterView View, PeerOperation Operation, PeerItem[] Items, Deadline Deadline)
 {
-    // A peer can learn about a new member before this node does, so a redirect is followed even if its target is
-    // unknown here or has a different address. This gives a lying peer no additional access to data: that peer has
-    // already received the request and could have sent any reply itself. It does make this node connect to an address
-    // that the peer chooses. A request therefore contacts a limited number of unknown members and retains nothing from
-    // them: the request is final, so it neither requests a read lease nor fills the near cache.
+    // A request follows a redirect even to a member that this node does not know, or knows under a different address,
+    // because a peer can learn about a new member first. A malicious peer gains no data from this: it has already
+    // received the request, and could have sent any reply itself. But it can make this node connect to an address of
+    // its choice. A request therefore contacts only a limited number of unknown members, and their replies are never
+    // stored in the near cache.
 
     /// <summary>
     /// The maximum number of members outside this node's view to which one request follows redirects.
@@ -52,8 +52,8 @@ internal sealed record RoutedRequest(
     public long SentAt { get; set; }
 
     /// <summary>
-    /// The read lease under which an L1 cache may retain the result of a single-item read, or null if the result must
-    /// not be cached.
+    /// For a single-key read by an in-process (L1) cache: the read lease, which is the owner's time-limited permission
+    /// to keep the result in that cache. Null if the result must not be cached.
     /// </summary>
     public HeldLease? ReadLease { get; set; }
 
@@ -165,8 +165,8 @@ internal sealed record RoutedRequest(
     }
 
     /// <summary>
-    /// Groups the redirected items into batches for the members that the redirects name. If a redirect target is
-    /// unreachable, the redirecting member has not noticed that yet, so this node's own view selects the target again.
+    /// Groups the redirected items into batches, one for each member that a redirect names. If such a member has turned
+    /// out to be unreachable, its items go to the member that this node would choose itself.
     /// </summary>
     /// <param name="currentView">The current cluster view, which may have changed since the request started.</param>
     public List<Batch<RequestTarget>> CreateRedirectBatches(ClusterView currentView)
@@ -180,7 +180,8 @@ internal sealed record RoutedRequest(
         }
 
         View = currentView;
-        // Once an unknown member has replied, do not follow redirects to further unknown members.
+        // Check whether this request has already reached a member outside this node's member list. If so, redirects to
+        // further unknown members are not followed.
         bool hasReachedUnknownMember = _unknownMembers?.Count > (_unreachableMembers?.Count ?? 0);
         return CreateBatches(index =>
         {
@@ -194,8 +195,9 @@ internal sealed record RoutedRequest(
     }
 
     /// <summary>
-    /// Returns the highest clock value at which a member rejected one of these writes as past its deadline, or 0. That
-    /// clock can be so far ahead that this node's clock has not adopted it.
+    /// Returns the highest clock value that a member reported when it rejected one of these writes as too late, or 0 if
+    /// none was rejected. The retry's deadline is computed from this value, because this node's hybrid logical clock
+    /// does not follow a clock that is very far ahead.
     /// </summary>
     public ulong GetHighestRejectionClock(IReadOnlyList<int> indexes)
     {

@@ -35,8 +35,8 @@ internal sealed class SlotStates
     private readonly SlotSet _migrated;
 
     /// <summary>
-    /// The importing slots for which this node already has some entries, either from one of several current owners or
-    /// from serving as a fallback node.
+    /// The slots that this node is importing and for which it already has some entries. It received them from one of
+    /// several members that serve the slot after a network partition, or stored them as a fallback node.
     /// </summary>
     private readonly SlotSet _partlyImported;
 
@@ -78,9 +78,8 @@ internal sealed class SlotStates
     }
 
     /// <summary>
-    /// The slots for which this node is a spare replica: it was a replica until a membership change moved it down the
-    /// preference list. It retains their entries temporarily, even in groups whose replica count no longer covers its
-    /// rank.
+    /// The slots for which this node was a replica until a membership change gave that role to another member. This
+    /// node retains their entries as spare replicas until the new replica has received them.
     /// </summary>
     public SlotSet SpareSlots { get; }
 
@@ -98,8 +97,8 @@ internal sealed class SlotStates
     public bool IsServing(int slot) => _serving.Contains(slot);
 
     /// <summary>
-    /// Returns the member that is known to serve the slot in spite of the slot table, as during a migration, or null if
-    /// none is known.
+    /// Returns the member that is known to serve the slot although the slot table assigns it to another member, as
+    /// during a migration. Returns null if no such member is known.
     /// </summary>
     public Member? FindCurrentOwner(int slot)
     {
@@ -143,15 +142,16 @@ internal sealed class SlotStates
     }
 
     /// <summary>
-    /// Returns a copy that marks <paramref name="slots"/> as partly imported. After a network partition a slot can have
-    /// several current owners, and only some of them have sent their entries so far.
+    /// Returns a copy that marks <paramref name="slots"/> as partly imported, which means that this node has some of
+    /// their entries but not all. That happens when several members serve a slot after a network partition, and only
+    /// some of them have sent their entries.
     /// </summary>
     public SlotStates WithPartlyImported(SlotSet slots) =>
         slots.IsEmpty
             ? this
             : new SlotStates(_serving, _importing, _migrated, _partlyImported | slots, SpareSlots, _currentOwners);
 
-    /// <summary>Returns a copy in which this node is no longer a spare replica for <paramref name="slots"/>.</summary>
+    /// <summary>Returns a copy in which <paramref name="slots"/> are removed from <see cref="SpareSlots"/>.</summary>
     public SlotStates WithoutSpare(SlotSet slots) =>
         (slots & SpareSlots).IsEmpty
             ? this

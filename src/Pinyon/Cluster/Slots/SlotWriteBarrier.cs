@@ -48,8 +48,8 @@ internal sealed class SlotWriteBarrier
     public int Enter(int slot) => GetEpoch(Interlocked.Increment(ref _slots[slot]));
 
     /// <summary>
-    /// Returns true if the slot is still in the <paramref name="epoch"/> in which a write entered, which means that the
-    /// slot has not migrated since. Call this while holding the key's lock.
+    /// Returns true if this node has not given up the slot since <see cref="Enter"/> returned <paramref name="epoch"/>
+    /// to a write. Call this while holding the key's lock.
     /// </summary>
     public bool IsCurrentEpoch(int slot, int epoch) => GetEpoch(Volatile.Read(ref _slots[slot])) == epoch;
 
@@ -65,13 +65,14 @@ internal sealed class SlotWriteBarrier
             seen = found;
         }
 
-        // The write's epoch has ended, so a view change is waiting for this write. The last such write signals it.
+        // The slot's epoch has changed since this write entered, so DrainAsync is waiting for the write. Decrement the
+        // number of awaited writes, and complete the wait if this was the last one.
         if (Interlocked.Decrement(ref _drainingWrites) == 0) Volatile.Read(ref _drained)?.TrySetResult();
     }
 
     /// <summary>
-    /// Starts a new epoch in each of the given slots, and completes when all writes that entered those slots earlier
-    /// have exited. Calls must not overlap.
+    /// Waits for the writes that are in progress in the given slots. It starts a new epoch in each slot, so that writes
+    /// that enter later are not awaited. Calls must not overlap.
     /// </summary>
     /// <param name="lostSlots">The slots that this node stopped serving in the view that was just published.</param>
     public Task DrainAsync(SlotSet lostSlots)
@@ -81,8 +82,8 @@ internal sealed class SlotWriteBarrier
         int inFlight = 0;
         foreach (int slot in lostSlots) inFlight += AdvanceEpoch(ref _slots[slot]);
 
-        // Writes that exited during the loop have already decremented the counter below zero, so the sum is zero only
-        // if all of them have exited.
+        // Add the writes to wait for to the counter, and complete at once if they have all exited already. A write that
+        // exited during the loop has decremented the counter in advance, so in that case the sum is zero.
         if (Interlocked.Add(ref _drainingWrites, inFlight) == 0) drained.TrySetResult();
         return drained.Task;
     }

@@ -3,8 +3,8 @@ using Pinyon.Messages;
 namespace Pinyon.Cluster.Watermarks;
 
 /// <summary>
-/// Exposes one group's invalidation watermarks, so that members can exchange them and apply the clears that they
-/// missed.
+/// Exposes one group's invalidation watermarks, the versions up to which its entries have been cleared. Members
+/// exchange them to apply the clears that they missed.
 /// </summary>
 internal interface IWatermarkSource
 {

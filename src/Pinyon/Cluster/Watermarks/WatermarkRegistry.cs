@@ -4,8 +4,8 @@ using Pinyon.Messages;
 namespace Pinyon.Cluster.Watermarks;
 
 /// <summary>
-/// Collects the invalidation watermarks of all groups on this node. Members exchange them whenever a peer connection
-/// opens.
+/// Collects the invalidation watermarks of all groups on this node: the versions up to which entries have been cleared.
+/// Members exchange them whenever they connect, so that a member applies the clears that it missed.
 /// </summary>
 internal sealed class WatermarkRegistry
 {

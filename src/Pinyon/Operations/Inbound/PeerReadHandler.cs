@@ -12,10 +12,10 @@ namespace Pinyon.Operations.Inbound;
 /// <param name="node">The node's shared clocks and counters.</param>
 internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
 {
-    // The size of a reply is bounded regardless of the values. Values are copied into the reply until it is full; the
-    // remaining items get the status "not sent", and the sender requests them again. A large value is streamed from
-    // pinned store memory, and only as the first item of a reply. Every reply therefore resolves at least its first
-    // item.
+    // The size of a reply is bounded, however large the values are. Values are copied into the reply until it is full.
+    // The remaining items get the status "not sent", and the requesting member asks for them again. A value that is too
+    // large to copy is streamed from the store, but only if it is the first item. Every reply therefore answers at
+    // least its first item, so repeated requests always make progress.
 
     /// <summary>The number of value bytes after which a reply is full and takes no further values.</summary>
     public const int MaxReplyBytes = 4 << 20;
@@ -58,8 +58,8 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
         BudgetReservation share = BudgetReservation.None;
         try
         {
-            // 1. Look up the keys in the local store. Before the reply outgrows a small message, reserve space in the
-            //    message budget.
+            // 1. Look up the keys in the local store. If the reply is about to grow beyond a small size, first reserve
+            //    memory for it in the message budget, which limits the total size of large replies.
             int maxReplyBytes = MessageBudget.MaxUncountedBytes;
             int maxValueBytes = PeerResult.MaxInlineValueLength;
             bool mayReserveBudget = request.Items.Length > 1;
@@ -90,8 +90,8 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
                 }
             }
 
-            // 2. If the first value is too large to copy, stream it from the store. Only an L1 cache may retain such a
-            //    value.
+            // 2. If the first value is too large to copy, stream it from the store. The requester may cache such a
+            //    value only in its in-process object cache (L1), not in its near cache.
             if (reply.Results[0].Status is PeerStatus.NotSent)
             {
                 bool isGranted = request.Items[0].IsHot && TryGrant(group, readLease, request.Items[0]);
@@ -101,7 +101,8 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
                     : WithNearCacheGrant(PeerResultMapper.ToResult(lookup), isGranted));
             }
 
-            // 3. Load the missing keys, and charge the loaded values to the message budget until the reply is sent.
+            // 3. Load the missing keys. Count the loaded values against the memory budget for replies until this reply
+            //    has been sent.
             if (reply.Missing is { } missing)
             {
                 if (request.Header.FallbackRank > 0) FallbackWritePolicy.StartProbingPredecessors(view, request);
@@ -121,8 +122,9 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
         }
     }
 
-    // Loads all missing keys in one call, so that a batch loader receives them together. Only local loads are joined or
-    // started, so two members that each consider the other to be the owner cannot deadlock.
+    // Loads all missing keys in one call, so that a batch loader receives them together. The keys are always loaded on
+    // this node and never requested from another member, so two members that each consider the other to be the owner
+    // cannot deadlock.
     private async ValueTask<LoadOutcome[]> LoadAsync(
         LocalGroup group, PeerRequest request, List<int> indexes, CancellationToken cancellationToken)
     {
@@ -166,8 +168,8 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
             return moved;
         }
 
-        // Register the lease holder before reading the store, so that a concurrent write cannot miss the holder (see
-        // TrackingTable).
+        // If the requester may cache this key, record that before reading the store. A concurrent write is then certain
+        // to find the record and invalidate the requester's copy (see TrackingTable).
         bool isGranted = TryGrant(group, readLease, item);
         if (group.CheckUnchanged(item) is { } unchanged) return WithNearCacheGrant(unchanged, isGranted);
         EntryLookupResult lookup = group.Lookup(key, maxValueBytes);

@@ -86,8 +86,8 @@ internal sealed class PeerRequestHandler(
         };
         ReadLeaseGrant lease = views.ReadLeases.EndRequest(readLease, request);
         if (watch is not null) watch.Result = RequestMeasurement.Answered;
-        // Report ring checksum 0 until this node has started to join, so that other members continue to use its
-        // fallback nodes.
+        // Reply with a ring checksum of 0, which means "not joined yet", until this node has started to join the
+        // cluster. Other members then keep sending the requests for this node's slots to fallback nodes.
         ulong ring = importer.HasStarted ? view.RingChecksum : 0;
         return new PeerReply(ring, node.Clock.Now, results, lease.Number, lease.Milliseconds)
         {
@@ -96,8 +96,8 @@ internal sealed class PeerRequestHandler(
         };
     }
 
-    // Builds the results for a group that this node does not have. Keys that another member owns are still redirected,
-    // because members can have different groups and the owner may have this one.
+    // Builds the results for a request that names a group that this node does not have. A key that another member owns
+    // gets a redirect instead of "no such group", because that member may have the group.
     private PeerResult[] HandleUnknownGroup(ClusterView view, PeerRequest request)
     {
         if (view.Self.Weight > 0)
@@ -119,8 +119,8 @@ internal sealed class PeerRequestHandler(
         return [.. request.Items.Select(_ => new PeerResult(PeerStatus.Found))];
     }
 
-    // Applies a clear or a tag removal. If the sender's ring differs, the sender may not know every member that has
-    // slots, so this node also relays the request to all members in its own view.
+    // Applies a clear or a tag removal. If the sender has a different member list (its ring checksum differs), it may
+    // not know every member. This node then also forwards the request to all members that it knows.
     private async ValueTask<PeerResult[]> ClearAsync(
         LocalGroup group, ClusterView view, PeerRequest request, CancellationToken cancellationToken)
     {
@@ -134,8 +134,8 @@ internal sealed class PeerRequestHandler(
         return results;
     }
 
-    // Serves an explain or touch request. Explain results list the lease holders and can be large, so the reply is
-    // limited in size and charged to the message budget.
+    // Serves an explain or touch request. An explain result lists the members that cache the key and can be large, so
+    // the reply is limited in size and counted against the memory budget for replies.
     private async ValueTask<(PeerResult[] Results, BudgetReservation Share)> ReadMetadataAsync(
         LocalGroup group, ClusterView view, PeerRequest request, CancellationToken cancellationToken)
     {
