@@ -1,8 +1,8 @@
 namespace Pinyon;
 
 /// <summary>
-/// Loads the values of several missing keys from the origin in one call. Each call receives the keys of one request
-/// that are missing at one owner.
+/// Loads the values of several missing keys from the origin in one call. The loader runs on the keys' owner, and
+/// receives those keys of one request that this node owns and has not cached.
 /// </summary>
 /// <remarks>
 /// Keys that are already being loaded are not included. An exception fails every key in the call; to fail individual

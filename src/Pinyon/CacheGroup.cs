@@ -66,8 +66,9 @@ public sealed class CacheGroup
     /// Opens the value of a key as a stream. Loads a missing key in the same way as <see cref="GetAsync"/>.
     /// </summary>
     /// <remarks>
-    /// A value above 64 KB is streamed from its owner's store instead of being copied, and its memory stays pinned
-    /// until the stream is disposed. Open streams may pin an eighth of the group's memory; further readers then wait.
+    /// A value above 64 KB is streamed from its owner's store instead of being copied, and its memory is pinned (kept
+    /// from being reused) until the stream is disposed. If open streams pin too much memory, the oldest are unpinned,
+    /// and reading them fails if their entries are replaced or removed.
     /// </remarks>
     /// <returns>A stream that the caller must dispose, or null if the key has no value.</returns>
     /// <exception cref="CacheException">The owner is unreachable, or the load failed.</exception>
@@ -153,7 +154,8 @@ public sealed class CacheGroup
     public async ValueTask<IReadOnlyList<BatchSetResult>> SetManyAsync(
         IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> values, CancellationToken cancellationToken = default)
     {
-        // Send only the last value of each key. Two values could travel on different connections and be reordered.
+        // If a key occurs more than once, send only its last value. Two values for one key could travel on different
+        // connections and be applied in the wrong order.
         KeyValuePair<CacheKey, CacheValue>[] last = [.. values.Reverse().DistinctBy(pair => pair.Key).Reverse()];
         PeerItem[] items = [.. last.Select(pair => ItemMapper.ToItem(pair.Key, pair.Value))];
         ItemOutcome[] outcomes = await _router.ExecuteAsync(PeerOperation.Set, items, cancellationToken);

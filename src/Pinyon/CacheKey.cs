@@ -61,8 +61,8 @@ public readonly struct CacheKey : IEquatable<CacheKey>
     internal int Slot => _slot;
 
     /// <summary>
-    /// Whether this is the <c>default</c> value, which represents the missing key of a group-wide request such as a
-    /// clear.
+    /// Whether this is the <c>default</c> value, which has no bytes. Requests for a whole group, such as a clear, use
+    /// it in place of a key.
     /// </summary>
     internal bool IsEmpty => Bytes.IsEmpty;
 

@@ -1,7 +1,7 @@
 namespace Pinyon;
 
 /// <summary>
-/// Loads the value of a key that is not cached from the origin, such as a database, a service or a computation.
+/// Loads the value of an uncached key from the origin, such as a database, a service or a computation.
 /// </summary>
 /// <remarks>
 /// The loader runs on the key's owner, on a dedicated thread that it may block. Concurrent requests for one key share a

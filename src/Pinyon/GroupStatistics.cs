@@ -5,8 +5,8 @@ using Pinyon.Store;
 namespace Pinyon;
 
 /// <summary>
-/// The statistics of one group on this node. Counters are totals since the node started, and follow the counters of
-/// golang/groupcache.
+/// The statistics of one group on this node. Counters are totals since the node started, and are modeled on those of
+/// the Go library groupcache.
 /// </summary>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct GroupStatistics
@@ -47,14 +47,15 @@ public readonly record struct GroupStatistics
     public long ServerRequests { get; init; }
 
     /// <summary>
-    /// The number of removed tags whose invalidation watermarks are currently stored. Each watermark takes 64 bytes and
-    /// is retained for at least ten minutes; together they may use 1/64 of the group's memory.
+    /// The number of recent tag removals that this node remembers, in order to invalidate older entries with those
+    /// tags. Each record (watermark) takes 64 bytes and is retained for at least ten minutes; together they may use
+    /// 1/64 of the group's memory.
     /// </summary>
     public long TagWatermarks { get; init; }
 
     /// <summary>
-    /// The number of tag watermarks that were merged into one shared watermark because the watermark table was full. A
-    /// merge also invalidates older entries that have other tags.
+    /// The number of records of tag removals (watermarks) that were merged into one because their table was full. The
+    /// merged record applies to all tags, so it also invalidates older entries whose tags were never removed.
     /// </summary>
     public long TagWatermarksMerged { get; init; }
 
@@ -63,8 +64,8 @@ public readonly record struct GroupStatistics
     internal StoreStatistics Store { get; init; }
 
     /// <summary>
-    /// The group's near-cache statistics: entries that this node caches for other owners, and the grants and
-    /// invalidations that it sent as an owner.
+    /// The group's near-cache statistics. They cover the entries that this node caches for other owners, and other
+    /// members' caching of this node's entries.
     /// </summary>
     public NearCacheStatistics NearCache { get; init; }
 
@@ -76,7 +77,7 @@ public readonly record struct GroupStatistics
     /// </summary>
     public long BudgetBytes { get; init; }
 
-    // The properties below repeat values of Store, so the JSON of the statistics omits them.
+    // The following properties are excluded from JSON, because they repeat values that the Store property already has.
 
     /// <summary>The number of entries that this node stores for the group, excluding near-cache entries.</summary>
     [JsonIgnore]

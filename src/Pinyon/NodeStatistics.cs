@@ -35,13 +35,14 @@ public readonly record struct NodeStatistics
     public long WritesPastDeadline { get; init; }
 
     /// <summary>
-    /// The number of read leases that expired while this node was still serving near-cache entries under them.
+    /// The number of times that this node's permission to serve an owner's entries from its near cache (a read lease)
+    /// ended while those entries were in use.
     /// </summary>
     public long LeasesLost { get; init; }
 
     /// <summary>
-    /// The number of times that a write waited for a read lease to expire, because the lease holder did not acknowledge
-    /// an invalidation.
+    /// The number of times that a member did not acknowledge a near-cache invalidation, so that a write had to wait
+    /// until that member's permission to use its near cache (its read lease) expired.
     /// </summary>
     public long LeaseWaits { get; init; }
 
@@ -61,7 +62,7 @@ public readonly record struct NodeStatistics
     /// <summary>The statistics of slot migration to and from this node.</summary>
     public MigrationStatistics Migration { get; init; }
 
-    /// <summary>The number of members that replied to this node's most recent request.</summary>
+    /// <summary>The number of members that replied to the most recent request that this node sent them.</summary>
     public long LinksOpen { get; init; }
 
     /// <summary>The number of members that this node could not reach with its most recent request.</summary>

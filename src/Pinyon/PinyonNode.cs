@@ -133,7 +133,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
         }
         catch
         {
-            _ = _components.DisposeAsync().AsTask();   // nothing is under way yet, so this is over at once
+            // Dispose the components created so far. None has started any work, so this completes without being
+            // awaited.
+            _ = _components.DisposeAsync().AsTask();
             throw;
         }
     }
@@ -245,9 +247,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
     }
 
     /// <summary>
-    /// Migrates all entries to their next owners, and forwards requests to those owners from then on. Call this method
-    /// before disposing the node, while other members can still reach it. The node gets its slots back when it joins
-    /// again.
+    /// Migrates all entries to the members that take over this node's slots, and sends requests to those members from
+    /// then on. Call this method before disposing the node, while other members can still reach it. The node gets its
+    /// slots back when it joins again.
     /// </summary>
     /// <param name="cancellationToken">
     /// Stops waiting for the migration. Entries that have not been migrated are lost when the node stops.
@@ -267,7 +269,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
         return errors;
     }
 
-    // Checks the total budget up front. Each group's store later checks only its own share.
+    // Throws if the memory budget of all groups together exceeds the available memory. Each group's store makes the
+    // same check later, but only for its own share.
     private static void ThrowIfMemoryNotAvailable(long bytes)
     {
         long available = EntryStore.AvailableBytes;
@@ -278,8 +281,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
         }
     }
 
-    // A static member list cannot detect a name conflict, so probe this node's own listed address and check that the
-    // run ID in the reply belongs to this process.
+    // Throws if another process with this node's name is already running. A static member list cannot detect that, so
+    // this method asks the process at this node's listed address for its run ID, and compares it with its own.
     private async Task ThrowIfNameIsTakenAsync(CancellationToken cancellationToken)
     {
         if (_probe is null || View.Links.IsEmpty) return;
@@ -318,8 +321,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
         }
         catch (Exception exception)
         {
-            // An exception that escapes a timer callback would terminate the process. Log only the first failure until
-            // a tick succeeds again.
+            // Log the exception instead of rethrowing it, because an exception from a timer callback would terminate
+            // the process. In a series of failures, log only the first.
             if (!_isMaintenanceFailing) NodeLog.MaintenanceFailed(_node.Logger, exception);
             _isMaintenanceFailing = true;
         }

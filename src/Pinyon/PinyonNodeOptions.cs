@@ -83,7 +83,7 @@ public sealed class PinyonNodeOptions
     {
         var copy = (PinyonNodeOptions)MemberwiseClone();
 
-        // Nulls are preserved so that Validate can report them.
+        // Copy each group's options. Keep a null list or a null element as it is, so that Validate can report it.
         copy.Groups = Groups?.Select(group => group?.Clone()!).ToList()!;
         return copy;
     }
@@ -129,7 +129,9 @@ public sealed class PinyonNodeOptions
             [.. Groups.SelectMany(group => group.FindErrors().Select(error => error with { Group = $"{group.Name}" }))];
         errors.AddRange(groupErrors);
 
-        // The smallest group must get a store's minimum budget. The shares are meaningless if a group is invalid.
+        // Compute the smallest group's fraction of the memory, to check below that this group gets the minimum that an
+        // entry store needs. If any group has errors, its share may be invalid, so use 1 and check only the total
+        // memory.
         double smallestFraction = groupErrors.Length > 0
             ? 1
             : Groups.Min(group => group.CapacityShare) / Groups.Sum(group => group.CapacityShare);

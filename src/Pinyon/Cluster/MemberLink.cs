@@ -233,10 +233,11 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
             }
             catch (PeerException exception)
             {
-                // Treat the member as reachable unless the ping could not be delivered or timed out. A timeout counts
-                // as a failure here, because a member answers pings immediately.
                 // Undo the error that OnFailure counted, because pings are not included in the call statistics.
                 CountFailedCalls(-1);
+
+                // Treat the member as reachable unless the ping could not be delivered or timed out. A timeout counts
+                // as a failure here, because a member answers pings immediately.
                 if (exception.Failure is not (PeerFailure.Unreachable or PeerFailure.TimedOut)) return true;
 
                 // Retry the ping if its timeout fired much later than scheduled. In that case this process was paused,

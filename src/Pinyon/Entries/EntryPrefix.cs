@@ -3,8 +3,9 @@ using System.Buffers.Binary;
 namespace Pinyon.Entries;
 
 /// <summary>
-/// Optional entry metadata for which the store has no fields: tags, refresh times and the "not found" marker. The
-/// prefix is stored in front of the value, and only in entries whose mark bit is set.
+/// Optional entry metadata for which the store has no fields: tags, refresh times and the "not found" marker. It is
+/// stored in front of the value. The store's mark bit (<see cref="Store.EntryInfo.IsMarked"/>) shows whether an entry
+/// has a prefix.
 /// </summary>
 internal readonly ref struct EntryPrefix
 {
@@ -34,8 +35,8 @@ internal readonly ref struct EntryPrefix
     public bool IsNegative { get; init; }
 
     /// <summary>
-    /// Whether a fallback node loaded this entry without any previous state for the key. Such an entry loses against
-    /// the owner's entry, whatever their versions.
+    /// Whether a fallback node loaded this entry without knowing the key's previous state. If the owner has an entry
+    /// for the key, the owner's entry replaces this one, even if its version is lower.
     /// </summary>
     public bool IsProvisional { get; init; }
 
@@ -59,7 +60,10 @@ internal readonly ref struct EntryPrefix
 
     public int Length => 1 + (RefreshAt == 0 ? 0 : TimesLength) + Tags.Length;
 
-    /// <summary>Parses the prefix at the start of an entry's stored bytes. The entry's mark bit must be set.</summary>
+    /// <summary>
+    /// Parses the metadata prefix at the start of an entry's stored bytes. Call it only for an entry that has a prefix
+    /// (<see cref="Store.EntryInfo.IsMarked"/>).
+    /// </summary>
     public static EntryPrefix Read(ReadOnlySpan<byte> stored)
     {
         byte kind = stored[0];

@@ -5,8 +5,8 @@ using Pinyon.Timing;
 namespace Pinyon.Entries;
 
 /// <summary>
-/// Reads entries from a group's store. Separates the prefix from the value, and applies invalidation watermarks and
-/// expiration.
+/// Reads entries from a group's store. Separates each value from the metadata stored in front of it
+/// (<see cref="EntryPrefix"/>), and hides entries that have been invalidated or have expired.
 /// </summary>
 internal sealed class EntryReader(EntryStore store, InvalidationWatermarks watermarks, MonotonicTime time)
 {
@@ -52,7 +52,10 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         return true;
     }
 
-    /// <summary>Pins the raw bytes of an entry, including the prefix, without checking watermarks.</summary>
+    /// <summary>
+    /// Pins the raw bytes of an entry, including its metadata prefix, so that they can be read in place. Does not check
+    /// whether the entry has been invalidated.
+    /// </summary>
     /// <param name="key">The key to look up.</param>
     /// <param name="pin">The pinned memory, or null if the key has no entry. The caller must dispose it.</param>
     /// <param name="prefix">
@@ -155,9 +158,12 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     }
 
     /// <summary>
-    /// Returns whether a scanned entry is visible to callers: not invalidated, stale or a cached "not found". The check
-    /// counts as an access only if the entry has a prefix and is too large for the scan to copy.
+    /// Returns whether an entry found by a scan is visible to callers: not invalidated, stale or a cached "not found".
     /// </summary>
+    /// <remarks>
+    /// The check does not reset the entry's idle timer, except for a large entry with an <see cref="EntryPrefix"/>,
+    /// which needs a normal lookup.
+    /// </remarks>
     /// <param name="entry">The entry that the scan is visiting.</param>
     /// <param name="slot">The slot of the entry's key.</param>
     /// <param name="hasNoLoader">Whether the group has no loader, so that it has no stale or negative entries.</param>
@@ -179,9 +185,12 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     }
 
     /// <summary>
-    /// Returns whether a watermark invalidates a scanned entry. The check counts as an access only if the entry has a
-    /// prefix and is too large for the scan to copy.
+    /// Returns whether an entry found by a scan has been invalidated, for example by a clear or a tag removal.
     /// </summary>
+    /// <remarks>
+    /// The check does not reset the entry's idle timer, except for a large entry with an <see cref="EntryPrefix"/>,
+    /// which needs a normal lookup.
+    /// </remarks>
     /// <param name="entry">The entry that the scan is visiting.</param>
     /// <param name="slot">The slot of the entry's key.</param>
     /// <param name="version">The version that was checked, for a conditional removal.</param>
@@ -234,8 +243,9 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
                 TimeToLive: ExpirationPolicy.ToRemaining(info.ExpiresAt, now));
         }
 
-        // An entry past its refresh time is still served. An entry past its time to live is served only shortly after a
-        // failed load, which postponed the refresh time (stale-if-error).
+        // Treat the entry as stale only if both its refresh time and its time to live have passed. A failed reload
+        // moves the refresh time a second into the future, so an expired entry is served during that second
+        // (stale-if-error).
         bool isRefreshDue = prefix.RefreshAt != 0 && now >= prefix.RefreshAt;
         long expiresAt = prefix.RefreshAt == 0 ? info.ExpiresAt : prefix.ExpiresAt;
         bool isStale = isRefreshDue && expiresAt != 0 && now >= expiresAt;
@@ -269,9 +279,9 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         return first;
     }
 
-    // Returns how long the entry may stay in a near cache, in milliseconds. Near-cache hits do not reset the owner's
-    // idle timer, so the lifetime is at most a third of the time to idle; the next read at the owner then resets the
-    // timer.
+    // Returns how long the entry may stay in another member's near cache, in milliseconds. The result is at most a
+    // third of the time to idle, because near-cache hits do not reset the idle timer at the owner. The member must then
+    // read from the owner again, which resets the timer before the entry expires.
     private static long GetNearCacheLifetime(long timeToIdle, long expiresAt, long now)
     {
         long lifetime = expiresAt == 0

@@ -47,15 +47,15 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
         store.Remove(key.StoreKey, options, time.Now);
 
     /// <summary>
-    /// Returns whether a key has neither an entry nor a tombstone. The check attempts a removal at version 1, which
-    /// loses against both, and which leaves no tombstone because it has no expiration time.
+    /// Returns whether a key has neither an entry nor a tombstone. It finds out by attempting a removal with the lowest
+    /// version, 1. That removal changes nothing: any entry or tombstone is newer, and it creates no tombstone itself.
     /// </summary>
     public bool HasNoEntryOrTombstone(in CacheKey key) =>
         Remove(key, new WriteOptions(Version: 1, When: Condition.IfNewer)).Status is WriteStatus.NotFound;
 
     /// <summary>
-    /// Returns the tombstone watermark for <paramref name="key"/>: the highest version among the tombstones that were
-    /// evicted early, for this key or for keys that share its watermark.
+    /// Returns the highest version among the tombstones that the store has evicted early for <paramref name="key"/> or
+    /// for other keys that are tracked together with it. The key may have been removed at any version up to this one.
     /// </summary>
     public ulong GetTombstoneWatermark(in CacheKey key) => store.GetWatermark(key.Slot % store.WatermarkCount);
 

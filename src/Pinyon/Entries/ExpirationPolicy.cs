@@ -7,8 +7,9 @@ namespace Pinyon.Entries;
 internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
 {
     /// <summary>
-    /// The maximum lifetime of a near-cache entry, in milliseconds. The periodic re-read shows the owner that the key
-    /// is still in use, for eviction and time to idle, and lets the owner drop its record of old lease holders.
+    /// The maximum lifetime of a near-cache entry, in milliseconds. After this time, the member must read the key from
+    /// the owner again. That read keeps the owner's entry from looking unused, and the owner can forget members that do
+    /// not read it again.
     /// </summary>
     public const long MaxNearCacheLifetime = 10_000;
 
@@ -36,8 +37,8 @@ internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
     public static long ToAbsolute(long remaining, long now) => remaining == 0 ? 0 : SaturatingAdd(now, remaining);
 
     /// <summary>
-    /// Returns the milliseconds until <paramref name="absoluteTime"/>, at least 1. A moment of 0 means "never" and
-    /// returns 0.
+    /// Returns the milliseconds until <paramref name="absoluteTime"/>, at least 1. Returns 0 if
+    /// <paramref name="absoluteTime"/> is 0, which means "never".
     /// </summary>
     public static long ToRemaining(long absoluteTime, long now) =>
         absoluteTime == 0 ? 0 : Math.Max(1, absoluteTime - now);

@@ -5,15 +5,16 @@ using Pinyon.Timing;
 namespace Pinyon.Entries;
 
 /// <summary>
-/// Incrementally scans a group's store to remove the entries that watermarks have invalidated, and drops watermarks
-/// that are no longer needed.
+/// Frees the memory of invalidated entries. A clear or tag removal only records a watermark, the version up to which
+/// entries are invalid. This class scans the store incrementally, removes those entries, and drops the watermarks that
+/// are no longer needed.
 /// </summary>
 internal sealed class InvalidationSweeper(
     EntryStore store, EntryReader reader, InvalidationWatermarks watermarks, HybridClock clock, MonotonicTime time)
 {
-    // Every tag removal starts a scan of all older entries, so the scan must not disturb the entries that remain. A
-    // normal lookup would count as a hit, reset the idle timer and copy the value. The sweep therefore uses only the
-    // data that the store's scan provides, and does a lookup only for entries above 64 KiB that have a prefix.
+    // The sweep avoids normal lookups, which would count as hits, reset idle timers and copy values. That matters
+    // because every tag removal makes the sweep visit all older entries. It uses only the data that the store's scan
+    // provides, and does a lookup only for entries above 64 KiB that have an EntryPrefix.
 
     private static readonly TimeSpan TombstoneLifetime = TimeSpan.FromMilliseconds(ExpirationPolicy.TombstoneLifetime);
 
@@ -26,7 +27,8 @@ internal sealed class InvalidationSweeper(
     private long _lastDropAt;
 
     /// <summary>
-    /// Whether old tag watermarks must be retained, because a member is down and may have missed them.
+    /// Whether to keep the records (watermarks) of old tag removals, because a member is down and must learn of those
+    /// removals when it returns.
     /// </summary>
     public bool RetainWatermarks { get; set; }
 
@@ -36,7 +38,8 @@ internal sealed class InvalidationSweeper(
         if (_cursor == 0)
         {
             DropOldWatermarks();
-            // Begin the sweep before reading the target, so that any watermark raised above the target is retained.
+            // Call BeginSweep before reading the version up to which this sweep removes entries. A slot watermark that
+            // is raised after that read is then kept for the next sweep, instead of being dropped by EndSweep.
             watermarks.BeginSweep();
             _targetVersion = watermarks.Highest;
             if (_targetVersion == _sweptVersion && !watermarks.HasSlotWatermarks) return;

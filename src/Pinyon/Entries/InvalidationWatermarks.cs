@@ -27,9 +27,7 @@ internal sealed class InvalidationWatermarks
     /// <summary>The memory used by one tag watermark, in bytes: a dictionary node and its bucket.</summary>
     public const int BytesPerTag = 64;
 
-    /// <summary>
-    /// The divisor that gives the share of tag watermarks (the lowest quarter) to merge when the table is full.
-    /// </summary>
+    /// <summary>When the table of tag watermarks is full, the lowest 1/4 of them are merged into one.</summary>
     private const int MergeDivisor = 4;
 
     private static readonly ulong ExpiredTag = MemberHash.Of(StrictUtf8.GetBytes(TagList.Expired));
@@ -58,7 +56,8 @@ internal sealed class InvalidationWatermarks
     public ulong Highest => Volatile.Read(ref _highest);
 
     /// <summary>
-    /// The number of times that any watermark has been raised. Change tokens use it to detect invalidations.
+    /// The number of times that any invalidation watermark has been raised. In-process (L1) caches compare it with an
+    /// earlier reading to detect clears and tag removals.
     /// </summary>
     public long RaiseCount => Volatile.Read(ref _raiseCount);
 
@@ -81,7 +80,10 @@ internal sealed class InvalidationWatermarks
     /// </summary>
     public ulong Group => Volatile.Read(ref _group);
 
-    /// <summary>The merged tag watermark, which applies to every tagged entry, or 0 if there is none.</summary>
+    /// <summary>
+    /// The version up to which every entry that has any tag is invalid, or 0 if there is none. It replaces the
+    /// watermarks of individual tags that were merged because their table was full.
+    /// </summary>
     public ulong OtherTags => Volatile.Read(ref _otherTags);
 
     /// <summary>
@@ -164,7 +166,8 @@ internal sealed class InvalidationWatermarks
         Math.Max(_group, tag == ExpiredTag ? _expired : _tags.GetValueOrDefault(tag, _otherTags));
 
     /// <summary>
-    /// Marks the start of a sweep, so that slot watermarks raised from now on are retained when that sweep completes.
+    /// Marks the start of a sweep, a scan of the store that removes invalidated entries. Slot watermarks that are
+    /// raised from now on are retained by <see cref="EndSweep"/>, because this sweep may miss their entries.
     /// </summary>
     public void BeginSweep()
     {
@@ -172,8 +175,9 @@ internal sealed class InvalidationWatermarks
     }
 
     /// <summary>
-    /// Marks the end of a sweep, and drops the slot watermarks that were not raised during it. Their entries have been
-    /// removed, and entries that are later migrated into those slots must be valid even with older versions.
+    /// Marks the end of a sweep, which has removed the invalidated entries from the store, and drops the slot
+    /// watermarks that were not raised during it. If they stayed, they would also invalidate older entries that are
+    /// later migrated into those slots.
     /// </summary>
     public void EndSweep()
     {
@@ -221,8 +225,8 @@ internal sealed class InvalidationWatermarks
         version <= Volatile.Read(ref _group) || (!tags.IsEmpty && IsInvalidatedByTag(version, tags));
 
     /// <summary>
-    /// Returns whether a load that started at <paramref name="version"/> has since been superseded by a clear, a tag
-    /// removal or the expiration watermark.
+    /// Returns whether the result of a load that started at <paramref name="version"/> is out of date, because a later
+    /// clear, tag removal or expiration of all entries (<see cref="Expired"/>) applies to it.
     /// </summary>
     public bool IsSuperseded(ulong version, ReadOnlySpan<byte> tags) => version <= Expired || IsCleared(version, tags);
 

@@ -112,16 +112,16 @@ internal sealed class LoadResultStore(
         }
     }
 
-    // Returns whether a fallback node is loading a key for which it has no write or tombstone. A load that replaces a
-    // write or a tombstone must not be provisional: if it lost against the owner's entry, the value that was
-    // overwritten or deleted could reappear.
+    // Returns whether an entry loaded now must be marked as provisional, which lets the owner's entry replace it later
+    // regardless of versions. That applies if this node is a fallback node for the key and has seen no write or removal
+    // of it. After a write or removal, preferring the owner's entry could bring back the old value.
     private bool WouldBeProvisional(in CacheKey key) => IsFallbackFor(key.Slot)
         && (reader.Peek(key, out EntryMetadata metadata) is { State: EntryState.Absent, Version: > 0 }
             || metadata.IsProvisional
             || writer.HasNoEntryOrTombstone(key));
 
-    // Removes the entry that a load has superseded, so that the old value is not served even though the load's result
-    // is not being stored.
+    // Removes the key's older entry when a load's result is not stored, for example because it is not cacheable. The
+    // old value is known to be out of date and must not be served any more.
     private void RemoveSuperseded(in CacheKey key, ulong version) =>
         writer.Remove(key, new WriteOptions(version, When: Condition.IfNewer));
 

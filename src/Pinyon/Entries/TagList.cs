@@ -20,8 +20,8 @@ internal static class TagList
     public const string Any = "\0any";
 
     /// <summary>
-    /// A reserved tag that no entry has. Removing this tag raises the expiration watermark,
-    /// <see cref="InvalidationWatermarks.Expired"/>.
+    /// A reserved tag that no entry has. Removing this tag makes in-process (L1) caches treat all existing entries as
+    /// expired, by raising <see cref="InvalidationWatermarks.Expired"/>.
     /// </summary>
     public const string Expired = "\0expired";
 

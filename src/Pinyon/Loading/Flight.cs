@@ -9,8 +9,9 @@ namespace Pinyon.Loading;
 /// </param>
 internal sealed class Flight(CacheKey key, ulong version)
 {
-    // Continuations run synchronously on the thread that completes the load, so that replies to other members are sent
-    // without a thread switch. Local callers may block, so LocalRequestHandler moves them to another thread first.
+    // The load's outcome. Its continuations run synchronously on the thread that completes the load, so that replies to
+    // other members are sent without a thread switch. Callers on this node may block, so LocalRequestHandler moves them
+    // to another thread.
     private readonly TaskCompletionSource<LoadOutcome> _outcome = new();
 
     private LoaderInvocation? _call;
@@ -22,7 +23,8 @@ internal sealed class Flight(CacheKey key, ulong version)
     public bool IsCompleted => _outcome.Task.IsCompleted;
 
     /// <summary>
-    /// The loader invocation that loads this key, possibly with other keys. It is null briefly after the flight starts.
+    /// The call of the loader that loads this key, possibly together with other keys. It is null for a moment after
+    /// this load is created.
     /// </summary>
     public LoaderInvocation? Call
     {
@@ -31,13 +33,13 @@ internal sealed class Flight(CacheKey key, ulong version)
     }
 
     /// <summary>
-    /// The number of callers that are waiting for this load. Guarded by the lock of the key's stripe.
+    /// The number of callers that are waiting for this load. Guarded by the key's lock in <see cref="FlightTable"/>.
     /// </summary>
     public int WaiterCount { get; set; } = 1;
 
     /// <summary>
     /// Whether the result of this load must not be stored, because the key was written, its slot moved, or all callers
-    /// stopped waiting. Guarded by the lock of the key's stripe.
+    /// stopped waiting. Guarded by the key's lock in <see cref="FlightTable"/>.
     /// </summary>
     public bool IsDetached { get; set; }
 

@@ -39,8 +39,8 @@ internal sealed class FlightStripe
     }
 
     /// <summary>
-    /// Removes <paramref name="flight"/> from the stripe, unless a newer flight for the same key has replaced it. The
-    /// caller must hold the stripe's lock.
+    /// Removes the load <paramref name="flight"/> from the loads in progress, unless a newer load of the same key has
+    /// replaced it. The caller must hold <see cref="Lock"/>.
     /// </summary>
     public void RemoveLocked(Flight flight)
     {

@@ -1,10 +1,12 @@
 namespace Pinyon.Loading;
 
-/// <summary>The single-flight table of a group: at most one load in progress per key, with striped locks.</summary>
+/// <summary>
+/// Tracks a group's loads in progress (flights), at most one per key, so that concurrent callers share one load.
+/// </summary>
 /// <remarks>
-/// Three operations run under a key's stripe lock, and are therefore atomic with respect to each other: rechecking the
-/// store and then joining or starting a load; applying a write and detaching the load; and storing a load's result and
-/// removing the load.
+/// Keys are divided by hash into stripes, each with its own lock. Three operations run under that lock, and are
+/// therefore atomic with respect to each other: rechecking the store and then joining or starting a load; applying a
+/// write and detaching the load; and storing a load's result and removing the load.
 /// </remarks>
 internal sealed class FlightTable
 {

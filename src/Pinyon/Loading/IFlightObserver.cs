@@ -9,6 +9,6 @@ internal interface IFlightObserver
     /// <summary>Called after a load's result has been stored, and before the waiting callers receive it.</summary>
     void OnStored(Flight flight);
 
-    /// <summary>Called after all flights of one loader invocation have completed.</summary>
+    /// <summary>Called after one call of the loader has ended and the loads of all its keys have completed.</summary>
     void OnCompleted(IReadOnlyList<Flight> flights);
 }

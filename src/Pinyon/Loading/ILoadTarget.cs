@@ -1,8 +1,8 @@
 namespace Pinyon.Loading;
 
 /// <summary>
-/// The storage that read-through loading checks and fills. All methods except <see cref="LookupStale"/> are called
-/// under the key's stripe lock.
+/// The storage in which a read-through load looks up a key and stores the loaded result. All methods except
+/// <see cref="LookupStale"/> are called under the key's lock in <see cref="FlightTable"/>.
 /// </summary>
 internal interface ILoadTarget
 {

@@ -1,8 +1,8 @@
 namespace Pinyon.Loading;
 
 /// <summary>
-/// One invocation of a group's loader, for a single key or a batch. Manages the invocation's concurrency permit,
-/// timeout and cancellation.
+/// One call of a group's loader, for a single key or a batch. It waits for a permit from the limit on concurrent loads,
+/// runs the loader, and enforces the load timeout and cancellation.
 /// </summary>
 internal sealed class LoaderInvocation
 {
@@ -23,23 +23,27 @@ internal sealed class LoaderInvocation
     private readonly bool _isRefresh;
     private readonly Action<LoaderInvocation, LoadResult[]> _onCompleted;
     private readonly LinkedListNode<Action> _queueNode;
-    // Created when the invocation is granted its permit; null until then.
+    // Cancels the token that is passed to the loader. Null while this loader call is still queued.
     private CancellationTokenSource? _cancellation;
     private ITimer? _timeoutTimer;
     private int _awaitedFlights;
     private int _hasStarted;
     private int _isCompleted;
-    // The reference count on the permit: one for the loader's thread, and one for the unfinished invocation.
+    // The concurrency permit is released when this count reaches zero. It is decremented once when the loader stops
+    // occupying its thread, and once when this loader call has completed.
     private int _permitReferences = 2;
 
-    /// <summary>Creates an invocation for the given flights. <see cref="Start"/> queues it.</summary>
+    /// <summary>
+    /// Creates a loader call for the keys of <paramref name="flights"/>. The call does not run until
+    /// <see cref="Start"/> is called.
+    /// </summary>
     /// <param name="loader">Invokes the user's loader.</param>
-    /// <param name="limiter">Limits the number of concurrent invocations.</param>
+    /// <param name="limiter">Limits the number of concurrent loader calls.</param>
     /// <param name="time">The time source for the load timeout.</param>
-    /// <param name="flights">The flights whose keys are loaded.</param>
+    /// <param name="flights">The loads in progress, one per key, that wait for this call.</param>
     /// <param name="isRefresh">Whether this is a background refresh of entries that are still being served.</param>
     /// <param name="onCompleted">
-    /// The completion callback, invoked once with one result per flight, in the same order.
+    /// The completion callback, invoked once with one result per key, in the same order.
     /// </param>
     public LoaderInvocation(
         LoaderInvoker loader,
@@ -62,14 +66,19 @@ internal sealed class LoaderInvocation
 
     public IReadOnlyList<Flight> Flights { get; }
 
-    /// <summary>Whether the invocation has been granted a concurrency permit and is no longer queued.</summary>
+    /// <summary>
+    /// Whether this loader call has left the queue, because the limit on concurrent loads allowed it to run.
+    /// </summary>
     public bool HasStarted => Volatile.Read(ref _hasStarted) != 0;
 
-    /// <summary>Queues the invocation. The loader is called as soon as a concurrency permit is available.</summary>
+    /// <summary>
+    /// Calls the loader as soon as the limit on concurrent loads allows it. Until then, this call is queued.
+    /// </summary>
     public void Start() => _limiter.Acquire(_queueNode);
 
     /// <summary>
-    /// Records that one flight has no waiting callers left. When no flight has any, the invocation is aborted.
+    /// Records that no caller is waiting any more for one of the keys of this loader call. When that is true of all its
+    /// keys, the loader is cancelled.
     /// </summary>
     public void Abandon()
     {
@@ -80,8 +89,8 @@ internal sealed class LoaderInvocation
     }
 
     /// <summary>
-    /// Aborts the invocation: cancels the loader and completes all flights as timed out, without waiting for the
-    /// loader.
+    /// Completes this loader call now, with a "timed out" result for each of its keys. Cancels the loader, but does not
+    /// wait for it to stop.
     /// </summary>
     public void Complete() => Complete(null);
 
@@ -89,8 +98,8 @@ internal sealed class LoaderInvocation
     {
         var cancellation = new CancellationTokenSource();
         _cancellation = cancellation;
-        // Set the started flag before reading the completed flag. Completion does the reverse, so at least one side
-        // sees the other's flag.
+        // Set _hasStarted before reading _isCompleted. Complete sets and reads them in the opposite order, so if the
+        // two methods race, either this method skips the loader or Complete cancels it.
         Interlocked.Exchange(ref _hasStarted, 1);
         if (Volatile.Read(ref _isCompleted) != 0)
         {
@@ -108,8 +117,8 @@ internal sealed class LoaderInvocation
         }
         catch (Exception exception)
         {
-            // Fail the flights if the loader could not be started. A flight that never completes would block its
-            // callers and its key.
+            // The loader could not be started, so complete the load of each key with the error. Otherwise these loads
+            // would stay in progress forever, and every later caller for those keys would wait for them.
             Complete(LoaderInvoker.FailAll(Flights, ExceptionText.GetMessage(exception)));
             ReleasePermitReference();
         }

@@ -18,10 +18,12 @@ internal sealed class LoaderInvoker(GroupOptions options)
 
     public TimeSpan Timeout => options.LoadTimeout;
 
-    /// <summary>Starts the loader for the given flights on a loader thread. Never throws.</summary>
+    /// <summary>
+    /// Starts the loader for the keys of <paramref name="flights"/> on a loader thread. Never throws.
+    /// </summary>
     /// <returns>
-    /// An outer task that completes when the loader has released its thread. The inner task provides one result per
-    /// flight, in the same order.
+    /// An outer task that completes when the loader no longer occupies that thread, because it has returned or is
+    /// awaiting. The inner task provides one result per key, in the same order.
     /// </returns>
     public Task<Task<LoadResult[]>> StartAsync(
         IReadOnlyList<Flight> flights, bool isRefresh, CancellationToken cancellationToken)
@@ -67,7 +69,7 @@ internal sealed class LoaderInvoker(GroupOptions options)
     {
         try
         {
-            // The load may have been cancelled while it was waiting for a thread.
+            // Do not call the loader if the load was cancelled while it was waiting for a thread.
             cancellationToken.ThrowIfCancellationRequested();
             if (options.Loader is { } loader && (flights.Count == 1 || !SupportsBatches))
             {
@@ -98,7 +100,9 @@ internal sealed class LoaderInvoker(GroupOptions options)
         return LoadResultValidator.Validate(result) is { } error ? LoadResult.Failed(error) : result;
     }
 
-    /// <summary>Returns one failed result with <paramref name="message"/> for each flight.</summary>
+    /// <summary>
+    /// Returns one failed result with <paramref name="message"/> for each load in <paramref name="flights"/>.
+    /// </summary>
     public static LoadResult[] FailAll(IReadOnlyList<Flight> flights, string message)
     {
         var failed = LoadResult.Failed(message);

@@ -33,14 +33,14 @@ internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskSchedule
     private static readonly long QuickTaskTicks = TimeProvider.System.TimestampFrequency / 20_000;
 
     /// <summary>
-    /// If a thread is woken within this time (200 µs in timestamp ticks), it spins for work before it sleeps the next
-    /// time.
+    /// A sleep shorter than this (200 µs, in timestamp ticks) shows that tasks arrive in quick succession. The next
+    /// time that the thread runs out of tasks, it spins briefly before it sleeps.
     /// </summary>
     private static readonly long ShortWaitTicks = TimeProvider.System.TimestampFrequency / 5_000;
 
     /// <summary>
-    /// The time (1 ms in timestamp ticks) that a task expected to be quick may run before another thread is woken for
-    /// the queued tasks.
+    /// While tasks are quick, a single thread runs them all. If one of them runs for longer than this (1 ms, in
+    /// timestamp ticks), another thread is woken for the queued tasks.
     /// </summary>
     private static readonly long MaxQuickTaskTicks = TimeProvider.System.TimestampFrequency / 1_000;
 
@@ -159,7 +159,7 @@ internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskSchedule
         {
             _threadCount--;
             _isWakePending = false;
-            // Move every queued task, because there may be no other dedicated thread to run them.
+            // Move all queued tasks to the thread pool, because there may be no loader thread left to run them.
             while (_tasks.TryDequeue(out Task? task)) RunOnPool(task);
         }
     }
@@ -190,7 +190,8 @@ internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskSchedule
         long startedAt = TimeProvider.System.GetTimestamp();
         TryExecuteTask(task);
         bool isQuick = TimeProvider.System.GetTimestamp() - startedAt < QuickTaskTicks;
-        // This update is not synchronized. Lost updates are harmless, because the count is only a heuristic.
+        // Count the consecutive quick tasks without taking the lock. A lost update is harmless, because the count only
+        // influences when threads are woken.
         _quickStreak = isQuick ? Math.Min(_quickStreak + 1, QuickStreakLength) : 0;
     }
 

@@ -17,6 +17,8 @@ internal sealed class ReadThroughLoader(
     GroupCounters counters,
     TimeProvider time) : IAsyncDisposable
 {
+    // A flight is the load in progress for one key. This class handles two races.
+    //
     // Race 1: two callers miss the same key. Without a second lookup, the later caller would load the key again:
     //
     //   A  lookup: miss    starts a flight ── loads ── stores, removes the flight
@@ -57,17 +59,18 @@ internal sealed class ReadThroughLoader(
         counters.Loads.Add(keys.Count);
         try
         {
-            // 1. For each key, check the store again, and on a miss join the key's flight or start a new one.
+            // 1. Look up each key in the store again. On a miss, join the key's load in progress (its flight) or create
+            //    one.
             for (int i = 0; i < joined.Length; i++) joined[i] = JoinOrStart(keys[i], started, out outcomes[i]);
         }
         finally
         {
-            // 2. Invoke the loader for the new flights, even after an exception, because other callers may have joined
-            //    them.
+            // 2. Call the loader for the loads that step 1 created. Do so even if step 1 threw, because other callers
+            //    may already be waiting for them.
             Start(started, isRefresh: false);
         }
 
-        // 3. Wait until every flight completes or the caller's timeout expires.
+        // 3. Wait until all loads have completed or the caller's timeout expires.
         if (joined.Length != 1) return await WaitForAllAsync(joined, outcomes, timeout, cancellationToken);
         if (joined[0] is { } flight) outcomes[0] = await WaitAsync(flight, timeout, cancellationToken);
         return outcomes!;
@@ -141,7 +144,8 @@ internal sealed class ReadThroughLoader(
     private void StartInvocation(IReadOnlyList<Flight> flights, bool isRefresh)
     {
         var invocation = new LoaderInvocation(_loader, _limiter, time, flights, isRefresh, Complete);
-        // Register the invocation before starting it, because it can complete synchronously and remove itself.
+        // Add the loader call to the set of running calls before starting it, because it can complete synchronously and
+        // then removes itself from that set.
         _invocations[invocation] = true;
         invocation.Start();
         if (Volatile.Read(ref _isStopped) != 0) invocation.Complete();
@@ -175,12 +179,13 @@ internal sealed class ReadThroughLoader(
         }
         catch (ObjectDisposedException) when (_isStopped != 0)
         {
-            // The node is shutting down and the store is disposed. The flight completes as timed out.
+            // Ignore the error, because the node is shutting down and has disposed the store. The waiting callers get
+            // "timed out".
         }
         catch (Exception exception)
         {
-            // Storing can fail because the value is in memory that the loader owns and may have freed. Fail only this
-            // flight, not the other flights of the batch.
+            // Report the error only to this key's callers, so that the other keys of the batch still complete. Storing
+            // can fail because the value is in memory that the loader owns and may have freed.
             counters.LocalLoadErrors.Add(1);
             outcome = LoadOutcome.Failed(ExceptionText.GetMessage(exception));
         }
@@ -233,8 +238,8 @@ internal sealed class ReadThroughLoader(
         }
     }
 
-    // Unregisters one waiting caller. The last caller to leave detaches and abandons the flight, so that later callers
-    // start a new load instead of joining a cancelled one.
+    // Records that one caller has stopped waiting for a load. If it was the last caller, the load is abandoned and
+    // removed from the table, so that later callers start a new load instead of joining a cancelled one.
     private void RemoveWaiter(Flight flight)
     {
         FlightStripe stripe = flights[flight.Key];

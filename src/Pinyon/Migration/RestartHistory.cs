@@ -16,8 +16,8 @@ internal sealed class RestartHistory(MonotonicTime time)
     //
     //   a goes down    b goes down    b restarts    a restarts: b started after a went down, so b is empty
     //
-    // A member that becomes reachable again without requesting its slots was only partitioned or frozen, and still has
-    // all of its entries.
+    // A restarted member asks the other members for its slots. A member that becomes reachable again without asking was
+    // only partitioned or frozen, and still has all of its entries.
 
     private const long RestartDetectionWindow = 5_000;
 

@@ -18,20 +18,20 @@ namespace Pinyon.Migration;
 internal sealed class RestartRecovery(
     ViewPublisher views, IReadOnlyList<IMigrationSource> sources, MigratedSlotTracker migratedSlots, NodeContext node)
 {
-    // A starting member sends two import requests. The first finds the current owners of its slots, and the second
-    // lists the slots that have no current owner. This node then handles each slot in one of two ways:
+    // A starting member asks every other member for its slots twice (import requests). The first request finds out
+    // which members currently serve those slots, and the second lists the slots that no member serves. If this node has
+    // entries for one of the slots, it returns them in one of two ways:
     //
-    // * The slot has no current owner. This node starts serving the slot, so that callers find the entries here, and
-    //   then migrates it to the restarted member (SlotMigrator). Normally only the first member in the preference list
-    //   that has entries does this. After a crash every replica does, because the members before it may have crashed
-    //   too.
-    // * Another member serves the slot. This node must not serve it as well, because it may have missed writes. But the
-    //   current owner may be a fallback node with few entries, so the same members send their replicas to the restarted
+    // * No member serves the slot. This node starts serving the slot, so that callers find the entries here, and then
+    //   migrates it to the restarted member (SlotMigrator). Normally only the first member in the preference list that
+    //   has entries does this. After a crash every replica does, because the members before it may have crashed too.
+    // * Another member serves the slot. This node must not serve it as well, because it may have missed writes. But
+    //   that member may be a fallback node with few entries, so this node still sends its replicas to the restarted
     //   member (ReplicaResync).
     //
     // If this node was frozen or partitioned, it receives only the second request, when the member already serves its
-    // slots. It then sends its replicas of the slots that had no owner. A node that started later than the member
-    // ignores that request, because it has no entries from the member's previous process.
+    // slots. This node then sends its replicas of the slots that no member served. A node that started later than the
+    // member ignores that request, because it has no entries from the member's previous process.
 
     private readonly long _startedAt = node.Time.Now;
     private readonly RestartHistory _history = new(node.Time);

@@ -19,20 +19,21 @@ internal sealed class ResurrectionGuard(
     ViewPublisher views, IReadOnlyList<IMigrationSource> sources, long tombstoneLifetime, NodeContext node)
     : IViewObserver
 {
-    // A returning member may not know about its own outage, because it was frozen or its member list did not change.
-    // The other members therefore report the outage in every import request, migration request and reply to those, one
-    // of which precedes any transfer of entries. The returning member then drops its entries that are older than the
-    // tombstone lifetime. Younger entries can stay, because the tombstones for their removal still exist.
+    // A member that returns after a long outage must drop its entries that are older than the tombstone lifetime.
+    // Younger entries can stay: if one was removed, its tombstone still exists. But the member may not know about its
+    // own outage, because it was frozen or its member list did not change. The other members therefore report the
+    // outage in every request and reply that negotiates a slot migration, so the report arrives before any entries are
+    // transferred.
     //
     // After a network partition, each side reports an outage of the other. If both sides dropped their entries, one
-    // node's outage would empty the whole cluster. So each report carries the rank of the sender's side, and only the
-    // side with the lower rank drops its entries:
+    // node's outage would empty the whole cluster. So each report carries a rank that reflects the size of the sender's
+    // side, and only the side with the lower rank drops its entries:
     //
     //   partition rank = members on this side (15 bits) | low bits of its ring checksum as a tie-breaker (16 bits)
     //
-    // When there are many removals, tombstones are dropped early, so even a short outage is unsafe. In that case a
-    // member sends a warning before it migrates slots back to the returning owner. If the owner was on the lower-ranked
-    // side, it drops the entries that it had in those slots before the outage.
+    // When there are many removals, the store evicts tombstones early, so even a short outage can bring removed entries
+    // back. A member that has evicted tombstones therefore warns the returning owner before it migrates slots back. If
+    // the owner was on the lower-ranked side, it drops the entries that it had in those slots before the outage.
 
     private const int TieBreakerBits = 16;
 

@@ -23,14 +23,15 @@ internal sealed class SlotImporter(
     ViewPublisher views, ReplicaResync resync, ResurrectionGuard resurrectionGuard, NodeContext node, bool waitForJoin)
     : IViewObserver
 {
-    // The procedure is the same whether this node joins, returns, or takes over from a failed member. It sends an
-    // import request to every other member, and handles each slot according to the replies:
+    // This node acquires newly assigned slots in the same way whether it joins, returns, or takes over from a failed
+    // member. It asks every other member which of those slots it serves (an import request), and handles each slot
+    // according to the replies:
     //
     // * A member serves the slot. That member sends the entries and transfers the slot (SlotMigrator). The request is
     //   repeated periodically, because the member may fail or migrate the slot elsewhere.
-    // * No member serves the slot in two consecutive rounds. One round is not enough, because it could miss a slot that
-    //   is moving between two members. This node then serves the slot with the entries that it has. A starting node
-    //   lists such slots in its second request, so that replicas and fallback nodes send their entries.
+    // * No member serves the slot in two consecutive rounds of requests. This node then serves the slot with the
+    //   entries that it has. One round is not enough, because it could miss a slot that is moving between two members.
+    //   A starting node lists such slots in its second request, so that replicas and fallback nodes send their entries.
     // * A member is unreachable. It is treated as having no slots. When it returns, it sends its replicas too.
     //
     // When a member appears or reappears, this node also asks it about the slots that this node already serves, because

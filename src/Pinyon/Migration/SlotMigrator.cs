@@ -11,8 +11,8 @@ using Pinyon.Timing;
 namespace Pinyon.Migration;
 
 /// <summary>
-/// Runs the source side of slot migration: sends a slot's entries to its pending owner, and then transfers the
-/// ownership of the slot.
+/// Migrates slots away from this node: sends a slot's entries to the member to which the slot is now assigned, and then
+/// transfers the ownership of the slot to that member.
 /// </summary>
 /// <param name="views">Publishes the cluster view.</param>
 /// <param name="sources">The groups whose entries are migrated.</param>

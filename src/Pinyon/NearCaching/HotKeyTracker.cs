@@ -41,7 +41,10 @@ internal sealed class HotKeyTracker(EntryStore store, double minReadsPerSecond)
             .ToFrozenSet();
     }
 
-    /// <summary>Sets or clears a writer's hot mark for a key. Only the 1,024 most recent marks are retained.</summary>
+    /// <summary>
+    /// Records whether the latest write of a key declared it hot, which makes it eligible for near caches regardless of
+    /// its read rate. Only the 1,024 most recently marked keys are remembered.
+    /// </summary>
     /// <param name="key">The hash of the key.</param>
     /// <param name="isHot">Whether the latest write marked the key as hot.</param>
     public void Mark(ulong key, bool isHot)
@@ -58,8 +61,8 @@ internal sealed class HotKeyTracker(EntryStore store, double minReadsPerSecond)
             var mark = KeyValuePair.Create(key, ++_markSequence);
             _marked[key] = mark.Value;
             _markOrder.Enqueue(mark);
-            // Remove the oldest mark. The removal matches the sequence number too, so a key that was marked again
-            // stays.
+            // If there are too many hot marks, remove the oldest. The removal must match both the key and the mark's
+            // sequence number, so a key that has been marked again since then stays hot.
             if (_markOrder.Count > MaxMarked) _marked.TryRemove(_markOrder.Dequeue());
         }
     }

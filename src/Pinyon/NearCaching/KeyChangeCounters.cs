@@ -4,8 +4,8 @@ using Pinyon.Messages;
 namespace Pinyon.NearCaching;
 
 /// <summary>
-/// Per-key change counters for validating L1 objects. A key's counter is incremented before a local write to the key,
-/// and when the key's owner sends an invalidation.
+/// Counts the changes of each key, so that an in-process object cache (L1) can tell whether its copy is still current.
+/// A key's counter is incremented before a local write to the key, and when the key's owner sends an invalidation.
 /// </summary>
 /// <param name="watermarks">
 /// The group's invalidation watermarks. Raising any watermark counts as a change to every key.
@@ -14,10 +14,11 @@ internal sealed class KeyChangeCounters(InvalidationWatermarks watermarks)
 {
     // The node does not know which objects an L1 cache holds. Instead, the L1 cache reads the key's counter before
     // requesting the entry, and its object is valid while the counter is unchanged. An invalidation is therefore a
-    // single increment, and works even if it overtakes the reply.
+    // single increment, and works even if it arrives before the requested entry.
     //
-    // Keys share 65,536 counters by hash. A collision costs one extra round trip that transfers no value. At 6,500
-    // invalidations per second, collisions are as frequent as the normal expiration of cached objects.
+    // Keys share 65,536 counters by hash, so an invalidation also affects unrelated keys. Each of those costs one round
+    // trip, in which the owner confirms that the value is unchanged. Only at 6,500 invalidations per second does that
+    // happen as often as cached objects expire anyway.
 
     private const int CounterCount = 1 << 16;
 

@@ -3,7 +3,8 @@ using System.Text;
 namespace Pinyon.NearCaching;
 
 /// <summary>
-/// Encodes and decodes the names of a key's lease holders in an explain reply, as newline-separated UTF-8.
+/// Encodes and decodes the names of the members that have a key in their near caches, as newline-separated UTF-8. The
+/// list is part of the reply to <see cref="CacheGroup.ExplainAsync"/>.
 /// </summary>
 internal static class LeaseHolderCodec
 {

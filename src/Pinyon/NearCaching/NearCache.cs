@@ -19,14 +19,13 @@ internal sealed class NearCache : IDisposable
     //   lease holder   get k ─────────────────────────── invalidated ──── the reply arrives, with the old value of k
     //   owner               register, read ─ write: invalidate ┘  apply
     //
-    // To detect this race, invalidations have sequence numbers. A get records the latest number when it is sent, and
-    // each stripe of keys records the number of its own latest invalidation. A reply is cached only if the stripe's
-    // number is not higher than the get's. An invalidation thus rejects the gets in flight without tracking them, and
-    // with 1,024 stripes it rarely affects other keys.
+    // To detect this race, invalidations have sequence numbers, and a get records the latest number when it is sent.
+    // The keys are divided by hash into 1,024 stripes, and each stripe records the number of its latest invalidation.
+    // If that number is higher than the get's, the key may have been invalidated since, so the reply is not cached.
 
     private const int StripeCount = 1024;
 
-    /// <summary>The divisor of the near cache's memory that gives the maximum size of one entry (1/16).</summary>
+    /// <summary>One entry may use at most 1/16 of the near cache's memory.</summary>
     private const int MaxEntrySizeDivisor = 16;
 
     private readonly int _maxEntryBytes;
@@ -45,7 +44,8 @@ internal sealed class NearCache : IDisposable
     }
 
     /// <summary>
-    /// The sequence number of the most recent invalidation. A get records this number before it is sent.
+    /// The sequence number of the most recent invalidation. A get records this number before it is sent, so that its
+    /// reply is not cached if the key is invalidated in the meantime.
     /// </summary>
     public long LastInvalidation => Volatile.Read(ref _invalidationSequence);
 
@@ -70,8 +70,8 @@ internal sealed class NearCache : IDisposable
     }
 
     /// <summary>
-    /// Reads an entry from the near cache, provided that it was granted under <paramref name="lease"/> and has not been
-    /// invalidated.
+    /// Reads an entry from the near cache, provided that it was cached under the owner's current read lease and has not
+    /// been invalidated.
     /// </summary>
     /// <param name="key">The key to look up.</param>
     /// <param name="lease">

@@ -8,15 +8,15 @@ using Pinyon.Store;
 namespace Pinyon.NearCaching;
 
 /// <summary>
-/// Coordinates near caching for one group in both roles: as a lease holder that caches other members' entries, and as
-/// an owner that grants and invalidates near-cache entries.
+/// Coordinates near caching for one group. This node has two roles: it caches hot entries that other members own, and
+/// it allows other members to cache its own entries and invalidates their copies.
 /// </summary>
 internal sealed class NearCacheCoordinator : IAsyncDisposable
 {
-    /// <summary>The divisor of the group's memory that gives the near cache's budget (1/8).</summary>
+    /// <summary>The near cache gets 1/8 of the group's memory.</summary>
     private const int CacheMemoryDivisor = 8;
 
-    /// <summary>The divisor of the group's memory that gives the budget for tracking lease holders (1/64).</summary>
+    /// <summary>The table that tracks which members cache this node's keys gets 1/64 of the group's memory.</summary>
     private const int TableMemoryDivisor = 64;
 
     private readonly ViewPublisher _views;
@@ -62,16 +62,18 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         Cache.Statistics with { Granted = _granted.Value, Invalidations = Invalidator.Invalidations.Value };
 
     /// <summary>
-    /// Returns the bytes of a group's budget that remain after subtracting the near cache and the tracking table.
+    /// Returns the bytes of a group's memory budget that remain for the entries that this node stores, after
+    /// subtracting the near cache and its <see cref="TrackingTable"/>.
     /// </summary>
     public static long GetEntryBudget(long budget) => budget - GetCacheBudget(budget) - GetTableBudget(budget);
 
     /// <summary>
-    /// Returns whether a group's budget is large enough to give the near cache the minimum size of a store.
+    /// Returns whether a group's memory budget is large enough for a near cache, whose share must be at least the
+    /// minimum size of an entry store.
     /// </summary>
     public static bool IsLargeEnough(long budget) => GetCacheBudget(budget) >= StoreOptions.MinBudgetBytes;
 
-    // The lease holder's side: reading, requesting, storing and invalidating near-cache entries.
+    // The following methods cache entries that other members own: they read, request, store and invalidate them.
 
     /// <summary>
     /// Reads a key from the near cache. Succeeds only if the entry is cached and this node holds a valid read lease
@@ -79,8 +81,8 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// </summary>
     public bool TryRead(ClusterView view, MemberLink owner, in CacheKey key, out PeerResult cached)
     {
-        // The read takes effect at this instant. If the process is paused after this line, it still returns a value
-        // that was current during the request.
+        // Read the time once, and check both the lease and the entry against it. Even if the process is paused after
+        // this line, the returned value was valid at this moment, which is within the caller's request.
         long now = _node.Time.Now;
         cached = default;
         return owner.HeldLeases.GetValidLease(view.RingChecksum, now) is { } lease
@@ -88,8 +90,9 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     }
 
     /// <summary>
-    /// Adds the near-cache fields to the header of a get, including a lease request if one is due. Call this method
-    /// just before sending, because lease and entry lifetimes are measured from now.
+    /// Adds the fields to a get's header that ask the owner for permission to cache the results, and for a new read
+    /// lease if one is due. Call this method just before sending, because lease and entry lifetimes are measured from
+    /// now.
     /// </summary>
     public NearCacheRequest PrepareRequest(ClusterView view, MemberLink owner, ref PeerHeader header)
     {
@@ -112,9 +115,13 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// <inheritdoc cref="TrackingTable.IsWriteInProgress"/>
     public bool IsWriteInProgress(in CacheKey key) => _table.IsWriteInProgress(key.Hash);
 
-    /// <summary>Processes the read lease in a reply, and stores the granted entries in the near cache.</summary>
+    /// <summary>
+    /// Applies the read lease in an owner's reply, and stores in the near cache the entries that the owner allows this
+    /// node to cache.
+    /// </summary>
     /// <returns>
-    /// The read lease if an L1 cache sent the request and may retain the entry itself; otherwise null.
+    /// The read lease if the request came from an in-process object cache (L1), which may then keep the entry itself;
+    /// otherwise null.
     /// </returns>
     public HeldLease? ProcessReply(in NearCacheRequest sent, MemberLink owner, PeerRequest request, PeerReply reply)
     {
@@ -152,15 +159,17 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         for (int i = 0; i < request.Items.Length; i++) Cache.Invalidate(request.Items[i].Key.StoreKey, _node.Time.Now);
     }
 
-    // The owner's side: granting near-cache entries and listing their lease holders.
+    // The following methods concern this node's own keys: they allow other members to cache them, and list those
+    // members.
 
     /// <summary>
-    /// Decides whether the holder of <paramref name="lease"/> may cache <paramref name="key"/> and, if so, registers
-    /// the holder. Call this method before reading the value from the store.
+    /// Decides whether the member that holds <paramref name="lease"/> may cache <paramref name="key"/> and, if so,
+    /// records that the member must be notified of writes. Call this method before reading the value from the store.
     /// </summary>
     /// <remarks>
-    /// A read for an L1 cache (<paramref name="isForL1"/>) counts twice in the key's balance, so that after a write
-    /// each holder regains the entry with a single read.
+    /// A key may be cached only while its reads outweigh the cost of its writes (see <see cref="TrackingTable"/>). A
+    /// read for an in-process object cache (<paramref name="isForL1"/>) counts twice, so that after a write each member
+    /// can cache the entry again with its first read.
     /// </remarks>
     public bool TryGrant(GrantedLease lease, in CacheKey key, bool isForL1)
     {

@@ -21,15 +21,14 @@ internal sealed class NearCacheInvalidator(
     string group, TrackingTable table, KeyChangeCounters changeCounters, ViewPublisher views, NodeContext node)
     : IAsyncDisposable
 {
-    // This is the invalidation step of a write (see WritePipeline): stop granting the keys, then send invalidations to
-    // all lease holders in parallel. If a holder does not reply within a third of the lease duration, its read lease is
-    // no longer renewed, and the write waits for the lease to expire. By then the holder's own clock has invalidated
-    // its entries, and that lease cannot be used again. A write therefore waits at most one and a third lease
-    // durations.
+    // Before a write is applied (see WritePipeline), this class stops members from caching the keys, and sends
+    // invalidations in parallel to all members that have cached them. Each of those members holds a read lease, without
+    // which it may not use its copies. If a member does not reply within a third of the lease duration, its lease is no
+    // longer renewed, and the write waits for the lease to expire. A write therefore waits at most one and a third
+    // lease durations.
     //
-    // Loads are not covered by the read-your-writes guarantee, so they use the reverse order. The loaded value is
-    // stored immediately, and the old near-cache entries are invalidated in the background: after one round trip, or
-    // when the lease of an unresponsive holder expires.
+    // A load does not wait for invalidations, because only writes must be visible everywhere when they complete. The
+    // loaded value is stored immediately, and the old near-cache entries are invalidated in the background.
 
     private static readonly TimeSpan AcknowledgementTimeout = TimeSpan.FromMilliseconds(ReadLeaseTimes.Duration / 3);
 
@@ -40,8 +39,8 @@ internal sealed class NearCacheInvalidator(
     public StripedCounter Invalidations { get; } = new();
 
     /// <summary>
-    /// Invalidates the near-cache entries for the keys that are about to be written, and blocks new grants for those
-    /// keys. Apply the write before disposing the returned scope.
+    /// Invalidates the near-cache entries for the keys that are about to be written, and prevents members from caching
+    /// those keys again until the returned scope is disposed. Apply the write before disposing it.
     /// </summary>
     public ValueTask<NearCacheWriteScope> BeginWriteAsync(PeerItem[] items)
     {
@@ -51,8 +50,8 @@ internal sealed class NearCacheInvalidator(
     }
 
     /// <summary>
-    /// Invalidates all near-cache entries of the group before a clear or a tag removal, and blocks new grants until the
-    /// returned scope is disposed.
+    /// Invalidates all near-cache entries of the group before a clear or a tag removal, and prevents members from
+    /// caching entries again until the returned scope is disposed.
     /// </summary>
     public ValueTask<NearCacheWriteScope> BeginWriteAllAsync()
     {
@@ -69,8 +68,8 @@ internal sealed class NearCacheInvalidator(
     {
         changeCounters.Increment(key);
 
-        // Skip the invalidation if the key has no lease holders. Readers of the old entry were registered before they
-        // read it (see TrackingTable), so this check cannot miss them.
+        // Send no invalidation if no member has the key in its near cache. This check cannot miss a member that is
+        // reading the old value right now, because members are registered before they read (see TrackingTable).
         if (table.GetHolders(key.Hash, node.Time.Now) == 0) return;
 
         Task invalidation = InvalidateInBackgroundAsync(key);
@@ -101,12 +100,13 @@ internal sealed class NearCacheInvalidator(
         }
         catch (OperationCanceledException)
         {
-            // The node is shutting down. The read leases that it granted expire on their own.
+            // Give up the invalidation, because the node is shutting down. Other members stop using their copies when
+            // their read leases expire.
         }
     }
 
-    // Sends an invalidation to every lease holder of the write, and waits for all of them. Each message lists all the
-    // keys, so one acknowledgement covers every key that the holder may have.
+    // Sends an invalidation to every member that has cached any of the written keys, and waits for all of them. Each
+    // member gets one message that lists all the keys.
     private async ValueTask<NearCacheWriteScope> InvalidateAsync(
         NearCacheWriteScope write, PeerItem[] keys, CancellationToken cancellationToken)
     {

@@ -20,11 +20,14 @@ internal readonly struct NearCacheWriteScope : IDisposable
         Holders = holders;
     }
 
-    /// <summary>A bit mask of the lease holders that must be invalidated before the write is applied.</summary>
+    /// <summary>
+    /// A bit mask of the members whose near-cache entries must be invalidated before the write is applied.
+    /// </summary>
     public ulong Holders { get; }
 
     /// <summary>
-    /// Starts a write scope for the keys of <paramref name="items"/>, and collects their lease holders.
+    /// Prevents members from caching the keys of <paramref name="items"/> until the returned scope ends, and collects
+    /// the members that have already cached them.
     /// </summary>
     public static NearCacheWriteScope Begin(TrackingTable table, PeerItem[] items, long now)
     {
@@ -33,18 +36,22 @@ internal readonly struct NearCacheWriteScope : IDisposable
         return new(table, items, holders);
     }
 
-    /// <summary>Starts a write scope for all keys of the group, and collects all lease holders.</summary>
+    /// <summary>
+    /// Prevents members from caching any key of the group until the returned scope ends, and collects the members that
+    /// have already cached any.
+    /// </summary>
     public static NearCacheWriteScope BeginAll(TrackingTable table, long now) =>
         new(table, items: null, table.BeginWriteAll(now));
 
     /// <summary>
-    /// Ends the scope after all lease holders were invalidated: unregisters those holders and allows grants again.
+    /// Ends the write after all near-cache copies were invalidated: removes the record of those copies, and allows
+    /// members to cache the keys again.
     /// </summary>
     public void Dispose() => End(Holders);
 
     /// <summary>
-    /// Ends the scope of a write that was abandoned before all lease holders were invalidated. The holders stay
-    /// registered.
+    /// Ends a write that was abandoned before all near-cache copies were invalidated. The record of those copies is
+    /// kept, so that the next write invalidates them.
     /// </summary>
     public void Abandon() => End(0);
 

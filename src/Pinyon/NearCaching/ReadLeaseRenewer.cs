@@ -6,8 +6,8 @@ using Pinyon.NearCaching.Leases;
 namespace Pinyon.NearCaching;
 
 /// <summary>
-/// Renews this node's read leases in the background. Lookups normally renew a lease as a side effect, but no lookups
-/// are sent while the near cache serves all reads.
+/// Renews in the background the read leases that allow this node to serve other members' entries from its near cache. A
+/// request to the owner normally renews the lease, but no requests are sent while the near cache serves all reads.
 /// </summary>
 internal sealed class ReadLeaseRenewer(ViewPublisher views, NodeContext node) : IAsyncDisposable
 {
@@ -68,8 +68,8 @@ internal sealed class ReadLeaseRenewer(ViewPublisher views, NodeContext node) : 
         }
         catch (Exception exception) when (exception is PeerException or OperationCanceledException)
         {
-            // The next tick retries the renewal. If the lease expires first, its near-cache entries become invalid and
-            // reads go to the owner.
+            // Ignore the failure, because the next tick retries the renewal. If the lease expires first, its near-cache
+            // entries become invalid and reads go to the owner.
         }
     }
 }

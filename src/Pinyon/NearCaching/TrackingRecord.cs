@@ -17,9 +17,9 @@ namespace Pinyon.NearCaching;
 internal readonly record struct TrackingRecord(ulong Holders, long ExpiresAt, int Balance)
 {
     /// <summary>
-    /// The time for which the owner retains a record after the near-cache entry has expired, in milliseconds. A lease
-    /// holder that requests the key again within this time is granted the entry again, even though its near-cache hits
-    /// did not count toward the key's read rate.
+    /// The time for which the owner retains a record after the near-cache entry has expired, in milliseconds. A member
+    /// that requests the key again within this time may cache it again even if the key no longer seems hot. The owner
+    /// does not see near-cache hits, so it underestimates the read rate of a cached key.
     /// </summary>
     public const long RetentionMilliseconds = 1000;
 

@@ -5,13 +5,13 @@ using System.Runtime.InteropServices;
 namespace Pinyon.NearCaching;
 
 /// <summary>
-/// Tracks which members have this node's keys in their near caches, and which keys are being written and therefore must
-/// not be granted.
+/// Tracks which members have this node's keys in their near caches, and which keys must not be cached at the moment
+/// because they are being written.
 /// </summary>
 internal sealed class TrackingTable
 {
-    // A get that grants a near-cache entry can race with a write of the same key. The lock of the key's stripe orders
-    // them:
+    // A get can grant the requesting member (the holder) permission to cache the entry. Such a get can race with a
+    // write of the same key. The keys are divided by hash into stripes, and the lock of the stripe orders the two:
     //
     //   get    register the holder │ read the store │ reply with a grant
     //   write                      │ mark the stripe │ invalidate the holders │ apply │ acknowledge │ unmark
@@ -30,7 +30,7 @@ internal sealed class TrackingTable
     // reads as the write cost.
     //
     // Keys are identified by a 64-bit hash with a secret per-process seed, so a client cannot provoke collisions. The
-    // probability of any collision among n tracked keys is n² / 2^65, or 10^-10 for the 60,000 records of a gigabyte.
+    // probability of any collision among n tracked keys is n² / 2^65, or 10^-10 for 60,000 tracked keys.
 
     /// <summary>
     /// The memory charged per record, in bytes. A dictionary entry takes 44 bytes, and the dictionary's arrays can be
@@ -111,11 +111,12 @@ internal sealed class TrackingTable
     }
 
     /// <summary>
-    /// Marks the start of a write, which blocks near-cache grants for the key until <see cref="EndWrite"/> is called.
+    /// Marks the start of a write, which prevents members from adding the key to their near caches until
+    /// <see cref="EndWrite"/> is called.
     /// </summary>
     /// <returns>
-    /// A bit mask of the key's lease holders. The write must wait until each has acknowledged an invalidation or its
-    /// read lease has expired.
+    /// A bit mask of the members that have cached the key. The write must wait until each has acknowledged an
+    /// invalidation or its read lease has expired.
     /// </returns>
     public ulong BeginWrite(ulong keyHash, long now)
     {
@@ -158,7 +159,8 @@ internal sealed class TrackingTable
     }
 
     /// <summary>
-    /// Marks the start of a group-wide write, such as a clear, which blocks near-cache grants for all keys.
+    /// Marks the start of a group-wide write, such as a clear, which prevents members from adding any key to their near
+    /// caches.
     /// </summary>
     /// <returns>A bit mask of all members that have any of this node's keys in their near caches.</returns>
     public ulong BeginWriteAll(long now)
@@ -219,8 +221,8 @@ internal sealed class TrackingTable
         }
     }
 
-    // Selects the stripe by the low bits of the hash. The store selects shards by the high bits; both are equally well
-    // distributed.
+    // Returns the stripe (a separately locked part of this table) for a key, selected by the low bits of the key's
+    // hash.
     private Stripe GetStripe(ulong keyHash) => _stripes[(int)keyHash & (_stripes.Length - 1)];
 
     private sealed class Stripe

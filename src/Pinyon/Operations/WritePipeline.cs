@@ -25,7 +25,7 @@ internal sealed class WritePipeline(
 {
     /// <summary>
     /// Marks an item that was redirected or refused, and is therefore not written. It takes the place of the epoch
-    /// number that <see cref="SlotWriteBarrier.Enter"/> returns for the other items.
+    /// number that <see cref="Cluster.Slots.SlotWriteBarrier.Enter"/> returns for the other items.
     /// </summary>
     private const int NotAdmitted = -1;
 

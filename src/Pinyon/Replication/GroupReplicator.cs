@@ -37,10 +37,10 @@ internal sealed class GroupReplicator(
     //       ◄──────── returns the value
     //                 sends a batch of loads ──────────► stores version 8, unless it has a higher one
     //
-    // It is safe to answer the callers of a load first. A load is not a caller's write, and replicas are not read while
-    // the owner is reachable, so no reader can see the value that the load replaced. Unlike a write, a load is never
-    // reissued above a replica's higher version, because the loader may have read the origin before that version was
-    // written.
+    // A loaded value is returned before it is replicated. That is safe because replicas are not read while the owner is
+    // reachable, so no reader sees their older value. If a replica already has a higher version, the owner resends a
+    // write with an even higher version. It never does that for a loaded value, because the loader may have read the
+    // origin before the replica's version was written.
 
     /// <summary>
     /// How long a write is retried on a replica that has a different view before it is queued as a hint. Applies only

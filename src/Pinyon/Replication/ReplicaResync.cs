@@ -27,7 +27,8 @@ internal sealed class ReplicaResync(
     // * A replica is no longer in sync if it has a new run ID, if the current view no longer makes it a replica of the
     //   slot, or if it has missed more writes than its hint queue can hold.
     //
-    // The same mechanism returns fallback writes to their owner when they did not fit in the owner's hint queue.
+    // A fallback node also uses a resync to return the writes that it accepted for an unreachable owner, if there were
+    // too many to queue individually (see HintQueue).
 
     private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromSeconds(5);
 

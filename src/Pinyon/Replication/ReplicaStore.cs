@@ -31,10 +31,10 @@ internal sealed class ReplicaStore(
     // that version would win after a failover. The owner therefore reissues its entry with a higher version, and sends
     // it again.
     //
-    // A tombstone that is dropped early raises the tombstone watermark, which rejects all older entries, including
-    // those that were never removed. So each entry carries the clock at which the sender still had it, and passes any
-    // watermark below that clock, because none of the sender's earlier removals can have been for this key. If the
-    // watermark is higher, the sender reads the entry again and resends it.
+    // When the receiver evicts a tombstone early, it remembers only the version, as its tombstone watermark. It would
+    // then have to reject all older entries, including those that were never removed. To avoid that, each entry carries
+    // the time at which the sender read it. If that time is above the watermark, the entry still existed after all the
+    // forgotten removals, so it is accepted. Otherwise the sender reads the entry again and resends it.
 
     /// <summary>Reads the state of a key for replication: the current entry, or a removal if there is none.</summary>
     /// <returns>False if the value is large and must be streamed with <see cref="OpenAsync"/> instead.</returns>

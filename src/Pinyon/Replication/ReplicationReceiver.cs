@@ -17,15 +17,16 @@ namespace Pinyon.Replication;
 internal sealed class ReplicationReceiver(
     ReplicaStore entries, InvalidationWatermarks watermarks, GroupReplicator replicator, ViewPublisher views)
 {
-    // Versions decide which entry is newer, even across membership changes: a slot is transferred together with the
-    // source's clock, and the new owner issues higher versions. So an entry is refused in only three cases:
+    // This node normally accepts an entry from any member, and keeps whichever version is higher. That works even
+    // across membership changes, because a slot's new owner issues higher versions than the previous owner. An entry is
+    // refused in only three cases:
     //
     // 1. This node is not the slot's owner, replica or fallback node, and no leaving member may be migrating the slot
     //    here. The sender has a different view, or this node has not received the view change yet.
-    // 2. The slot still has invalidated entries from an earlier period. Until they are swept, their watermark would
-    //    also invalidate the incoming entries.
-    // 3. The entry is a fallback write for the current owner, and this node neither serves nor is importing the slot.
-    //    The write would stop here and never reach the owner.
+    // 2. The slot still contains invalidated entries from when this node stored it before. Until they are removed, the
+    //    slot's invalidation watermark would also hide the incoming entries.
+    // 3. A fallback node is returning a write to the slot's owner, but this node neither serves nor is importing the
+    //    slot. If this node accepted the write, it would never reach the real owner.
 
     /// <summary>
     /// A result flag that means that this node is still importing the slot. The sender may have to keep serving as the

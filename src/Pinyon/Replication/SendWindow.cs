@@ -12,10 +12,10 @@ namespace Pinyon.Replication;
 /// <param name="node">The shared services of this node.</param>
 internal sealed class SendWindow(Func<ReplicaWrite[], Task> send, MigrationThrottle? throttle, NodeContext node)
 {
-    // Batches are small enough for the peer connection. Batches of several megabytes were several times slower, and
-    // their buffers caused full garbage collections that delayed clients. The send window is small too, because replies
-    // to clients share the connection and the CPU. Only a leaving node uses a large window, because it loses the
-    // entries that it does not migrate in time.
+    // Each batch is small enough to be sent on the TCP connection for small requests. Batches of several megabytes were
+    // several times slower, and their buffers caused full garbage collections that delayed clients. The limit on
+    // unacknowledged bytes (the send window) is low too, because replies to clients share the connection and the CPU.
+    // Only a leaving node uses a high limit, because it loses the entries that it does not migrate in time.
 
     /// <summary>The maximum size of a batch in bytes, unless it consists of a single larger entry.</summary>
     private const int MaxBatchBytes = 60 << 10;

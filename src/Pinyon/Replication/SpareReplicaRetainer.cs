@@ -6,8 +6,8 @@ using Pinyon.Routing;
 namespace Pinyon.Replication;
 
 /// <summary>
-/// Retains this node's replicas of slots for which another member has become the replica, until that member has
-/// received the entries. This preserves redundancy during a membership change.
+/// When a membership change makes another member a slot's replica in place of this node, keeps this node's copy until
+/// that member has received the entries. The slot therefore has a second copy throughout the change.
 /// </summary>
 /// <param name="views">Publishes the cluster view.</param>
 /// <param name="sources">The groups whose entries are retained.</param>
@@ -16,9 +16,9 @@ internal sealed class SpareReplicaRetainer(
     ViewPublisher views, IReadOnlyList<IMigrationSource> sources, NodeContext node)
     : IViewObserver
 {
-    // When member c joins, a slot's preference list "b, a" becomes "b, c, a" or "c, b, a". Until b has sent all entries
-    // to c, the only complete second copy is on a. So a retains that copy as a spare replica, and polls b about once
-    // per second:
+    // Suppose that member b owns a slot and member a is its replica. When member c joins, the slot's preference list
+    // "b, a" becomes "b, c, a" or "c, b, a". Until b has sent all entries to c, the only complete second copy is on a.
+    // So a retains that copy as a spare replica, and polls b about once per second:
     //
     //   b is still sending entries      a retains the spare replica
     //   b has finished or is leaving    a drops it

@@ -8,10 +8,11 @@ namespace Pinyon.Entries.LargeValues;
 /// </summary>
 internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
 {
-    // The store limits pinned memory, and a client can read slowly, even deliberately. So that no caller has to wait
-    // for a slow reader, the oldest streams are unpinned until the new value fits. An unpinned stream continues while
-    // its entry is unchanged, and fails if the entry is replaced. Values that are being sent to replicas, and previous
-    // values that updates return, are never unpinned early.
+    // A stream pins its value, which keeps the store from reusing the value's memory. The store limits pinned memory,
+    // and a client can read slowly, even deliberately. So that no caller has to wait for a slow reader, the oldest
+    // streams are unpinned until the new value fits. An unpinned stream continues while its entry is unchanged, and
+    // fails if the entry is replaced. Values that are being sent to replicas, and previous values that updates return,
+    // are never unpinned early.
 
     private readonly Lock _lock = new();
     private readonly LinkedList<PinnedValueStream> _pinned = [];
@@ -29,7 +30,8 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
         if (TryOpenPinned(key, out EntryLookupResult lookup))
         {
             if (lookup.Stream is not PinnedValueStream stream) return lookup;
-            // No other thread has the stream yet, so it cannot be closed before this callback is set.
+            // Add the stream to the list of streams that may be unpinned, with a callback that removes it when it is
+            // closed. Setting the callback needs no lock, because no other thread has the stream yet.
             stream.Closed = OnStreamClosed;
             lock (_lock) stream.ListNode = _pinned.AddLast(stream);
             return lookup;
@@ -55,8 +57,10 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
             if (!UnpinOldest()) return false;
         }
 
+        // Return the pinned value as a stream. If there is none, wake any caller that waits for pinned memory, because
+        // TryPin may have briefly pinned an invalid or stale entry.
         if (pin is not null) lookup = lookup with { Stream = CreateStream(key, pin, valueOffset) };
-        else Queue.SignalRelease(); // An invalid or stale entry may have been pinned briefly, so wake any waiter.
+        else Queue.SignalRelease();
         return true;
     }
 

@@ -8,7 +8,10 @@ namespace Pinyon.Entries.LargeValues;
 /// </summary>
 internal sealed class LargeValueStore
 {
-    /// <summary>Links the wait queues of the reader and the writer, which share one memory limit.</summary>
+    /// <summary>
+    /// Combines a reader and a writer of large values. They share one memory limit, so their wait queues are linked:
+    /// memory that either one releases wakes the waiters of both.
+    /// </summary>
     /// <param name="reader">Pins and streams large values.</param>
     /// <param name="writer">Receives large values into the store.</param>
     public LargeValueStore(LargeValueReader reader, LargeValueWriter writer)

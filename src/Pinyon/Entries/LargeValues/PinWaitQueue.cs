@@ -8,9 +8,9 @@ namespace Pinyon.Entries.LargeValues;
 /// </summary>
 internal sealed class PinWaitQueue
 {
-    // Only the caller at the head of the queue retries; the others wait to become the head. The head retries whenever
-    // memory is released, and also every 100 ms, because a slow transfer may have become eligible for cancellation. A
-    // release signal that arrives while nobody is waiting is retained for the next waiter.
+    // Only the first caller in the queue tries to get memory; the others wait for their turn. It tries again whenever
+    // memory is released. It also tries every 100 ms, because an attempt can abort another caller's transfer that has
+    // become too slow in the meantime. A release that happens while nobody is waiting wakes the next waiter.
 
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(100);
 
@@ -25,8 +25,8 @@ internal sealed class PinWaitQueue
     }
 
     /// <summary>
-    /// The companion queue, which is signalled together with this one. Readers and writers of large values have
-    /// separate queues, but share one memory limit.
+    /// Another wait queue that is also woken when memory is released. Readers and writers of large values have separate
+    /// queues, but share one memory limit.
     /// </summary>
     public PinWaitQueue? Companion { get; set; }
 

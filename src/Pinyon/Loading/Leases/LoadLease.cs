@@ -3,8 +3,8 @@ using System.Runtime.InteropServices;
 namespace Pinyon.Loading.Leases;
 
 /// <summary>
-/// The load lease of one key: the lease tokens that have been granted to callers, and their expiration times. Callers
-/// must hold <see cref="Lock"/>, and pass in the current time.
+/// Tracks which callers currently have permission to load one key. Each such caller holds a lease token that expires
+/// unless it is renewed. Hold <see cref="Lock"/> while using this class.
 /// </summary>
 /// <param name="loadTimeout">
 /// The load timeout in milliseconds, after which a second caller may be granted a token.
@@ -29,8 +29,8 @@ internal sealed class LoadLease(long loadTimeout)
     public Lock Lock { get; } = new();
 
     /// <summary>
-    /// Completes with the release flags when the lease is released or revoked, so that waiting callers try again. Their
-    /// continuations run on the completing thread.
+    /// Completes when the lease is released or revoked, so that the waiting callers try again to acquire it. The result
+    /// is the flags with which the holder released the lease. Continuations run on the completing thread.
     /// </summary>
     public TaskCompletionSource<LoadLeaseFlags> Changed { get; set; } = new();
 

@@ -1,20 +1,25 @@
 namespace Pinyon.Loading.Leases;
 
-/// <summary>The flags that are sent when a load lease is granted or released.</summary>
+/// <summary>
+/// The flags that are sent when a load lease (one caller's permission to load a key) is granted or released.
+/// </summary>
 [Flags]
 internal enum LoadLeaseFlags
 {
     None = 0,
 
-    /// <summary>In a grant: the owner still has an entry for the key.</summary>
+    /// <summary>Sent when the lease is granted: the key's owner still has an entry for the key.</summary>
     HasEntry = 1,
 
-    /// <summary>In a release: the holder's load failed. In a grant: the previous holder's load failed.</summary>
+    /// <summary>
+    /// The last load of the key failed. The caller that ran it sets this flag when it releases the lease, and the owner
+    /// passes the flag to the waiting caller that gets the lease next.
+    /// </summary>
     Failed = 2,
 
     /// <summary>
-    /// In a release: the next load would not store a value either, so all waiting callers run their factories now, and
-    /// one of them gets the lease token. Otherwise the last of n instances would wait for n sequential loads.
+    /// Sent when the lease is released without a value, and the next load would not store one either. All waiting
+    /// callers then load the key at once instead of in turn. Otherwise the last of n callers would wait for n loads.
     /// </summary>
     ReleaseAllWaiters = 4,
 }

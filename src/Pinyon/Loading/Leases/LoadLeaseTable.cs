@@ -7,8 +7,8 @@ using Pinyon.Timing;
 namespace Pinyon.Loading.Leases;
 
 /// <summary>
-/// Provides cluster-wide single flight for factories that run in the caller's process. The key's owner grants a load
-/// lease to one caller, and the other callers wait for that caller's value.
+/// Ensures that only one caller in the cluster computes a missing value, when callers compute values in their own
+/// processes. The key's owner grants that caller a load lease, and the other callers wait for its value.
 /// </summary>
 /// <param name="reader">Reads the group's entries.</param>
 /// <param name="loadTimeout">The load timeout, after which a second caller may be granted a lease for the key.</param>
@@ -29,8 +29,8 @@ internal sealed class LoadLeaseTable(
     //   set with lease 7, the value ──► stored as version 7 ─────────► found: B reads the value
     //
     // A write revokes the key's lease, so a value that was loaded before the write is not stored. Clears and tag
-    // removals revoke no leases: their watermarks are above the lease token, and so invalidate exactly the affected
-    // values.
+    // removals need not revoke leases. They invalidate entries with earlier versions, and a loaded value gets its lease
+    // token, which was issued before the load started, as its version.
     //
     // These are the leases of Nishtala et al., "Scaling Memcache at Facebook" (2013), except that waiters do not poll.
 
@@ -161,8 +161,9 @@ internal sealed class LoadLeaseTable(
         {
             if (lease.IsRevoked) return null;
 
-            // Check the store again under the lease's lock: another caller's load has either stored its value by now,
-            // or still holds its lease token.
+            // Look up the key again under the lease's lock, and grant no lease if another caller has stored a value
+            // meanwhile. Storing takes the same lock, so that caller either has stored its value or still holds the
+            // lease.
             EntryLookupResult lookup = reader.Peek(item.Key, out _);
             if (lookup.VisibleVersion != 0
                 && lookup.Version != item.ExpectedVersion

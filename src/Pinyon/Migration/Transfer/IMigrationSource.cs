@@ -4,7 +4,8 @@ using Pinyon.Routing;
 namespace Pinyon.Migration.Transfer;
 
 /// <summary>
-/// One group's entries, as slot migration and replica resync see them: they can be counted, dropped and sent by slot.
+/// Counts, drops and sends one group's entries by slot. Slot migration and replica resync access a group through this
+/// interface.
 /// </summary>
 internal interface IMigrationSource
 {

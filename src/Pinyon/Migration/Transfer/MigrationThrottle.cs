@@ -11,16 +11,17 @@ namespace Pinyon.Migration.Transfer;
 /// <param name="node">The shared services of this node.</param>
 internal sealed class MigrationThrottle(NodeContext node) : IViewObserver
 {
-    // An unthrottled migration saturates one core on both nodes, and client requests wait for milliseconds behind its
-    // calls. A join is not urgent, because the source has all of a slot's entries and serves the slot until it has
-    // migrated. Only the first migration to a new member is throttled, and not in these cases:
+    // An unthrottled migration saturates one core on both nodes, and delays client requests by milliseconds. A
+    // migration to a joining member is not urgent, because the source keeps serving each slot until it has migrated.
+    // Only the first migration to a new member is throttled. Even that one runs at full speed in these cases:
     //
+    //   case                                      reason
     //   this node is leaving                      entries that are not migrated in time are lost
     //   the target also serves the slots          the two nodes can disagree until the migration completes
-    //   the target returns after a long outage    writes from its side stay invisible until then (ResurrectionGuard)
-    //   a member is down or has just left         the replica resync is waiting for this migration
+    //   the target returns after a long outage    writes from its side stay invisible until the migration completes
+    //   a member is down or has just left         its replicas are restored only after this migration
     //   the membership changes                    the next migration is waiting for this one
-    //   the migration has run for a minute        spare replicas are retained for only five (SpareReplicaRetainer)
+    //   the migration has run for a minute        former replicas keep their copies for only five minutes
 
     /// <summary>
     /// The maximum number of entries in one throttled call, which is about a quarter of a millisecond of work.

@@ -76,15 +76,16 @@ internal sealed class GrantedLease
 
             _number = isActive ? _number : newNumber;
             _isRenewalStopped = false;
-            // Add 1 ms because `now` is rounded down, and the lease must not expire early on the owner.
+            // Add 1 ms because `now` is rounded down. The lease must not expire here while the holder still relies on
+            // it.
             _expiresAt = now + ReadLeaseTimes.Duration + 1;
             return new ReadLeaseGrant(_number, ReadLeaseTimes.Duration);
         }
     }
 
     /// <summary>
-    /// Returns the lease number if near-cache entries may be granted under this lease at time <paramref name="now"/>,
-    /// or 0 otherwise.
+    /// Returns the lease number if the lease holder may add entries to its near cache at time <paramref name="now"/>.
+    /// Returns 0 if the lease has expired or will not be renewed.
     /// </summary>
     public ulong GetGrantableNumber(long now)
     {
@@ -113,7 +114,8 @@ internal sealed class GrantedLease
     }
 
     /// <summary>
-    /// Stops all future grants because the member has left. The current lease stays valid until it expires.
+    /// Stops granting and renewing this read lease, because the member has left. The current lease stays valid until it
+    /// expires.
     /// </summary>
     public void Retire()
     {

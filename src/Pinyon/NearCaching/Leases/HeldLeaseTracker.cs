@@ -9,8 +9,8 @@ internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
     private HeldLease? _current;
 
     /// <summary>
-    /// Returns the current read lease if it is unexpired and was granted under the given ring checksum, or null
-    /// otherwise.
+    /// Returns the current read lease if it is unexpired and was granted under the member list that
+    /// <paramref name="ringChecksum"/> identifies, or null otherwise.
     /// </summary>
     public HeldLease? GetValidLease(ulong ringChecksum, long now) =>
         Volatile.Read(ref _current) is { } lease && lease.RingChecksum == ringChecksum && lease.IsValid(now)
@@ -18,8 +18,8 @@ internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
             : null;
 
     /// <summary>
-    /// Returns true if the next request to the owner should ask for a read lease, because there is none for this ring
-    /// checksum or the current one is due for renewal.
+    /// Returns true if the next request to the owner should ask for a read lease. That is the case if this node has
+    /// none for the member list that <paramref name="ringChecksum"/> identifies, or if the lease is due for renewal.
     /// </summary>
     public bool ShouldRequestLease(ulong ringChecksum, long now) =>
         Volatile.Read(ref _current) is not { } lease || lease.RingChecksum != ringChecksum || lease.IsRenewalDue(now);
@@ -43,12 +43,14 @@ internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
             {
                 if (current.Number == grant.Number) return Extend(current, grant, sentAt);
 
-                // A lower lease number indicates a delayed reply. It is ignored only while the current lease is valid,
-                // because an owner that restarted with an earlier clock also issues lower numbers.
+                // Ignore a grant with a lower number than the current lease, because it comes from a delayed reply. Do
+                // so only while the current lease is valid: lease numbers are timestamps, so an owner that restarted
+                // with an earlier clock also issues lower numbers, and its grants must eventually be accepted.
                 if (current.Number > grant.Number && current.IsValid(now)) return null;
             }
 
-            // The new lease gets an ID that was never used, which invalidates all near-cache entries of earlier leases.
+            // Replace the current lease with one that has a new ID. Each near-cache entry stores the ID of its lease,
+            // so all entries that were cached under earlier leases become invalid.
             var replacement = new HeldLease(ringChecksum, grant.Number, counters.NextId());
             if (Interlocked.CompareExchange(ref _current, replacement, current) == current)
             {

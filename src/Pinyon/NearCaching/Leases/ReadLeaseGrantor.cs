@@ -9,10 +9,10 @@ namespace Pinyon.NearCaching.Leases;
 /// </summary>
 internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
 {
-    // A member that has left may serve its near-cache entries until its read lease expires, so writes must still wait
-    // for that lease. A lease is therefore removed only when its link is closed and it has expired. Its bit in the
-    // tracking table can then be reused for another member. If the table still has that bit set for some keys, the new
-    // member receives unnecessary invalidations, but never misses one.
+    // The read lease of a member that has left is removed only when its link is closed and the lease has expired. Until
+    // then the member may still serve its near-cache entries, so writes must wait for it. After the removal, the bit
+    // that identified the member in TrackingTable can be given to another member. If that bit is still set for some
+    // keys, the new member receives unnecessary invalidations, which is harmless.
 
     private readonly Lock _lock = new();
     private GrantedLease[] _leases = [];
