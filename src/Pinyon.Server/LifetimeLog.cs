@@ -80,7 +80,7 @@ internal sealed partial class LifetimeLog(
             + "with {Cert} and {Key}.")]
     private static partial void LogUnencryptedTokens(ILogger logger, BindAddress http, string cert, string key);
 
-    [LoggerMessage(2, LogLevel.Information, "{Name} is stopping: waiting for in-flight requests to complete.")]
+    [LoggerMessage(2, LogLevel.Information, "{Name} is stopping: waiting for in-flight requests.")]
     private static partial void LogStopping(ILogger logger, string name);
 
     [LoggerMessage(3, LogLevel.Information, "{Name} has stopped.")]

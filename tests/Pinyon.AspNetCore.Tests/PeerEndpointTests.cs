@@ -215,7 +215,7 @@ public sealed class PeerEndpointTests : IAsyncDisposable
     {
         var body = new ByteArrayContent(Clear);
         body.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");
-        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri(server, "/pinyon.peer.v2.Bulk/Ask"))
+        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri(server, "/pinyon.peer.v2.Bulk/Send"))
         {
             Content = body,
             Version = HttpVersion.Version20,

@@ -86,7 +86,7 @@ public sealed class TimeProviderTests : IDisposable
     {
         content.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");
         Uri address = new($"http://{_host.Services.GetRequiredService<NodeHostedService>().Server!.EndPoint}");
-        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri(address, "/pinyon.peer.v2.Bulk/Ask"))
+        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri(address, "/pinyon.peer.v2.Bulk/Send"))
         {
             Content = content,
             Version = HttpVersion.Version20,

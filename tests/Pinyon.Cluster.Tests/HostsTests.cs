@@ -58,7 +58,7 @@ public sealed class HostsTests(ITestOutputHelper output)
         report.Failed.ShouldBeEmpty();
         await Task.WhenAll(cluster.Nodes.Select(node => cluster.SeesAsync(node, 3)));
         string[] gone = [.. cluster.Nodes.SelectMany(node => node.Process.Output.Split('\n'))
-            .Where(line => line.Contains("Members left or failed:"))];
+            .Where(line => line.Contains("Departed:"))];
         gone.ShouldBeEmpty();
     }
 

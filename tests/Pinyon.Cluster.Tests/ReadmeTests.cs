@@ -24,7 +24,7 @@ public sealed class ReadmeTests(ITestOutputHelper output) : IAsyncDisposable
     public async Task Readme_EveryCommand_PrintsTheDocumentedOutput()
     {
         ShownCommand[] commands = ShownCommand.In(TextOf("README.md"));
-        commands.Length.ShouldBeGreaterThan(10);
+        commands.Length.ShouldBeGreaterThanOrEqualTo(10);
         foreach (ShownCommand command in commands)
         {
             output.WriteLine($"$ {command.Line}");

@@ -17,7 +17,7 @@ internal static class Http2Bytes
     private static readonly byte[] CallHeaders =
     [
         .. Header(":method", "POST"), .. Header(":scheme", "http"), .. Header(":authority", "a"),
-        .. Header(":path", "/pinyon.peer.v2.Bulk/Ask"), .. Header("te", "trailers"),
+        .. Header(":path", "/pinyon.peer.v2.Bulk/Send"), .. Header("te", "trailers"),
         .. Header("content-type", "application/grpc"),
     ];
 

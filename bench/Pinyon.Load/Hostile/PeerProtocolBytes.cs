@@ -6,7 +6,7 @@ namespace Pinyon.Load.Hostile;
 internal static class PeerProtocolBytes
 {
     // Wire format:
-    //   hello    "pinyon lane " | oldest u16 | newest u16 | length u16 | run ID u64 | clock u64 | name | rejection
+    //   hello    "pinyon peer " | oldest u16 | newest u16 | length u16 | run ID u64 | clock u64 | name | rejection
     //   frame    length u32 | request ID u32 | type u8 | message …
     //   request  length u16 | header | length u32 | group, lease holder, trace, item count u32, items | values
     //   item     field mask u16 | key | the fields in the mask
@@ -22,7 +22,7 @@ internal static class PeerProtocolBytes
     public static byte[] Hello { get; } = Write(static writer =>
     {
         byte[] name = Encoding.UTF8.GetBytes("stranger");
-        writer.Write("pinyon lane "u8);
+        writer.Write("pinyon peer "u8);
         writer.Write((ushort)1);
         writer.Write((ushort)1);
         writer.Write((ushort)(20 + name.Length));

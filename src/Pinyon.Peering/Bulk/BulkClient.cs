@@ -170,7 +170,7 @@ internal sealed class BulkClient : IDisposable
             requestBudgets.RequestsSent, length - (value?.Length ?? 0), timeouts.Remaining);
 
         // 2. Send the request.
-        var call = _invoker.AsyncDuplexStreamingCall(BulkMethods.Ask, host: null, CreateCallOptions(timeouts));
+        var call = _invoker.AsyncDuplexStreamingCall(BulkMethods.Send, host: null, CreateCallOptions(timeouts));
         if (value is not null)
         {
             request = request with { Items = [request.Items[0] with { Value = default, Stream = value }] };

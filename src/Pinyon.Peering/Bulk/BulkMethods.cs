@@ -20,8 +20,8 @@ internal sealed class BulkMethods : IServiceMethodProvider<BulkService>
         },
         static context => FetchRequest.Parser.ParseFrom(context.PayloadAsReadOnlySequence()));
 
-    public static Method<Chunk, Chunk> Ask { get; } =
-        new(MethodType.DuplexStreaming, Service, "Ask", Chunk.Marshaller, Chunk.Marshaller);
+    public static Method<Chunk, Chunk> Send { get; } =
+        new(MethodType.DuplexStreaming, Service, "Send", Chunk.Marshaller, Chunk.Marshaller);
 
     public static Method<FetchRequest, Chunk> Fetch { get; } =
         new(MethodType.ServerStreaming, Service, "Fetch", FetchRequestMarshaller, Chunk.Marshaller);
@@ -29,7 +29,7 @@ internal sealed class BulkMethods : IServiceMethodProvider<BulkService>
     public void OnServiceMethodDiscovery(ServiceMethodProviderContext<BulkService> context)
     {
         context.AddDuplexStreamingMethod(
-            Ask, [], static (service, request, reply, call) => service.HandleCallAsync(request, reply, call));
+            Send, [], static (service, request, reply, call) => service.HandleCallAsync(request, reply, call));
         context.AddServerStreamingMethod(
             Fetch, [], static (service, replyId, reply, call) => service.FetchAsync(replyId, reply, call));
     }

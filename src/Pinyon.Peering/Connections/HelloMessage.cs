@@ -27,7 +27,7 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
     /// The magic bytes that start a peer connection. The first byte differs from that of the HTTP/2 preface, so that
     /// one port can serve both protocols.
     /// </summary>
-    public static ReadOnlySpan<byte> Preface => "pinyon lane "u8;
+    public static ReadOnlySpan<byte> Preface => "pinyon peer "u8;
 
     /// <summary>Returns the highest protocol version that both members support, or null if there is none.</summary>
     public static int? NegotiateVersion(PeerHello one, PeerHello other)

@@ -15,5 +15,5 @@ internal static class PeerProtocols
     /// <summary>
     /// The ALPN protocol name of framed peer connections. Bulk connections use the standard name of HTTP/2.
     /// </summary>
-    public static readonly SslApplicationProtocol PeerConnection = new("pinyon-lane");
+    public static readonly SslApplicationProtocol PeerConnection = new("pinyon-peer");
 }

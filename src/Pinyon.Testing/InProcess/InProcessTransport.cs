@@ -17,7 +17,7 @@ namespace Pinyon.Testing.InProcess;
 internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, ISimulatedNetwork
 {
     private readonly ConcurrentDictionary<HostPort, IPeerHandler> _handlers = new();
-    private readonly ConcurrentDictionary<(HostPort? CreateSender, HostPort To), InProcessLinkState> _links = new();
+    private readonly ConcurrentDictionary<(HostPort? From, HostPort To), InProcessLinkState> _links = new();
     private readonly ConcurrentDictionary<(HostPort, PeerOperation), int> _requestCounts = new();
     private TaskCompletionSource _linksChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
@@ -152,7 +152,7 @@ internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, IS
 
     private TimeSpan GetDelay(Member? member) => member is null ? default : Delays.GetValueOrDefault(member.Address);
 
-    private void SetLink((HostPort? CreateSender, HostPort To) route, InProcessLinkState link)
+    private void SetLink((HostPort? From, HostPort To) route, InProcessLinkState link)
     {
         _links[route] = link;
         var next = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -6,11 +6,11 @@ namespace Pinyon.Diagnostics;
 internal static partial class NodeLog
 {
     [LoggerMessage(1, LogLevel.Information,
-        "Members joined: {Joined}. Slot owners: {MemberCount}, ring checksum {RingChecksum:x16}.")]
+        "Joined: {Joined}. Ring {RingChecksum:x16}, members: {MemberCount}.")]
     public static partial void MembersJoined(ILogger logger, int memberCount, ulong ringChecksum, string joined);
 
     [LoggerMessage(8, LogLevel.Information,
-        "Members left or failed: {Departed}. Slot owners: {MemberCount}, ring checksum {RingChecksum:x16}.")]
+        "Departed: {Departed}. Ring {RingChecksum:x16}, members: {MemberCount}.")]
     public static partial void MembersLeft(ILogger logger, int memberCount, ulong ringChecksum, string departed);
 
     [LoggerMessage(2, LogLevel.Information, "Member {Member} at {Address} is reachable.")]

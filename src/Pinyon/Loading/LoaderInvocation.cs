@@ -84,7 +84,7 @@ internal sealed class LoaderInvocation
     {
         if (Interlocked.Decrement(ref _awaitedFlights) == 0)
         {
-            Complete();
+            Abort();
         }
     }
 
@@ -92,7 +92,7 @@ internal sealed class LoaderInvocation
     /// Completes this loader call now, with a "timed out" result for each of its keys. Cancels the loader, but does not
     /// wait for it to stop.
     /// </summary>
-    public void Complete() => Complete(null);
+    public void Abort() => Complete(null);
 
     private void Run()
     {
@@ -110,7 +110,7 @@ internal sealed class LoaderInvocation
         try
         {
             _timeoutTimer = _time.CreateTimer(
-                static call => ((LoaderInvocation)call!).Complete(), this, _loader.Timeout, Timeout.InfiniteTimeSpan);
+                static call => ((LoaderInvocation)call!).Abort(), this, _loader.Timeout, Timeout.InfiniteTimeSpan);
             ContinueSynchronously(
                 _loader.StartAsync(Flights, _isRefresh, cancellation.Token),
                 static (begin, call) => ((LoaderInvocation)call!).OnThreadReleased(begin.Result));

@@ -101,7 +101,7 @@ internal sealed class ReadThroughLoader(
     public async ValueTask DisposeAsync()
     {
         Interlocked.Exchange(ref _isStopped, 1);
-        foreach (LoaderInvocation invocation in _invocations.Keys) invocation.Complete();
+        foreach (LoaderInvocation invocation in _invocations.Keys) invocation.Abort();
         if (_invocations.IsEmpty) _drained.TrySetResult();
         await _drained.Task;
     }
@@ -148,7 +148,7 @@ internal sealed class ReadThroughLoader(
         // then removes itself from that set.
         _invocations[invocation] = true;
         invocation.Start();
-        if (Volatile.Read(ref _isStopped) != 0) invocation.Complete();
+        if (Volatile.Read(ref _isStopped) != 0) invocation.Abort();
     }
 
     private void Complete(LoaderInvocation invocation, LoadResult[] results)

@@ -38,7 +38,7 @@ internal static class MisbehavingServers
         };
 
     public static void Map(IEndpointRouteBuilder endpoints, Func<HttpContext, Task> answer) =>
-        endpoints.MapPost("/pinyon.peer.v2.Bulk/Ask", new RequestDelegate(answer));
+        endpoints.MapPost("/pinyon.peer.v2.Bulk/Send", new RequestDelegate(answer));
 
     /// <summary>Sends the data as one chunk, followed by the gRPC status if one is given.</summary>
     public static async Task ReplyAsync(HttpContext context, byte[] data, string? status = null)

@@ -40,7 +40,7 @@ internal sealed class RawBulkClient(Uri server) : IDisposable
 
     private AsyncDuplexStreamingCall<Chunk, Chunk> Call(CancellationToken cancellationToken) => _channel
         .CreateCallInvoker()
-        .AsyncDuplexStreamingCall(BulkMethods.Ask, null, new CallOptions(cancellationToken: cancellationToken));
+        .AsyncDuplexStreamingCall(BulkMethods.Send, null, new CallOptions(cancellationToken: cancellationToken));
 
     private static async Task<byte[]> ReadAsync(
         AsyncDuplexStreamingCall<Chunk, Chunk> call, CancellationToken cancellationToken)

@@ -72,7 +72,7 @@ public sealed class DeferredReplyStoreTests : IDisposable
         ulong[] hoarded =
             [.. Enumerable.Range(0, DeferredReplyStore.MaxCount).Select(_ => _store.Add(Make(1), "hoarder"))];
 
-        ulong[] others = [.. Enumerable.Range(0, 10).Select(i => _store.Add(Make(2), $"lane{i % 3}"))];
+        ulong[] others = [.. Enumerable.Range(0, 10).Select(i => _store.Add(Make(2), $"connection{i % 3}"))];
 
         others.ShouldAllBe(replyId => _store.Remove(replyId) != null);
         hoarded.Count(replyId => _store.Remove(replyId) is not null).ShouldBe(DeferredReplyStore.MaxCount - 10);

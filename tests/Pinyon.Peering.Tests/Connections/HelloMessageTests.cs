@@ -60,7 +60,7 @@ public sealed class HelloMessageTests
 
     [Theory]
     [InlineData("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")]
-    [InlineData("pinyon, lane")]
+    [InlineData("pinyon, peer")]
     [InlineData("x")]
     public void Read_SomethingElse_IsInvalidAtItsFirstWrongByte(string text) =>
         HelloMessage.Read(Encoding.ASCII.GetBytes(text), out _, out _).ShouldBe(FrameReadStatus.Invalid);

@@ -67,9 +67,9 @@ public sealed class GossipTransportTests
         using var transport = new PeerTransport(new PeeringOptions { TimeProvider = new ManualTimeProvider() });
         using var peer = (Peer)((IPeerTransport)transport).Connect(new Member("one", one.Address.ToString()));
 
-        peer.SendGossip(Hello("pinyon", "by lane"));
+        peer.SendGossip(Hello("pinyon", "by peer connection"));
 
-        await one.SeesAsync("by lane", "one");
+        await one.SeesAsync("by peer connection", "one");
     }
 
     [Fact]

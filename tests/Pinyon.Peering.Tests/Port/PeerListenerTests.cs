@@ -52,7 +52,7 @@ public sealed class PeerListenerTests
 
     [Theory]
     [InlineData("")]
-    [InlineData("pinyon lane \x1\0\x1\0\0\0")]
+    [InlineData("pinyon peer \x1\0\x1\0\0\0")]
     [InlineData("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x4\0\0\0\0\0")]
     public async Task Connections_BeyondTheLimit_CloseTheOldest(string said)
     {

@@ -30,7 +30,7 @@ def main(port, protos, reply_id, request):
             print(json.dumps({"case": case, "code": error.code().name, "details": error.details()}), flush=True)
 
     def ask(case, data, size=60_000, **options):
-        report(case, lambda: stub.Ask(chunks(data, size), **{"timeout": 30, **options}))
+        report(case, lambda: stub.Send(chunks(data, size), **{"timeout": 30, **options}))
 
     ask("whole", request)
     ask("chunks", request, size=7_000)

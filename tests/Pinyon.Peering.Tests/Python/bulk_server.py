@@ -20,7 +20,7 @@ def main(protos, reply):
     class Bulk(bulk_pb2_grpc.BulkServicer):
         """Answers by the length of the request; always with the same reply, in chunks of 5 bytes."""
 
-        def Ask(self, request_iterator, context):
+        def Send(self, request_iterator, context):
             request = b"".join(chunk.data for chunk in request_iterator)
             if int.from_bytes(request[:4], "little") != len(request) - 4:
                 context.abort(grpc.StatusCode.INVALID_ARGUMENT, "the length is wrong")

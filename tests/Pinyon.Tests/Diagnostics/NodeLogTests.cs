@@ -55,8 +55,8 @@ public sealed class NodeLogTests
         string left = await log.WaitForAsync("8 MembersLeft", Token);
 
         came.ShouldContain("Slot owners: 2, ring checksum ");
-        came.ShouldStartWith("Members joined: c. ", customMessage: "and not the suspect");
-        left.ShouldStartWith("Members left or failed: b. ");
+        came.ShouldStartWith("Joined: c. ", customMessage: "and not the suspect");
+        left.ShouldStartWith("Departed: b. ");
     }
 
     [Theory]
@@ -78,8 +78,8 @@ public sealed class NodeLogTests
 
         membership.Set([new Member("a", "a.test:7946", weight), other with { RunId = 2 }]);
 
-        (await log.WaitForAsync("1 MembersJoined", Token)).ShouldStartWith("Members joined: b. ");
-        (await log.WaitForAsync("8 MembersLeft", Token)).ShouldStartWith("Members left or failed: c. ");
+        (await log.WaitForAsync("1 MembersJoined", Token)).ShouldStartWith("Joined: b. ");
+        (await log.WaitForAsync("8 MembersLeft", Token)).ShouldStartWith("Departed: c. ");
     }
 
     [Fact]
