@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.AspNetCore.Configuration;
 
@@ -61,11 +62,11 @@ internal static partial class GroupList
             return new([], ["cannot contain a connection string; use connection-file, connection-env or JSON"]);
         }
 
-        var groups = ValueParsers.ListOf(text, entry =>
+        var groups = ListOf<SettingNode>(text, entry =>
         {
             string[][] pairs = [.. entry.Split(';', StringSplitOptions.TrimEntries).Select(pair => pair.Split('=', 2))];
             string name = pairs[0][0];
-            if (name is "") return Parsed<SettingNode>.Invalid($"takes groups of the form {Form}, not {Redact(entry)}");
+            if (name is "") return new(null!, [$"takes groups of the form {Form}, not '{Redact(entry)}'"]);
 
             var group = new SettingNode(name, GetSubject(name)) { IsListEntry = true };
             if (pairs[0] is [_, var origin]) group.Children.Add(new("from", GetSubject(name, "from"), origin));
@@ -79,10 +80,6 @@ internal static partial class GroupList
         });
         return new([.. groups.Value], groups.Errors);
     }
-
-    /// <summary>Quotes text for an error message, and truncates it if it may contain credentials.</summary>
-    public static string Redact(string text) =>
-        text.AsSpan().ContainsAny('=', '@') ? $"'{text[..(text.AsSpan().IndexOfAny(":=@") + 1)]}...'" : $"'{text}'";
 
     [GeneratedRegex(
         @";\s*(?:connection|password|pwd)\s*=|(?:postgres|postgresql|mysql|mariadb)://", RegexOptions.IgnoreCase, 1000)]

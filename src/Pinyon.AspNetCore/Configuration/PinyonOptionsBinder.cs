@@ -72,7 +72,7 @@ internal static class PinyonOptionsBinder
         }
 
         Func<string, bool> earlier = options.HasConfigurationError;
-        options.HasConfigurationError = key => earlier(key) || reader.Find(key)?.HasErrors is true;
+        options.HasConfigurationError = key => earlier(key) || reader.FindAll(key).Exists(node => node.HasErrors);
     }
 
     private static void BindMembership(SettingReader reader, PinyonOptions options)
@@ -112,6 +112,14 @@ internal static class PinyonOptionsBinder
             foreach ((string name, _) in groups.Value.CountBy(group => group.Key).Where(count => count.Value > 1))
             {
                 reader.Reject(node, $"names the group '{name}' twice");
+            }
+
+            // Variables are usually in upper case, and would silently define a second group instead of changing one.
+            string[] names = [.. groups.Value.Select(group => group.Key)];
+            foreach (SettingNode group in all.Where(group => !names.Contains(group.Key)))
+            {
+                string? similar = Array.Find(names, name => name.Equals(group.Key, StringComparison.OrdinalIgnoreCase));
+                if (similar is not null) reader.Reject(group, $"must spell the group '{similar}', not '{group.Key}'");
             }
 
             all.AddRange(groups.Value);

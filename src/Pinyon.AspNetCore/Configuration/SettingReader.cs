@@ -16,6 +16,9 @@ internal sealed class SettingReader(IReadOnlyList<SettingNode> sources, List<str
     /// </summary>
     public SettingNode Section => sources[0];
 
+    /// <summary>Returns the range that the values of a key must be in. By default, no key has a range.</summary>
+    public Func<string, (string? Min, string? Max)> GetRange { get; init; } = static _ => default;
+
     /// <summary>
     /// Returns the setting <paramref name="key"/> from each configuration source that sets it. Also records the key as
     /// valid, so that <see cref="RejectUnknownKeys"/> does not report it.
@@ -41,8 +44,9 @@ internal sealed class SettingReader(IReadOnlyList<SettingNode> sources, List<str
         value = default;
         if (Find(key) is not { IsInvalid: false } node) return false;
 
+        (string? min, string? max) = GetRange(key);
         Parsed<T> parsed = node.Value is { } text
-            ? parse(text)
+            ? ValueParsers.InRange(text, parse, min, max)
             : Parsed<T>.Invalid("takes a single value, not an object or an array");
         foreach (string error in parsed.Errors) Reject(node, error);
         value = parsed.Value;

@@ -42,9 +42,8 @@ internal static class ValueParsers
 
     public static Parsed<EvictionPolicyKind> EvictionPolicy(string text)
     {
-        Parsed<string> name = OneOf(text, [.. EvictionPolicies.Names]);
         bool isKnown = EvictionPolicies.TryParse(text.ToLowerInvariant(), out EvictionPolicyKind kind);
-        return new(isKnown ? kind : default, name.Errors);
+        return Check(text, isKnown, kind, $"one of {string.Join(", ", EvictionPolicies.Names)}");
     }
 
     /// <summary>Parses the name of an enum value, ignoring case. Numbers are rejected.</summary>
@@ -78,7 +77,7 @@ internal static class ValueParsers
     {
         string absolute = text.Contains("://", StringComparison.Ordinal) ? text : $"http://{text}";
         bool isValid = Uri.TryCreate(absolute, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https";
-        return Check(text, isValid, url!, "addresses such as http://10.0.0.5:2379");
+        return Check(Redact(text), isValid, url!, "addresses such as http://10.0.0.5:2379");
     }
 
     /// <summary>
@@ -133,6 +132,10 @@ internal static class ValueParsers
         string range = max is null ? $"{min} or more" : $"from {min} to {max}";
         return isTooLow || isTooHigh ? Parsed<T>.Invalid($"must be {range}, not {text}") : parsed;
     }
+
+    /// <summary>Truncates text for an error message if the text may contain credentials.</summary>
+    public static string Redact(string text) =>
+        text.AsSpan().ContainsAny('=', '@') ? $"{text[..(text.AsSpan().IndexOfAny(":=@") + 1)]}..." : text;
 
     /// <summary>
     /// Returns <paramref name="value"/> if <paramref name="isValid"/> is true. Otherwise returns an error that quotes

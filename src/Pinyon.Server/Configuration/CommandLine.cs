@@ -46,6 +46,7 @@ internal static class CommandLine
             string? value = parts is [_, { Length: > 0 } attached] ? attached : null;
             bool takesNext = parts.Length == 1 && flag is not (Help or HelpAll or Version or Health);
             if (takesNext && remaining.TryPeek(out string? next) && !IsFlag(next)) value = remaining.Dequeue();
+            else if (takesNext && Settings.All.Any(setting => setting.IsSwitch && setting.Flag == flag)) value = "on";
 
             if (!Flags.Contains(flag))
             {

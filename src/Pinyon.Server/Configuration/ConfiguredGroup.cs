@@ -1,11 +1,10 @@
-using System.Text;
 using System.Text.RegularExpressions;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Loaders;
 using Pinyon.Server.Loaders.Sql;
 using Pinyon.Store;
-using static Pinyon.AspNetCore.Configuration.GroupList;
+using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.Server.Configuration;
 
@@ -45,7 +44,7 @@ internal sealed partial class ConfiguredGroup
         reader.Bind("Connection", ParseConnection, text => _connection = text);
         reader.Bind("ConnectionFile", ReadConnectionFile, text => _connection = text);
         reader.Bind("ConnectionEnv", ReadConnectionVariable, text => _connection = text);
-        reader.Bind("CheckKey", ValueParsers.AnyText, key => CheckKey = key);
+        reader.Bind("CheckKey", AnyText, key => CheckKey = key);
         reader.Bind("MaxValueSize", ParseMaxValueSize, bytes => MaxValueBytes = bytes);
         if (Database is not null) options.MaxConcurrentLoads = DefaultSqlLoads;
         if (isOriginValid) ValidateDatabase();
@@ -116,7 +115,7 @@ internal sealed partial class ConfiguredGroup
                 break;
             default:
                 Origin = OriginUrlTemplate.TryParse(text);
-                if (Origin is null) return Invalid($"takes {OriginForm}, not {Redact(text)}");
+                if (Origin is null) return Invalid($"takes {OriginForm}, not '{Redact(text)}'");
                 break;
         }
 
@@ -149,19 +148,17 @@ internal sealed partial class ConfiguredGroup
 
     private static Parsed<string> ReadConnectionFile(string path)
     {
-        Parsed<byte[]> file = SmallFile.Read(path);
-        return file.IsValid
-            ? ParseConnection(Encoding.UTF8.GetString(file.Value).TrimStart('\uFEFF'))
-            : Invalid($"names {Redact(path)}, which {file.Errors[0]}");
+        Parsed<string> file = SmallFile.Decode(SmallFile.Read(path));
+        return file.IsValid ? ParseConnection(file.Value) : Invalid($"names '{Redact(path)}', which {file.Errors[0]}");
     }
 
     private static Parsed<string> ReadConnectionVariable(string name) =>
         Environment.GetEnvironmentVariable(name) is { } text
             ? ParseConnection(text)
-            : Invalid($"names {Redact(name)}, which is not in the environment");
+            : Invalid($"names '{Redact(name)}', which is not in the environment");
 
     private static Parsed<long> ParseMaxValueSize(string text) =>
-        ValueParsers.InRange(text, ValueParsers.Size, "1B", Text.Quantity.FormatSize(StoreOptions.MaxValueBytesLimit));
+        InRange(text, Size, "1B", Text.Quantity.FormatSize(StoreOptions.MaxValueBytesLimit));
 
     private static Parsed<string> Invalid(string error) => Parsed<string>.Invalid(error);
 

@@ -29,6 +29,6 @@ internal sealed record OtlpOptions(Uri Collector, bool IsGrpc, double TraceSampl
     {
         bool isValid = Uri.TryCreate($"{text.TrimEnd('/')}/", UriKind.Absolute, out Uri? url)
             && url is { Scheme: "http" or "https", UserInfo: "", Query: "", Fragment: "" };
-        return ValueParsers.Check(text, isValid, url!, "an address such as http://collector:4318");
+        return ValueParsers.Check(ValueParsers.Redact(text), isValid, url!, "an address such as http://collector:4318");
     }
 }

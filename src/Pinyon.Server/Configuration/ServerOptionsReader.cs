@@ -82,7 +82,7 @@ internal sealed class ServerOptionsReader
         bool isCheckOnly = _settings.Read("--check", Switch);
         SetMachineDefaults();
         string? membersFile = ReadMembers(out ImmutableArray<Member> initialMembers);
-        ApplyServerLimits();
+        ValidateNames();
         ResolveKeyFiles(isCheckOnly);
         PinyonOptionsBinder.Bind(_settings.Reader, _node, (reader, group) =>
         {
@@ -160,11 +160,8 @@ internal sealed class ServerOptionsReader
         return path;
     }
 
-    /// <summary>
-    /// Reports errors for node settings that violate the server's limits, which are stricter than the library's.
-    /// Reading a setting validates it, and <see cref="PinyonOptionsBinder"/> later skips the invalid ones.
-    /// </summary>
-    private void ApplyServerLimits()
+    /// <summary>Applies the server's stricter rules for names. The binder then skips an invalid name.</summary>
+    private void ValidateNames()
     {
         _settings.Read("--name", StaticList.ParseName);
         _settings.Read("--cluster", text =>
@@ -172,12 +169,6 @@ internal sealed class ServerOptionsReader
             bool isValid = text.Length <= 64 && !string.IsNullOrWhiteSpace(text) && !text.Contains('/');
             return Check(text, isValid, text, "1 to 64 characters without a slash");
         });
-        _settings.Read("--weight", WholeNumber);
-        _settings.Read("--memory", Size);
-        _settings.Read("--max-in-flight", Size);
-        _settings.Read("--migration-rate", Size);
-        _settings.Read("--request-timeout", Duration);
-        _settings.Read("--migration-timeout", Duration);
     }
 
     /// <summary>
@@ -366,7 +357,6 @@ internal sealed class ServerOptionsReader
         _settings.TryRead(flag, Endpoint, out IPEndPoint value) ? new BindAddress(value.Address, value.Port) : null;
 
     /// <summary>Returns the full path of the file that a flag names, or null if the flag is unset or invalid.</summary>
-    private string? ReadPath(string flag) => _settings.TryRead(flag, FileName, out string name)
-        ? Path.GetFullPath(Path.Combine(_input.Directory, name))
-        : null;
+    private string? ReadPath(string flag) =>
+        _settings.Read(flag, FileName) is { } name ? Path.GetFullPath(Path.Combine(_input.Directory, name)) : null;
 }

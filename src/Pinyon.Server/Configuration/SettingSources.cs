@@ -1,4 +1,3 @@
-using System.Text;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration.Values;
 
@@ -35,7 +34,7 @@ internal sealed class SettingSources
         string defaultPath = Path.Combine(input.Directory, DefaultFile);
         if (File.Exists(defaultPath)) LoadFile(defaultPath, DefaultFile, $"The file {DefaultFile}", ["Pinyon"]);
         foreach (Setting setting in Settings.All) SetDefault(setting.Flag, setting.Default, "default");
-        Reader = new SettingReader([.. _explicit, _implied, _defaults], errors);
+        Reader = new SettingReader([.. _explicit, _implied, _defaults], errors) { GetRange = GetRange };
     }
 
     /// <summary>
@@ -56,12 +55,8 @@ internal sealed class SettingSources
     public string Describe(string flag) => Find(flag)?.Subject ?? flag;
 
     /// <summary>Parses a flag's value and checks its range. Returns false if it is not set or is invalid.</summary>
-    public bool TryRead<T>(string flag, Func<string, Parsed<T>> parse, out T value)
-    {
-        Setting setting = Settings.Get(flag);
-        return Reader.TryRead(
-            setting.Key, text => ValueParsers.InRange(text, parse, setting.Min, setting.Max), out value!);
-    }
+    public bool TryRead<T>(string flag, Func<string, Parsed<T>> parse, out T value) =>
+        Reader.TryRead(Settings.Get(flag).Key, parse, out value!);
 
     /// <summary>Returns a flag's value, or <paramref name="fallback"/> if it is not set or is invalid.</summary>
     public T Read<T>(string flag, Func<string, Parsed<T>> parse, T fallback) =>
@@ -99,7 +94,7 @@ internal sealed class SettingSources
         foreach (Setting setting in Settings.All.Where(setting => flags.Contains(setting.Flag)))
         {
             string?[] values = [.. flags[setting.Flag]];
-            SettingNode node = Add(source, setting.Key, setting.Flag, values[0] ?? (setting.IsSwitch ? "on" : null));
+            SettingNode node = Add(source, setting.Key, setting.Flag, values[0]);
             node.IsInvalid = values.Length > 1 || node.Value is null;
             if (values.Length > 1) _errors.Add($"{setting.Flag} is given more than once.");
             else if (node.Value is null) _errors.Add($"{setting.Flag} needs a value: {setting.Usage}.");
@@ -118,7 +113,7 @@ internal sealed class SettingSources
             if (!variable.StartsWith(Setting.VariablePrefix, StringComparison.OrdinalIgnoreCase)) continue;
             string key = variable[Setting.VariablePrefix.Length..].Replace("__", ":", StringComparison.Ordinal);
             string origin = $"environment variable {variable}";
-            Add(source, key, FindFlag(key) is { } flag ? $"{flag} ({origin})" : $"The {origin}", text);
+            Add(source, key, FindSetting(key)?.Flag is { } flag ? $"{flag} ({origin})" : $"The {origin}", text);
         }
 
         ValidateKeys(source, setting => setting.Variable);
@@ -132,29 +127,25 @@ internal sealed class SettingSources
     /// <param name="section">The path of the section to read; empty for the top level.</param>
     private void LoadFile(string path, string name, string subject, string[] section)
     {
-        Parsed<byte[]> content = SmallFile.Read(path);
+        Parsed<string> json = SmallFile.Decode(SmallFile.Read(path));
         Parsed<SettingNode> root =
-            content.IsValid ? SettingNode.FromJson(Decode(), GetSubject) : new(null!, content.Errors);
+            json.IsValid ? SettingNode.FromJson(json.Value, GetSubject) : new(null!, json.Errors);
         _errors.AddRange(root.Errors.Select(error => $"{subject} {error}."));
         if (!root.IsValid) return;
 
+        ExpandKeyPaths(root.Value);
         foreach (SettingNode source in section is [var key] ? root.Value.FindAll(key) : [root.Value])
         {
+            ExpandKeyPaths(source);
             ValidateKeys(source, setting => setting.Key);
             _errors.AddRange(source.FindAll("Config").Select(node => $"{node.Subject} is not allowed in a file."));
             _explicit.Add(source);
         }
 
-        string Decode()
-        {
-            using var reader = new StreamReader(new MemoryStream(content.Value), Encoding.UTF8);
-            return reader.ReadToEnd();
-        }
-
         string GetSubject(string[] keys)
         {
-            string key = string.Join(':', keys.Skip(section.Length));
-            return FindFlag(key) is { } flag ? $"{flag} ({key} in {name})" : $"The key {key} in {name}";
+            string key = string.Join(':', keys.SelectMany(each => each.Split(':')).Skip(section.Length));
+            return FindSetting(key)?.Flag is { } flag ? $"{flag} ({key} in {name})" : $"The key {key} in {name}";
         }
     }
 
@@ -190,9 +181,22 @@ internal sealed class SettingSources
         return parent.Children[^1];
     }
 
+    /// <summary>Replaces keys such as <c>"Etcd:KeyFile"</c> with nested sections, as .NET's JSON reader does.</summary>
+    private static void ExpandKeyPaths(SettingNode source)
+    {
+        foreach (SettingNode node in source.Children.FindAll(child => child.Key.Contains(':')))
+        {
+            source.Children.Remove(node);
+            Add(source, node.Key, node.Subject, node.Value).Children.AddRange(node.Children);
+        }
+    }
+
     private static bool HasAny(SettingNode source, string[] flags) =>
         Array.Exists(flags, flag => source.FindAll(Settings.Get(flag).Key).Any());
 
-    private static string? FindFlag(string key) =>
-        Settings.All.FirstOrDefault(setting => SettingNode.KeysEqual(setting.Key, key))?.Flag;
+    private static (string? Min, string? Max) GetRange(string key) =>
+        FindSetting(key) is { } setting ? (setting.Min, setting.Max) : default;
+
+    private static Setting? FindSetting(string key) =>
+        Settings.All.FirstOrDefault(setting => SettingNode.KeysEqual(setting.Key, key));
 }

@@ -1,5 +1,4 @@
 using System.Collections.Immutable;
-using System.Text;
 using Pinyon.AspNetCore.Configuration;
 
 namespace Pinyon.Server.Configuration.Values;
@@ -11,27 +10,14 @@ namespace Pinyon.Server.Configuration.Values;
 /// </remarks>
 internal static class MemberFile
 {
-    private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: false, throwOnInvalidBytes: true);
-
     public static Parsed<ImmutableArray<Member>> Read(string path) => Parse(SmallFile.Read(path), path);
 
     /// <summary>Parses the result of reading a members file. <paramref name="path"/> is used only in errors.</summary>
     public static Parsed<ImmutableArray<Member>> Parse(Parsed<byte[]> content, string path)
     {
-        if (!content.IsValid) return Invalid($"names {path}, which {content.Errors[0]}");
-        try
-        {
-            using var reader = new StreamReader(new MemoryStream(content.Value), Utf8);
-            return Parse(reader.ReadToEnd(), path);
-        }
-        catch (DecoderFallbackException)
-        {
-            return Invalid($"names {path}, which is not UTF-8");
-        }
-    }
+        (string text, ImmutableArray<string> readErrors) = SmallFile.Decode(content);
+        if (readErrors is [var reason, ..]) return Invalid($"names {path}, which {reason}");
 
-    private static Parsed<ImmutableArray<Member>> Parse(string text, string path)
-    {
         string[] entries = [.. text.Split('\n')
             .SelectMany(line => line.Split('#')[0].Split(',', StringSplitOptions.TrimEntries))
             .Where(entry => entry.Length > 0)];

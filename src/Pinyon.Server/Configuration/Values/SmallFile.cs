@@ -1,4 +1,5 @@
 using System.Security;
+using System.Text;
 using Microsoft.Win32.SafeHandles;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Loaders;
@@ -16,6 +17,8 @@ internal static class SmallFile
 {
     private const int MaxBytes = 1 << 20;
     private const int ChunkBytes = 16 << 10;
+
+    private static readonly UTF8Encoding Utf8 = new(encoderShouldEmitUTF8Identifier: true, throwOnInvalidBytes: true);
 
     /// <summary>Returns the content of a file, or an error such as "does not exist".</summary>
     public static Parsed<byte[]> Read(string path)
@@ -45,6 +48,21 @@ internal static class SmallFile
     {
         Parsed<byte[]> content = Read(path);
         return content.IsValid ? content.Value : throw new InvalidDataException($"{path} {content.Errors[0]}");
+    }
+
+    /// <summary>Converts the result of <see cref="Read"/> to text, without a byte order mark.</summary>
+    public static Parsed<string> Decode(Parsed<byte[]> content)
+    {
+        if (!content.IsValid) return new("", content.Errors);
+        try
+        {
+            using var reader = new StreamReader(new MemoryStream(content.Value), Utf8);
+            return Parsed<string>.Valid(reader.ReadToEnd());
+        }
+        catch (DecoderFallbackException)
+        {
+            return Parsed<string>.Invalid("is not UTF-8");
+        }
     }
 
     private static Parsed<byte[]> ReadAll(FileStream file)
