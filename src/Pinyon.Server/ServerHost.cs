@@ -176,8 +176,9 @@ internal static class ServerHost
         });
 
         if (options.MembersFile is not { } file) return;
+        Member[] initialMembers = [.. options.Node.Members];
         services.AddSingleton<IMembershipProvider>(provider => new FileMembership(
-            file, options.InitialMembers, time, provider.GetRequiredService<ILogger<FileMembership>>()));
+            file, [.. initialMembers], time, provider.GetRequiredService<ILogger<FileMembership>>()));
         node.Configure<IMembershipProvider>((pinyon, membership) =>
         {
             pinyon.Members.Clear();

@@ -1,4 +1,3 @@
-using System.Collections.Immutable;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Configuration;
@@ -14,11 +13,10 @@ internal sealed class ServerOptions
     /// </summary>
     public required IReadOnlyList<ConfiguredGroup> Groups { get; init; }
 
-    /// <summary>The full path of the members file to watch, or null.</summary>
+    /// <summary>
+    /// The full path of the members file to watch, or null. <see cref="Node"/> has its initial members.
+    /// </summary>
     public required string? MembersFile { get; init; }
-
-    /// <summary>The content of <see cref="MembersFile"/> at startup, or empty if there is no such file.</summary>
-    public required ImmutableArray<Member> InitialMembers { get; init; }
 
     /// <summary>
     /// The names of the members that are expected to join, from the springcache-compatible <c>--peer</c> flag. The node

@@ -81,7 +81,7 @@ internal sealed class ServerOptionsReader
         //    server's defaults and limits to them.
         bool isCheckOnly = _settings.Read("--check", Switch);
         SetMachineDefaults();
-        string? membersFile = ReadMembers(out ImmutableArray<Member> initialMembers);
+        string? membersFile = ReadMembers();
         ValidateNames();
         ResolveKeyFiles(isCheckOnly);
         PinyonOptionsBinder.Bind(_settings.Reader, _node, (reader, group) =>
@@ -98,7 +98,6 @@ internal sealed class ServerOptionsReader
             Node = _node,
             Groups = _groups,
             MembersFile = membersFile,
-            InitialMembers = initialMembers,
             ExpectedMembers = _compatibility.ExpectedMembers,
             Http = ReadEndpoint("--http").GetValueOrDefault(),
             ApiPort = ReadEndpoint("--api-port"),
@@ -143,9 +142,8 @@ internal sealed class ServerOptionsReader
     /// members to the node's options.
     /// </summary>
     /// <returns>The full path of the members file, or null.</returns>
-    private string? ReadMembers(out ImmutableArray<Member> members)
+    private string? ReadMembers()
     {
-        members = [];
         _settings.Reader.FlattenList(nameof(PinyonOptions.Members), isMap: true);
         bool hasList = _settings.TryRead("--static", StaticList.Parse, out _);
         if (ReadPath("--members-file") is not { } path) return null;
@@ -155,8 +153,7 @@ internal sealed class ServerOptionsReader
         Parsed<ImmutableArray<Member>> file = MemberFile.Read(path);
         _errors.AddRange(file.Errors.Select(error => $"{subject} {error}."));
         if (!file.IsValid) _node.HasConfigurationError = key => key is nameof(PinyonOptions.Members);
-        if (file.IsValid) members = file.Value;
-        foreach (Member member in members) _node.Members.Add(member);
+        foreach (Member member in file.IsValid ? file.Value : []) _node.Members.Add(member);
         return path;
     }
 

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration.Values;
 
@@ -59,12 +60,9 @@ internal sealed class SettingSources
         Reader.TryRead(Settings.Get(flag).Key, parse, out value!);
 
     /// <summary>Returns a flag's value, or <paramref name="fallback"/> if it is not set or is invalid.</summary>
-    public T Read<T>(string flag, Func<string, Parsed<T>> parse, T fallback) =>
+    [return: NotNullIfNotNull(nameof(fallback))]
+    public T? Read<T>(string flag, Func<string, Parsed<T>> parse, T? fallback = default) =>
         TryRead(flag, parse, out T value) ? value : fallback;
-
-    /// <summary>Returns a flag's value, or the type's default if the flag is not set or is invalid.</summary>
-    public T? Read<T>(string flag, Func<string, Parsed<T>> parse) =>
-        TryRead(flag, parse, out T value) ? value : default;
 
     /// <summary>Sets the default of a flag, unless <paramref name="text"/> is null or empty.</summary>
     public void SetDefault(string flag, string? text, string origin)
