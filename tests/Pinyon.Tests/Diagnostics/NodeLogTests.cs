@@ -54,7 +54,7 @@ public sealed class NodeLogTests
         string came = await log.WaitForAsync("1 MembersJoined", Token);
         string left = await log.WaitForAsync("8 MembersLeft", Token);
 
-        came.ShouldContain("Slot owners: 2, ring checksum ");
+        came.ShouldMatch("Ring [0-9a-f]{16}, members: 2");
         came.ShouldStartWith("Joined: c. ", customMessage: "and not the suspect");
         left.ShouldStartWith("Departed: b. ");
     }
