@@ -9,12 +9,13 @@ internal static partial class EtcdLog
     public static partial void Registered(ILogger logger, Uri endpoint);
 
     [LoggerMessage(52, LogLevel.Warning,
-        "{Operation} failed at etcd endpoint {Endpoint}: {Reason}. This node keeps its current member list and "
+        "A request to etcd at {Endpoint} failed ({Operation}): {Reason}. This node keeps its current member list and "
         + "retries. If the failure persists, check that etcd is healthy and reachable.")]
     public static partial void OperationFailed(ILogger logger, string operation, Uri endpoint, string reason);
 
     [LoggerMessage(53, LogLevel.Warning,
-        "Ignored the etcd registration of member {Name} because its value is invalid. Fix or delete that etcd key.")]
+        "Ignored the etcd registration of member {Name} because its value is invalid. Correct that etcd key so that "
+        + "the member can join, or delete the key.")]
     public static partial void InvalidRegistration(ILogger logger, string name);
 
     [LoggerMessage(54, LogLevel.Warning,
@@ -27,6 +28,6 @@ internal static partial class EtcdLog
         + "the etcd endpoints are correct and reachable.")]
     public static partial void JoinTimedOut(ILogger logger);
 
-    [LoggerMessage(56, LogLevel.Critical, "{Conflict}")]
+    [LoggerMessage(56, LogLevel.Critical, "This node's name is already registered in etcd by another node. {Conflict}")]
     public static partial void NameConflict(ILogger logger, string conflict);
 }

@@ -66,7 +66,7 @@ internal sealed partial class LifetimeLog(
     [LoggerMessage(4, LogLevel.Information, "Members: {Members}, ring {Ring:x16}, memory {MegaBytes} MB")]
     private static partial void LogMembers(ILogger logger, int members, ulong ring, long megaBytes);
 
-    [LoggerMessage(5, LogLevel.Warning, "{Warning}")]
+    [LoggerMessage(5, LogLevel.Warning, "Check this node's configuration: {Warning}")]
     private static partial void LogWarning(ILogger logger, string warning);
 
     [LoggerMessage(7, LogLevel.Information, "{Translation}")]

@@ -103,8 +103,8 @@ internal sealed partial class LoaderChecker(
     private static partial void LogSucceeded(ILogger logger, string group);
 
     [LoggerMessage(21, LogLevel.Warning,
-        "The test query on the database of group {Group} failed. Check the database and the query; every cache miss "
-            + "tries again. {Reason}")]
+        "The test query on the database of group {Group} failed. The node keeps running, but cannot load the group's "
+        + "missing keys until the database or the query is fixed. The error was: {Reason}")]
     private static partial void LogFailed(ILogger logger, string group, string reason);
 
     /// <summary>The result of testing one group's loader, with a message for the operator.</summary>

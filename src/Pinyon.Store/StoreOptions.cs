@@ -63,7 +63,8 @@ internal sealed record StoreOptions
     public TimeSpan MidpointOldTime { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// The number of tombstone watermarks among which the keys are divided. The default is one watermark for all keys.
+    /// The number of tombstone watermarks (version thresholds that replace dropped tombstones) among which the keys are
+    /// divided. The default is one watermark for all keys.
     /// </summary>
     /// <remarks>
     /// When the store drops a tombstone (the record of a removal) for lack of space, it raises the key's watermark to
@@ -74,9 +75,10 @@ internal sealed record StoreOptions
     public int WatermarkCount { get; init; } = 1;
 
     /// <summary>
-    /// A function that maps a key to the index of its tombstone watermark, from 0 to <see cref="WatermarkCount"/> − 1.
-    /// Required only if there are several watermarks. The function is called while a lock is held, so it must depend
-    /// only on the key's bytes, not throw, and not call the store.
+    /// A function that maps a key to the index of its tombstone watermark (the version at or below which late writes
+    /// are rejected), from 0 to <see cref="WatermarkCount"/> − 1. Required only if there are several watermarks. The
+    /// function is called while a lock is held, so it must depend only on the key's bytes, not throw, and not call the
+    /// store.
     /// </summary>
     public Func<ReadOnlySpan<byte>, int>? WatermarkSelector { get; init; }
 

@@ -20,7 +20,8 @@ namespace Pinyon.Store;
 /// <param name="When">The condition under which the operation is applied.</param>
 /// <param name="ExpectedVersion">
 /// With <see cref="Condition.IfVersion"/>, the version that the entry must have. With <see cref="Condition.IfNewer"/>,
-/// the writer asserts that it has seen all removals below this version, so a lower tombstone watermark is ignored.
+/// the writer asserts that it has seen all removals below this version, so the store ignores a lower tombstone
+/// watermark (the version threshold that replaces dropped tombstones).
 /// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct WriteOptions(

@@ -12,24 +12,26 @@ internal static partial class HostingLog
         ILogger logger, string name, string cluster, IPEndPoint endPoint, int others);
 
     [LoggerMessage(2, LogLevel.Warning,
-        "{Name} is alone because no cluster is configured: other instances of this application will not see its "
-        + "writes or removals. Set Pinyon:Dns or Pinyon:Seeds, or call JoinAsLiteMember. If there is only one "
-        + "instance, set Pinyon:JoinLocal to false. "
-        + "builder.AddPinyon() reads these settings; builder.Services.AddPinyon() does not.")]
+        "{Name} is alone because no cluster is configured: other instances of this application will not see its writes "
+        + "or removals. To join a cluster, set Pinyon:Dns or Pinyon:Seeds, or call JoinAsLiteMember. To run a single "
+        + "instance without this warning, set Pinyon:JoinLocal to false. These settings are read only if you call "
+        + "AddPinyon on the host builder, not on its Services.")]
     public static partial void NoClusterConfigured(ILogger logger, string name);
 
     [LoggerMessage(3, LogLevel.Warning,
-        "Failed to register this node for local discovery, so other instances on this machine cannot find it. "
-        + "Check the permissions of the folder, or set Pinyon:Seeds. {Reason}")]
+        "Failed to register this node for local discovery, so other instances on this machine cannot find it. Make the "
+        + "folder pinyon/instances in the user's local application data writable, or set Pinyon:Seeds to join the "
+        + "instances by address. The error was: {Reason}")]
     public static partial void LocalRegistrationFailed(ILogger logger, string reason);
 
     [LoggerMessage(4, LogLevel.Warning,
-        "This node is a lite member and owns no keys, so it does not run the loader of group {Group}. "
-        + "Configure the loader on the members that own keys.")]
+        "This node is a lite member and owns no keys, so it does not run the loader of group {Group}. To have missing "
+        + "keys loaded, configure the loader on the members that own keys.")]
     public static partial void LoaderIgnoredOnLiteMember(ILogger logger, string group);
 
     [LoggerMessage(5, LogLevel.Warning,
         "The group '{Group}' is defined in the configuration but not in code, and takes a share of the memory budget. "
-        + "The code adds {Others}. Correct the name, or call AddGroup if the group is intended.")]
+        + "If the name is misspelled, change it to one of the groups in code: {Others}. If the group is intended, call "
+        + "AddGroup for it to remove this warning.")]
     public static partial void GroupOnlyInConfiguration(ILogger logger, string group, string others);
 }

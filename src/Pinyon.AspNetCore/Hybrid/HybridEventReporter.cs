@@ -10,7 +10,7 @@ namespace Pinyon.AspNetCore.Hybrid;
 /// Reports the events of one <c>HybridCache</c>: counts them as metrics, logs them with a rate limit, and passes them
 /// to the application's callback.
 /// </summary>
-internal sealed partial class HybridEventReporter
+internal sealed class HybridEventReporter
 {
     /// <summary>The minimum time between two log messages for the same kind of event, in milliseconds.</summary>
     private const long LogIntervalMilliseconds = 10_000;
@@ -82,22 +82,6 @@ internal sealed partial class HybridEventReporter
     private static KeyValuePair<string, object?> GetEventTag(HybridCacheEventKind kind) =>
         new("pinyon.event", SnakeCase<HybridCacheEventKind>.Of(kind));
 
-    private static string GetAdvice(HybridCacheEventKind kind) => kind switch
-    {
-        HybridCacheEventKind.TooLarge => "The value is not cached. Increase MaximumPayloadBytes or MemoryBytes. ",
-        HybridCacheEventKind.InvalidKey => "Nothing is cached. Use 1 to MaximumKeyLength characters of valid Unicode. ",
-        HybridCacheEventKind.DeserializationFailed =>
-            "The read is treated as a miss. This is expected while two application versions run side by side. ",
-        HybridCacheEventKind.SerializationFailed => "The value is not cached. Register a serializer for its type. ",
-        HybridCacheEventKind.ClusterFailed =>
-            "The call continues without the cluster. Check the health of the members. ",
-        _ => "",
-    };
-
-    [LoggerMessage(EventId = 600, Message = "HybridCache event {Kind} for the key '{Key}'. {Advice}{Count} so far.")]
-    private partial void LogEvent(
-        LogLevel level, HybridCacheEventKind kind, string key, string advice, long count, Exception? exception);
-
     private void Publish(HybridCacheEvent cacheEvent, IEnumerable<string> tags)
     {
         LogIfDue(cacheEvent);
@@ -133,7 +117,7 @@ internal sealed partial class HybridEventReporter
 
         // Keys can come from client requests. Truncate the key and replace control characters to prevent log injection.
         string key = string.Concat(cacheEvent.Key.Take(MaxLoggedKeyLength).Select(c => char.IsControl(c) ? '?' : c));
-        string advice = GetAdvice(cacheEvent.Kind);
-        LogEvent(_logLevels[kind], cacheEvent.Kind, key, advice, _counts[kind].Value, cacheEvent.Exception);
+        HybridCacheLog.Write(
+            _logger, _logLevels[kind], cacheEvent.Kind, key, _counts[kind].Value, cacheEvent.Exception);
     }
 }

@@ -6,7 +6,8 @@ namespace Pinyon.Peering.Bulk;
 internal static partial class BulkLog
 {
     [LoggerMessage(1, LogLevel.Warning,
-        "Handling a {Operation} request from another member failed after the request had been cancelled or timed out.")]
+        "This node failed to handle a {Operation} request from another member. The request had already been cancelled "
+        + "or had timed out, so the member did not receive this error.")]
     public static partial void AbandonedHandlerFailed(
         ILogger logger, Messages.PeerOperation operation, Exception exception);
 }

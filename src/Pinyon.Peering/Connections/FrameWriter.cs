@@ -76,8 +76,8 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
     }
 
     /// <summary>
-    /// Queues one frame for each group's invalidation watermarks, so that the other side receives them before any later
-    /// frame.
+    /// Queues one frame for each group's invalidation watermarks (the versions up to which it was cleared), so that the
+    /// other side receives them before any later frame.
     /// </summary>
     public void Add(IEnumerable<GroupWatermarks> watermarks)
     {

@@ -6,7 +6,8 @@ namespace Pinyon.Peering.Connections;
 /// <summary>Log messages of the server side of peer connections.</summary>
 internal static partial class PeerConnectionLog
 {
-    [LoggerMessage(1, LogLevel.Warning, "Closed a peer connection: {Reason}")]
+    [LoggerMessage(1, LogLevel.Warning,
+        "This node closed a connection that another member had opened to its peer port: {Reason}")]
     public static partial void ConnectionClosed(ILogger logger, string reason);
 
     [LoggerMessage(4, LogLevel.Error, "This node failed to handle a {Operation} request from another member.")]

@@ -7,10 +7,12 @@ internal static class GroupOptionTable
     [
         ("From", null, "The origin of missing keys: `http(s)://HOST/PATH/{key}`, `file:DIRECTORY`, `sqlite:FILE`, "
             + "`postgres`, `mysql` or `mariadb`."),
-        ("Query", null, "For a database: a `SELECT` of one column and at most one row, with `@key` for the key."),
-        ("Connection", null, "For a database server: the connection string. Not allowed in a group list."),
-        ("ConnectionFile", null, "A file that contains the connection string. It is read at startup."),
-        ("ConnectionEnv", null, "The name of an environment variable that contains the connection string."),
+        ("Query", null, "For a database origin: a `SELECT` of one column and at most one row, with `@key` for the "
+            + "key."),
+        ("Connection", null, "The connection string of the origin's database server. Not allowed in the list form of "
+            + "`--groups`."),
+        ("ConnectionFile", null, "A file that contains the database connection string. It is read at startup."),
+        ("ConnectionEnv", null, "The name of an environment variable that contains the database connection string."),
         ("CheckKey", "0", "The key that is loaded to test the origin. It need not exist."),
         ("MaxValueSize", "16MB", "The maximum size of a loaded value, up to 64MB."),
         ("LoadTimeout", "10s", "The timeout of one load. A load is cancelled earlier if no caller is waiting."),
@@ -25,12 +27,13 @@ internal static class GroupOptionTable
         ("CapacityShare", "1", "The group's share of `--memory`, relative to the other groups."),
         ("MaxEntries", "0", "The maximum number of entries per node; 0 means that only memory limits the group."),
         ("Eviction", "w-tinylfu", "The eviction policy. Overrides `--eviction`."),
-        ("MidpointOldPercent", "37", "For midpoint-lru: overrides `--midpoint-old-percent`."),
-        ("MidpointOldTime", "1s", "For midpoint-lru: overrides `--midpoint-old-time`."),
+        ("MidpointOldPercent", "37", "Overrides `--midpoint-old-percent` for this group."),
+        ("MidpointOldTime", "1s", "Overrides `--midpoint-old-time` for this group."),
         ("ReplicaCount", "0", "The number of members that store each entry in addition to its owner: 0 to 3."),
         ("WaitForReplicas", "on", "Whether a write waits for all reachable replicas. If off, an acknowledged write is "
             + "lost when its owner crashes immediately afterwards."),
         ("EnableNearCache", "on", "Whether other nodes keep frequently read keys in their near caches."),
-        ("NearCacheMinReadsPerSecond", "100", "The reads per second from which a key is admitted to near caches."),
+        ("NearCacheMinReadsPerSecond", "100", "How many reads per second a key needs before other nodes may keep it in "
+            + "their near caches."),
     ];
 }

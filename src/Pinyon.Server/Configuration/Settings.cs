@@ -11,10 +11,12 @@ namespace Pinyon.Server.Configuration;
 /// </remarks>
 internal static class Settings
 {
-    private const string ImpliesInsecure = "A non-loopback address implies --insecure-peers, because the original has "
-        + "no protection either, unless --tokens or --http-cert is set. Add --peer-secret-file to exclude others.";
+    private const string ImpliesInsecure = "The replaced cache server does not protect traffic between members, so a "
+        + "non-loopback address implies --insecure-peers, unless --tokens or --http-cert is set. Add "
+        + "--peer-secret-file so that only members can use the peer port.";
 
-    private const string HidesSdcsKeys = "SDCS keys that start with this path must be requested with the prefix /sdcs.";
+    private const string HidesSdcsKeys = "The prefix hides those keys of the SDCS API whose URL starts with it. "
+        + "Request such keys under /sdcs instead of /.";
 
     public static IReadOnlyList<(string Title, Setting[] Rows)> Sections { get; } =
     [
@@ -32,20 +34,30 @@ internal static class Settings
     /// </summary>
     public static Setting[] ImitatedFlags =>
     [
-        new("--port PORT", "LRUcache, GeeCache (8001 to 8003) and the Python cache: the HTTP port; the peer port is "
-            + "PORT - 100. springcache: the peer port. Implies --root-api documents, except with --address, --peer or "
-            + "--etcd.") { DefaultText = "8080; GeeCache 8001, springcache 8888", Min = "101", Max = "65535" },
-        new("--ip ADDR", "LRUcache: the address for clients and members. Implies --root-api documents.",
+        new("--port PORT", "For compatibility with other cache servers that Pinyon replaces. Normally, PORT is the "
+            + "HTTP port and the peer port is PORT - 100, as for LRUcache, GeeCache (ports 8001 to 8003) and the "
+            + "Python cache. With --peer or --etcd, PORT is the peer port, as for springcache. Unless --address, "
+            + "--peer or --etcd is given, this flag also implies --root-api "
+            + "documents.") { DefaultText = "8080; GeeCache 8001, springcache 8888", Min = "101", Max = "65535" },
+        new("--ip ADDR", "For compatibility with LRUcache, a cache server that Pinyon replaces: the IP address on "
+            + "which this node listens for clients and members. Implies --root-api documents, which serves LRUcache's "
+            + "API at /.",
             ImpliesInsecure) { DefaultText = "127.0.0.1" },
-        new("--regport PORT", "LRUcache: joins the node that has this HTTP port at the same address. To join a node on "
+        new("--regport PORT", "For compatibility with LRUcache, a cache server that Pinyon replaces: joins the cluster "
+            + "of the node that has the same IP address as this node and the given HTTP port. To join a node on "
             + "another machine, use --join.") { DefaultText = "0, which joins no node", Min = "0", Max = "65535" },
-        new("--api on|off", "GeeCache: serves the API on port 9999; 1 and 0 work too. Implies --demo, and joins the "
-            + "nodes with --port 8001 to 8003 on this machine."),
-        new("--address ADDR", "Python cache: the address for clients and members.", ImpliesInsecure),
-        new("--replicas COUNT", "Python cache: the number of virtual nodes. It has no effect, and requires --address "
-            + "so that it is not mistaken for the replicas of a group."),
-        new("--peer NAME,...", "springcache: the names of all members. Requires --name and the environment variable "
-            + "IP_ADDRESS. Implies --etcd, --demo and HTTP on port 9999.", ImpliesInsecure),
+        new("--api on|off", "For compatibility with GeeCache, a cache server that Pinyon replaces: if on, also serves "
+            + "/api?key= on port 9999. The values 1 and 0 mean on and off. The flag implies --demo, and joins the "
+            + "nodes on this machine that were started with --port 8001 to 8003."),
+        new("--address ADDR", "For compatibility with the Python cache server that Pinyon replaces: the IP address on "
+            + "which this node listens for clients and members.", ImpliesInsecure),
+        new("--replicas COUNT", "For compatibility with the Python cache server that Pinyon replaces, where --replicas "
+            + "sets the number of virtual nodes on the hash ring. Pinyon ignores the value. The flag is an error "
+            + "unless that server's --address flag is also given, because the user then probably wants copies of "
+            + "entries. For those, use --groups 'default;replicas=1'."),
+        new("--peer NAME,...", "For compatibility with springcache, a cache server that Pinyon replaces: the names of "
+            + "all members. Requires --name, and this node's address in the environment variable IP_ADDRESS. Implies "
+            + "--etcd, --demo and HTTP on port 9999.", ImpliesInsecure),
     ];
 
     private static Setting[] Addresses =>
@@ -63,7 +75,8 @@ internal static class Settings
             Key = nameof(PinyonOptions.PeerEndpoint), Default = "127.0.0.1:7946",
             Summary = "Endpoint for other members (127.0.0.1:7946)",
         },
-        new("--config FILE", "A JSON file with settings at its top level.") { Summary = "JSON file with settings" },
+        new("--config FILE", "A JSON file from which the server reads settings. Put the keys at the top level of the "
+            + "file, not in a Pinyon section.") { Summary = "JSON file with settings" },
     ];
 
     private static Setting[] ClientSecurity =>
@@ -73,10 +86,11 @@ internal static class Settings
             "TLS costs CPU, and each connection uses 30 to 50 KB outside the memory budget instead of 12 KB.")
             { DefaultText = "none, HTTP is not encrypted" },
         new("--http-key FILE", "The private key (PEM) of --http-cert. Anyone who can read it can act as this node."),
-        new("--tokens FILE", "The hashes and permissions of up to 1,000 client tokens; --new-token creates one. Every "
-            + "request then needs the header Authorization: Bearer TOKEN. GET requires the read permission. Other "
-            + "methods, /api/set and /setpeer require write. /statz, /explainz, /leavez, /metrics and the dashboard "
-            + "require admin. Without admin, /healthz returns only the status. The file is reloaded every second.")
+        new("--tokens FILE", "A file with the hashes and permissions of up to 1,000 client access tokens; --new-token "
+            + "creates a token. If this file is set, every request needs the header Authorization: Bearer TOKEN. GET "
+            + "requires the read permission. Other methods, /api/set and /setpeer require write. /statz, /explainz, "
+            + "/leavez, /metrics and the dashboard require admin. For a client without admin, /healthz returns only "
+            + "the status. The file is reloaded every second.")
             { DefaultText = "none, every client has all permissions" },
     ];
 
@@ -89,13 +103,15 @@ internal static class Settings
             + "node can start while one of them is down.")
             { Key = nameof(PinyonOptions.Seeds), Summary = "Peer addresses of members to join" },
         new("--dns HOST:PORT", "A DNS name that resolves to all members, and their common peer port. Compose and "
-            + "headless Kubernetes services provide such names. It is resolved every 5 s and when a member starts.",
+            + "headless Kubernetes services provide such names. Each node resolves the name every 5 s and when a "
+            + "member starts.",
             "No addresses need to be configured, but a failed member keeps its slots until DNS is updated. A member "
-            + "that disappears from DNS is probed, and keeps its slots while it responds."),
+            + "that disappears from DNS keeps its slots as long as it answers pings."),
         new("--etcd URL,...", "The endpoints of an etcd cluster in which members register, such as "
             + "http://10.0.0.5:2379. List several, so that any one of them may fail.",
-            "You must operate etcd. All members see a change within milliseconds, and a failed member is removed after "
-            + "5 to 10 s. While etcd is unavailable, membership does not change.") { Key = "Etcd:Endpoints" },
+            "You must operate an etcd cluster. In return, all members see a change within milliseconds, and a failed "
+            + "member is removed after 5 to 10 s. While etcd is unavailable, membership does not "
+            + "change.") { Key = "Etcd:Endpoints" },
         new("--etcd-ca FILE", "The CA certificate (PEM) that verifies etcd over https://.")
             { Key = $"Etcd:{nameof(EtcdOptions.CaCertificateFile)}", DefaultText = "the CAs that the machine trusts" },
         new("--etcd-cert FILE", "This node's client certificate (PEM) for etcd. It is reloaded for each new "
@@ -105,18 +121,19 @@ internal static class Settings
         new("--cluster NAME", "The cluster name for --join and --etcd. Nodes ignore members with another cluster name, "
             + "so clusters can share an etcd, and a wrong --join address cannot merge two of them.")
             { Key = nameof(PinyonOptions.ClusterName), Default = "pinyon" },
-        new("--weight COUNT", "This node's relative share of the keys, with --join or --etcd.",
+        new("--weight COUNT", "This node's relative share of the keys, in a cluster that is formed with --join or "
+            + "--etcd.",
             "Give a node with twice the memory twice the weight. Weight 0 makes a lite member, which owns no keys: it "
             + "joins and leaves without migration, serves hot keys from its near cache, and forwards all other keys.")
             { Default = "1", Min = "0", Max = $"{Member.MaxWeight}" },
         new("--static NAME=HOST:PORT,...", "The names and peer addresses of all members, including this node.",
-            "There is nothing else to operate, but every node needs the same list, and a change needs a restart. Nodes "
-            + "with different lists disagree about owners, which causes misses and stale reads; /healthz and the log "
-            + "report that after 10 s.") { Key = nameof(PinyonOptions.Members) },
-        new("--members-file FILE", "A file with entries as in --static. Every line must end with a newline, and # "
-            + "starts a comment. The file is reloaded every second, and a change applies once the file has been "
-            + "stable for 2 s. A missing or invalid file changes nothing. A node that is no longer listed owns no keys "
-            + "and forwards all requests.",
+            "A static member list needs no discovery service, but every node needs the same list, and a change needs a "
+            + "restart. Nodes with different lists disagree about owners, which causes misses and stale reads; "
+            + "/healthz and the log report that after 10 s.") { Key = nameof(PinyonOptions.Members) },
+        new("--members-file FILE", "A file that lists all members of the cluster as NAME=HOST:PORT entries, like "
+            + "--static. Every line must end with a newline, and # starts a comment. The file is reloaded every "
+            + "second, and a change applies once the file has been stable for 2 s. A missing or invalid file changes "
+            + "nothing. A node that is no longer listed owns no keys and forwards all requests.",
             "Members can be added and removed without a restart, but nodes with different files disagree about owners: "
             + "update all nodes before the next change. Replace the file atomically, by renaming a new one. Otherwise "
             + "a node may apply a partly written list and migrate entries needlessly."),
@@ -136,18 +153,21 @@ internal static class Settings
             + "second, and may contain two secrets during a rotation.", "Encryption costs CPU on every peer request.")
             { Summary = "Shared secret; needed between machines" },
         new("--generate-secret on|off", "Writes a new secret to --peer-secret-file if that file does not exist.",
-            "Containers that share a volume need no setup step. However, a wrong file name is no longer detected at "
-            + "startup: the node generates its own secret, and the other members reject it."),
+            "Containers that share a volume then get a common secret without a setup step. However, a wrong file name "
+            + "is no longer detected at startup: the node generates its own secret, and the other members reject it."),
         new("--peer-cert FILE", "This member's certificate (PEM), as an alternative to a shared secret. It must "
             + "contain --name as a DNS name. The file is reloaded every second; an unusable certificate is ignored.",
-            "Members can be excluded individually, but you must operate a CA.") { Key = "PeerCertificate:Certificate" },
+            "Each member has its own credentials, but you must operate a certificate authority "
+            + "(CA).") { Key = "PeerCertificate:Certificate" },
         new("--peer-key FILE", "The private key (PEM) of --peer-cert. Anyone who can read it can act as this member.")
             { Key = "PeerCertificate:Key" },
-        new("--peer-ca FILE", "The CA certificate (PEM) of the members, or two during a rotation. Every certificate "
-            + "from this CA is accepted as a member, so use a dedicated CA.")
+        new("--peer-ca FILE", "The certificate (PEM) of the CA that issues the members' certificates. The file may "
+            + "contain two CAs while you replace one with the other. Every certificate from this CA is accepted as a "
+            + "member, so use a dedicated CA.")
             { Key = $"PeerCertificate:{nameof(PeerCertificateFiles.CaCertificate)}" },
         new("--insecure-peers on|off", "Allows a non-loopback --peer-listen address without a secret or certificate.",
-            "It saves the CPU for encryption, but anyone who can reach the peer port can read and write all entries."),
+            "Unencrypted peer traffic costs less CPU time, but anyone who can reach the peer port can read and write "
+            + "all entries."),
     ];
 
     private static Setting[] Groups =>
@@ -157,22 +177,27 @@ internal static class Settings
             + "users=file:/srv/users;ttl=60s or default;replicas=1. A JSON object works too: "
             + """{"users": {"From": "file:/srv/users", "TimeToLive": "60s"}}. Every member needs the same groups.""")
             { DefaultText = "one group, named default", Summary = "Cache groups, their origins and options" },
-        new("--demo on|off", "Adds the group scores, which loads the keys Tom, Jack and Sam.")
+        new("--demo on|off", "Adds a sample cache group named scores, whose built-in loader has values for the keys "
+            + "Tom, Jack and Sam.")
             { Summary = "Adds a sample group, scores" },
         new("--eviction NAME", $"The default eviction policy of groups: {string.Join(", ", EvictionPolicies.Names)}.",
-            "w-tinylfu adapts to the workload. lru is the most predictable, but a scan flushes it. midpoint-lru is the "
-            + "policy of MySQL's buffer pool, and reports madeYoung and notMadeYoung in /statz.")
+            "w-tinylfu adapts to the workload. lru is the most predictable, but a scan of many keys evicts its popular "
+            + "entries. midpoint-lru is the policy of MySQL's buffer pool, and reports madeYoung and notMadeYoung in "
+            + "/statz.")
             { Default = EvictionPolicies.Names[0] },
-        new("--midpoint-old-percent PERCENT", "For midpoint-lru: the size of the old segment, where new entries are "
-            + "inserted, like innodb_old_blocks_pct.",
-            "A larger old segment gives new entries more time to be read again, but leaves less for proven entries.")
+        new("--midpoint-old-percent PERCENT", "For the midpoint-lru eviction policy: the percentage of the LRU list "
+            + "that forms the old segment, where new entries stay until a hit promotes them. It corresponds to MySQL's "
+            + "innodb_old_blocks_pct.",
+            "A larger old segment gives new entries more time to be read again, but leaves less space for entries that "
+            + "have already been read again.")
             { Default = "37", Min = "5", Max = "95" },
-        new("--midpoint-old-time TIME", "For midpoint-lru: the minimum age at which a hit promotes an entry to the "
-            + "young segment, like innodb_old_blocks_time.",
+        new("--midpoint-old-time TIME", "For the midpoint-lru eviction policy: the minimum age at which a hit promotes "
+            + "a new entry to the young segment of the LRU list, which is evicted last. It corresponds to MySQL's "
+            + "innodb_old_blocks_time.",
             "A longer time resists scans that read each key twice, but does not promote briefly popular entries.")
             { Default = "1s", Min = "0s", Max = "24h" },
-        new("--check on|off", "Validates the configuration, runs one load per group, and exits. It opens no port and "
-            + "joins no cluster, so it can run beside a node.")
+        new("--check on|off", "Validates the configuration, tests each group's origin by loading one key, and exits. "
+            + "The check opens no port and joins no cluster, so it can run while a node is running.")
             { Summary = "Tests the settings and origins, and exits" },
     ];
 
@@ -187,29 +212,32 @@ internal static class Settings
             DefaultText = "half of the memory available on the machine or container",
         },
         new("--max-connections COUNT", "The maximum number of client connections. At the limit, a new connection "
-            + "closes the longest-idle one. The default is lowered, with a warning, to fit ulimit -n.",
+            + "closes the longest-idle one. If the limit on open files (ulimit -n) is too low for the default, the "
+            + "server lowers the default and logs a warning.",
             "Each connection uses a file descriptor and several KB outside the memory budget. A lower limit bounds the "
             + "memory that slow or hostile clients can hold.") { Default = "10000", Min = "1", Max = "1000000" },
         new("--max-body SIZE", "The maximum size of a request body. Larger requests fail with 413.",
             "A higher limit allows larger values and batches, which use memory outside the budget while they are read.")
             { Default = "64MB", Min = "1KB", Max = "64MB" },
-        new("--max-in-flight SIZE", "The memory budget for messages above 64 KB between members. Requests and replies, "
-            + "sent and received, get a quarter each; a message larger than its quarter is sent alone. When the budget "
-            + "is used up, requests wait, and fail with 503 at their deadline. Stored large values are streamed in "
-            + "chunks and do not count.",
+        new("--max-in-flight SIZE", "The memory budget for messages above 64 KB between members. Sent requests, "
+            + "received requests, sent replies and received replies each get a quarter of the budget. A message that "
+            + "exceeds its quarter waits until it can use that quarter alone. When the budget is used up, requests "
+            + "wait, and fail with 503 at their deadline. Stored large values are streamed in chunks and do not count.",
             "A larger budget lets more batches and loaded values be sent at once, but must fit beside --memory. A "
             + "message uses up to twice its size while it is encoded or decoded.")
             { Key = nameof(PinyonOptions.MaxInFlightBytes), Default = "128MB", Min = "72MB" },
-        new("--request-timeout TIME", "The timeout of one request, including the hop to the owner. The default is "
-            + "longer than it takes to detect a failed owner.",
+        new("--request-timeout TIME", "The timeout of one request, including the time to forward it to the member that "
+            + "owns the key. The default is longer than it takes to detect a failed owner.",
             "A longer timeout tolerates slow loaders and peers, but keeps clients waiting when a node is in trouble.")
             { Default = "3s", Min = "10ms", Max = "30s" },
         new("--drain-timeout TIME", "How long shutdown waits for in-flight requests; 0s aborts them. The default is "
-            + "above --request-timeout, and below the 10 s after which container engines kill a process.",
+            + "longer than --request-timeout, so that requests can finish, and shorter than the 10 s after which "
+            + "container engines kill a stopping process.",
             "A longer timeout completes more requests, but slows restarts.") { Default = "5s", Min = "0s", Max = "1h" },
         new("--migration-timeout TIME", "How long shutdown may spend migrating this node's entries to other members. "
             + "Entries that are not migrated in time are lost. The default is enough for several gigabytes.",
-            "A large node needs more time. The process supervisor must wait this long, plus --drain-timeout.")
+            "A large node needs more time. Configure the process supervisor to wait this long, plus --drain-timeout, "
+            + "before it kills a stopping node.")
             { Default = "30s", Min = "0s", Max = "1h" },
         new("--migration-rate SIZE", "The maximum bytes per second that this node migrates to other members. The "
             + "default is about 10 Gbit/s. Migration to a joining member is slower during its first minute.",
@@ -228,25 +256,33 @@ internal static class Settings
         new("--otlp URL", "The OpenTelemetry collector that receives metrics, traces and logs.",
             "Timing and sampling every request costs CPU. Data that the collector does not accept is dropped.")
             { DefaultText = "OTEL_EXPORTER_OTLP_ENDPOINT, or none" },
-        new("--otlp-protocol NAME", "The collector's protocol: http/protobuf (usually port 4318) or grpc (4317).")
+        new("--otlp-protocol NAME", "The protocol of the OpenTelemetry collector that --otlp names: http/protobuf "
+            + "(usually port 4318) or grpc (4317).")
             { DefaultText = "OTEL_EXPORTER_OTLP_PROTOCOL, or http/protobuf" },
-        new("--trace-sample-ratio NUMBER", "With --otlp: the fraction of requests without a traceparent header that "
-            + "are traced.", "Each traced request costs a few microseconds and up to four spans.")
+        new("--trace-sample-ratio NUMBER", "The fraction of requests that are traced when --otlp is set. It applies "
+            + "only to requests without a traceparent "
+            + "header.", "Each traced request costs a few microseconds and up to four spans.")
             { Default = "0.01", Min = "0", Max = "1" },
     ];
 
     private static Setting[] CompatibilityApis =>
     [
-        new("--root-api sdcs|documents", "The API served at /. Both are always available at /sdcs/ and /documents.",
+        new("--root-api sdcs|documents", "Selects which of two compatibility APIs is served at the root path /: that "
+            + "of SDCS, or LRUcache's documents API. Both are also always available under their own prefixes, /sdcs/ "
+            + "and /documents.",
             "POST / has a different meaning in each API, so clients of the other API must use its prefix.")
             { Default = "sdcs" },
-        new("--api-group NAME", "The group served by /api, /api/get and /api/set. Use the same one on all members.")
+        new("--api-group NAME", "The cache group that the HTTP endpoints /api, /api/get and /api/set read and write. "
+            + "Use the same group on all members.")
             { DefaultText = "scores if that group exists, or else default" },
-        new("--api-port [ADDR:]PORT", "A second HTTP endpoint that serves only /api?key=, which --http serves too. "
-            + "Both endpoints share the connection limit, the certificate and the tokens."),
-        new("--geecache-path PATH", "An additional prefix for GeeCache's PATH/GROUP/KEY requests.", HidesSdcsKeys)
+        new("--api-port [ADDR:]PORT", "A second HTTP endpoint, for clients that expect /api?key= on a separate port. "
+            + "It serves only that path, which the main endpoint (--http) serves too. Both endpoints share the "
+            + "connection limit, the certificate and the tokens."),
+        new("--geecache-path PATH", "An additional URL prefix under which this node serves the API of GeeCache, a "
+            + "cache server that Pinyon replaces. Requests have the form PATH/GROUP/KEY.", HidesSdcsKeys)
             { Default = "/_geecache" },
-        new("--basepath PATH", "An additional prefix for the Python cache's PATH/GROUP/KEY requests.", HidesSdcsKeys)
+        new("--basepath PATH", "An additional URL prefix under which this node serves the API of the Python cache "
+            + "server that Pinyon replaces. Requests have the form PATH/GROUP/KEY.", HidesSdcsKeys)
             { Default = "/cache" },
         new("--interactive on|off", "Reads commands from the terminal: get, set, delete, owner, nodes, heartbeats, "
             + "quit. The terminal has all permissions, regardless of --tokens. The node stops at the end of input."),

@@ -121,15 +121,15 @@ internal sealed partial class HttpFrontEnd(
             HttpResponses.GetStatusCode(cacheException.Failure), HttpResponses.GetReason(cacheException.Failure));
     }
 
-    [LoggerMessage(1, LogLevel.Error, "A {Method} request failed unexpectedly.")]
+    [LoggerMessage(1, LogLevel.Error, "A client's HTTP {Method} request failed with an unexpected exception.")]
     private static partial void LogUnexpectedError(ILogger logger, string method, Exception exception);
 
-    [LoggerMessage(2, LogLevel.Debug, "A {Method} request was rejected with {Status}: {Reason}")]
+    [LoggerMessage(2, LogLevel.Debug, "A client's HTTP {Method} request was rejected with status {Status}: {Reason}")]
     private static partial void LogRejected(ILogger logger, string method, int status, string reason);
 
     [LoggerMessage(3, LogLevel.Debug, "The transfer of a value to a client was interrupted: {Reason}")]
     private static partial void LogTransferInterrupted(ILogger logger, string reason);
 
-    [LoggerMessage(EventId = 4, Message = "A {Method} request failed: {Reason}")]
+    [LoggerMessage(EventId = 4, Message = "A client's HTTP {Method} request failed: {Reason}")]
     private static partial void LogFailed(ILogger logger, LogLevel level, string method, string reason);
 }

@@ -143,7 +143,8 @@ internal sealed partial class FileMembership : IMembershipProvider, IDisposable
     [LoggerMessage(20, LogLevel.Information, "{Path} lists {Count} members now.")]
     private static partial void LogMembers(ILogger logger, string path, int count);
 
-    [LoggerMessage(21, LogLevel.Warning, "{Flag} {Errors}. The member list is unchanged until the file is fixed.")]
+    [LoggerMessage(21, LogLevel.Warning,
+        "Cannot use the member file: {Flag} {Errors}. The member list is unchanged until the file is fixed.")]
     private static partial void LogInvalidFile(ILogger logger, string flag, string errors);
 
     [LoggerMessage(22, LogLevel.Error, "Failed to read the member file {Path}. Retrying in one second.")]

@@ -73,6 +73,8 @@ internal sealed partial class SystemdNotifier : IDisposable
         }
     }
 
-    [LoggerMessage(1, LogLevel.Warning, "systemd cannot be notified at {Socket} (NOTIFY_SOCKET): {Reason}")]
+    [LoggerMessage(1, LogLevel.Warning,
+        "systemd cannot be notified at {Socket} (NOTIFY_SOCKET), so it does not learn when this node is ready or "
+        + "stopping. Check that the socket exists and is writable. The error was: {Reason}")]
     private static partial void LogFailed(ILogger logger, string socket, string reason);
 }

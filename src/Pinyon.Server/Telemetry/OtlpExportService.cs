@@ -91,7 +91,8 @@ internal sealed partial class OtlpExportService(OtlpOptions otlp, string nodeNam
         && value > 0 ? value : null;
 
     [LoggerMessage(1, LogLevel.Warning,
-        "Failed to export metrics to the collector {Collector}. Check the --otlp address and its protocol.")]
+        "Failed to export metrics to the collector {Collector}. Check that the collector is running, and that --otlp "
+        + "and --otlp-protocol match its address and protocol.")]
     private static partial void LogFailed(ILogger logger, Uri collector);
 
     /// <summary>

@@ -16,7 +16,8 @@ namespace Pinyon.Store.Budget;
 /// <param name="ShardBits">The number of top bits of a key's hash that select the shard.</param>
 /// <param name="Eviction">The shard's eviction policy.</param>
 /// <param name="WatermarkBytes">
-/// The shard's share of the memory that the store's tombstone watermarks use, in bytes.
+/// The shard's share of the memory that the store's tombstone watermarks use, in bytes. These are the version
+/// thresholds that replace dropped tombstones.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct ShardLimits(

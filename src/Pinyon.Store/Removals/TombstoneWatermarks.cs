@@ -6,8 +6,8 @@ namespace Pinyon.Store.Removals;
 /// </summary>
 internal sealed class TombstoneWatermarks
 {
-    // Maps a key to the index of its tombstone watermark, or is null if all keys share one watermark. The mapping is
-    // independent of the key's shard, so all shards share this object.
+    // Selects which watermark applies to a key. A watermark is a version threshold: it replaces dropped tombstones
+    // (records of removals), and rejects late writes at or below it. Null if all keys share one watermark.
     private readonly Func<ReadOnlySpan<byte>, int>? _selector;
     private readonly ulong[] _versions;
 

@@ -5,8 +5,8 @@ using Pinyon.Store.Removals;
 namespace Pinyon.Store.Shards;
 
 /// <summary>
-/// The state that all shards of a store share: tombstone watermarks, midpoint LRU settings, and the quotas for
-/// uncommitted entries and pinned values.
+/// The state that all shards of a store share: the version thresholds that replace dropped tombstones, midpoint LRU
+/// settings, and the quotas for uncommitted entries and pinned values.
 /// </summary>
 internal sealed class SharedShardState(StoreOptions options)
 {

@@ -1,7 +1,8 @@
 namespace Pinyon.Store.Shards;
 
 /// <summary>
-/// Checks a write's <see cref="Condition"/> against the key's current entry, its tombstone and its tombstone watermark.
+/// Checks a write's <see cref="Condition"/> against the key's current entry, its tombstone (the record of a removal)
+/// and its tombstone watermark (the version threshold that replaces dropped tombstones).
 /// </summary>
 internal sealed class WritePreconditionChecker(EntryRegistry registry)
 {

@@ -25,7 +25,9 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
 
     public NodeCounters Counters { get; } = new();
 
-    /// <summary>The invalidation watermarks of all groups on this node.</summary>
+    /// <summary>
+    /// The invalidation watermarks of all groups on this node: the versions at or below which entries count as removed.
+    /// </summary>
     public WatermarkRegistry Watermarks { get; } = new();
 
     /// <summary>

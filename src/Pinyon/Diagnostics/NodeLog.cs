@@ -17,7 +17,8 @@ internal static partial class NodeLog
     public static partial void LinkOpened(ILogger logger, string member, string address);
 
     [LoggerMessage(3, LogLevel.Warning,
-        "Member {Member} at {Address} {Reason}. A fallback node serves its keys until it returns.")]
+        "Member {Member} at {Address} is down, because it {Reason}. Another member (its fallback node) serves its keys "
+        + "until it returns. If this persists, check that member and the network.")]
     public static partial void LinkDown(ILogger logger, string member, string address, string reason);
 
     [LoggerMessage(4, LogLevel.Warning,
@@ -26,13 +27,13 @@ internal static partial class NodeLog
     public static partial void MembershipFailed(ILogger logger, Exception exception);
 
     [LoggerMessage(5, LogLevel.Warning,
-        "{Count} read leases were lost while their near-cache entries were in use, so those reads went to the "
-        + "owners. Check for network delays or process pauses.")]
+        "This node lost {Count} read leases, which allow it to serve other members' keys from its near cache. Reads of "
+        + "those keys had to go to their owners, which is slower. Check for network delays or process pauses.")]
     public static partial void ReadLeasesLost(ILogger logger, long count);
 
     [LoggerMessage(6, LogLevel.Warning,
-        "A member's clock is more than a minute ahead of this machine's clock. Synchronize the clocks of all "
-        + "nodes.")]
+        "A member's clock is more than a minute ahead of this machine's clock. Synchronize the clocks of all nodes, "
+        + "because the order of writes depends on them.")]
     public static partial void ClockAhead(ILogger logger);
 
     [LoggerMessage(7, LogLevel.Information, "Group {Group} has a memory limit of {Bytes:N0} bytes.")]
@@ -40,11 +41,12 @@ internal static partial class NodeLog
 
     [LoggerMessage(10, LogLevel.Warning,
         "Other nodes have been using a different member list for more than 10 s, so reads can be stale. Give every "
-        + "node the same list.")]
+        + "node the same list, so that all agree on which member owns each key.")]
     public static partial void RingMismatch(ILogger logger);
 
     [LoggerMessage(11, LogLevel.Warning,
-        "{Count} calls to other members failed or timed out. Check those members and the network.")]
+        "{Count} calls to other members failed or timed out. Check that the other members are running and not "
+        + "overloaded, and that the network is healthy.")]
     public static partial void PeerErrors(ILogger logger, long count);
 
     [LoggerMessage(12, LogLevel.Warning,
@@ -53,7 +55,8 @@ internal static partial class NodeLog
     public static partial void WritesPastDeadline(ILogger logger, long count);
 
     [LoggerMessage(14, LogLevel.Warning,
-        "{Count} large messages timed out waiting for the message budget. Raise MaxInFlightBytes.")]
+        "{Count} large messages between members timed out while they waited for memory from the message budget. Raise "
+        + "MaxInFlightBytes (--max-in-flight) to allow more large messages at a time.")]
     public static partial void MessageBudgetTimeouts(ILogger logger, long count);
 
     [LoggerMessage(18, LogLevel.Information, "Migrating {Slots} slots to {Member}.")]
@@ -69,12 +72,12 @@ internal static partial class NodeLog
 
     [LoggerMessage(21, LogLevel.Warning,
         "Slot migration timed out with {Slots} slots left; {Missing:N0} of {Entries:N0} entries were not migrated. "
-        + "Increase --migration-timeout.")]
+        + "Increase --migration-timeout so that a stopping node has time to migrate all its entries.")]
     public static partial void MigrationTimedOut(ILogger logger, int slots, long missing, long entries);
 
     [LoggerMessage(22, LogLevel.Warning,
-        "This node was missing from {Member}'s member list for more than ten minutes. It is dropping its entries "
-        + "that are older than ten minutes, because they may have been removed from the cluster meanwhile.")]
+        "This node is dropping its entries that are older than ten minutes. It was missing from {Member}'s member list "
+        + "for longer than that, so it may have missed the removal of those entries.")]
     public static partial void DroppedEntriesAfterOutage(ILogger logger, string member);
 
     [LoggerMessage(23, LogLevel.Information,
@@ -89,8 +92,9 @@ internal static partial class NodeLog
     public static partial void ImportCompleted(ILogger logger, long entries);
 
     [LoggerMessage(24, LogLevel.Warning,
-        "Rejected {Count} requests for groups that are not configured on this node, most recently for '{Group}'. "
-        + "Give the same groups (--groups) to every member that owns slots.")]
+        "Rejected {Count} requests for groups that are not configured on this node, most recently for '{Group}'. Give "
+        + "the same groups (--groups) to every member that owns slots, so that each can serve its share of every "
+        + "group's keys.")]
     public static partial void GroupMissing(ILogger logger, long count, string group);
 
     [LoggerMessage(15, LogLevel.Error,
@@ -101,6 +105,7 @@ internal static partial class NodeLog
     public static partial void MaintenanceFailed(ILogger logger, Exception exception);
 
     [LoggerMessage(17, LogLevel.Warning,
-        "The membership provider did not stop within {Limit} of being cancelled. Shutdown continues.")]
+        "The membership provider did not stop within {Limit} of being cancelled. This node continues to shut down "
+        + "without waiting for the provider.")]
     public static partial void MembershipStopTimedOut(ILogger logger, TimeSpan limit);
 }

@@ -3,7 +3,7 @@ using System.Runtime.InteropServices;
 namespace Pinyon.Entries;
 
 /// <summary>
-/// The result of looking up a key in the local store, after watermarks and expiration have been applied.
+/// The result of looking up a key in the local store, taking clears, tag removals and expiration into account.
 /// </summary>
 /// <param name="State">Whether the entry was found, and if not, why.</param>
 /// <param name="Value">The value, without the entry prefix.</param>

@@ -18,7 +18,9 @@ internal sealed class InvalidationSweeper(
 
     private static readonly TimeSpan TombstoneLifetime = TimeSpan.FromMilliseconds(ExpirationPolicy.TombstoneLifetime);
 
-    /// <summary>The interval between checks for tag watermarks that can be dropped, in milliseconds.</summary>
+    /// <summary>
+    /// The interval between checks for records of tag removals (watermarks) that are no longer needed, in milliseconds.
+    /// </summary>
     private const long DropInterval = 10_000;
 
     private ulong _cursor;

@@ -24,10 +24,16 @@ internal sealed class InvalidationWatermarks
     //
     // A table of n watermarks is therefore exact for up to n removals of different tags within ten minutes.
 
-    /// <summary>The memory used by one tag watermark, in bytes: a dictionary node and its bucket.</summary>
+    /// <summary>
+    /// The memory used to record one tag's watermark (the version up to which the tag was removed), in bytes: a
+    /// dictionary node and its bucket.
+    /// </summary>
     public const int BytesPerTag = 64;
 
-    /// <summary>When the table of tag watermarks is full, the lowest 1/4 of them are merged into one.</summary>
+    /// <summary>
+    /// When the table of tag watermarks (the version thresholds of removed tags) is full, the lowest 1/4 of them are
+    /// merged into one.
+    /// </summary>
     private const int MergeDivisor = 4;
 
     private static readonly ulong ExpiredTag = MemberHash.Of(StrictUtf8.GetBytes(TagList.Expired));
@@ -52,7 +58,9 @@ internal sealed class InvalidationWatermarks
     /// </param>
     public InvalidationWatermarks(long bytes) => _maxTags = (int)Math.Clamp(bytes / BytesPerTag, 1, int.MaxValue);
 
-    /// <summary>The highest of all watermarks. An entry with a higher version is certainly not invalidated.</summary>
+    /// <summary>
+    /// The highest version that any watermark invalidates. An entry with a higher version is certainly not invalidated.
+    /// </summary>
     public ulong Highest => Volatile.Read(ref _highest);
 
     /// <summary>
@@ -67,16 +75,18 @@ internal sealed class InvalidationWatermarks
     /// </summary>
     public ulong Expired => Volatile.Read(ref _expired);
 
-    /// <summary>The number of tag watermarks that are currently stored.</summary>
+    /// <summary>The number of removed tags whose watermark (version threshold) is currently stored.</summary>
     public int TagCount => _tags.Count;
 
     /// <summary>
-    /// The number of tag watermarks that were merged into <see cref="OtherTags"/> because the table was full.
+    /// The number of tag watermarks (version thresholds of removed tags) that were merged into <see cref="OtherTags"/>
+    /// because the table was full.
     /// </summary>
     public long MergedCount => Interlocked.Read(ref _mergedCount);
 
     /// <summary>
-    /// The watermark that applies to all entries of the group, or 0 if the group has never been cleared.
+    /// The version at or below which all entries of the group count as removed, or 0 if the group has never been
+    /// cleared.
     /// </summary>
     public ulong Group => Volatile.Read(ref _group);
 
@@ -117,8 +127,8 @@ internal sealed class InvalidationWatermarks
     }
 
     /// <summary>
-    /// Returns whether <paramref name="slot"/> has a watermark, which means that it may contain invalidated entries
-    /// that the sweep has not removed yet.
+    /// Returns whether <paramref name="slot"/> has a watermark, a version threshold at or below which its entries count
+    /// as removed. Such entries may still be in the store, until the background sweep deletes them.
     /// </summary>
     public bool HasSlotWatermark(int slot) => _slots.Get(slot) != 0;
 
@@ -130,7 +140,10 @@ internal sealed class InvalidationWatermarks
         lock (_lock) RaiseTagLocked(MemberHash.Of(tag), version);
     }
 
-    /// <summary>Merges another member's watermarks into this set, raising each local watermark that is lower.</summary>
+    /// <summary>
+    /// Applies the clears and tag removals that another member knows of, by raising each local watermark (the version
+    /// up to which entries count as removed) to that member's value.
+    /// </summary>
     /// <param name="group">The other member's <see cref="Group"/> watermark.</param>
     /// <param name="otherTags">The other member's <see cref="OtherTags"/> watermark.</param>
     /// <param name="tags">The other member's tag watermarks, as pairs of tag hash and version.</param>
@@ -149,7 +162,8 @@ internal sealed class InvalidationWatermarks
     }
 
     /// <summary>
-    /// Returns whether any of another member's watermarks is higher than the corresponding local watermark.
+    /// Returns whether another member knows of a clear or tag removal that this node has missed: one of its watermarks
+    /// (version thresholds) is higher than the corresponding local watermark.
     /// </summary>
     /// <inheritdoc cref="Raise"/>
     public bool IsBehind(ulong group, ulong otherTags, IReadOnlyList<KeyValuePair<ulong, ulong>> tags)
@@ -184,12 +198,15 @@ internal sealed class InvalidationWatermarks
         lock (_lock) _slots.Reset(except: _slotsRaisedDuringSweep);
     }
 
-    /// <summary>Whether any slot has an invalidation watermark.</summary>
+    /// <summary>
+    /// Whether any hash slot has an invalidation watermark: a version threshold at or below which the slot's entries
+    /// count as removed.
+    /// </summary>
     public bool HasSlotWatermarks => _slots.Any;
 
     /// <summary>
-    /// Drops the tag watermarks that are no longer needed: those at or below both <paramref name="sweptVersion"/> and
-    /// <paramref name="agedVersion"/>.
+    /// Drops the tag watermarks (version thresholds of removed tags) that are no longer needed: those at or below both
+    /// <paramref name="sweptVersion"/> and <paramref name="agedVersion"/>.
     /// </summary>
     /// <param name="sweptVersion">
     /// The version up to which the sweep has removed all invalidated entries from this node.
@@ -209,7 +226,8 @@ internal sealed class InvalidationWatermarks
     }
 
     /// <summary>
-    /// Returns whether an entry is invalidated by the watermark of the group, its slot or one of its tags.
+    /// Returns whether an entry counts as removed, because its version is at or below the watermark (version threshold)
+    /// of the group, its slot or one of its tags.
     /// </summary>
     /// <param name="version">The entry's version.</param>
     /// <param name="slot">The slot of the entry's key.</param>

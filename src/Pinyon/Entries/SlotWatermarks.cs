@@ -16,7 +16,7 @@ internal sealed class SlotWatermarks
     private readonly ulong[]?[] _blocks = new ulong[]?[KeySlot.Count >> BlockBits];
     private int _blockCount;
 
-    /// <summary>Whether any slot has a watermark.</summary>
+    /// <summary>Whether any slot has a watermark: a version at or below which its entries count as removed.</summary>
     public bool Any => Volatile.Read(ref _blockCount) > 0;
 
     public ulong Get(int slot) =>
@@ -25,8 +25,8 @@ internal sealed class SlotWatermarks
             : 0;
 
     /// <summary>
-    /// Raises a slot's watermark to <paramref name="version"/> unless it is already higher. Calls must not run
-    /// concurrently.
+    /// Invalidates a slot's entries up to <paramref name="version"/>, by raising the slot's watermark to that version
+    /// unless it is already higher. Calls must not run concurrently.
     /// </summary>
     public void Raise(int slot, ulong version)
     {

@@ -26,7 +26,8 @@ internal interface IPeerObserver
     void OnConnected(PeerHello hello);
 
     /// <summary>
-    /// Called with the invalidation watermarks of one group, which the member sends before its first reply.
+    /// Called with the invalidation watermarks of one group, which the member sends before its first reply. They are
+    /// the versions at or below which the group's entries count as removed.
     /// </summary>
     void OnWatermarksReceived(GroupWatermarks watermarks)
     {

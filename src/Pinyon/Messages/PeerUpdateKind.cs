@@ -9,8 +9,8 @@ namespace Pinyon.Messages;
 internal enum PeerUpdateKind : byte
 {
     /// <summary>
-    /// Adds a number to a value that is a 64-bit decimal integer, and returns the sum. A missing entry starts from the
-    /// item's value, or from 0 if the item has none.
+    /// Adds a number to an entry that stores a 64-bit integer as decimal text, and returns the sum. If the entry is
+    /// missing, the number is added to the initial value in the request, or to 0 if the request has none.
     /// </summary>
     Increment,
 

@@ -8,7 +8,8 @@ namespace Pinyon.NearCaching;
 /// A key's counter is incremented before a local write to the key, and when the key's owner sends an invalidation.
 /// </summary>
 /// <param name="watermarks">
-/// The group's invalidation watermarks. Raising any watermark counts as a change to every key.
+/// The version thresholds that record the group's clears and tag removals. Raising any of them counts as a change to
+/// every key.
 /// </param>
 internal sealed class KeyChangeCounters(InvalidationWatermarks watermarks)
 {

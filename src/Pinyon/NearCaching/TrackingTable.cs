@@ -159,8 +159,8 @@ internal sealed class TrackingTable
     }
 
     /// <summary>
-    /// Marks the start of a group-wide write, such as a clear, which prevents members from adding any key to their near
-    /// caches.
+    /// Marks the start of a write that affects the whole group, such as a clear. Until that write ends, this node does
+    /// not allow other members to add any of its keys to their near caches.
     /// </summary>
     /// <returns>A bit mask of all members that have any of this node's keys in their near caches.</returns>
     public ulong BeginWriteAll(long now)

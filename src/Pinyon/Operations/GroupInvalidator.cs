@@ -12,8 +12,8 @@ using Pinyon.Timing;
 namespace Pinyon.Operations;
 
 /// <summary>
-/// Invalidates many entries of a group at once by raising invalidation watermarks. <see cref="InvalidationSweeper"/>
-/// frees their memory later.
+/// Invalidates many entries of a group at once by raising invalidation watermarks, the version thresholds at or below
+/// which entries count as removed. <see cref="InvalidationSweeper"/> frees their memory later.
 /// </summary>
 /// <remarks>
 /// Entries are invalidated when the group is cleared on any member, when one of their tags is removed, or when this
@@ -34,9 +34,10 @@ internal sealed class GroupInvalidator(
     NodeContext node)
     : IViewObserver, IWatermarkSource
 {
-    // Every invalidation first raises the watermark, and then detaches the loads in progress, which stops them from
-    // storing their results. If a load completes between the two steps, the raised watermark invalidates its entry. In
-    // the opposite order, a load that started between the steps would not be detached.
+    // Every invalidation first raises the watermark (the version up to which entries count as removed), and then
+    // detaches the loads in progress, which stops them from storing their results. If a load completes between the two
+    // steps, the raised watermark invalidates its entry. In the opposite order, a load that started between the steps
+    // would not be detached.
 
     /// <summary>
     /// The sets of slots that this node has migrated away, each with the version that was current at that time. Only
@@ -87,8 +88,8 @@ internal sealed class GroupInvalidator(
     }
 
     /// <summary>
-    /// Clears the group or removes a tag on this node, by raising the group's or the tag's invalidation watermark.
-    /// Loads that are in progress will not store their results.
+    /// Clears the group or removes a tag on this node, by raising the group's or the tag's invalidation watermark: the
+    /// version at or below which entries count as removed. Loads that are in progress will not store their results.
     /// </summary>
     /// <param name="item">The tag to remove, as the item's key. An item without a key clears the whole group.</param>
     /// <param name="notAfter">

@@ -30,7 +30,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// </summary>
     private const int SlotSweepEntriesPerTick = 100_000;
 
-    /// <summary>The invalidation watermarks of removed tags may use 1/64 of the group's memory.</summary>
+    /// <summary>The records of tag removals (invalidation watermarks) may use 1/64 of the group's memory.</summary>
     private const int WatermarkMemoryDivisor = 64;
 
     /// <summary>
@@ -130,7 +130,9 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <summary>Invalidates entries in bulk after a clear, a tag removal or a change of slot ownership.</summary>
     public GroupInvalidator Invalidator { get; }
 
-    /// <summary>The group's invalidation watermarks, which record clears and tag removals.</summary>
+    /// <summary>
+    /// The group's invalidation watermarks: the versions up to which clears and tag removals have invalidated entries.
+    /// </summary>
     public InvalidationWatermarks Watermarks => _watermarks;
 
     /// <summary>

@@ -121,7 +121,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         }
     }
 
-    // Tries two more ways to deliver the invalidation watermark to the members that did not reply:
+    // Tries two more ways to deliver the invalidation watermark (the version up to which entries are cleared) to the
+    // members that did not reply:
     // * Asks another member to relay the request, in case they are unreachable only from this node. A ring checksum of
     //   0 in the request makes that member relay it.
     // * Sends the request to them directly, without a deadline. A member that has just reconnected may have exchanged

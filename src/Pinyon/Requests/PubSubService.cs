@@ -64,7 +64,8 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
     }
 
     /// <summary>
-    /// Delivers a message that another member published to the local subscribers, and returns the status for the reply.
+    /// Passes a message from another member to this node's subscribers, and returns the status for the reply to that
+    /// member.
     /// </summary>
     public async ValueTask<PeerResult> ReceiveAsync(PeerItem item)
     {

@@ -58,8 +58,9 @@ public sealed class HybridEventTests
 
         log.Where(line => line.Contains("for the key")).Select(line => line.Split('.')[0]).ShouldBe(
         [
-            "Error HybridCache event InvalidKey for the key 'a?long key'",
-            "Warning HybridCache event HandlerFailed for the key 'a?long key'",
+            "Error HybridCache cached nothing for the key 'a?long key', because the key is invalid",
+            "Warning HybridCache's OnEvent callback threw an exception while it handled an event for the key "
+                + "'a?long key'",
         ]);
     }
 

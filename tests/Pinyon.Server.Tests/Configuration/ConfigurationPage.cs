@@ -16,7 +16,8 @@ internal static class ConfigurationPage
 
         This page lists the settings of `pinyon-server`. Each setting has one key, which you can set in a JSON file or
         an environment variable, and one flag. An application that embeds Pinyon reads the keys marked *shared* from the
-        `Pinyon` section of its configuration. Its defaults and limits are documented on `PinyonOptions`.
+        `Pinyon` section of its configuration. The defaults and limits for such an application are documented on
+        `PinyonOptions`.
 
         ```json
         {"Pinyon": {"MemoryBytes": "256MB", "Groups": {"users": {"TimeToLive": "60s", "ReplicaCount": 1}}}}
@@ -30,8 +31,9 @@ internal static class ConfigurationPage
         4. the `Pinyon` section of `appsettings.json` in the working directory;
         5. the default.
 
-        Case, `-` and `_` in a key are ignored. An empty variable, string or array counts as not set. An unknown key is
-        an error. If the configuration is invalid, the server prints every error and exits with code 2.
+        The server ignores case, `-` and `_` in a setting's key. An empty variable, string or array counts as not set.
+        An unknown key is an error. If the configuration is invalid, the server prints every error and exits with code
+        2.
 
         | value | format |
         |---|---|
@@ -47,7 +49,8 @@ internal static class ConfigurationPage
 
         ## Group options
 
-        In a group list, use an option's name: `--groups 'users;ttl=60s'`. In a section, use its key:
+        You can set the options of a cache group in two forms. In a group list, use the option's name:
+        `--groups 'users;ttl=60s'`. In a configuration section, use the option's key:
         `"Groups": {"users": {"TimeToLive": "60s"}}` or `PINYON__GROUPS__users__TIME_TO_LIVE=60s`. Sections from several
         sources are merged key by key, but a group list replaces the groups of all lower-priority sources. The options
         from `from` to `max-value-size` describe an [origin](../guide/origins.md), and exist only in the server.

@@ -72,7 +72,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
         Pass(2 * Reads);
 
         source.Current.Members.ShouldBe([A, B]);
-        _log.Lines.Single().ShouldStartWith("Warning: --members-file ");
+        _log.Lines.Single().ShouldStartWith("Warning: Cannot use the member file: --members-file ");
         Write("a=a.test:7946");
         Pass(Reads);
         source.Current.Members.ShouldBe([A]);
@@ -93,7 +93,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
 
         source.Current.Members.ShouldBe([A, B]);
         _log.Lines.ShouldBe([.. Enumerable.Repeat(
-            $"Warning: --members-file names {File}, which does not exist. "
+            $"Warning: Cannot use the member file: --members-file names {File}, which does not exist. "
                 + "The member list is unchanged until the file is fixed.", 2)]);
     }
 
@@ -166,8 +166,8 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
 
         source.Current.Members.ShouldBe([A, B]);
         _log.Lines.ShouldBe([
-            $"Warning: --members-file names {File}, whose last line may be incomplete; end it "
-                + "with a newline. The member list is unchanged until the file is fixed.",
+            $"Warning: Cannot use the member file: --members-file names {File}, whose last line may be "
+                + "incomplete; end it with a newline. The member list is unchanged until the file is fixed.",
         ]);
     }
 
@@ -185,7 +185,8 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
         Pass(Reads);
 
         source.Current.Members.ShouldBe([A]);
-        _log.Lines[0].ShouldBe($"Warning: --members-file names {File}, which cannot be read: it is a pipe or a device, "
+        _log.Lines[0].ShouldBe($"Warning: Cannot use the member file: --members-file names {File}, which cannot be "
+            + "read: it is a pipe or a device, "
             + "not a regular file. The member list is unchanged until the file is fixed.");
     }
 

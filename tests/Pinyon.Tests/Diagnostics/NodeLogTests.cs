@@ -8,7 +8,8 @@ namespace Pinyon.Tests.Diagnostics;
 public sealed class NodeLogTests
 {
     private const string Unanswered =
-        "calls to other members failed or timed out. Check those members and the network.";
+        "calls to other members failed or timed out. Check that the other members are running and not overloaded, and "
+        + "that the network is healthy.";
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -28,8 +29,9 @@ public sealed class NodeLogTests
         await node.GetGroup("default").GetAsync(key, Token);
 
         log.Events.ShouldBe(["7 GroupMemory", "3 LinkDown", "7 GroupMemory", "2 LinkOpened"]);
-        log.Texts.ShouldContain(text => text.StartsWith("Member b at b.test:7946 ")
-            && text.EndsWith(". A fallback node serves its keys until it returns."));
+        log.Texts.ShouldContain(text => text.StartsWith("Member b at b.test:7946 is down, because it ")
+            && text.EndsWith(". Another member (its fallback node) serves its keys until it returns. If this persists, "
+                + "check that member and the network."));
     }
 
     [Fact]

@@ -16,9 +16,9 @@ internal static class TelemetryPage
 
         ## Metrics
 
-        The meter is named `Pinyon`. Nothing is measured unless a listener is attached. The duration histograms are
-        recorded for each request, so their counts are the request counts. All other instruments report the node's own
-        counters, which are read once per scrape.
+        A node publishes its metrics through a .NET meter named `Pinyon`. Nothing is measured unless a listener is
+        attached. Each request adds one sample to a duration histogram, so the histogram's count is the number of
+        requests. All other instruments report the node's own counters, which are read once per scrape.
 
         | Tag | Present on | Value |
         |---|---|---|
@@ -30,8 +30,8 @@ internal static class TelemetryPage
         | `pinyon.state` | `pinyon.links` | `open`, `down` or `unused`. |
         | `pinyon.type` | `pinyon.peer_port.connections` | `pending`, `peer` or `bulk`. |
 
-        The result is `done` for a successful request that covers several keys, and `answered` for a call between
-        members that received a reply.
+        The tag `pinyon.result` is `done` for a successful request that covers several keys, and `answered` for a call
+        between members that received a reply.
 
         | Instrument | Kind | Unit | Description |
         |---|---|---|---|
@@ -42,10 +42,10 @@ internal static class TelemetryPage
 
         ## Traces
 
-        The activity source is named `Pinyon`. Each cache request is an activity. Each call to another member is a child
-        activity of kind client, and the receiving member continues the trace with an activity of kind server. Calls
-        between nodes carry a `traceparent` only when tracing is enabled on the calling node. `tracestate` is not
-        propagated.
+        A node publishes its traces through a .NET activity source named `Pinyon`. Each cache request is an activity (a
+        span). Each call to another member is a child activity of kind client, and the receiving member continues the
+        trace with an activity of kind server. Calls between nodes carry a `traceparent` only when tracing is enabled on
+        the calling node. `tracestate` is not propagated.
 
         ```csharp
         builder.Services.AddPinyon(options => options.Name = "node1");
@@ -54,7 +54,8 @@ internal static class TelemetryPage
 
         ## Events
 
-        A node logs these events in the category `Pinyon.PinyonNode`. The event IDs are stable.
+        A node logs the events in the following table under the log category `Pinyon.PinyonNode`. The event IDs are
+        stable, so log filters and alerts can rely on them.
 
         | ID | Name | Level | Message |
         |---|---|---|---|

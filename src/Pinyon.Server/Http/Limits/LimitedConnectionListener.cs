@@ -53,6 +53,6 @@ internal sealed partial class LimitedConnectionListener(
     private static void Abort(ConnectionContext connection) =>
         connection.Abort(new ConnectionAbortedException("There are too many connections (--max-connections)."));
 
-    [LoggerMessage(1, LogLevel.Warning, "A connection to {EndPoint} could not be accepted: {Reason}")]
+    [LoggerMessage(1, LogLevel.Warning, "Failed to accept a client connection at {EndPoint}: {Reason}")]
     private static partial void LogFailed(ILogger logger, EndPoint endPoint, string reason);
 }

@@ -11,7 +11,10 @@ internal interface IWatermarkSource
     /// <summary>The name of the cache group.</summary>
     string Name { get; }
 
-    /// <summary>The group's invalidation watermarks on this node. Empty if nothing has been cleared.</summary>
+    /// <summary>
+    /// The group's invalidation watermarks on this node: the versions at or below which entries count as removed. Empty
+    /// if nothing has been cleared.
+    /// </summary>
     IEnumerable<GroupWatermarks> Watermarks { get; }
 
     /// <summary>

@@ -20,13 +20,17 @@ internal sealed class WatermarkRegistry
 
     private readonly ConcurrentDictionary<string, IWatermarkSource> _groups = new(StringComparer.Ordinal);
 
-    /// <summary>The invalidation watermarks of all groups. Empty if nothing has been cleared.</summary>
+    /// <summary>
+    /// Each group's invalidation watermarks: the versions at or below which its entries count as removed. Empty if
+    /// nothing has been cleared.
+    /// </summary>
     public IEnumerable<GroupWatermarks> All => _groups.Values.SelectMany(static group => group.Watermarks);
 
     public void Add(IWatermarkSource group) => _groups[group.Name] = group;
 
     /// <summary>
-    /// Applies invalidation watermarks received from another member. Does nothing if this node does not have the group.
+    /// Applies a group's invalidation watermarks from another member, so that entries with versions at or below them
+    /// count as removed on this node too. Does nothing if this node does not have the group.
     /// </summary>
     public void Raise(GroupWatermarks watermarks) => _groups.GetValueOrDefault(watermarks.Group)?.Raise(watermarks);
 }

@@ -15,6 +15,7 @@ internal static partial class DnsLog
         + "members and keeps trying. If this persists, check that their peer ports are reachable.")]
     public static partial void JoinIncomplete(ILogger logger, string name);
 
-    [LoggerMessage(62, LogLevel.Critical, "{Conflict}")]
+    [LoggerMessage(62, LogLevel.Critical,
+        "A node that was found through DNS has the same name as this node. {Conflict}")]
     public static partial void NameConflict(ILogger logger, string conflict);
 }

@@ -9,24 +9,27 @@ namespace Pinyon.Membership.Gossip;
 internal static partial class GossipLog
 {
     [LoggerMessage(30, LogLevel.Warning,
-        "{Count} gossip messages were dropped or partly ignored, the last one because {Reason}. Check the cluster "
-        + "name, version and clock of the other nodes.")]
+        "{Count} gossip messages were dropped or partly ignored, the last one because {Reason}. Membership changes may "
+        + "be missed. Check that all nodes have the same cluster name, compatible Pinyon versions and synchronized "
+        + "clocks.")]
     public static partial void MessagesDropped(ILogger logger, long count, string reason);
 
     [LoggerMessage(31, LogLevel.Warning,
         "No member replied at the seed addresses {Seeds}: {Reason}. This node starts alone and keeps trying to join. "
-        + "Until it joins, it does not see writes and removals made on other nodes.")]
+        + "Until it joins, it does not see writes and removals made on other nodes. Check that the seeds are running "
+        + "and reachable.")]
     public static partial void NoSeedReplied(ILogger logger, string seeds, string reason);
 
     [LoggerMessage(34, LogLevel.Warning,
         "The node at {Address} does not belong to cluster '{Cluster}'. This node starts alone and keeps trying to "
-        + "join. Set the same --cluster on both nodes, or change --join on this node.")]
+        + "join. To let it join, set the same --cluster on both nodes, or point --join at a member of the intended "
+        + "cluster.")]
     public static partial void ClusterNameMismatch(ILogger logger, string address, string cluster);
 
     [LoggerMessage(32, LogLevel.Error, "The gossip timer failed {Count} times with an exception. Gossip continues.")]
     public static partial void GossipFailed(ILogger logger, long count, Exception exception);
 
-    [LoggerMessage(33, LogLevel.Critical, "{Conflict}")]
+    [LoggerMessage(33, LogLevel.Critical, "Gossip found another node with the same name as this node. {Conflict}")]
     public static partial void NameConflict(ILogger logger, string conflict);
 
     /// <summary>Returns the probable reason why no seed replied, as a phrase for a log message.</summary>

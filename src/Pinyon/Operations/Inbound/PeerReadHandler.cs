@@ -90,8 +90,9 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
                 }
             }
 
-            // 2. If the first value is too large to copy, stream it from the store. The requester may cache such a
-            //    value only in its in-process object cache (L1), not in its near cache.
+            // 2. If the first value was too large to be copied into the reply, stream it from the store instead. The
+            //    requester may keep such a value as a deserialized object in HybridCache's L1 cache, but not as bytes
+            //    in its node's near cache, which is a separate cache.
             if (reply.Results[0].Status is PeerStatus.NotSent)
             {
                 bool isGranted = request.Items[0].IsHot && TryGrant(group, readLease, request.Items[0]);

@@ -1,0 +1,90 @@
+using Microsoft.Extensions.Logging;
+
+namespace Pinyon.AspNetCore.Hybrid;
+
+/// <summary>The log messages for the events of a <c>HybridCache</c>. All of them have the same event ID.</summary>
+internal static partial class HybridCacheLog
+{
+    private const int Id = 600;
+
+    private const string Total = " Events of kind {Kind} so far, for all keys: {Count}.";
+
+    /// <summary>Logs an event with the message for its kind.</summary>
+    public static void Write(
+        ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception)
+    {
+        Action<ILogger, LogLevel, HybridCacheEventKind, string, long, Exception?> log = kind switch
+        {
+            HybridCacheEventKind.FactoryFailed => FactoryFailed,
+            HybridCacheEventKind.FactoryTimedOut => FactoryTimedOut,
+            HybridCacheEventKind.FailSafe => FailSafe,
+            HybridCacheEventKind.DeserializationFailed => DeserializationFailed,
+            HybridCacheEventKind.SerializationFailed => SerializationFailed,
+            HybridCacheEventKind.TooLarge => TooLarge,
+            HybridCacheEventKind.InvalidKey => InvalidKey,
+            HybridCacheEventKind.ClusterFailed => ClusterFailed,
+            HybridCacheEventKind.HandlerFailed => HandlerFailed,
+            _ => RoutineEvent,
+        };
+        log(logger, level, kind, key, count, exception);
+    }
+
+    [LoggerMessage(EventId = Id, Message =
+        "The HybridCache factory for the key '{Key}' threw an exception, so no new value was cached." + Total)]
+    private static partial void FactoryFailed(
+        ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
+
+    [LoggerMessage(EventId = Id, Message =
+        "The HybridCache factory for the key '{Key}' timed out. Check the data source that the factory reads, or raise "
+        + "the timeout to give the factory more time." + Total)]
+    private static partial void FactoryTimedOut(
+        ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
+
+    [LoggerMessage(EventId = Id, Message =
+        "HybridCache returned an expired value for the key '{Key}', because loading a new value failed or timed out "
+        + "and fail-safe is enabled. Check the data source that the factory reads." + Total)]
+    private static partial void FailSafe(
+        ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
+
+    [LoggerMessage(EventId = Id, Message =
+        "HybridCache could not deserialize the cached value for the key '{Key}', and treated the read as a miss. This "
+        + "is expected while two versions of the application run side by side." + Total)]
+    private static partial void DeserializationFailed(
+        ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
+
+    [LoggerMessage(EventId = Id, Message =
+        "HybridCache could not serialize the value for the key '{Key}', and did not cache it. To cache such values, "
+        + "register a serializer that supports their type." + Total)]
+    private static partial void SerializationFailed(
+        ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
+
+    [LoggerMessage(EventId = Id, Message =
+        "HybridCache did not cache the value for the key '{Key}', because the value is too large. To cache such "
+        + "values, increase MaximumPayloadBytes or MemoryBytes." + Total)]
+    private static partial void TooLarge(
+        ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
+
+    [LoggerMessage(EventId = Id, Message =
+        "HybridCache cached nothing for the key '{Key}', because the key is invalid. Use keys of 1 to MaximumKeyLength "
+        + "characters of valid Unicode." + Total)]
+    private static partial void InvalidKey(
+        ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
+
+    [LoggerMessage(EventId = Id, Message =
+        "HybridCache's request to the cluster for the key '{Key}' failed, so the call continued without the "
+        + "distributed cache. Check that the cluster's members are running and reachable." + Total)]
+    private static partial void ClusterFailed(
+        ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
+
+    [LoggerMessage(EventId = Id, Message =
+        "HybridCache's OnEvent callback threw an exception while it handled an event for the key '{Key}'. The cache "
+        + "operation was not affected." + Total)]
+    private static partial void HandlerFailed(
+        ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
+
+    [LoggerMessage(EventId = Id, Message =
+        "HybridCache performed a normal operation, such as a hit, a write or an eviction, for the key "
+        + "'{Key}'." + Total)]
+    private static partial void RoutineEvent(
+        ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
+}
