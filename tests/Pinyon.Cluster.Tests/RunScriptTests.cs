@@ -28,7 +28,7 @@ public sealed class RunScriptTests
 
         await script.ReadyAsync();
 
-        await script.Process.LineAsync(" warn: --replicas", Cancellation);
+        await script.Process.LineAsync(" warn: Check this node's configuration: --replicas", Cancellation);
     }
 
     [Fact]
