@@ -208,7 +208,7 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
     }
 
     /// <summary>
-    /// Returns the numbers of the allocator's used pages, grouped by size class. Intended for tests and consistency
+    /// Returns the indexes of the allocator's used pages, grouped by size class. Intended for tests and consistency
     /// checks.
     /// </summary>
     public ILookup<int, int> GetPagesByClass() =>

@@ -80,7 +80,7 @@ internal sealed class LargeValueAccessor(
 
     /// <summary>
     /// Pins a key's value for zero-copy reading, and records a cache hit or miss. Returns false if the key has no
-    /// entry, or if the limit for pinned memory is reached, in which case nothing is recorded.
+    /// entry. Also returns false, without recording a hit or miss, if the limit for pinned memory is reached.
     /// </summary>
     public bool TryPin(scoped EntryKey key, long now, [NotNullWhen(true)] out EntryPin? pin)
     {

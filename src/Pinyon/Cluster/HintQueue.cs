@@ -57,8 +57,9 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
     }
 
     /// <summary>
-    /// The slots whose entries must all be sent to the member. Either a write that this node accepted on the member's
-    /// behalf did not fit in this queue, or the member has restarted and needs the replicas that this node stores.
+    /// The slots whose entries must all be sent to the member. A slot is added when the hint queue has no space for
+    /// a write that this node accepted while the member was unreachable, or when the member has restarted and needs the
+    /// replicas that this node stores.
     /// </summary>
     public SlotSet ResyncSlots
     {

@@ -236,8 +236,8 @@ internal sealed class InvalidationWatermarks
         version <= Highest && (version <= _slots.Get(slot) || IsCleared(version, tags));
 
     /// <summary>
-    /// Returns whether a clear or a tag removal has invalidated an entry. Slot watermarks, which apply only to this
-    /// node, are ignored.
+    /// Returns whether a clear or a tag removal has invalidated an entry. Ignores the per-slot version thresholds
+    /// (slot watermarks), which invalidate entries on this node only.
     /// </summary>
     public bool IsCleared(ulong version, ReadOnlySpan<byte> tags) =>
         version <= Volatile.Read(ref _group) || (!tags.IsEmpty && IsInvalidatedByTag(version, tags));

@@ -161,8 +161,8 @@ internal sealed class LoadLeaseTable(
         {
             if (lease.IsRevoked) return null;
 
-            // Look up the key again under the lease's lock, and grant no lease if another caller has stored a value
-            // meanwhile. Storing takes the same lock, so that caller either has stored its value or still holds the
+            // Look up the key again under the lease's lock, and grant no lease if a value was stored meanwhile.
+            // Storing takes the same lock, so the previous lease holder either has stored its value or still holds the
             // lease.
             EntryLookupResult lookup = reader.Peek(item.Key, out _);
             if (lookup.VisibleVersion != 0

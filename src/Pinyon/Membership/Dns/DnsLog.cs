@@ -11,8 +11,8 @@ internal static partial class DnsLog
     public static partial void ResolutionFailed(ILogger logger, string name, string reason);
 
     [LoggerMessage(61, LogLevel.Warning,
-        "No member has replied yet at one or more addresses of the DNS name {Name}. This node starts without those "
-        + "members and keeps trying. If this persists, check that their peer ports are reachable.")]
+        "Some addresses of the DNS name {Name} have not replied yet. This node starts without the members at those "
+        + "addresses and keeps trying. If this persists, check that their peer ports are reachable.")]
     public static partial void JoinIncomplete(ILogger logger, string name);
 
     [LoggerMessage(62, LogLevel.Critical,
