@@ -66,7 +66,10 @@ internal static partial class GroupList
         {
             string[][] pairs = [.. entry.Split(';', StringSplitOptions.TrimEntries).Select(pair => pair.Split('=', 2))];
             string name = pairs[0][0];
-            if (name is "") return new(null!, [$"takes groups of the form {Form}, not '{Redact(entry)}'"]);
+            if (Array.Exists(pairs, pair => pair[0] is ""))
+            {
+                return new(null!, [$"takes groups of the form {Form}, not '{Redact(entry)}'"]);
+            }
 
             var group = new SettingNode(name, GetSubject(name)) { IsListEntry = true };
             if (pairs[0] is [_, var origin]) group.Children.Add(new("from", GetSubject(name, "from"), origin));

@@ -58,7 +58,8 @@ internal static class PinyonOptionsBinder
             certificate.Bind(
                 nameof(files.CaCertificate), FileName, path => files = files with { CaCertificate = path });
             certificate.RejectUnknownKeys();
-            options.PeerCertificate = files;
+            bool isEmpty = files is { Certificate: "", Key: "", CaCertificate: "" } && !certificate.Section.HasErrors;
+            if (!isEmpty) options.PeerCertificate = files;
         }
 
         foreach (IGrouping<string, SettingNode> sections in FindGroups(reader).GroupBy(section => section.Key))

@@ -134,7 +134,12 @@ internal sealed class SettingNode(string key, string subject, string? value = nu
             }
             else if (!IsMerged && nodes.Count(node => node.IsSet) > 1)
             {
-                yield return $"{last.Subject} is given more than once.";
+                SettingNode? single = nodes.FirstOrDefault(node => node.Value is not null);
+                SettingNode? nested = nodes.FirstOrDefault(node => node.Children.Count > 0);
+                yield return single is null || nested is null
+                    ? $"{last.Subject} is given more than once."
+                    : $"{nested.Subject} cannot be combined with {single.Subject}; use either a single value or nested "
+                        + "keys.";
             }
         }
     }

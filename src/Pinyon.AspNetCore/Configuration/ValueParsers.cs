@@ -25,7 +25,7 @@ internal static class ValueParsers
     {
         const NumberStyles Styles = NumberStyles.AllowDecimalPoint | NumberStyles.AllowExponent;
         bool isValid = double.TryParse(text, Styles, CultureInfo.InvariantCulture, out double value);
-        return Check(text, isValid, value, "a number such as 0.5");
+        return Check(text, isValid && double.IsFinite(value), value, "a number such as 0.5");
     }
 
     public static Parsed<long> Size(string text) =>

@@ -401,7 +401,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     }
 
     private PeerException CreateNotJoinedException() => new(
-        PeerFailure.Unreachable, $"{Member.Name} ({Member.Address}) has restarted and has not joined the cluster yet");
+        PeerFailure.Unreachable, $"{Member.Name} ({Member.Address}) is starting and has not joined the cluster yet");
 
     private void MarkDown(PeerException reason)
     {

@@ -44,7 +44,10 @@ internal static class Quantity
     {
         if (text.Contains(':', StringComparison.Ordinal))
         {
-            return TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out duration);
+            // TimeSpan also accepts forms that are easy to misread: 1:30 is 90 minutes, and 24:00:00 is 24 days.
+            return TimeSpan.TryParse(text, CultureInfo.InvariantCulture, out duration)
+                && text.Split(':') is [var hours, _, _]
+                && (duration.Days == 0 || hours.Contains('.', StringComparison.Ordinal));
         }
 
         bool isNumber = int.TryParse(SplitUnit(text, out string name), NumberStyles.None, null, out int number);

@@ -42,6 +42,29 @@ public sealed class SettingSourcesTests
     }
 
     [Fact]
+    public void GroupVariable_BesideAGroupListVariable_NamesBoth()
+    {
+        using TestMachine machine = new TestMachine()
+            .WithVariable("PINYON__GROUPS", "users")
+            .WithVariable("PINYON__GROUPS__users__TIME_TO_LIVE", "5s");
+
+        machine.ErrorsOf().ShouldBe(
+        [
+            "The environment variable PINYON__GROUPS__users__TIME_TO_LIVE cannot be combined with --groups "
+            + "(environment variable PINYON__GROUPS); use either a single value or nested keys.",
+        ]);
+    }
+
+    [Fact]
+    public void PeerCertificate_WithOnlyEmptyValues_IsNotSet()
+    {
+        using TestMachine machine = new TestMachine()
+            .WithFile("c.json", """{"PeerCertificate": {"Certificate": "", "Key": "", "CaCertificate": null}}""");
+
+        machine.OptionsOf("--config", "c.json").Node.PeerCertificate.ShouldBeNull();
+    }
+
+    [Fact]
     public void Section_WithAnErrorInALowerSource_CausesNoFollowUpError()
     {
         using TestMachine machine =
