@@ -1,6 +1,5 @@
 using Pinyon.Loading;
 using Pinyon.Server.Configuration;
-using Pinyon.Server.Configuration.Values;
 using Pinyon.Text;
 
 namespace Pinyon.Server;

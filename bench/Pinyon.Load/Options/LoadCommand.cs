@@ -123,12 +123,12 @@ internal sealed class LoadCommand
 
     private static Option<int> IntegerOption(string name, int min, int max, int defaultValue, string description) =>
         new(name)
-    {
-        Description = description,
-        HelpName = "N",
-        DefaultValueFactory = _ => defaultValue,
-        CustomParser = ValueReaders.WholeNumber(min, max),
-    };
+        {
+            Description = description,
+            HelpName = "N",
+            DefaultValueFactory = _ => defaultValue,
+            CustomParser = ValueReaders.WholeNumber(min, max),
+        };
 
     private static Option<double> NumberOption(
         string name, double min, double max, double defaultValue, string description) =>

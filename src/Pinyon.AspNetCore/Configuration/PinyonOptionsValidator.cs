@@ -1,7 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
-using Pinyon.Membership;
 using Pinyon.Peering;
 using static Pinyon.Text.Quantity;
 

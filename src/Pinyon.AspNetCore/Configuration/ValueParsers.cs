@@ -1,7 +1,6 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using System.Net;
-using Pinyon.Membership;
 using Pinyon.Store.Eviction;
 using Pinyon.Text;
 

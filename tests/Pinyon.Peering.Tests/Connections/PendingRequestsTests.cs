@@ -94,7 +94,8 @@ public sealed class PendingRequestsTests
     {
         List<uint> left = [];
         var calls = new PendingRequests(
-            static () => new TimeoutException(), observer: null, _time) { OnLoadCancelled = left.Add };
+            static () => new TimeoutException(), observer: null, _time)
+        { OnLoadCancelled = left.Add };
         using var leaving = new CancellationTokenSource();
         calls.TryAdd(Request with { Operation = operation }, Second, out PendingRequest? call).ShouldBeTrue();
         uint number = call.Id;

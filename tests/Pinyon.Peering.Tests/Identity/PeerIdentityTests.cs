@@ -148,8 +148,12 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     private async Task SendAsync(PeerIdentity identity, int length = 10)
     {
         using var transport = new PeerTransport(
-            new PeeringOptions { Identity = identity, ConnectTimeout = LongTimeout,
-                TimeProvider = new ManualTimeProvider() });
+            new PeeringOptions
+            {
+                Identity = identity,
+                ConnectTimeout = LongTimeout,
+                TimeProvider = new ManualTimeProvider()
+            });
         using IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", _host!.Address.Authority));
         PeerReply reply = await peer.SendAsync(PeerRequests.Set("k"u8, new byte[length]), LongTimeout, Token)
             .AsTask().WaitAsync(LongTimeout, Token);

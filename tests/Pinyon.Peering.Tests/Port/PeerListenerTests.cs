@@ -167,8 +167,12 @@ public sealed class PeerListenerTests
     {
         // On a busy machine, the port needs more than a second to accept the earlier unauthenticated connections.
         using var transport = new PeerTransport(
-            new PeeringOptions { Identity = identity, ConnectTimeout = LongTimeout,
-                TimeProvider = new ManualTimeProvider() });
+            new PeeringOptions
+            {
+                Identity = identity,
+                ConnectTimeout = LongTimeout,
+                TimeProvider = new ManualTimeProvider()
+            });
         using IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", host.Address.Authority));
         PeerReply reply = await peer.SendAsync(PeerRequests.Set("k"u8, new byte[length]), LongTimeout, Token)
             .AsTask().WaitAsync(LongTimeout, Token);

@@ -3,7 +3,6 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Peering;
 using Pinyon.Server.Access;
 using Pinyon.Server.Configuration;
 using Pinyon.TestKit;

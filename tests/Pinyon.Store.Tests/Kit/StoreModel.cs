@@ -113,6 +113,7 @@ internal sealed class StoreModel
 
         public EntryInfo Info =>
             new(Value.Length, Options.Version, Options.Flags, Options.ExpiresAt,
-                Options.TimeToIdle) { IsMarked = Options.IsMarked };
+                Options.TimeToIdle)
+            { IsMarked = Options.IsMarked };
     }
 }

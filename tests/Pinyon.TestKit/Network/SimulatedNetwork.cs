@@ -139,7 +139,8 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
         SimulatedChannel<T> Make(Member start, Member end)
         {
             var channel = new SimulatedChannel<T>(time,
-                NextLatency) { IsOpen = LinkBetween(start, end) is InProcessLinkState.Up };
+                NextLatency)
+            { IsOpen = LinkBetween(start, end) is InProcessLinkState.Up };
             _channels.Add((start.Address, end.Address, channel));
             return channel;
         }

@@ -27,8 +27,14 @@ public sealed class NearCacheTests : IDisposable
         Encoding.ASCII.GetString(copy.Value.Span).ShouldBe("v");
         (copy.Flags, copy.Version, copy.TimeToLive).ShouldBe((3u, 11ul, 3900));
         _nearCache.Statistics.ShouldBe(
-            new NearCacheStatistics { Entries = 1, Bytes = _nearCache.Statistics.Bytes, Gets = 1, Hits = 1,
-                Evicted = 0 });
+            new NearCacheStatistics
+            {
+                Entries = 1,
+                Bytes = _nearCache.Statistics.Bytes,
+                Gets = 1,
+                Hits = 1,
+                Evicted = 0
+            });
         lease.WasRecentlyUsed(5100).ShouldBeTrue();
     }
 
