@@ -12,7 +12,8 @@ internal static class GeneratedPage
         string made = make(File.ReadAllText(path));
         if (Environment.GetEnvironmentVariable("PINYON_APPROVE") is "1") File.WriteAllText(path, made);
 
-        File.ReadAllText(path).ShouldBe(made, "run this test with PINYON_APPROVE=1 to regenerate the page");
+        bool isCurrent = File.ReadAllText(path) == made;
+        isCurrent.ShouldBeTrue($"docs/{page} is out of date. Run this test with PINYON_APPROVE=1 to regenerate it.");
     }
 
     private static string Root()

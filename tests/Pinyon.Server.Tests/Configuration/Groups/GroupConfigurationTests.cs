@@ -96,7 +96,10 @@ public sealed class GroupConfigurationTests
         ServerOptions options = scene.OptionsOf("--groups", Groups);
 
         options.MaxConnections.ShouldBe(scene.OptionsOf().MaxConnections - (3 * 16));
-        options.Groups[0].ToString()!.ShouldNotContain("secret");
+
+        // The generated ToString of a record would print the password.
+        object[] settings = [options.Groups[0], options.Groups[0].GetSqlOptions()!];
+        string.Concat(settings).ShouldNotContain("secret");
     }
 
     [Fact]
