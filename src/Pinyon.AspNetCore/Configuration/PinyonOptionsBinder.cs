@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Configuration;
-using Pinyon.Membership;
 using Pinyon.Peering;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
