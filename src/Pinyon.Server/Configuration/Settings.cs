@@ -11,12 +11,13 @@ namespace Pinyon.Server.Configuration;
 /// </remarks>
 internal static class Settings
 {
-    private const string ImpliesInsecure = "The replaced cache server does not protect traffic between members, so a "
-        + "non-loopback address implies --insecure-peers, unless --tokens or --http-cert is set. Add "
+    private const string ImpliesInsecure = "Peer traffic is unprotected by default, as in the cache server whose "
+        + "flag this is: if this node listens on a non-loopback address, the flag implies --insecure-peers. With "
+        + "--tokens or --http-cert, the node instead refuses to start until its peer port is secured too. Add "
         + "--peer-secret-file so that only members can use the peer port.";
 
-    private const string HidesSdcsKeys = "The prefix hides those keys of the SDCS API whose URL starts with it. "
-        + "Request such keys under /sdcs instead of /.";
+    private const string HidesSdcsKeys = "The SDCS API serves a key at /KEY, so this URL prefix hides the keys that "
+        + "start with the same text. Request those keys at /sdcs/KEY instead.";
 
     public static IReadOnlyList<(string Title, Setting[] Rows)> Sections { get; } =
     [
@@ -153,11 +154,12 @@ internal static class Settings
             + "second, and may contain two secrets during a rotation.", "Encryption costs CPU on every peer request.")
             { Summary = "Shared secret; needed between machines" },
         new("--generate-secret on|off", "Writes a new secret to --peer-secret-file if that file does not exist.",
-            "Containers that share a volume then get a common secret without a setup step. However, a wrong file name "
-            + "is no longer detected at startup: the node generates its own secret, and the other members reject it."),
+            "With a generated secret, containers that share a volume need no setup step. However, a wrong file "
+            + "name is no longer detected at startup: the node generates its own secret, and the other members "
+            + "reject it."),
         new("--peer-cert FILE", "This member's certificate (PEM), as an alternative to a shared secret. It must "
             + "contain --name as a DNS name. The file is reloaded every second; an unusable certificate is ignored.",
-            "Each member has its own credentials, but you must operate a certificate authority "
+            "With certificates, each member has its own credentials, but you must operate a certificate authority "
             + "(CA).") { Key = "PeerCertificate:Certificate" },
         new("--peer-key FILE", "The private key (PEM) of --peer-cert. Anyone who can read it can act as this member.")
             { Key = "PeerCertificate:Key" },
@@ -188,13 +190,14 @@ internal static class Settings
         new("--midpoint-old-percent PERCENT", "For the midpoint-lru eviction policy: the percentage of the LRU list "
             + "that forms the old segment, where new entries stay until a hit promotes them. It corresponds to MySQL's "
             + "innodb_old_blocks_pct.",
-            "A larger old segment gives new entries more time to be read again, but leaves less space for entries that "
-            + "have already been read again.")
+            "In midpoint LRU, new entries start in the old segment of the list. A larger old segment gives them "
+            + "more time to be read again, but leaves less space for entries that have already been read again.")
             { Default = "37", Min = "5", Max = "95" },
         new("--midpoint-old-time TIME", "For the midpoint-lru eviction policy: the minimum age at which a hit promotes "
             + "a new entry to the young segment of the LRU list, which is evicted last. It corresponds to MySQL's "
             + "innodb_old_blocks_time.",
-            "A longer time resists scans that read each key twice, but does not promote briefly popular entries.")
+            "A longer minimum age keeps a scan that reads each key twice from evicting popular entries, but "
+            + "entries that are popular only briefly are then not protected from eviction.")
             { Default = "1s", Min = "0s", Max = "24h" },
         new("--check on|off", "Validates the configuration, tests each group's origin by loading one key, and exits. "
             + "The check opens no port and joins no cluster, so it can run while a node is running.")
@@ -223,8 +226,8 @@ internal static class Settings
             + "received requests, sent replies and received replies each get a quarter of the budget. A message that "
             + "exceeds its quarter waits until it can use that quarter alone. When the budget is used up, requests "
             + "wait, and fail with 503 at their deadline. Stored large values are streamed in chunks and do not count.",
-            "A larger budget lets more batches and loaded values be sent at once, but must fit beside --memory. A "
-            + "message uses up to twice its size while it is encoded or decoded.")
+            "A larger message budget lets members send more batches and loaded values at once, but needs memory in "
+            + "addition to --memory. A message uses up to twice its size while it is encoded or decoded.")
             { Key = nameof(PinyonOptions.MaxInFlightBytes), Default = "128MB", Min = "72MB" },
         new("--request-timeout TIME", "The timeout of one request, including the time to forward it to the member that "
             + "owns the key. The default is longer than it takes to detect a failed owner.",
@@ -233,11 +236,12 @@ internal static class Settings
         new("--drain-timeout TIME", "How long shutdown waits for in-flight requests; 0s aborts them. The default is "
             + "longer than --request-timeout, so that requests can finish, and shorter than the 10 s after which "
             + "container engines kill a stopping process.",
-            "A longer timeout completes more requests, but slows restarts.") { Default = "5s", Min = "0s", Max = "1h" },
+            "A longer drain timeout lets more requests finish during shutdown, but slows restarts.")
+        { Default = "5s", Min = "0s", Max = "1h" },
         new("--migration-timeout TIME", "How long shutdown may spend migrating this node's entries to other members. "
             + "Entries that are not migrated in time are lost. The default is enough for several gigabytes.",
-            "A large node needs more time. Configure the process supervisor to wait this long, plus --drain-timeout, "
-            + "before it kills a stopping node.")
+            "A node with many entries needs a longer migration timeout. Configure the process supervisor to wait "
+            + "for this timeout plus --drain-timeout before it kills a stopping node.")
             { Default = "30s", Min = "0s", Max = "1h" },
         new("--migration-rate SIZE", "The maximum bytes per second that this node migrates to other members. The "
             + "default is about 10 Gbit/s. Migration to a joining member is slower during its first minute.",
@@ -251,10 +255,11 @@ internal static class Settings
         new("--log-format text|json", "Writes log lines as text, or as one JSON object per line.") { Default = "text" },
         new("--log-level LEVEL", "The minimum log level: trace, debug, information, warning, error, critical or none. "
             + "The default logs startup, shutdown and membership changes, but not requests.",
-            "Lower levels cost throughput and disk space.")
+            "More verbose log levels cost throughput and disk space.")
             { Default = "information", Summary = "debug, information (default), warning, ..." },
         new("--otlp URL", "The OpenTelemetry collector that receives metrics, traces and logs.",
-            "Timing and sampling every request costs CPU. Data that the collector does not accept is dropped.")
+            "With an OpenTelemetry collector, the node times every request and traces a sample, which costs CPU. "
+            + "Data that the collector does not accept is dropped.")
             { DefaultText = "OTEL_EXPORTER_OTLP_ENDPOINT, or none" },
         new("--otlp-protocol NAME", "The protocol of the OpenTelemetry collector that --otlp names: http/protobuf "
             + "(usually port 4318) or grpc (4317).")
@@ -270,7 +275,8 @@ internal static class Settings
         new("--root-api sdcs|documents", "Selects which of two compatibility APIs is served at the root path /: that "
             + "of SDCS, or LRUcache's documents API. Both are also always available under their own prefixes, /sdcs/ "
             + "and /documents.",
-            "POST / has a different meaning in each API, so clients of the other API must use its prefix.")
+            "POST / means different things in the SDCS API and in LRUcache's documents API, so only one of them "
+            + "can be served at /. Clients of the other API must add /sdcs or /documents to their URLs.")
             { Default = "sdcs" },
         new("--api-group NAME", "The cache group that the HTTP endpoints /api, /api/get and /api/set read and write. "
             + "Use the same group on all members.")
