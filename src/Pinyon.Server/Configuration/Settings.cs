@@ -237,7 +237,7 @@ internal static class Settings
             + "longer than --request-timeout, so that requests can finish, and shorter than the 10 s after which "
             + "container engines kill a stopping process.",
             "A longer drain timeout lets more requests finish during shutdown, but slows restarts.")
-        { Default = "5s", Min = "0s", Max = "1h" },
+            { Default = "5s", Min = "0s", Max = "1h" },
         new("--migration-timeout TIME", "How long shutdown may spend migrating this node's entries to other members. "
             + "Entries that are not migrated in time are lost. The default is enough for several gigabytes.",
             "A node with many entries needs a longer migration timeout. Configure the process supervisor to wait "

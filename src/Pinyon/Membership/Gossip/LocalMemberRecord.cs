@@ -18,8 +18,8 @@ internal sealed class LocalMemberRecord(Rumor self, MemberTable table, RumorQueu
     // 2. An earlier process of this node: one that is dead, has left, or had this same address. This node supersedes
     //    the rumor with a higher incarnation.
     // 3. Another node with the same name. This node pings it. If there is no reply, it is treated as an earlier
-    //    process. If it replies, the younger of the two nodes stops. A node that has not announced itself yet always
-    //    counts as the younger one.
+    //    process. If it replies, one of the two nodes stops: the node that has not announced itself yet or, if both
+    //    have, the node whose entry is superseded by the other's.
 
     private const int MaxConflictPings = 3;
 
