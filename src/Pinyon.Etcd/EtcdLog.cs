@@ -9,9 +9,8 @@ internal static partial class EtcdLog
     public static partial void Registered(ILogger logger, Uri endpoint);
 
     [LoggerMessage(52, LogLevel.Warning,
-        "This node could not complete a request to etcd. {Operation} failed at endpoint {Endpoint}: {Reason}. This "
-        + "node keeps its current member list and retries. If the failure persists, check that etcd is healthy and "
-        + "reachable.")]
+        "{Operation} failed at etcd endpoint {Endpoint}: {Reason}. This node keeps its current member list and "
+        + "retries. If the failure persists, check that etcd is healthy and reachable.")]
     public static partial void OperationFailed(ILogger logger, string operation, Uri endpoint, string reason);
 
     [LoggerMessage(53, LogLevel.Warning,

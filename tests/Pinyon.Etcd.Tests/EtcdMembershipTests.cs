@@ -98,7 +98,9 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
         await _etcd.ControlAsync("put", KeyOf("a"), """{"address":"rival.test:7946","runId":"7"}""");
 
         await ended.Task.WaitAsync(WaitTimeout, Cancellation);
-        (await _members.Log.WaitForAsync("Another node named 'a' is running")).ShouldContain("rival.test:7946");
+        string conflict = await _members.Log.WaitForAsync("This node's name is already registered in etcd");
+        conflict.ShouldContain("Another node named 'a' is running");
+        conflict.ShouldContain("rival.test:7946");
     }
 
     protected override async Task<IMembershipProvider> StartAsync(params Member[] members)

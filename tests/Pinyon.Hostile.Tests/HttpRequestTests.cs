@@ -27,7 +27,7 @@ public sealed class HttpRequestTests
         Signals.SendTerminate(node.Id);
         await node.ExitAsync(Cancellation);   // only then has all of its log arrived
         string[] lines = node.Output.Split('\n');
-        lines.Count(line => line.Contains("was rejected with 400")).ShouldBe(sizes.Length);
+        lines.Count(line => line.Contains("was rejected with status 400")).ShouldBe(sizes.Length);
         lines.ShouldNotContain(line => line.Contains(" warn: ") || line.Contains(" fail: ") || line.Contains("   at "));
     }
 

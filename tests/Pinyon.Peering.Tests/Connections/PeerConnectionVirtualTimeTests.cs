@@ -85,7 +85,7 @@ public sealed class PeerConnectionVirtualTimeTests
     {
         (InMemoryConnection client, InMemoryConnection server) = InMemoryConnection.Make(_time, Latency);
         Task serving = InMemoryConnectionDriver.ServeAsync(world.Port, server);
-        await client.WriteAsync("pinyon la"u8.ToArray());
+        await client.WriteAsync("pinyon pe"u8.ToArray());
 
         byte[] answer = new byte[1000];
         int count = await client.ReadAsync(answer);
