@@ -4,7 +4,6 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging.Console;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hosting;
-using Pinyon.Peering;
 using Pinyon.Server.Access;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Configuration.Values;

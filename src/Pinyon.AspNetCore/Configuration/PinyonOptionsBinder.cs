@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Configuration;
-using Pinyon.Peering;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.AspNetCore.Configuration;
