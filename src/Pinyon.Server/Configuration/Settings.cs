@@ -11,13 +11,12 @@ namespace Pinyon.Server.Configuration;
 /// </remarks>
 internal static class Settings
 {
-    private const string ImpliesInsecure = "Peer traffic is unprotected by default, as in the cache server whose "
-        + "flag this is: if this node listens on a non-loopback address, the flag implies --insecure-peers. With "
-        + "--tokens or --http-cert, the node instead refuses to start until its peer port is secured too. Add "
-        + "--peer-secret-file so that only members can use the peer port.";
+    private const string ImpliesInsecure = "On a non-loopback address, this flag turns on --insecure-peers, so any "
+        + "machine that can reach the node can join the cluster. Add --peer-secret-file to prevent that. A node with "
+        + "--tokens or --http-cert refuses to start with such an unprotected peer port.";
 
-    private const string HidesSdcsKeys = "The SDCS API serves a key at /KEY, so this URL prefix hides the keys that "
-        + "start with the same text. Request those keys at /sdcs/KEY instead.";
+    private const string HidesSdcsKeys = "The node also serves cache keys directly at /KEY (the SDCS API). A key that "
+        + "starts with this URL prefix cannot be read that way; request it at /sdcs/KEY instead.";
 
     public static IReadOnlyList<(string Title, Setting[] Rows)> Sections { get; } =
     [
@@ -35,10 +34,9 @@ internal static class Settings
     /// </summary>
     public static Setting[] ImitatedFlags =>
     [
-        new("--port PORT", "For compatibility with other cache servers that Pinyon replaces. Normally, PORT is the "
-            + "HTTP port and the peer port is PORT - 100, as for LRUcache, GeeCache (ports 8001 to 8003) and the "
-            + "Python cache. With --peer or --etcd, PORT is the peer port, as for springcache. Unless --address, "
-            + "--peer or --etcd is given, this flag also implies --root-api "
+        new("--port PORT", "The port flag of the cache servers that Pinyon replaces. Normally, PORT is the HTTP port, "
+            + "and members connect to PORT - 100. With --peer or --etcd, members connect to PORT itself. Without "
+            + "--address, --peer and --etcd, the flag also implies --root-api "
             + "documents.") { DefaultText = "8080; GeeCache 8001, springcache 8888", Min = "101", Max = "65535" },
         new("--ip ADDR", "For compatibility with LRUcache, a cache server that Pinyon replaces: the IP address on "
             + "which this node listens for clients and members. Implies --root-api documents, which serves LRUcache's "
@@ -52,10 +50,9 @@ internal static class Settings
             + "nodes on this machine that were started with --port 8001 to 8003."),
         new("--address ADDR", "For compatibility with the Python cache server that Pinyon replaces: the IP address on "
             + "which this node listens for clients and members.", ImpliesInsecure),
-        new("--replicas COUNT", "For compatibility with the Python cache server that Pinyon replaces, where --replicas "
-            + "sets the number of virtual nodes on the hash ring. Pinyon ignores the value. The flag is an error "
-            + "unless that server's --address flag is also given, because the user then probably wants copies of "
-            + "entries. For those, use --groups 'default;replicas=1'."),
+        new("--replicas COUNT", "Accepted only so that command lines of the Python cache, a server that Pinyon "
+            + "replaces, still work. Pinyon ignores the value, and rejects the flag unless --address is given too. To "
+            + "keep copies of entries on other members, use --groups 'default;replicas=1'."),
         new("--peer NAME,...", "For compatibility with springcache, a cache server that Pinyon replaces: the names of "
             + "all members. Requires --name, and this node's address in the environment variable IP_ADDRESS. Implies "
             + "--etcd, --demo and HTTP on port 9999.", ImpliesInsecure),
@@ -64,13 +61,15 @@ internal static class Settings
     private static Setting[] Addresses =>
     [
         new("--name NAME", "The name of this node. It must be unique in the cluster, and stable across restarts.",
-            "Slots are assigned by name, not by address. A node that restarts with the same name gets its slots back; "
-            + "with a new name it gets other slots and starts empty.")
+            "A node's name, not its address, determines which keys it owns. A node that restarts with the same name "
+            + "owns the same keys again; with a new name it owns other keys and starts empty.")
             { DefaultText = "the machine's host name", Summary = "Unique name of this node" },
-        new("--http [ADDR:]PORT", "The endpoint for HTTP clients. A bare port listens on 127.0.0.1.",
+        new("--http [ADDR:]PORT", "The address and port on which this node serves HTTP clients. A port without an "
+            + "address listens on 127.0.0.1.",
             "With 0.0.0.0 or [::], every machine that can reach this node can read and write the cache, unless "
             + "--tokens is set.") { Default = "127.0.0.1:8080", Summary = "Endpoint for clients (127.0.0.1:8080)" },
-        new("--peer-listen [ADDR:]PORT", "The endpoint for other members. A bare port listens on 127.0.0.1.",
+        new("--peer-listen [ADDR:]PORT", "The address and port on which this node accepts connections from other "
+            + "cluster members. A port without an address listens on 127.0.0.1.",
             "Members on other machines need a non-loopback address, which requires --peer-secret-file or --peer-cert.")
         {
             Key = nameof(PinyonOptions.PeerEndpoint), Default = "127.0.0.1:7946",
@@ -82,34 +81,34 @@ internal static class Settings
 
     private static Setting[] ClientSecurity =>
     [
-        new("--http-cert FILE", "This node's TLS certificate (PEM). Clients then use https://. The file is reloaded "
-            + "every second, so renewal needs no restart.",
+        new("--http-cert FILE", "The TLS certificate (PEM) with which this node serves clients over https://. The file "
+            + "is reloaded every second, so renewal needs no restart.",
             "TLS costs CPU, and each connection uses 30 to 50 KB outside the memory budget instead of 12 KB.")
             { DefaultText = "none, HTTP is not encrypted" },
         new("--http-key FILE", "The private key (PEM) of --http-cert. Anyone who can read it can act as this node."),
-        new("--tokens FILE", "A file with the hashes and permissions of up to 1,000 client access tokens; --new-token "
-            + "creates a token. If this file is set, every request needs the header Authorization: Bearer TOKEN. GET "
-            + "requires the read permission. Other methods, /api/set and /setpeer require write. /statz, /explainz, "
-            + "/leavez, /metrics and the dashboard require admin. For a client without admin, /healthz returns only "
-            + "the status. The file is reloaded every second.")
+        new("--tokens FILE", "A file that lists up to 1,000 client access tokens, each as a hash with its permissions "
+            + "(read, write or admin). Clients must then send the header Authorization: Bearer TOKEN. Create a token "
+            + "with --new-token. The file is reloaded every second.")
             { DefaultText = "none, every client has all permissions" },
     ];
 
     private static Setting[] Cluster =>
     [
-        new("--join HOST:PORT,...", "The peer addresses of members to join by gossip. One reachable member is enough, "
-            + "and the list may include this node. A host name is resolved on each attempt and may have several "
-            + "addresses. A node that reaches no member within 5 s serves alone and keeps trying.",
+        new("--join HOST:PORT,...", "The addresses of existing members through which this node joins a cluster that "
+            + "uses gossip. One reachable member is enough, and the list may include this node. A node that reaches no "
+            + "member within 5 s serves alone and keeps trying.",
             "Gossip needs no member list, and detects a failed member in 5 to 14 s. List several members, so that a "
             + "node can start while one of them is down.")
             { Key = nameof(PinyonOptions.Seeds), Summary = "Peer addresses of members to join" },
-        new("--dns HOST:PORT", "A DNS name that resolves to all members, and their common peer port. Compose and "
-            + "headless Kubernetes services provide such names. Each node resolves the name every 5 s and when a "
-            + "member starts.",
-            "No addresses need to be configured, but a failed member keeps its slots until DNS is updated. A member "
-            + "that disappears from DNS keeps its slots as long as it answers pings."),
+        new("--dns HOST:PORT", "Discovers the cluster's members through DNS. HOST is a name that resolves to all "
+            + "members, such as a headless Kubernetes service. PORT is the port of their --peer-listen. Each node "
+            + "resolves the name every 5 s and when a member starts.",
+            "With DNS discovery, no addresses need to be configured, but a failed member keeps owning its keys until "
+            + "DNS is updated. A member that disappears from DNS keeps its keys as long as it answers pings."),
         new("--etcd URL,...", "The endpoints of an etcd cluster in which members register, such as "
-            + "http://10.0.0.5:2379. List several, so that any one of them may fail.",
+            + "http://10.0.0.5:2379. List several, so that any one of them may fail. A registration expires if its "
+            + "member does not renew it for 5 s. To change that time, set the configuration key Etcd:LeaseTime (2s to "
+            + "1h), which has no flag.",
             "You must operate an etcd cluster. In return, all members see a change within milliseconds, and a failed "
             + "member is removed after 5 to 10 s. While etcd is unavailable, membership does not "
             + "change.") { Key = "Etcd:Endpoints" },
@@ -119,25 +118,26 @@ internal static class Settings
             + "connection, so renewal needs no restart.") { Key = "Etcd:CertificateFile" },
         new("--etcd-key FILE", "The private key (PEM) of --etcd-cert. Anyone who can read it can write to etcd.")
             { Key = "Etcd:KeyFile" },
-        new("--cluster NAME", "The cluster name for --join and --etcd. Nodes ignore members with another cluster name, "
-            + "so clusters can share an etcd, and a wrong --join address cannot merge two of them.")
+        new("--cluster NAME", "The name of the cluster, used when members find each other with --join or --etcd. Nodes "
+            + "ignore members with another cluster name. Several clusters can therefore share an etcd, and a wrong "
+            + "--join address cannot merge two clusters.")
             { Key = nameof(PinyonOptions.ClusterName), Default = "pinyon" },
         new("--weight COUNT", "This node's relative share of the keys, in a cluster that is formed with --join or "
             + "--etcd.",
-            "Give a node with twice the memory twice the weight. Weight 0 makes a lite member, which owns no keys: it "
-            + "joins and leaves without migration, serves hot keys from its near cache, and forwards all other keys.")
+            "Give a node with twice the memory twice the weight. A node with weight 0 owns no keys: it keeps local "
+            + "copies of frequently read entries, and forwards all other requests.")
             { Default = "1", Min = "0", Max = $"{Member.MaxWeight}" },
-        new("--static NAME=HOST:PORT,...", "The names and peer addresses of all members, including this node.",
+        new("--static NAME=HOST:PORT,...", "A fixed list of all cluster members, including this node. Each item gives "
+            + "a member's name and the address at which other members reach it.",
             "A static member list needs no discovery service, but every node needs the same list, and a change needs a "
             + "restart. Nodes with different lists disagree about owners, which causes misses and stale reads; "
             + "/healthz and the log report that after 10 s.") { Key = nameof(PinyonOptions.Members) },
-        new("--members-file FILE", "A file that lists all members of the cluster as NAME=HOST:PORT entries, like "
-            + "--static. Every line must end with a newline, and # starts a comment. The file is reloaded every "
-            + "second, and a change applies once the file has been stable for 2 s. A missing or invalid file changes "
-            + "nothing. A node that is no longer listed owns no keys and forwards all requests.",
-            "Members can be added and removed without a restart, but nodes with different files disagree about owners: "
-            + "update all nodes before the next change. Replace the file atomically, by renaming a new one. Otherwise "
-            + "a node may apply a partly written list and migrate entries needlessly."),
+        new("--members-file FILE", "A file that lists all cluster members as NAME=HOST:PORT entries. Every line must "
+            + "end with a newline, and # starts a comment. A running node applies a change once the file has been "
+            + "stable for 2 s, and ignores a missing or invalid file.",
+            "Members can be added and removed without a restart, but nodes with different files disagree about who "
+            + "owns a key. Update all nodes before the next change. Replace the file by renaming a new one, so that no "
+            + "node reads a partly written list."),
         new("--advertise HOST:PORT", "The address at which other members reach this node. Set it behind NAT or a "
             + "published container port, or if the node listens on 0.0.0.0 or [::] and the machine has several "
             + "addresses. If it is wrong, other members cannot reach this node or its keys.")
@@ -157,8 +157,9 @@ internal static class Settings
             "With a generated secret, containers that share a volume need no setup step. However, a wrong file "
             + "name is no longer detected at startup: the node generates its own secret, and the other members "
             + "reject it."),
-        new("--peer-cert FILE", "This member's certificate (PEM), as an alternative to a shared secret. It must "
-            + "contain --name as a DNS name. The file is reloaded every second; an unusable certificate is ignored.",
+        new("--peer-cert FILE", "The certificate (PEM) with which this node authenticates to other members, as an "
+            + "alternative to a shared secret. It must contain the node's name (--name) as a DNS name. The file is "
+            + "reloaded every second; an unusable certificate is ignored.",
             "With certificates, each member has its own credentials, but you must operate a certificate authority "
             + "(CA).") { Key = "PeerCertificate:Certificate" },
         new("--peer-key FILE", "The private key (PEM) of --peer-cert. Anyone who can read it can act as this member.")
@@ -167,16 +168,18 @@ internal static class Settings
             + "contain two CAs while you replace one with the other. Every certificate from this CA is accepted as a "
             + "member, so use a dedicated CA.")
             { Key = $"PeerCertificate:{nameof(PeerCertificateFiles.CaCertificate)}" },
-        new("--insecure-peers on|off", "Allows a non-loopback --peer-listen address without a secret or certificate.",
+        new("--insecure-peers on|off", "Lets this node accept connections from members on other machines without "
+            + "authentication or encryption. Otherwise, a non-loopback --peer-listen address requires a secret or a "
+            + "certificate.",
             "Unencrypted peer traffic costs less CPU time, but anyone who can reach the peer port can read and write "
             + "all entries."),
     ];
 
     private static Setting[] Groups =>
     [
-        new("--groups NAME[=FROM],...", "The cache groups. FROM is the origin from which missing keys are loaded: a "
-            + "URL with {key}, file:DIRECTORY or a database. Add options as ;OPTION=VALUE, for example "
-            + "users=file:/srv/users;ttl=60s or default;replicas=1. A JSON object works too: "
+        new("--groups NAME[=FROM],...", "The cache groups, which are named caches with their own options. For example, "
+            + "users=file:/srv/users;ttl=60s defines the group users, which loads missing keys from a directory and "
+            + "keeps them for 60 s. FROM can also be a URL with {key} or a database. The same group in JSON is "
             + """{"users": {"From": "file:/srv/users", "TimeToLive": "60s"}}. Every member needs the same groups.""")
             { DefaultText = "one group, named default", Summary = "Cache groups, their origins and options" },
         new("--demo on|off", "Adds a sample cache group named scores, whose built-in loader has values for the keys "
@@ -184,18 +187,17 @@ internal static class Settings
             { Summary = "Adds a sample group, scores" },
         new("--eviction NAME", $"The default eviction policy of groups: {string.Join(", ", EvictionPolicies.Names)}.",
             "w-tinylfu adapts to the workload. lru is the most predictable, but a scan of many keys evicts its popular "
-            + "entries. midpoint-lru is the policy of MySQL's buffer pool, and reports madeYoung and notMadeYoung in "
-            + "/statz.")
+            + "entries. midpoint-lru is the scan-resistant LRU of MySQL's buffer pool.")
             { Default = EvictionPolicies.Names[0] },
-        new("--midpoint-old-percent PERCENT", "For the midpoint-lru eviction policy: the percentage of the LRU list "
-            + "that forms the old segment, where new entries stay until a hit promotes them. It corresponds to MySQL's "
-            + "innodb_old_blocks_pct.",
+        new("--midpoint-old-percent PERCENT", "The midpoint-lru eviction policy keeps new entries in an old segment, "
+            + "which is evicted first, until a hit promotes them. This setting is the size of that segment, as a "
+            + "percentage of the LRU list. It corresponds to MySQL's innodb_old_blocks_pct.",
             "In midpoint LRU, new entries start in the old segment of the list. A larger old segment gives them "
             + "more time to be read again, but leaves less space for entries that have already been read again.")
             { Default = "37", Min = "5", Max = "95" },
-        new("--midpoint-old-time TIME", "For the midpoint-lru eviction policy: the minimum age at which a hit promotes "
-            + "a new entry to the young segment of the LRU list, which is evicted last. It corresponds to MySQL's "
-            + "innodb_old_blocks_time.",
+        new("--midpoint-old-time TIME", "The midpoint-lru eviction policy evicts new entries first, unless a hit has "
+            + "promoted them. This setting is how old an entry must be before a hit promotes it. It corresponds to "
+            + "MySQL's innodb_old_blocks_time.",
             "A longer minimum age keeps a scan that reads each key twice from evicting popular entries, but "
             + "entries that are popular only briefly are then not protected from eviction.")
             { Default = "1s", Min = "0s", Max = "24h" },
@@ -222,10 +224,9 @@ internal static class Settings
         new("--max-body SIZE", "The maximum size of a request body. Larger requests fail with 413.",
             "A higher limit allows larger values and batches, which use memory outside the budget while they are read.")
             { Default = "64MB", Min = "1KB", Max = "64MB" },
-        new("--max-in-flight SIZE", "The memory budget for messages above 64 KB between members. Sent requests, "
-            + "received requests, sent replies and received replies each get a quarter of the budget. A message that "
-            + "exceeds its quarter waits until it can use that quarter alone. When the budget is used up, requests "
-            + "wait, and fail with 503 at their deadline. Stored large values are streamed in chunks and do not count.",
+        new("--max-in-flight SIZE", "The memory budget for large messages (above 64 KB) that are in transit between "
+            + "members. When the budget is used up, requests wait, and fail with 503 if they time out. Stored large "
+            + "values are streamed in chunks and do not count.",
             "A larger message budget lets members send more batches and loaded values at once, but needs memory in "
             + "addition to --memory. A message uses up to twice its size while it is encoded or decoded.")
             { Key = nameof(PinyonOptions.MaxInFlightBytes), Default = "128MB", Min = "72MB" },
@@ -264,34 +265,35 @@ internal static class Settings
         new("--otlp-protocol NAME", "The protocol of the OpenTelemetry collector that --otlp names: http/protobuf "
             + "(usually port 4318) or grpc (4317).")
             { DefaultText = "OTEL_EXPORTER_OTLP_PROTOCOL, or http/protobuf" },
-        new("--trace-sample-ratio NUMBER", "The fraction of requests that are traced when --otlp is set. It applies "
-            + "only to requests without a traceparent "
+        new("--trace-sample-ratio NUMBER", "The fraction of requests that are traced when an OpenTelemetry collector "
+            + "(--otlp) is set. It applies only to requests without a traceparent "
             + "header.", "Each traced request costs a few microseconds and up to four spans.")
             { Default = "0.01", Min = "0", Max = "1" },
     ];
 
     private static Setting[] CompatibilityApis =>
     [
-        new("--root-api sdcs|documents", "Selects which of two compatibility APIs is served at the root path /: that "
-            + "of SDCS, or LRUcache's documents API. Both are also always available under their own prefixes, /sdcs/ "
-            + "and /documents.",
+        new("--root-api sdcs|documents", "Pinyon implements the HTTP APIs of two other cache servers, SDCS and "
+            + "LRUcache, that both use the root path /. This setting selects which one is served there: sdcs for SDCS, "
+            + "or documents for LRUcache. Both APIs are always available at /sdcs/ and /documents.",
             "POST / means different things in the SDCS API and in LRUcache's documents API, so only one of them "
             + "can be served at /. Clients of the other API must add /sdcs or /documents to their URLs.")
             { Default = "sdcs" },
         new("--api-group NAME", "The cache group that the HTTP endpoints /api, /api/get and /api/set read and write. "
             + "Use the same group on all members.")
-            { DefaultText = "scores if that group exists, or else default" },
-        new("--api-port [ADDR:]PORT", "A second HTTP endpoint, for clients that expect /api?key= on a separate port. "
-            + "It serves only that path, which the main endpoint (--http) serves too. Both endpoints share the "
-            + "connection limit, the certificate and the tokens."),
+            { DefaultText = "the group scores if it exists, or else the group default" },
+        new("--api-port [ADDR:]PORT", "Opens a second HTTP port that serves only GET /api?key=KEY, for clients that "
+            + "expect to read values on a separate port. It shares the connection limit, the certificate and the "
+            + "tokens of the main port (--http)."),
         new("--geecache-path PATH", "An additional URL prefix under which this node serves the API of GeeCache, a "
             + "cache server that Pinyon replaces. Requests have the form PATH/GROUP/KEY.", HidesSdcsKeys)
             { Default = "/_geecache" },
         new("--basepath PATH", "An additional URL prefix under which this node serves the API of the Python cache "
             + "server that Pinyon replaces. Requests have the form PATH/GROUP/KEY.", HidesSdcsKeys)
             { Default = "/cache" },
-        new("--interactive on|off", "Reads commands from the terminal: get, set, delete, owner, nodes, heartbeats, "
-            + "quit. The terminal has all permissions, regardless of --tokens. The node stops at the end of input."),
+        new("--interactive on|off", "Starts a shell in the node's terminal, with the commands get, set, delete, owner, "
+            + "nodes, heartbeats and quit. The shell needs no access token. The node stops when the shell's input "
+            + "ends."),
     ];
 
     public static Setting Get(string flag) => All.First(setting => setting.Flag == flag);

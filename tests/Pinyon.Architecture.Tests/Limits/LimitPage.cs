@@ -15,9 +15,9 @@ internal static class LimitPage
         This page lists each resource that a client or another node can consume, with its limit and its timeout. These
         limits implement the [bounded-memory guarantee](../guarantees.md#bounded-memory).
 
-        The tables of limits on this page are generated from the code. A configurable limit is shown as the name of its
-        [setting](configuration.md), with the default in parentheses. A counter that tracks a limit is shown as its JSON
-        path in the response of `/statz`. The last column names the test that verifies the limit.
+        In the tables on this page, a limit that you can configure is shown as the name of its
+        [setting](configuration.md), with the default in parentheses. Counters are shown as JSON paths in the response
+        of the node's statistics endpoint, `/statz`. The last column names the test that verifies the limit.
 
         """;
 

@@ -30,8 +30,8 @@ internal static class TelemetryPage
         | `pinyon.state` | `pinyon.links` | `open`, `down` or `unused`. |
         | `pinyon.type` | `pinyon.peer_port.connections` | `pending`, `peer` or `bulk`. |
 
-        The tag `pinyon.result` is `done` for a successful request that covers several keys, and `answered` for a call
-        between members that received a reply.
+        The metric tag `pinyon.result` gives the outcome of a request. For example, `done` means that a request for
+        several keys succeeded, and `answered` means that a call to another member received a reply.
 
         | Instrument | Kind | Unit | Description |
         |---|---|---|---|
