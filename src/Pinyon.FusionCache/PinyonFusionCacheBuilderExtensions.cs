@@ -69,7 +69,7 @@ public static class PinyonFusionCacheBuilderExtensions
 
     /// <summary>
     /// Builds a key prefix from a cache or group name. The name is URL-escaped to remove two kinds of characters: a
-    /// colon would end the prefix early, and braces would form a hash tag that puts all keys in one hash slot.
+    /// colon would end the prefix early, and in a group with hash tags, braces would put all keys in one slot.
     /// </summary>
     private static string CreateKeyPrefix(string name) => $"/{Uri.EscapeDataString(name)}:";
 }

@@ -86,9 +86,11 @@ public sealed class VirtualCluster
     /// <summary>
     /// Returns the node that currently owns a key. A killed node remains the owner of its keys for five more seconds.
     /// </summary>
-    public VirtualNode GetOwner(CacheKey key)
+    /// <param name="key">The key.</param>
+    /// <param name="group">The key's group, which matters only with <see cref="GroupOptions.UseHashTags"/>.</param>
+    public VirtualNode GetOwner(CacheKey key, string? group = null)
     {
-        string owner = Nodes[0].Node.GetOwner(key).Name;
+        string owner = (group is null ? Nodes[0].Node.GetOwner(key) : Nodes[0].GetGroup(group).GetOwner(key)).Name;
         return _nodes.Single(node => node.Name == owner);
     }
 

@@ -390,6 +390,9 @@ public sealed class CacheGroup
     public ValueTask ClearAsync(CancellationToken cancellationToken = default) =>
         _broadcaster.BroadcastAsync(PeerOperation.Clear, default, _router.CreateDeadline(), cancellationToken);
 
+    /// <summary>Returns the member that owns <paramref name="key"/> according to this node's slot table.</summary>
+    public Member GetOwner(CacheKey key) => _explainer.GetOwner(key);
+
     /// <summary>
     /// Returns diagnostic information about a key: its slot, owner and replicas, and the state of its entry.
     /// </summary>

@@ -8,8 +8,7 @@ namespace Pinyon;
 /// <summary>A cache key of 1 to 65,535 bytes. Strings convert implicitly and are encoded as UTF-8.</summary>
 /// <remarks>
 /// The constructor computes the key's hash and hash slot once, so keep the <see cref="CacheKey"/> of a key that you
-/// read often. If a key contains a hash tag in braces, as in <c>{user:42}:cart</c>, only the hash tag determines the
-/// slot. Keys with the same hash tag therefore have the same owner.
+/// read often.
 /// </remarks>
 public readonly struct CacheKey : IEquatable<CacheKey>
 {
@@ -17,6 +16,7 @@ public readonly struct CacheKey : IEquatable<CacheKey>
     public const int MaxLength = EntryKey.MaxLength;
 
     private readonly ushort _slot;
+    private readonly bool _usesHashTags;
 
     /// <summary>
     /// Creates a key from <paramref name="bytes"/> without copying. Do not modify the bytes afterwards.
@@ -35,7 +35,7 @@ public readonly struct CacheKey : IEquatable<CacheKey>
 
         Bytes = bytes;
         Hash = new EntryKey(bytes.Span).Hash;
-        _slot = (ushort)KeySlot.Of(bytes.Span);
+        _slot = (ushort)KeySlot.Of(bytes.Span, useHashTags: false);
     }
 
     /// <summary>Creates a key from the UTF-8 encoding of <paramref name="text"/>.</summary>
@@ -48,6 +48,14 @@ public readonly struct CacheKey : IEquatable<CacheKey>
     {
     }
 
+    private CacheKey(ReadOnlyMemory<byte> bytes, ulong hash, int slot, bool usesHashTags)
+    {
+        Bytes = bytes;
+        Hash = hash;
+        _slot = (ushort)slot;
+        _usesHashTags = usesHashTags;
+    }
+
     /// <summary>The bytes of the key.</summary>
     public ReadOnlyMemory<byte> Bytes { get; }
 
@@ -57,7 +65,10 @@ public readonly struct CacheKey : IEquatable<CacheKey>
     /// </summary>
     internal ulong Hash { get; }
 
-    /// <summary>The key's hash slot, which determines the key's owner.</summary>
+    /// <summary>
+    /// The key's hash slot, which determines the key's owner. A new key has the slot of its whole bytes; see
+    /// <see cref="WithHashTags"/>.
+    /// </summary>
     internal int Slot => _slot;
 
     /// <summary>
@@ -89,4 +100,18 @@ public readonly struct CacheKey : IEquatable<CacheKey>
 
     /// <summary>Decodes the key as UTF-8 for display. Invalid bytes become U+FFFD.</summary>
     public override string ToString() => Encoding.UTF8.GetString(Bytes.Span);
+
+    /// <summary>
+    /// Returns this key with the <see cref="Slot"/> that it has in a group with the given
+    /// <see cref="GroupOptions.UseHashTags"/>. Call it wherever a key enters a group: from a caller, from another
+    /// member or from the store.
+    /// </summary>
+    internal CacheKey WithHashTags(bool useHashTags) =>
+        useHashTags == _usesHashTags ? this : new(Bytes, Hash, KeySlot.Of(Bytes.Span, useHashTags), useHashTags);
+
+    /// <summary>
+    /// Returns this key with its own copy of the bytes and the same <see cref="Slot"/>. The copy does not retain the
+    /// message that the key came from.
+    /// </summary>
+    internal CacheKey Copy() => new(Bytes.ToArray(), Hash, _slot, _usesHashTags);
 }

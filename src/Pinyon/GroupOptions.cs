@@ -130,6 +130,17 @@ public sealed class GroupOptions
     /// </remarks>
     public double NearCacheMinReadsPerSecond { get; set; } = 100;
 
+    /// <summary>
+    /// Whether keys with the same hash tag have the same owner. The hash tag is the text between a key's first
+    /// <c>{</c> and the next <c>}</c>, as in <c>{user:42}:cart</c>. The default is false: the whole key determines the
+    /// owner.
+    /// </summary>
+    /// <remarks>
+    /// A batch of keys with one hash tag needs only one request, but one member stores all of those keys. Every member
+    /// must use the same value for the group.
+    /// </remarks>
+    public bool UseHashTags { get; set; }
+
     /// <summary>The policy that selects entries to evict when the group is full. The default is W-TinyLFU.</summary>
     public EvictionPolicyKind Eviction { get; set; } = EvictionPolicyKind.WTinyLfu;
 

@@ -59,6 +59,13 @@ public readonly record struct GroupStatistics
     /// </summary>
     public long TagWatermarksMerged { get; init; }
 
+    /// <summary>
+    /// The estimated number of entries in a hash slot that holds a tenth or more of the group's entries on this node,
+    /// or 0 if there is no such slot. The usual cause is a hash tag that many keys share
+    /// (<see cref="GroupOptions.UseHashTags"/>).
+    /// </summary>
+    public long OversizedSlotEntries { get; init; }
+
     /// <summary>The statistics of the group's local store, such as entry count, memory usage and evictions.</summary>
     [JsonInclude]
     internal StoreStatistics Store { get; init; }

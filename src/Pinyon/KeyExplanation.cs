@@ -10,7 +10,7 @@ public sealed record KeyExplanation
     {
     }
 
-    /// <summary>The key's hash slot, from 0 to 16383. Keys with the same hash tag share a slot.</summary>
+    /// <summary>The key's hash slot, from 0 to 16383.</summary>
     public required int Slot { get; init; }
 
     /// <summary>The member that owns the key's slot.</summary>

@@ -218,7 +218,11 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
             $"There is no group '{name}'. Available groups: {string.Join(", ", _groups.Keys)}.", nameof(name));
 
     /// <summary>Returns the member that owns <paramref name="key"/> according to this node's slot table.</summary>
-    public Member GetOwner(CacheKey key) => View.GetAssignedOwner(key.Slot);
+    /// <remarks>
+    /// The owner is the same in all groups without <see cref="GroupOptions.UseHashTags"/>. For a group with hash tags,
+    /// use <see cref="CacheGroup.GetOwner"/>.
+    /// </remarks>
+    public Member GetOwner(CacheKey key) => View.GetAssignedOwner(key.WithHashTags(useHashTags: false).Slot);
 
     /// <summary>
     /// Pings a member and updates request routing at once: requests return to a member that has recovered, and go to

@@ -1,5 +1,4 @@
 using Pinyon.Messages;
-using Pinyon.Routing;
 
 namespace Pinyon.Simulation.Tests;
 
@@ -52,7 +51,7 @@ public sealed class ReplicasTests(ITestOutputHelper output)
         foreach (CacheKey key in keys.Select(key => new CacheKey(key)))
         {
             SimulatedNode node = world.AnyNode();
-            Member replica = node.Node.Members[node.Node.View.Slots.FallbackOf(KeySlot.Of(key.Bytes.Span))];
+            Member replica = node.Node.Members[node.Node.View.Slots.FallbackOf(key.Slot)];
             PeerResult owned = await ReadAsync(world.NodeOf(node.Node.GetOwner(key)), key, rank: 0);
             PeerResult replicated = await ReadAsync(world.NodeOf(replica), key, rank: 1);
 

@@ -6,7 +6,7 @@ namespace Pinyon.Tests;
 
 public sealed class CacheGroupTests : IAsyncDisposable
 {
-    private readonly TestCluster _cluster = TestCluster.Of("a", "b", "c");
+    private readonly TestCluster _cluster = TestCluster.With(new GroupOptions { Name = "default", UseHashTags = true });
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
@@ -112,7 +112,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
     {
         KeyValuePair<CacheKey, CacheValue>[] values = [.. Enumerable.Range(0, 60_000)
             .Select(i => KeyValuePair.Create(new CacheKey($"{{t}}{i % 55_000}"), Text($"{i}")))];
-        string owner = _cluster["a"].GetOwner("{t}").Name;
+        string owner = On('a').GetOwner("{t}").Name;
         CacheGroup other = On("abc".First(name => name.ToString() != owner));
 
         (await other.SetManyAsync(values, Cancellation)).ShouldAllBe(result => result.IsStored);

@@ -28,7 +28,7 @@ public sealed class ExplainTests : IAsyncDisposable
         {
             KeyExplanation explanation = await On(node).ExplainAsync("pine", Cancellation);
 
-            explanation.Slot.ShouldBe(Pinyon.Routing.KeySlot.Of("pine"u8));
+            explanation.Slot.ShouldBe(Pinyon.Routing.KeySlot.Of("pine"u8, useHashTags: false));
             explanation.Owner.ShouldBe(_cluster["a"].GetOwner("pine"));
             explanation.FallbackNodes.Append(explanation.Owner).Select(member => member.Name)
                 .ShouldBe(["a", "b", "c"], ignoreOrder: true);
@@ -57,12 +57,12 @@ public sealed class ExplainTests : IAsyncDisposable
     {
         for (int i = 0; i < 20_000; i++)
         {
-            await On('a').GetAsync("{a}pine", Cancellation);
+            await On('a').GetAsync("pine", Cancellation);
             _cluster.Time.Advance(TimeSpan.FromMilliseconds(0.1));
         }
 
-        (await On('b').ExplainAsync("{a}pine", Cancellation)).IsHot.ShouldBeTrue();
-        (await On('b').ExplainAsync("{a}oak", Cancellation)).IsHot.ShouldBeFalse();
+        (await On('b').ExplainAsync("pine", Cancellation)).IsHot.ShouldBeTrue();
+        (await On('b').ExplainAsync("oak", Cancellation)).IsHot.ShouldBeFalse();
     }
 
     [Fact]

@@ -32,6 +32,8 @@ internal static class GroupOptionTable
         ("ReplicaCount", "0", "The number of members that store each entry in addition to its owner: 0 to 3."),
         ("WaitForReplicas", "on", "Whether a write waits for all reachable replicas. If off, an acknowledged write is "
             + "lost when its owner crashes immediately afterwards."),
+        ("UseHashTags", "off", "Whether keys with the same text in their first braces, such as `{user:42}:cart`, have "
+            + "the same owner. Every member must use the same value."),
         ("EnableNearCache", "on", "Whether other nodes keep frequently read keys in their near caches."),
         ("NearCacheMinReadsPerSecond", "100", "How many reads per second a key needs before other nodes may keep it in "
             + "their near caches."),

@@ -117,6 +117,9 @@ internal sealed class NodeInstruments : IDisposable
             group => group.Store.Rejected);
         AddGroupUpDownCounter(
             "pinyon.entries", "{entry}", "Entries currently stored on this node.", group => group.Store.Entries);
+        AddGroupUpDownCounter("pinyon.oversized_slot.entries", "{entry}",
+            "Estimated entries in a slot that holds a tenth or more of the group's entries on this node, or 0.",
+            group => group.OversizedSlotEntries);
         AddGroupUpDownCounter("pinyon.memory.usage", "By",
             "Memory used by the group's store on this node, in bytes.",
             group => group.Store.Bytes);

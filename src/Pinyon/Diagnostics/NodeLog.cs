@@ -97,6 +97,12 @@ internal static partial class NodeLog
         + "group's keys.")]
     public static partial void GroupMissing(ILogger logger, long count, string group);
 
+    [LoggerMessage(35, LogLevel.Warning,
+        "Slot {Slot} holds about {Percent}% of this node's entries of group {Group}, and a slot cannot be spread over "
+        + "several members. If those keys share a hash tag (text in braces), give them different hash tags or turn off "
+        + "the group's UseHashTags (hash-tags) option.")]
+    public static partial void OversizedSlot(ILogger logger, int slot, int percent, string group);
+
     [LoggerMessage(15, LogLevel.Error,
         "An unexpected exception occurred while applying a membership change or migrating slots.")]
     public static partial void ViewChangeFailed(ILogger logger, Exception exception);

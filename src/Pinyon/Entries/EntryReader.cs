@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Pinyon.Routing;
 using Pinyon.Store;
 using Pinyon.Timing;
 
@@ -10,6 +11,15 @@ namespace Pinyon.Entries;
 /// </summary>
 internal sealed class EntryReader(EntryStore store, InvalidationWatermarks watermarks, MonotonicTime time)
 {
+    /// <inheritdoc cref="GroupOptions.UseHashTags"/>
+    public bool UsesHashTags { get; init; }
+
+    /// <summary>Returns the slot that a stored key has in this group.</summary>
+    public int GetSlot(ReadOnlySpan<byte> key) => KeySlot.Of(key, UsesHashTags);
+
+    /// <summary>Copies a stored key into a <see cref="CacheKey"/> with the slot that it has in this group.</summary>
+    public CacheKey CreateKey(ReadOnlySpan<byte> key) => new CacheKey(key.ToArray()).WithHashTags(UsesHashTags);
+
     /// <summary>Looks up a key and copies its value out of the store.</summary>
     /// <param name="key">The key to look up.</param>
     /// <param name="maxBytes">
@@ -174,7 +184,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         if (!needsPrefix) return !watermarks.IsInvalidated(info.Version, slot, tags: default);
         if (!entry.TryReadValue(out ReadOnlySpan<byte> stored, out info))
         {
-            return Peek(new CacheKey(entry.Key.ToArray()), out _).State is EntryState.Found;
+            return Peek(CreateKey(entry.Key), out _).State is EntryState.Found;
         }
 
         if (!info.IsMarked) return !watermarks.IsInvalidated(info.Version, slot, tags: default);
@@ -202,7 +212,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         if (!info.IsMarked) return false;
         if (!entry.TryReadValue(out ReadOnlySpan<byte> stored, out info))
         {
-            EntryLookupResult lookup = Peek(new CacheKey(entry.Key.ToArray()), out _);
+            EntryLookupResult lookup = Peek(CreateKey(entry.Key), out _);
             version = lookup.Version;
             return lookup is { State: EntryState.Absent, Version: > 0 };
         }

@@ -1,4 +1,3 @@
-using Pinyon.Routing;
 using Pinyon.Store;
 using Pinyon.Timing;
 
@@ -64,7 +63,7 @@ internal sealed class InvalidationSweeper(
 
     private void Visit(scoped in ScannedEntry entry)
     {
-        if (!reader.IsInvalidated(entry, KeySlot.Of(entry.Key), out ulong version)) return;
+        if (!reader.IsInvalidated(entry, reader.GetSlot(entry.Key), out ulong version)) return;
         var options = new WriteOptions(version, When: Condition.IfVersion, ExpectedVersion: version);
         store.Remove(new EntryKey(entry.Key), options, time.Now);
     }

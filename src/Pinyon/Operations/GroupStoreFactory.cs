@@ -31,7 +31,7 @@ internal static class GroupStoreFactory
             MidpointOldPercent = options.MidpointOldPercent,
             MidpointOldTime = options.MidpointOldTime,
             WatermarkCount = watermarkCount,
-            WatermarkSelector = key => KeySlot.Of(key) % watermarkCount,
+            WatermarkSelector = key => KeySlot.Of(key, options.UseHashTags) % watermarkCount,
         });
     }
 

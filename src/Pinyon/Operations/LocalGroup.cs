@@ -53,6 +53,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     private readonly LargeValueStore _largeValues;
     private readonly InvalidationSweeper _sweeper;
     private readonly HotKeyTracker _hotKeys;
+    private readonly OversizedSlotDetector _oversizedSlots;
     private readonly Lock _tickLock = new();
     private readonly ReadThroughLoader? _readThrough;
 
@@ -72,6 +73,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         NodeContext node)
     {
         Name = options.Name;
+        UsesHashTags = options.UseHashTags;
         _node = node;
         _views = views;
         _budgetBytes = budgetBytes;
@@ -80,7 +82,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             - budgetBytes / WatermarkMemoryDivisor;
         _store = GroupStoreFactory.Create(options, entryBytes);
         _watermarks = new InvalidationWatermarks(budgetBytes / WatermarkMemoryDivisor);
-        _reader = new EntryReader(_store, _watermarks, node.Time);
+        _reader = new EntryReader(_store, _watermarks, node.Time) { UsesHashTags = UsesHashTags };
+        _oversizedSlots = new OversizedSlotDetector(options, _store, node);
         _largeValues = new LargeValueStore(
             new LargeValueReader(_reader, node.TimeProvider),
             new LargeValueWriter(_store, node.Time, node.TimeProvider));
@@ -112,7 +115,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         node.Watermarks.Add(Invalidator);
         var replicated = new ReplicaStore(_reader, _largeValues.Reader, writer, _watermarks, node.Clock, node.Time);
         Replicas = new GroupReplicator(options, replicated, views, migrations, node, replicaTimeout);
-        SlotStreamer = new SlotStreamer(_store, _watermarks, Replicas.Sender, node);
+        SlotStreamer = new SlotStreamer(_store, _watermarks, Replicas.Sender, node) { UsesHashTags = UsesHashTags };
         var entries = new EntryMutator(_reader, _largeValues, writer, times, node.Clock, node.Time);
         var intake = new ReplicationReceiver(replicated, _watermarks, Replicas, views);
         var keys = new KeyWriter(entries, intake, Invalidator, flights, _hotKeys, views) { LoadLeases = LoadLeases };
@@ -121,6 +124,9 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     }
 
     public string Name { get; }
+
+    /// <inheritdoc cref="GroupOptions.UseHashTags"/>
+    public bool UsesHashTags { get; }
 
     public GroupCounters Counters { get; } = new();
 
@@ -172,11 +178,22 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         ServerRequests = Counters.ServerRequests.Value,
         TagWatermarks = _watermarks.TagCount,
         TagWatermarksMerged = _watermarks.MergedCount,
+        OversizedSlotEntries = _oversizedSlots.Entries,
         Store = _store.Statistics,
         NearCache = NearCache?.Statistics ?? default,
         Replicas = Replicas.Statistics,
         BudgetBytes = _budgetBytes,
     };
+
+    /// <summary>Gives the key of each item the slot that it has in this group.</summary>
+    public void AssignSlots(PeerItem[] items)
+    {
+        foreach (ref PeerItem item in items.AsSpan())
+        {
+            CacheKey key = item.Key.WithHashTags(UsesHashTags);
+            if (key.Slot != item.Key.Slot) item = item with { Key = key };
+        }
+    }
 
     /// <inheritdoc cref="EntryStore.GetHotKeys"/>
     public IReadOnlyList<HotKey> GetHottestKeys(int count) => _store.GetHotKeys(count, _node.Time.Now);
@@ -295,6 +312,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             _sweeper.Step(_watermarks.HasSlotWatermarks ? SlotSweepEntriesPerTick : SweepEntriesPerTick);
             NearCache?.Tick(_node.Time.Now, maxWork);
             LoadLeases.Tick();
+            _oversizedSlots.Tick(_views.Current);
             Invalidator.Tick(_views);
         }
         finally

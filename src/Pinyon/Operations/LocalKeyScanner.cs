@@ -1,7 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Messages;
-using Pinyon.Routing;
 using Pinyon.Store;
 using Pinyon.Timing;
 
@@ -69,12 +68,13 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Mono
         {
             Examined++;
             Bytes += key.Length;
-            return !info.IsTombstone && view.IsServing(KeySlot.Of(key)) ? 1u : 0;
+            return !info.IsTombstone && view.IsServing(reader.GetSlot(key)) ? 1u : 0;
         }
 
         public void Visit(scoped in ScannedEntry entry)
         {
-            if (!_pattern.Matches(entry.Key) || !reader.IsVisible(entry, KeySlot.Of(entry.Key), hasNoLoader)) return;
+            if (!_pattern.Matches(entry.Key)) return;
+            if (!reader.IsVisible(entry, reader.GetSlot(entry.Key), hasNoLoader)) return;
 
             Count++;
             if (!scan.CountOnly) Keys.Add(entry.Key.ToArray());

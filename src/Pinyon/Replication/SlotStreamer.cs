@@ -35,6 +35,9 @@ internal sealed class SlotStreamer(
 
     public string Name => sender.Group;
 
+    /// <inheritdoc cref="GroupOptions.UseHashTags"/>
+    public required bool UsesHashTags { get; init; }
+
     public int ReplicaCount => sender.ReplicaCount;
 
     public bool IsEmpty => store.Statistics is { Entries: 0, Tombstones: 0 } && watermarks is { Group: 0, TagCount: 0 };
@@ -49,7 +52,7 @@ internal sealed class SlotStreamer(
 
     public long CountEntries(SlotSet slots)
     {
-        var counter = new EntryCounter(slots);
+        var counter = new EntryCounter(slots, UsesHashTags);
         ulong position = 0;
         do position = store.Scan(position, KeysPerStep, node.Time.Now, ref counter, ref counter);
         while (position != 0);
@@ -61,7 +64,7 @@ internal sealed class SlotStreamer(
         var windows = plan.Migrations.ToDictionary(
             migration => migration.Target,
             migration => new SendWindow(writes => SendSlotsAsync(migration, writes, plan), plan.Throttle, node));
-        var collector = new KeyCollector(plan, windows, sender);
+        var collector = new KeyCollector(plan, windows, sender, UsesHashTags);
         CollectHotKeys(collector);
         ulong position = 0;
         do
@@ -82,7 +85,7 @@ internal sealed class SlotStreamer(
     {
         foreach (HotKey hot in store.GetHotKeys(MaxHotKeys, node.Time.Now))
         {
-            var key = new CacheKey(hot.Key);
+            CacheKey key = new CacheKey(hot.Key).WithHashTags(UsesHashTags);
             if (!store.TryPin(key.StoreKey, node.Time.Now, out EntryPin? pin)) continue;
             using (pin) collector.Add(new ReplicaWrite(key, pin.Info.Version), hasPrefix: pin.Info.IsMarked);
         }
@@ -125,13 +128,13 @@ internal sealed class SlotStreamer(
     }
 
     /// <summary>A scan filter that counts the entries in some slots without reading them.</summary>
-    private sealed class EntryCounter(SlotSet slots) : IEntryFilter, IScanSink
+    private sealed class EntryCounter(SlotSet slots, bool usesHashTags) : IEntryFilter, IScanSink
     {
         public long Entries { get; private set; }
 
         public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info)
         {
-            if (!info.IsTombstone && slots.Contains(KeySlot.Of(key))) Entries++;
+            if (!info.IsTombstone && slots.Contains(KeySlot.Of(key, usesHashTags))) Entries++;
             return 0;
         }
 
@@ -144,17 +147,18 @@ internal sealed class SlotStreamer(
     /// A scan filter and sink that adds each key of a migrating slot to the send window of the slot's target.
     /// </summary>
     private sealed class KeyCollector(
-        MigrationPlan plan, Dictionary<MemberLink, SendWindow> windows, ReplicationSender sender)
+        MigrationPlan plan, Dictionary<MemberLink, SendWindow> windows, ReplicationSender sender, bool usesHashTags)
         : IEntryFilter, IScanSink
     {
         private readonly bool _isReturnToOwner = plan.Migrations is [{ IsReturnToOwner: true }];
 
         public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info) =>
-            plan.FindTarget(KeySlot.Of(key)) is null ? 0u : 1u;
+            plan.FindTarget(KeySlot.Of(key, usesHashTags)) is null ? 0u : 1u;
 
         public void Visit(scoped in ScannedEntry entry)
         {
-            var write = new ReplicaWrite(new CacheKey(entry.Key.ToArray()), entry.Info.Version, entry.Info.IsTombstone)
+            CacheKey key = new CacheKey(entry.Key.ToArray()).WithHashTags(usesHashTags);
+            var write = new ReplicaWrite(key, entry.Info.Version, entry.Info.IsTombstone)
             {
                 Bytes = entry.Info.IsTombstone ? 0 : entry.Key.Length + (int)entry.Info.Length,
             };

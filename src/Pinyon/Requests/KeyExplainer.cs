@@ -14,18 +14,21 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
     /// <summary>The number of fallback nodes that an explanation lists after the owner.</summary>
     private const int FallbackNodeCount = 2;
 
+    public Member GetOwner(CacheKey key) => views.Current.GetAssignedOwner(GetSlot(key));
+
     public async ValueTask<KeyExplanation> ExplainAsync(CacheKey key, CancellationToken cancellationToken)
     {
         ClusterView view = views.Current;
         SlotTable slots = view.Slots;
+        int slot = GetSlot(key);
         PeerResult result = await router.ExecuteAsync(PeerOperation.Explain, ItemMapper.ToItem(key), cancellationToken);
         bool isFound = result.Status is PeerStatus.Found;
         return new KeyExplanation
         {
-            Slot = key.Slot,
-            Owner = view.GetAssignedOwner(key.Slot),
-            FallbackNodes = [.. slots.Replicas(key.Slot, FallbackNodeCount).Select(next => view.Members[next])],
-            Replicas = [.. slots.Replicas(key.Slot, router.LocalGroup.Replicas.ReplicaCount)
+            Slot = slot,
+            Owner = view.GetAssignedOwner(slot),
+            FallbackNodes = [.. slots.Replicas(slot, FallbackNodeCount).Select(next => view.Members[next])],
+            Replicas = [.. slots.Replicas(slot, router.LocalGroup.Replicas.ReplicaCount)
                 .Select(replica => view.Members[replica])],
             IsFound = isFound,
             Version = result.Version,
@@ -35,4 +38,6 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
             LeaseHolders = LeaseHolderCodec.FromBytes(result.Value),
         };
     }
+
+    private int GetSlot(CacheKey key) => key.WithHashTags(router.LocalGroup.UsesHashTags).Slot;
 }

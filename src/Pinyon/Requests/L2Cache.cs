@@ -48,8 +48,9 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
         router.LocalGroup.Counters.Gets.Add(1);
         NearCacheCoordinator? nearCache = item.IsHot ? router.LocalGroup.NearCache : null;
         EntryChangeToken? changeToken = nearCache?.CreateChangeToken(item.Key);
-        var call = new RoutedRequest(views.Current, PeerOperation.Get, [item], router.CreateDeadline());
-        bool isStableLocalKey = call.View.IsServing(item.Key.Slot) && nearCache?.IsWriteInProgress(item.Key) == false;
+        RoutedRequest call = router.CreateRequest(PeerOperation.Get, [item]);
+        CacheKey key = call.Items[0].Key;
+        bool isStableLocalKey = call.View.IsServing(key.Slot) && nearCache?.IsWriteInProgress(key) == false;
         long sentAt = node.Time.Now;
 
         PeerResult result = await router.ExecuteAsync(call, cancellationToken);

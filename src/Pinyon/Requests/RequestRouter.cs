@@ -55,6 +55,13 @@ internal sealed class RequestRouter(
     /// <summary>Returns the deadline for a request that starts now.</summary>
     public Deadline CreateDeadline() => Deadline.After(timeout, node.TimeProvider);
 
+    /// <summary>Creates a request that starts now, and gives each item's key its slot in this group.</summary>
+    public RoutedRequest CreateRequest(PeerOperation operation, PeerItem[] items)
+    {
+        LocalGroup.AssignSlots(items);
+        return new RoutedRequest(views.Current, operation, items, CreateDeadline());
+    }
+
     /// <summary>
     /// Reads one key. Completes synchronously if the entry is in this node's store or near cache; otherwise sends a
     /// request to the key's owner.
@@ -67,6 +74,7 @@ internal sealed class RequestRouter(
         CacheKey key, bool load, bool streamLargeValue, CancellationToken cancellationToken)
     {
         ItemMapper.ThrowIfEmpty(key);
+        key = key.WithHashTags(LocalGroup.UsesHashTags);
         return node.Meter.StartRequest(load ? "get" : "get_if_present", LocalGroup.Name) is { } watch
             ? watch.CompleteAsync(ReadCoreAsync(key, load, streamLargeValue, cancellationToken), ResultTags.ForEntry)
             : ReadCoreAsync(key, load, streamLargeValue, cancellationToken);
@@ -108,7 +116,7 @@ internal sealed class RequestRouter(
     public ValueTask<ItemOutcome[]> ReadManyAsync(PeerItem[] items, CancellationToken cancellationToken)
     {
         LocalGroup.Counters.Gets.Add(items.Length);
-        var call = new RoutedRequest(views.Current, PeerOperation.Load, items, CreateDeadline());
+        RoutedRequest call = CreateRequest(PeerOperation.Load, items);
         return node.Meter.StartRequest("get_many", LocalGroup.Name) is { } watch
             ? watch.CompleteAsync(RouteBatchAsync(call, cancellationToken), ResultTags.ForBatch)
             : RouteBatchAsync(call, cancellationToken);
@@ -118,7 +126,7 @@ internal sealed class RequestRouter(
     /// <exception cref="CacheException">The operation failed.</exception>
     public ValueTask<PeerResult> ExecuteAsync(
         PeerOperation operation, PeerItem item, CancellationToken cancellationToken) =>
-        ExecuteAsync(new RoutedRequest(views.Current, operation, [item], CreateDeadline()), cancellationToken);
+        ExecuteAsync(CreateRequest(operation, [item]), cancellationToken);
 
     /// <inheritdoc cref="ExecuteAsync(PeerOperation, PeerItem, CancellationToken)"/>
     public ValueTask<PeerResult> ExecuteAsync(RoutedRequest call, CancellationToken cancellationToken) =>
@@ -133,7 +141,7 @@ internal sealed class RequestRouter(
     public ValueTask<ItemOutcome[]> ExecuteAsync(
         PeerOperation operation, PeerItem[] items, CancellationToken cancellationToken)
     {
-        var call = new RoutedRequest(views.Current, operation, items, CreateDeadline());
+        RoutedRequest call = CreateRequest(operation, items);
         return node.Meter.StartRequest(operation, LocalGroup.Name, "_many") is { } watch
             ? watch.CompleteAsync(RouteBatchAsync(call, cancellationToken), ResultTags.ForBatch)
             : RouteBatchAsync(call, cancellationToken);

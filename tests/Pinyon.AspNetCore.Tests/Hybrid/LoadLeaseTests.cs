@@ -324,7 +324,8 @@ public sealed class LoadLeaseTests
                 return 1;
             }).AsTask()));
         },
-        options => options.MaximumKeyLength = 20_000);
+        options => options.MaximumKeyLength = 20_000,
+        pinyon => pinyon.AddGroup("hybrid", group => group.UseHashTags = true));
 
     [Fact]
     public void Cache_DisposedDuringALoad_CompletesItsCallersAndReleasesTheLoadLease() => Trio.Run(async trio =>

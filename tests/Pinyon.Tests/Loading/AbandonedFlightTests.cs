@@ -15,6 +15,7 @@ public sealed class AbandonedFlightTests : IAsyncDisposable
     public AbandonedFlightTests() => _cluster = TestCluster.With(new GroupOptions
     {
         Name = "default",
+        UseHashTags = true,
         BatchLoader = async (keys, _, _) =>
         {
             var call = new Call(keys, new(TaskCreationOptions.RunContinuationsAsynchronously));
@@ -59,7 +60,7 @@ public sealed class AbandonedFlightTests : IAsyncDisposable
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    private CacheGroup Owner => _cluster[_cluster["a"].GetOwner(Left).Name].GetGroup("default");
+    private CacheGroup Owner => _cluster[_cluster["a"].GetGroup("default").GetOwner(Left).Name].GetGroup("default");
 
     /// <summary>Requests both keys, lets another caller request one of them, and cancels the first request.</summary>
     private async Task<(Call Call, Task<CacheEntry?> Wanted)> LeaveAsync()

@@ -23,6 +23,7 @@ public sealed class BlockingLoaderTests : IDisposable
         await using var cluster = TestCluster.With(new GroupOptions
         {
             Name = "default",
+            UseHashTags = true,
             Loader = _loader.LoadAsync,
             MaxConcurrentLoads = loads,
         });
@@ -50,6 +51,7 @@ public sealed class BlockingLoaderTests : IDisposable
         await using var cluster = TestCluster.With(new GroupOptions
         {
             Name = "default",
+            UseHashTags = true,
             Loader = _loader.LoadAsync,
             LoadTimeout = TimeSpan.FromSeconds(1),
             MaxConcurrentLoads = 1,
@@ -77,6 +79,7 @@ public sealed class BlockingLoaderTests : IDisposable
         await using var cluster = TestCluster.With(new GroupOptions
         {
             Name = "default",
+            UseHashTags = true,
             Loader = _loader.LoadAsync,
             MaxConcurrentLoads = 1,
         });
@@ -91,7 +94,8 @@ public sealed class BlockingLoaderTests : IDisposable
     {
         // While loaders are quick, one thread runs them one after another.
         _loader.Script = (key, _) => ValueTask.FromResult(key == "{t}blocks" ? Block() : ScriptedLoader.Text("nut"));
-        await using var cluster = TestCluster.With(new GroupOptions { Name = "default", Loader = _loader.LoadAsync });
+        await using var cluster = TestCluster.With(
+            new GroupOptions { Name = "default", UseHashTags = true, Loader = _loader.LoadAsync });
         CacheGroup owner = OwnerOf(cluster, "{t}");
         for (int i = 0; i < 100; i++) await owner.GetAsync($"{{t}}{i}", Cancellation);
 
@@ -119,6 +123,7 @@ public sealed class BlockingLoaderTests : IDisposable
         await using var cluster = TestCluster.With(new GroupOptions
         {
             Name = "default",
+            UseHashTags = true,
             Loader = _loader.LoadAsync,
             MaxConcurrentLoads = 1,
         });
@@ -152,7 +157,7 @@ public sealed class BlockingLoaderTests : IDisposable
     }
 
     private static CacheGroup OwnerOf(TestCluster cluster, string key) =>
-        cluster[cluster["a"].GetOwner(key).Name].GetGroup("default");
+        cluster[cluster["a"].GetGroup("default").GetOwner(key).Name].GetGroup("default");
 
     private LoadResult Block()
     {

@@ -46,7 +46,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
             LoadTimeout = TimeSpan.FromSeconds(1),
             MaxConcurrentLoads = 1,
         });
-        CacheGroup owner = cluster[cluster["a"].GetOwner("{t}").Name].GetGroup("default");
+        CacheGroup owner = cluster[cluster["a"].GetGroup("default").GetOwner("{t}").Name].GetGroup("default");
         _loader.Hold();
         Task<CacheEntry?> hanging = owner.GetAsync("{t}1", Cancellation).AsTask();
         await _loader.WhenCalledAsync(Cancellation);
@@ -78,7 +78,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
         Task<CacheEntry?>[] waiting =
             [.. groups.Select((group, i) => group.GetAsync($"{{t}}{i}", Cancellation).AsTask())];
         cluster.Time.Advance(TimeSpan.FromSeconds(1));
-        CacheGroup owner = cluster[cluster["a"].GetOwner("{t}").Name].GetGroup("default");
+        CacheGroup owner = cluster[cluster["a"].GetGroup("default").GetOwner("{t}").Name].GetGroup("default");
         Task<CacheEntry?> later = owner.GetAsync("{t}first", Cancellation).AsTask(); // keeps the load permit in use
 
         cluster.Time.Advance(TimeSpan.FromSeconds(2.1));
@@ -101,7 +101,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
         _loader.Script = (key, _) => key == "{t}hangs"
             ? new ValueTask<LoadResult>(new TaskCompletionSource<LoadResult>().Task)
             : ValueTask.FromResult(ScriptedLoader.Text("nut"));
-        char asking = "abc".First(node => cluster["a"].GetOwner("{t}").Name != $"{node}");
+        char asking = "abc".First(node => cluster["a"].GetGroup("default").GetOwner("{t}").Name != $"{node}");
         Task<IReadOnlyList<BatchGetResult>> asked = cluster[$"{asking}"].GetGroup("default")
             .GetManyAsync(["{t}1", "{t}hangs", "{t}2"], Cancellation).AsTask();
         for (int i = 0; i < 3; i++)
@@ -109,7 +109,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
             await _loader.WhenCalledAsync(Cancellation);
         }
 
-        CacheGroup owner = cluster[cluster["a"].GetOwner("{t}").Name].GetGroup("default");
+        CacheGroup owner = cluster[cluster["a"].GetGroup("default").GetOwner("{t}").Name].GetGroup("default");
         while (owner.Statistics.LocalLoads < 2)
         {
             await Task.Yield();
@@ -163,6 +163,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
 
     private TestCluster Start(GroupOptions options)
     {
+        options.UseHashTags = true;
         var cluster = TestCluster.With(options);
         _clusters.Add(cluster);
         return cluster;

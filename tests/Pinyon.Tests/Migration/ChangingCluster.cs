@@ -61,10 +61,11 @@ internal sealed class ChangingCluster : IAsyncDisposable
     }
 
     /// <summary>The default group, with these options.</summary>
-    public static GroupOptions Group(int replicas = 0, double? hotReads = null) => new()
+    public static GroupOptions Group(int replicas = 0, double? hotReads = null, bool hashTags = false) => new()
     {
         Name = PinyonNodeOptions.DefaultGroup,
         ReplicaCount = replicas,
+        UseHashTags = hashTags,
         NearCacheMinReadsPerSecond = hotReads ?? 1000,
     };
 
@@ -194,7 +195,8 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// Returns the value that a node stores locally for a key, whether or not it owns the key, or null.
     /// </summary>
     public string? StoredAt(char name, CacheKey key) =>
-        this[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup).Lookup(key) is { State: EntryState.Found } found
+        this[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup).Lookup(key.WithHashTags(_group.UseHashTags))
+            is { State: EntryState.Found } found
             ? Encoding.ASCII.GetString(found.Value.Span)
             : null;
 

@@ -89,7 +89,7 @@ public sealed class MigrationThrottleTests
 
     [Fact]
     public void Slots_OfAMemberThatMustDropItsOldEntries_ReturnAtFullSpeed() =>
-        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(hashTags: true), async cluster =>
         {
             CacheKey[] keys = [.. ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(10_000)];
             await cluster.CutOffAsync('c', "ab");

@@ -73,7 +73,7 @@ public sealed class OverflowTests
 
     [Fact]
     public void Writes_BeyondTheHintQueue_ForAnOwnerThatGoesOffTheList_ReachTheNextOwner() =>
-        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(hashTags: true), async cluster =>
         {
             CacheKey key = $"{{{ChangingCluster.KeyInOrder("bca")}}} and all that begin so share a slot";
             await cluster.CutOffAsync('a', "bc");
@@ -93,7 +93,7 @@ public sealed class OverflowTests
     public void Load_OfAFallbackBeyondItsHintQueue_DoesNotRemoveTheOwnersWrite()
     {
         var brief = TimeSpan.FromSeconds(30);
-        GroupOptions group = ChangingCluster.Group().With(group =>
+        GroupOptions group = ChangingCluster.Group(hashTags: true).With(group =>
         {
             group.Loader = (_, _, _) => new(LoadResult.Found("loaded"u8.ToArray()) with { TimeToLive = brief });
             group.LoadScheduler = new ImmediateScheduler();
@@ -131,7 +131,7 @@ public sealed class OverflowTests
 
     [Fact]
     public void Replica_ThatMissesTooMuchWhileItAnswersPings_GetsEverything() =>
-        ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1), async cluster =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1, hashTags: true), async cluster =>
         {
             CacheKey key = KeyOfB();
             foreach (char name in "ab") await cluster[name].JoinAsync();
@@ -179,7 +179,7 @@ public sealed class OverflowTests
 
     private static void RunCut(
         Func<ChangingCluster, CacheKey, Task> test, int replicas = 0, GroupOptions? group = null) =>
-        ChangingCluster.Run("ab", group ?? ChangingCluster.Group(replicas), async cluster =>
+        ChangingCluster.Run("ab", group ?? ChangingCluster.Group(replicas, hashTags: true), async cluster =>
         {
             CacheKey key = KeyOfB();
             await cluster.SetAsync('a', key, "old");

@@ -1,7 +1,6 @@
 using System.Text;
 using Pinyon.Entries;
 using Pinyon.Messages;
-using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Operations;
 
@@ -10,7 +9,8 @@ namespace Pinyon.Tests.Replication;
 /// <summary>Nodes a, b and c, in virtual time, with one replica by default.</summary>
 internal sealed class ReplicaCluster : IAsyncDisposable
 {
-    public static readonly GroupOptions Group = new() { Name = PinyonNodeOptions.DefaultGroup, ReplicaCount = 1 };
+    public static readonly GroupOptions Group =
+        new() { Name = PinyonNodeOptions.DefaultGroup, ReplicaCount = 1, UseHashTags = true };
 
     private static readonly Member[] Members = [.. "abc".Select(name => TestCluster.MemberNamed($"{name}"))];
 
@@ -29,7 +29,7 @@ internal sealed class ReplicaCluster : IAsyncDisposable
         }
 
         Key = new CacheKey("pine");
-        string[] order = [.. this["a"].View.Slots.Replicas(KeySlot.Of(Key.Bytes.Span), 2)
+        string[] order = [.. this["a"].View.Slots.Replicas(Key.Slot, 2)
             .Select(number => Members[number].Name)];
         (Owner, Replica, Other) = (this["a"].GetOwner(Key).Name, order[0], order[1]);
     }

@@ -34,8 +34,12 @@ public sealed class KeySlotTests
     {
         byte[] bytes = Encoding.UTF8.GetBytes(key);
 
-        KeySlot.Of(bytes).ShouldBe(Crc16.Compute(bytes) % 16384);
+        KeySlot.Of(bytes, useHashTags: true).ShouldBe(Crc16.Compute(bytes) % 16384);
     }
 
-    private static int SlotOf(string key) => KeySlot.Of(Encoding.UTF8.GetBytes(key));
+    [Fact]
+    public void Of_WithoutHashTags_CountsTheWholeKey() =>
+        KeySlot.Of("{tag}key"u8, useHashTags: false).ShouldBe(Crc16.Compute("{tag}key"u8) % 16384);
+
+    private static int SlotOf(string key) => KeySlot.Of(Encoding.UTF8.GetBytes(key), useHashTags: true);
 }

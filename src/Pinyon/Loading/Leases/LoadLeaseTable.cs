@@ -189,7 +189,7 @@ internal sealed class LoadLeaseTable(
         // Create the lease with its own copy of the key, because the key is a slice of a message that may be large.
         var created = new LoadLease(LoadTimeoutMilliseconds);
         bool fits = Interlocked.Add(ref _bytes, SizeOf(key)) <= maxBytes;
-        LoadLease? lease = fits ? _leases.GetOrAdd(new CacheKey(key.Bytes.ToArray()), created) : null;
+        LoadLease? lease = fits ? _leases.GetOrAdd(key.Copy(), created) : null;
         if (lease != created) Interlocked.Add(ref _bytes, -SizeOf(key));
         return lease;
     }

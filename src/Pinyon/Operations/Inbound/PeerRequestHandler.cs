@@ -51,6 +51,7 @@ internal sealed class PeerRequestHandler(
         // Resolve the view and the group once for the whole request.
         ClusterView view = views.Current;
         LocalGroup? group = groups.GetValueOrDefault(request.Group);
+        group?.AssignSlots(request.Items);
         node.Counters.PeerRequests.Add(1);
         using RequestMeasurement? watch = node.Meter.StartPeerRequest(
             request.Operation, group?.Name ?? UnknownGroup, request.Header.TraceParent);

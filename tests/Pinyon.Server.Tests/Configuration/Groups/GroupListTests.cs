@@ -14,7 +14,7 @@ public sealed class GroupListTests
             "--groups",
             "users=https://origin.example/users/{key}?full=1;ttl=60s;refresh-after=30s;eviction=s3-fifo, "
             + $"docs=file:{directory}, "
-            + "sessions;time-to-idle=30m;share=0.5;near-cache=off;replicas=2;wait-for-replicas=off");
+            + "sessions;time-to-idle=30m;share=0.5;near-cache=off;replicas=2;wait-for-replicas=off;hash-tags=on");
 
         options.Groups.Select(group => group.Options.Name).ShouldBe(["users", "docs", "sessions"]);
         options.Groups[0].Options.TimeToLive.ShouldBe(TimeSpan.FromSeconds(60));
@@ -27,6 +27,7 @@ public sealed class GroupListTests
         options.Groups[2].Options.CapacityShare.ShouldBe(0.5);
         options.Groups.Select(group => group.Options.ReplicaCount).ShouldBe([0, 0, 2]);
         options.Groups.Select(group => group.Options.EnableNearCache).ShouldBe([true, true, false]);
+        options.Groups.Select(group => group.Options.UseHashTags).ShouldBe([false, false, true]);
         options.Groups.Select(group => group.Options.WaitForReplicas).ShouldBe([true, true, false]);
     }
 
