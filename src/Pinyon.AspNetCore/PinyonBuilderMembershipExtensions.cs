@@ -12,7 +12,9 @@ public static class PinyonBuilderMembershipExtensions
     /// Configures a fixed member list. The list must include this node, and must be the same on every node.
     /// </summary>
     /// <param name="builder">The builder of the node.</param>
-    /// <param name="members">All members of the cluster, each in the form <c>NAME=HOST:PORT</c>.</param>
+    /// <param name="members">
+    /// All members of the cluster, each in the form <c>NAME=HOST:PORT</c> or <c>NAME=HOST:PORT@ZONE</c>.
+    /// </param>
     /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder UseStatic(this PinyonBuilder builder, params IEnumerable<string> members) =>
         ConfigureAddresses(builder, nameof(UseStatic), members, AddMember);
@@ -74,6 +76,6 @@ public static class PinyonBuilderMembershipExtensions
 
     private static string? AddMember(PinyonOptions options, string text) =>
         text.Split('=') is [var name, var address] && Member.IsValidName(name)
-            ? MemberAddresses.Read(address, _ => options.Members.Add(new Member(name, address)))
+            ? MemberAddresses.ReadMember(name, address, options.Members.Add)
             : $"'{text}' is not a member of the form NAME=HOST:PORT";
 }

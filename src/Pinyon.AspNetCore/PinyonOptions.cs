@@ -77,6 +77,17 @@ public sealed class PinyonOptions
     public int Weight { get; set; } = 1;
 
     /// <summary>
+    /// The name that this node shares with the members that can fail together with it, such as its host or availability
+    /// zone. A key's replicas and fallback nodes are in other zones than its owner whenever possible. The default is
+    /// empty: this node shares a zone with no other member.
+    /// </summary>
+    /// <remarks>
+    /// Gossip, etcd and DNS membership publish the zone. <see cref="Members"/> and a custom provider must state every
+    /// member's <see cref="Member.Zone"/> themselves.
+    /// </remarks>
+    public string Zone { get; set; } = "";
+
+    /// <summary>
     /// A custom membership provider. The default, null, uses the <see cref="IMembershipProvider"/> service if one is
     /// registered and <see cref="Members"/> is empty.
     /// </summary>
@@ -256,7 +267,7 @@ public sealed class PinyonOptions
     /// empty.
     /// </summary>
     internal IMembershipProvider CreateStaticMembership() =>
-        new StaticMembership(Members.Count > 0 ? Members : [new Member(Name, $"127.0.0.1:{OwnPort}")]);
+        new StaticMembership(Members.Count > 0 ? Members : [new Member(Name, $"127.0.0.1:{OwnPort}") { Zone = Zone }]);
 
     internal PinyonNodeOptions ToNodeOptions(IMembershipProvider membership, IPeerTransport transport) => new()
     {

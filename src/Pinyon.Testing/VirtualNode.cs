@@ -31,8 +31,8 @@ public sealed class VirtualNode
                 "VirtualCluster does not support keyed nodes. Call AddPinyon without a key.");
         }
 
-        // Resolve the options now, so that ApplyTestSettings runs and copies the node's configured weight into the
-        // Member property before the cluster reads that property.
+        // Resolve the options now, so that ApplyTestSettings runs and copies the node's configured weight and zone
+        // into the Member property before the cluster reads that property.
         _ = _services.GetRequiredService<IOptionsMonitor<PinyonOptions>>().CurrentValue;
     }
 
@@ -77,7 +77,7 @@ public sealed class VirtualNode
     /// </summary>
     private void ApplyTestSettings(PinyonOptions options, InProcessTransport network)
     {
-        Member = new Member(Name, $"{Member.Address}", options.Weight);
+        Member = new Member(Name, $"{Member.Address}", options.Weight) { Zone = options.Zone };
         (options.Name, options.Weight) = (Name, 1);
         (options.Membership, options.Transport) = (Members, network.CreateSender(Member, Clock));
         options.Members.Clear();

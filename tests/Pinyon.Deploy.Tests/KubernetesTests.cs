@@ -27,6 +27,8 @@ public sealed class KubernetesTests(Engine engine)
     [InlineData("--set-json settings.max-connections=1000000", "PINYON__MAX_CONNECTIONS, value: \"1000000\"")]
     [InlineData("--set settings.demo=true", "PINYON__DEMO, value: \"on\"")]
     [InlineData("--set settings.http-cert=node.pem", "scheme: HTTPS")]
+    [InlineData("--set zone.fieldPath=status.hostIP", "ZONE, valueFrom: {fieldRef: {fieldPath: \"status.hostIP\"")]
+    [InlineData("--set zone.topologyKey=example.com/rack", "- topologyKey: example.com/rack")]
     [InlineData("--set migrationSeconds=100", "terminationGracePeriodSeconds: 115")]
     [InlineData("--set settings.migration-timeout=100s || true", "settings.migration-timeout is set by the chart")]
     public async Task Chart_WithAValue_FollowsIt(string flags, string expected)
@@ -70,8 +72,9 @@ public sealed class KubernetesTests(Engine engine)
         JsonNode container = pod["containers"]![0]!;
         JsonNode secret = pod["volumes"]![0]!["secret"]!;
         string mode = Convert.ToString((int)secret["defaultMode"]!, 8);
+        string host = $"host{number / 2}"; // The only variable without a value is the name of the pod's host.
         IEnumerable<string> environment = container["env"]!.AsArray()
-            .Select(variable => Shell.Quote($"--env={variable!["name"]}={variable["value"]}"));
+            .Select(variable => Shell.Quote($"--env={variable!["name"]}={variable["value"] ?? host}"));
         IEnumerable<string> probes =
             from probe in Probes
             let get = container[probe]!["httpGet"]!

@@ -4,6 +4,15 @@ imagePullSecrets: []
 
 nodes: 3
 
+# A key's replicas are stored in other zones than its owner, and the pods are spread over the zones. By default, each
+# Kubernetes node is a zone. To use availability zones, set topologyKey to topology.kubernetes.io/zone, and fieldPath to
+# metadata.labels['topology.kubernetes.io/zone'] if your cluster copies that label to pods.
+zone:
+  # The pod field that holds the zone's name (downward API), or "" for no zones.
+  fieldPath: spec.nodeName
+  # The node label by which the scheduler spreads the pods.
+  topologyKey: kubernetes.io/hostname
+
 # The name of a Secret that you create, which holds the cluster secret under the key "secret".
 secretName: pinyon
 

@@ -19,6 +19,19 @@ internal static class MemberAddresses
         return null;
     }
 
+    /// <summary>
+    /// Parses a member's <c>HOST:PORT</c> or <c>HOST:PORT@ZONE</c>, and passes the member to <paramref name="assign"/>.
+    /// </summary>
+    /// <returns>An error message, or null if the text is valid.</returns>
+    public static string? ReadMember(string name, string text, Action<Member> assign)
+    {
+        string[] parts = text.Split('@', 2, StringSplitOptions.TrimEntries);
+        string? zone = parts.ElementAtOrDefault(1);
+        return zone is not null && !Member.IsValidName(zone)
+            ? $"the zone of '{name}' must have 1 to {Member.MaxNameLength} characters"
+            : Read(parts[0], _ => assign(new Member(name, parts[0]) { Zone = zone ?? "" }));
+    }
+
     /// <summary>Parses an IPv4 address, a bracketed IPv6 address or <c>localhost</c>. Returns null otherwise.</summary>
     public static IPAddress? ParseIPAddress(string host)
     {

@@ -31,6 +31,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         (ValidateMemberList, [Members]),
         (ValidateOwnEntry, [Members, Name]),
         (ValidateMembershipProvider, []),
+        (ValidateZone, [Members, Name]),
         (ValidateEtcd, [Etcd]),
         (ValidateOwnAddress, [Members, Peer, Advertised]),
         (ValidateIdentity, [Name, Secret, Certificate]),
@@ -128,6 +129,22 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         if (options.JoinLocal is true && options is not { PeerEndpoint: null, AdvertisedEndpoint: null })
         {
             yield return $"{nameof(options.JoinLocal)} picks a free loopback port; remove {Peer} and {Advertised}.";
+        }
+    }
+
+    private static IEnumerable<string> ValidateZone(PinyonOptions options)
+    {
+        if (options.Zone is "") yield break;
+
+        string zone = options.Describe(nameof(options.Zone));
+        if (options.Zone is null || !Member.IsValidName(options.Zone))
+        {
+            yield return $"{zone} must be empty or a name of up to {Member.MaxNameLength} characters.";
+        }
+        else if (options.OwnEntry is { } own && own.Zone != options.Zone)
+        {
+            yield return $"{zone} is '{options.Zone}', but {options.Describe(Members)} does not put this node in that "
+                + $"zone; list every member with its zone, as in {own}@{options.Zone}.";
         }
     }
 

@@ -80,26 +80,29 @@ internal static class ValueParsers
     }
 
     /// <summary>
-    /// Parses a member list of comma-separated <c>NAME=HOST:PORT</c> entries. Duplicate names, duplicate addresses and
-    /// wildcard addresses are errors.
+    /// Parses a member list of comma-separated <c>NAME=HOST:PORT</c> entries, each optionally followed by
+    /// <c>@ZONE</c>. Duplicate names, duplicate addresses and wildcard addresses are errors.
     /// </summary>
     /// <param name="text">The list.</param>
     /// <param name="isName">Returns true for a valid member name.</param>
     /// <param name="nameForm">Describes valid member names in error messages.</param>
     public static Parsed<ImmutableArray<Member>> MemberList(string text, Func<string, bool> isName, string nameForm)
     {
-        Parsed<ImmutableArray<Member>> members = ListOf(text, entry =>
-        {
-            if (entry.Split('=') is not [var name, var address] || !HostPort.TryParse(address, out _))
-            {
-                return Parsed<Member>.Invalid($"takes entries of the form NAME=HOST:PORT, not '{entry}'");
-            }
-
-            return isName(name)
-                ? Parsed<Member>.Valid(new Member(name, address))
-                : Parsed<Member>.Invalid($"takes for each member {nameForm}, not '{name}'");
-        });
+        Parsed<ImmutableArray<Member>> members = ListOf(text, entry => MemberEntry(entry, isName, nameForm));
         return members with { Errors = members.Errors.AddRange(MemberAddresses.FindConflicts(members.Value)) };
+    }
+
+    private static Parsed<Member> MemberEntry(string entry, Func<string, bool> isName, string nameForm)
+    {
+        if (entry.Split('=') is not [var name, var location] || !HostPort.TryParse(location.Split('@')[0], out _))
+        {
+            return Parsed<Member>.Invalid($"takes entries of the form NAME=HOST:PORT, not '{entry}'");
+        }
+
+        if (!isName(name)) return Parsed<Member>.Invalid($"takes for each member {nameForm}, not '{name}'");
+        Member? member = null;
+        string? error = MemberAddresses.ReadMember(name, location, parsed => member = parsed);
+        return error is null ? Parsed<Member>.Valid(member!) : Parsed<Member>.Invalid($"cannot be used: {error}");
     }
 
     /// <summary>Parses a comma-separated list, and collects the errors of all items.</summary>

@@ -45,6 +45,7 @@ internal static class NodeFactory
             ?? services.GetKeyedService<IPeerTransport>(key)
             ?? services.GetRequiredKeyedService<PeerTransport>(key);
         PinyonNodeOptions node = options.ToNodeOptions(GetMembership(services, options, key), transport);
+        ThrowIfZoneIsIgnored(options, node.Membership);
         node.WaitForJoin = options.MigratesSlots && NeedsPeerPort(services, options, key);
         node.TimeProvider = services.GetTimeProvider();
         node.LoggerFactory = services.GetRequiredService<ILoggerFactory>();
@@ -106,7 +107,17 @@ internal static class NodeFactory
             : services.GetRequiredKeyedService<GossipMembership>(key));
 
     private static Member CreateLocalMember(PinyonOptions options) =>
-        new(options.Name, $"{OwnAddress.Resolve(options)}", options.Weight);
+        new(options.Name, $"{OwnAddress.Resolve(options)}", options.Weight) { Zone = options.Zone };
+
+    private static void ThrowIfZoneIsIgnored(PinyonOptions options, IMembershipProvider membership)
+    {
+        if (options.Zone.Length == 0) return;
+        Member? own = membership.Current?.Members.FirstOrDefault(member => member.Name == options.Name);
+        if (own is null || own.Zone == options.Zone) return;
+        throw new InvalidOperationException(
+            $"Pinyon's {nameof(options.Zone)} is '{options.Zone}', but the membership provider does not put this node "
+            + $"in that zone; set {nameof(Member)}.{nameof(Member.Zone)} for all of the provider's members.");
+    }
 
     private static IMembershipProvider? FindRegisteredMembership(
         IServiceProvider services, PinyonOptions options, string? key) =>

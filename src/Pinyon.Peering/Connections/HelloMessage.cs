@@ -14,7 +14,7 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
     // Wire format:
     //
     //   0         12            14            16       18       26      34
-    //   | preface | min version | max version | length | run ID | clock | name | rejection | newer fields …
+    //   | preface | min version | max version | length | run ID | clock | name | rejection | zone | newer fields …
     //
     // Numbers are little-endian, and length counts the bytes after the length field. A string is its length in bytes
     // (u16) followed by UTF-8. A reader skips unknown fields and treats missing fields as zero or empty. Members with
@@ -59,7 +59,8 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
             MinVersion = BinaryPrimitives.ReadUInt16LittleEndian(bytes[12..]),
             MaxVersion = BinaryPrimitives.ReadUInt16LittleEndian(bytes[14..]),
         };
-        hello = new HelloMessage(peer, ReadString(ref remaining));
+        string rejection = ReadString(ref remaining);
+        hello = new HelloMessage(peer with { Zone = ReadString(ref remaining) }, rejection);
         return FrameReadStatus.Complete;
     }
 
@@ -67,7 +68,8 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
     {
         byte[] name = EncodeTruncated(Peer.Name);
         byte[] rejection = EncodeTruncated(RejectionReason);
-        byte[] bytes = new byte[FixedLength + 20 + name.Length + rejection.Length];
+        byte[] zone = EncodeTruncated(Peer.Zone);
+        byte[] bytes = new byte[FixedLength + 22 + name.Length + rejection.Length + zone.Length];
         Preface.CopyTo(bytes);
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(12), (ushort)Peer.MinVersion);
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(14), (ushort)Peer.MaxVersion);
@@ -76,6 +78,7 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
         BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(26), Peer.Clock);
         WriteString(name, bytes.AsSpan(34));
         WriteString(rejection, bytes.AsSpan(36 + name.Length));
+        WriteString(zone, bytes.AsSpan(38 + name.Length + rejection.Length));
         return bytes;
     }
 

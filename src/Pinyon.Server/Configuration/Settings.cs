@@ -127,8 +127,14 @@ internal static class Settings
             "Give a node with twice the memory twice the weight. A node with weight 0 owns no keys: it keeps local "
             + "copies of frequently read entries, and forwards all other requests.")
             { Default = "1", Min = "0", Max = $"{Member.MaxWeight}" },
+        new("--zone NAME", "The name that this node shares with the members that can fail together with it, such as "
+            + "its host or availability zone. A key's replicas and fallback nodes are in other zones than its owner "
+            + "whenever possible. With --static or --members-file, list each member as NAME=HOST:PORT@ZONE.",
+            "With replicas, no entry is lost when a whole zone fails. Keep the zones about equally large, because the "
+            + "members of a small zone store more replicas.")
+            { DefaultText = "none, the node shares a zone with no other member" },
         new("--static NAME=HOST:PORT,...", "A fixed list of all cluster members, including this node. Each item gives "
-            + "a member's name and the address at which other members reach it.",
+            + "a member's name and the address at which other members reach it, and may end with @ZONE (see --zone).",
             "A static member list needs no discovery service, but every node needs the same list, and a change needs a "
             + "restart. Nodes with different lists disagree about owners, which causes misses and stale reads; "
             + "/healthz and the log report that after 10 s.") { Key = nameof(PinyonOptions.Members) },

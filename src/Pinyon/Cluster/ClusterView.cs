@@ -350,6 +350,10 @@ internal sealed class ClusterView
     public ClusterView With(SlotStates states) =>
         new(Self, Slots, _links, LiteMemberLinks, states) { ConvergenceDelay = ConvergenceDelay };
 
+    /// <summary>Returns the slots for which this node stands in for an owner that is down.</summary>
+    public SlotSet GetSlotsServedAsFallback() =>
+        (SlotsWithOwnerDown & States.GetSlots(SlotState.Remote)).Where(IsFirstReachable);
+
     /// <summary>Computes this node's slot states for the next view, after a membership change.</summary>
     /// <remarks>
     /// A slot for which this node has been the fallback node needs special handling, because this node may have its
@@ -370,7 +374,7 @@ internal sealed class ClusterView
             displaced |= Slots.SlotsAtRank(_selfIndex, rank) - upToRank;
         }
 
-        SlotSet servedAsFallback = (SlotsWithOwnerDown & States.GetSlots(SlotState.Remote)).Where(IsFirstReachable);
+        SlotSet servedAsFallback = GetSlotsServedAsFallback();
         return States.WithSlotTable(slots, self, displaced)
             .With(servedAsFallback.Where(slot => IsAnyAliveBefore(self, slots, slot)), SlotState.Serving)
             .WithPartlyImported(servedAsFallback);
@@ -411,8 +415,9 @@ internal sealed class ClusterView
 
         int rank = ChooseTarget(slot, out MemberLink? link);
         // If the caller came here because it could not reach a member, ping the member to which it is now being
-        // redirected. It may be the same member, and this node may not have noticed its failure yet.
-        if (header.FallbackRank > 0) _ = link?.ProbeAsync();
+        // redirected. It may be the same member, and this node may not have noticed its failure yet. With zones, the
+        // caller may also have come because the owner has failed and been removed (see AcceptsAsLastHop).
+        if (header.FallbackRank > 0 || Slots.UsesZones) _ = link?.ProbeAsync();
         Member next = link?.Member ?? (rank > 0 ? Self : GetCurrentOwner(slot));
         return new PeerResult(PeerStatus.Moved, Flags: (uint)rank, Owner: next);
     }
@@ -439,15 +444,19 @@ internal sealed class ClusterView
         IsFallbackNode(slot, header.FallbackRank) && GetSuccessorFallbackRank(slot, header) == 0;
 
     // Returns true if this node serves a request for another member's slot because the request has already been
-    // redirected once. There are two exceptions. A leaving member may be migrating the slot here, in which case its
-    // last writes may not have arrived yet. Or this node is still waiting briefly for a membership change that it may
-    // not have seen yet (see ConvergenceDelay).
+    // redirected once. There are three exceptions. A leaving member may be migrating the slot here, in which case its
+    // last writes may not have arrived yet. With zones, this node may succeed a failed owner whose entries are on a
+    // fallback node in another zone. Or this node is still waiting briefly for a membership change that it may not have
+    // seen yet (see ConvergenceDelay).
     private bool AcceptsAsLastHop(int slot, in PeerHeader header)
     {
         if (!header.IsFinal || States[slot] is not SlotState.Remote) return false;
         if (AnyPrecedingLink(slot, static link => link is { IsLeaving: true, State: not LinkState.Down })) return false;
+        if (Slots.UsesZones && HasOtherFallbackNode(slot)) return false;
         return ConvergenceDelay?.ShouldDefer() is not true;
     }
+
+    private bool HasOtherFallbackNode(int slot) => ChooseTarget(slot, out MemberLink? link) > 0 && link is not null;
 
     private bool IsAnyAliveBefore(int self, SlotTable next, int slot)
     {

@@ -51,7 +51,7 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     public bool IsLeaving { get; set; }
 
     /// <summary>
-    /// The handshake message that this node sends when it connects to a member: its name, run ID and clock.
+    /// The handshake message that this node sends when it connects to a member: its name, run ID, clock and zone.
     /// </summary>
-    public PeerHello Hello => new(Self?.Name ?? "", RunId, Clock.Now);
+    public PeerHello Hello => new(Self?.Name ?? "", RunId, Clock.Now) { Zone = Self?.Zone ?? "" };
 }

@@ -270,6 +270,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// </summary>
     public async Task RefreshAsync()
     {
+        if (Current.Slots.UsesZones) await PingRemovedMembersAsync();
         using ChangeScope change = await BeginChangeAsync();
         ClusterView before = Current;
 
@@ -296,6 +297,18 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         {
             if (Current.FindLink(suspect.Name) is { State: not LinkState.Down } link) _ = link.ProbeAsync();
         }
+    }
+
+    // Finds out whether the members that the next view removes have failed. With zones, a failed owner's slots can be
+    // assigned to another member of its zone, which has none of their entries. This node passes its replicas on to that
+    // member only if it has marked the owner as down (see ClusterView.ComputeNextStates).
+    private Task PingRemovedMembersAsync()
+    {
+        if (_membership.Current?.SlotOwners is not { } owners) return Task.CompletedTask;
+        IEnumerable<MemberLink> removed = Current.Links
+            .Where(link => link is { Member.Weight: > 0, State: not LinkState.Down, IsLeaving: false })
+            .Where(link => owners.IndexOf(link.Member.Name) < 0);
+        return Task.WhenAll(removed.Select(link => link.ProbeAsync()));
     }
 
     /// <summary>Publishes a view with new slot states and the same members.</summary>

@@ -93,7 +93,9 @@ public sealed record Member
     public MemberState State { get; init; }
 
     /// <summary>
-    /// The location in which the member runs, such as an availability zone. Empty, the default, if unknown.
+    /// The name that this member shares with the members that can fail together with it, such as its host or
+    /// availability zone. A slot's replicas and fallback nodes are in other zones than its owner whenever possible.
+    /// The default is empty: the member shares a zone with no other member.
     /// </summary>
     public string Zone { get; init; } = "";
 

@@ -13,6 +13,9 @@ internal sealed record PeerHello(string Name, ulong RunId, ulong Clock)
     /// <summary>An anonymous hello that announces only the current protocol version.</summary>
     public static PeerHello Unknown { get; } = new("", 0, 0);
 
+    /// <summary>The member's zone (<see cref="Member.Zone"/>), or empty if it has none.</summary>
+    public string Zone { get; init; } = "";
+
     /// <summary>The oldest version of the peer protocol that the member supports.</summary>
     public int MinVersion { get; init; } = Member.CurrentProtocolVersion;
 

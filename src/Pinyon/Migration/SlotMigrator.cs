@@ -213,12 +213,29 @@ internal sealed class SlotMigrator(
             if (isNew) await probe.CompletesWithinAsync(ReplyTimeout / 2, node.TimeProvider, CancellationToken.None);
         }
 
-        SlotSet served = import.Slots & (views.Current.ServedSlots | MigratedSlots.Transferring);
+        SlotSet awaited = link is not null && request.Header.RingChecksum != views.Current.RingChecksum
+            ? await FindSlotsAwaitingViewChangeAsync(link, import.Slots)
+            : SlotSet.Empty;
+        SlotSet served = import.Slots & (views.Current.ServedSlots | MigratedSlots.Transferring | awaited);
         bool isBusy = import.Slots.IsEmpty
             ? IsTransferringEntries()
             : link is null && (import.IsStarting || import.OwnerlessSlots is not null);
         PeerStatus status = isBusy ? PeerStatus.Busy : PeerStatus.Found;
         return new PeerResult(status, served.ToBytes(), Flags: resurrectionGuard.GetOutageReport(import.Sender));
+    }
+
+    // Returns the requested slots that this node serves in place of a failed owner, and will migrate to the requester
+    // once it has the requester's view. With zones, a failed owner's successor is often not its replica. A successor
+    // that learns of the removal first must wait for the replica's entries instead of serving the slots empty.
+    private async Task<SlotSet> FindSlotsAwaitingViewChangeAsync(MemberLink requester, SlotSet requested)
+    {
+        ClusterView view = views.Current;
+        if (!view.Slots.UsesZones) return SlotSet.Empty;
+        SlotSet reassigned = requested - view.GetSlotsAssignedTo(requester);
+        await Task.WhenAll(view.Links
+            .Where(owner => owner.State is not LinkState.Down && !(reassigned & view.GetSlotsAssignedTo(owner)).IsEmpty)
+            .Select(owner => owner.ProbeAsync()));
+        return reassigned & views.Current.GetSlotsServedAsFallback();
     }
 
     private bool IsTransferringEntries() =>

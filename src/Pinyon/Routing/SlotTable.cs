@@ -8,13 +8,19 @@ namespace Pinyon.Routing;
 
 /// <summary>
 /// Maps each hash slot to its preference list: the slot's owner, followed by the members that take over in turn if the
-/// owner is unreachable (the fallback nodes). The table depends only on the members' names and weights.
+/// owner is unreachable (the fallback nodes). The table depends only on the members' names, weights and zones.
 /// </summary>
 /// <remarks>
-/// Members are identified by their index in <see cref="Members"/>. A slot's first fallback node, which is also its
-/// first replica, is the member that would own the slot if the owner were removed. The second is the member that would
-/// own the slot if both were removed, and so on. The member that serves a slot while the owner is unreachable therefore
-/// becomes its owner when the old owner is removed.
+/// <para>
+/// Members are identified by their index in <see cref="Members"/>. Zones do not affect a slot's owner. The slot's first
+/// fallback node, which is also its first replica, is the member that would own the slot if the owner's whole zone were
+/// removed. The second is the member that would own the slot if both of their zones were removed, and so on. When no
+/// other zone is left, only the members that are already in the list count as removed.
+/// </para>
+/// <para>
+/// The member that serves a slot while the owner's zone is unreachable therefore becomes the slot's owner when that
+/// zone is removed. A member without a zone is a zone of its own.
+/// </para>
 /// </remarks>
 internal sealed class SlotTable
 {
@@ -56,6 +62,7 @@ internal sealed class SlotTable
     // that table only weakly, so this strong reference keeps it cached while this table is in use.
     private readonly SlotTable _shared;
     private readonly CappedRing _ring;
+    private readonly ZoneMap _zones;
     private readonly ushort[] _owners;
     // Caches the members that follow the owner in each slot's preference list: _replicas[n][slot] is the index of the
     // nth member after the owner. Elements are computed on first use, because that requires rerunning the slot
@@ -71,7 +78,8 @@ internal sealed class SlotTable
         ArgumentOutOfRangeException.ThrowIfGreaterThan(members.Members.Length, KeySlot.Count, nameof(members));
         _shared = this;
         Members = members;
-        RingChecksum = ComputeChecksum(members);
+        _zones = new ZoneMap(members.Members);
+        RingChecksum = ComputeChecksum(members, _zones);
         int weight = Math.Max(1, members.Members.Sum(member => member.Weight));
         int virtualNodes = Math.Min(1 << int.Log2(MaxVirtualNodes / weight), VirtualNodes);
         _ring = new CappedRing(members, virtualNodes, capPercent);
@@ -85,6 +93,7 @@ internal sealed class SlotTable
         Members = members;
         RingChecksum = same.RingChecksum;
         _ring = same._ring;
+        _zones = same._zones;
         _owners = same._owners;
         _replicas = same._replicas;
         _slotsByRank = same._slotsByRank;
@@ -93,19 +102,23 @@ internal sealed class SlotTable
     public MembershipSnapshot Members { get; }
 
     /// <summary>
-    /// A checksum of the members' names and weights, which is the same on every machine. Addresses are not included.
+    /// A checksum of the members' names, weights and zones, which is the same on every machine. Addresses are not
+    /// included.
     /// </summary>
     public ulong RingChecksum { get; }
+
+    /// <inheritdoc cref="ZoneMap.AffectsPlacement"/>
+    public bool UsesZones => _zones.AffectsPlacement;
 
     public int OwnerOf(int slot) => _owners[slot];
 
     /// <summary>
-    /// Returns the slot table for a set of members. If a table with the same member names and weights is still in use
-    /// in this process, its slot assignments are reused instead of being computed again.
+    /// Returns the slot table for a set of members. If a table with the same checksum is still in use in this process,
+    /// its slot assignments are reused instead of being computed again.
     /// </summary>
     public static SlotTable Of(MembershipSnapshot members)
     {
-        ulong checksum = ComputeChecksum(members);
+        ulong checksum = ComputeChecksum(members, new ZoneMap(members.Members));
         if (LiveTables.GetValueOrDefault(checksum) is { } known && known.TryGetTarget(out SlotTable? same))
         {
             return new SlotTable(members, same);
@@ -173,8 +186,9 @@ internal sealed class SlotTable
             this);
 
     // Computes the member at the given position (rank) of a slot's preference list: the member that would own the slot
-    // if all members before that position were removed. The same computation also gives the answer for all other slots
-    // whose lists start with the same members, so those results are cached too.
+    // if the zones of all members before that position were removed. If that would leave no member, only those members
+    // count as removed. The same computation also gives the answer for all other slots whose lists start with the same
+    // zones or members, so those results are cached too.
     private int ComputeMemberAt(int slot, int rank)
     {
         var prefix = new int[rank];
@@ -183,14 +197,19 @@ internal sealed class SlotTable
             prefix[i] = MemberAt(slot, i);
         }
 
+        int[] sameZones = UsesZones ? _zones.GetMembersInZonesOf(prefix) : prefix;
+        bool excludesZones = UsesZones && sameZones.Length < Members.Members.Length;
         ushort[] found = Rank(rank);
         ushort[] owners = ArrayPool<ushort>.Shared.Rent(KeySlot.Count);
-        _shared._ring.Assign(prefix, owners.AsSpan(0, KeySlot.Count));
-        foreach (int other in SlotsAtRank(prefix[0], rank: 0))
+        _shared._ring.Assign(excludesZones ? sameZones : prefix, owners.AsSpan(0, KeySlot.Count));
+        foreach (int owner in excludesZones ? _zones.GetMembersInZonesOf([prefix[0]]) : [prefix[0]])
         {
-            if (StartsWith(other, prefix))
+            foreach (int other in SlotsAtRank(owner, rank: 0))
             {
-                Volatile.Write(ref found[other], owners[other]);
+                if (StartsWith(other, prefix, excludesZones))
+                {
+                    Volatile.Write(ref found[other], owners[other]);
+                }
             }
         }
 
@@ -199,17 +218,17 @@ internal sealed class SlotTable
         return member;
     }
 
-    // Returns whether a slot's preference list starts with the given members, using only cached positions. May wrongly
-    // return false while another thread is still filling the cache. That is harmless, because the caller then only
-    // skips caching a result for this slot.
-    private bool StartsWith(int slot, int[] prefix)
+    // Returns whether a slot's preference list starts with the given members, or with members of the same zones, using
+    // only cached positions. May wrongly return false while another thread is still filling the cache. That is
+    // harmless, because the caller then only skips caching a result for this slot.
+    private bool StartsWith(int slot, int[] prefix, bool compareZones)
     {
         for (int rank = 0; rank < prefix.Length; rank++)
         {
-            if (prefix[rank] != (rank == 0 ? _owners : Rank(rank))[slot])
-            {
-                return false;
-            }
+            int member = (rank == 0 ? _owners : Rank(rank))[slot];
+            if (member == Unknown) return false;
+            bool isSame = compareZones ? _zones.ZoneOf(member) == _zones.ZoneOf(prefix[rank]) : member == prefix[rank];
+            if (!isSame) return false;
         }
 
         return true;
@@ -228,8 +247,9 @@ internal sealed class SlotTable
     }
 
     // Hashes the algorithm version (1 byte) and then, for each member in name order, the name's length (4 bytes), the
-    // name in UTF-8 and the weight (4 bytes).
-    private static ulong ComputeChecksum(MembershipSnapshot members)
+    // name in UTF-8 and the weight (4 bytes). If the zones affect placement, each member's zone follows, as the index
+    // of that zone's first member (4 bytes).
+    private static ulong ComputeChecksum(MembershipSnapshot members, ZoneMap zones)
     {
         using var buffer = new MemoryStream();
         using var writer = new BinaryWriter(buffer);
@@ -240,6 +260,11 @@ internal sealed class SlotTable
             writer.Write(name.Length);
             writer.Write(name);
             writer.Write(member.Weight);
+        }
+
+        if (zones.AffectsPlacement)
+        {
+            for (int member = 0; member < members.Members.Length; member++) writer.Write(zones.ZoneOf(member));
         }
 
         return MemberHash.Of(buffer.GetBuffer().AsSpan(0, (int)buffer.Length));

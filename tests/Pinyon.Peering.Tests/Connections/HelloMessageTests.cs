@@ -7,7 +7,8 @@ namespace Pinyon.Peering.Tests.Connections;
 public sealed class HelloMessageTests
 {
     private static readonly HelloMessage Hello = new(
-        new PeerHello("nödé", ulong.MaxValue - 1, 77) { MinVersion = 2, MaxVersion = 65_535 }, "Not today.");
+        new PeerHello("nödé", ulong.MaxValue - 1, 77) { MinVersion = 2, MaxVersion = 65_535, Zone = "öst" },
+        "Not today.");
 
     [Fact]
     public void Read_EveryLength_IsCompleteWithTheLastByteAndNotBefore()

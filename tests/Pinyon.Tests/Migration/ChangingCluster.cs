@@ -18,6 +18,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
     private readonly Dictionary<string, PinyonNode> _nodes = [];
     private readonly Dictionary<string, MutableMembership> _lists = [];
     private readonly Dictionary<char, ulong> _runIds = [];
+    private readonly Dictionary<char, string> _zones = [];
     private readonly HashSet<char> _moved = [];
     private readonly GroupOptions _group;
 
@@ -133,6 +134,12 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// </summary>
     public void Move(char name) => _moved.Add(name);
 
+    /// <summary>Gives members a zone in all later member lists.</summary>
+    public void SetZone(string names, string zone)
+    {
+        foreach (char name in names) _zones[name] = zone;
+    }
+
     /// <summary>Sets the member list of one node. The list takes effect when time advances.</summary>
     public void SetAt(char name, string members) => _lists[$"{name}"].Set(MembersOf(members));
 
@@ -227,7 +234,11 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// <summary>Capital letters have a weight of 0.</summary>
     private Member[] MembersOf(string names) => [.. names.Select(name =>
     {
-        Member member = MemberOf(name) with { RunId = _runIds.GetValueOrDefault(name) };
+        Member member = MemberOf(name) with
+        {
+            RunId = _runIds.GetValueOrDefault(name),
+            Zone = _zones.GetValueOrDefault(name, ""),
+        };
         return char.IsUpper(name) ? new Member(member.Name, $"{member.Address}", weight: 0) : member;
     })];
 }

@@ -23,11 +23,13 @@ spec:
         fsGroup: 65532
         seccompProfile: {type: RuntimeDefault}
       topologySpreadConstraints:
-        - topologyKey: kubernetes.io/hostname
+        {{- range list .Values.zone.topologyKey "kubernetes.io/hostname" | compact | uniq }}
+        - topologyKey: {{ . }}
           maxSkew: 1
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: {{ include "pinyon.labels" . }}
+            matchLabels: {{ include "pinyon.labels" $ }}
+        {{- end }}
       {{- range $key, $value := pick .Values "imagePullSecrets" "nodeSelector" "tolerations" }}
       {{- if $value }}
       {{ $key }}: {{ toJson $value }}
@@ -46,7 +48,10 @@ spec:
             - {name: PINYON__PEER_SECRET_FILE, value: /etc/pinyon/cluster/secret}
             - {name: PINYON__MIGRATION_TIMEOUT, value: {{ .Values.migrationSeconds }}s}
             - {name: PINYON__DRAIN_TIMEOUT, value: {{ .Values.drainSeconds }}s}
-            {{- $own := list "name" "http" "peer-endpoint" "seeds" "cluster-name" "peer-secret-file" }}
+            {{- with .Values.zone.fieldPath }}
+            - {name: PINYON__ZONE, valueFrom: {fieldRef: {fieldPath: {{ quote . }}}}}
+            {{- end }}
+            {{- $own := list "name" "zone" "http" "peer-endpoint" "seeds" "cluster-name" "peer-secret-file" }}
             {{- if and .Values.settings.config (eq (toString .Values.settings.groups) "default;replicas=1") }}
             {{- fail "settings.groups would replace the groups of settings.config; set it to an empty string" }}
             {{- end }}

@@ -48,7 +48,12 @@ internal sealed class HelloProbe(PeerConnectionOptions options)
         }
 
         return hello is { Peer: var peer } && Member.IsValidName(peer.Name)
-            ? new Member(peer.Name, address.ToString()) { RunId = peer.RunId, ProtocolVersion = peer.MaxVersion }
+            ? new Member(peer.Name, address.ToString())
+            {
+                RunId = peer.RunId,
+                ProtocolVersion = peer.MaxVersion,
+                Zone = peer.Zone,
+            }
             : null;
     }
 }
