@@ -26,7 +26,12 @@ internal sealed class EntryStore : IDisposable
     // that stays valid while the indexes grow and shrink.
     private readonly int _shardBits;
     private readonly SharedShardState _shared;
-    private Shard[]? _shards;
+    // Creates the shards of a store in a shared budget on first use. Null for a store with its own budget.
+    private readonly Func<Shard[]>? _createPooledShards;
+    private readonly Lock _lifetimeLock = new();
+    private volatile bool _isDisposed;
+    private long _missesWhileUnused;
+    private volatile Shard[]? _shards;
     private ShardReader[]? _readers; // Each shard's reader, cached here to save one indirection per read.
     private ScanBuffer? _cachedScanBuffer;
     private int _expirationRound;
@@ -51,15 +56,26 @@ internal sealed class EntryStore : IDisposable
     /// <param name="shardCount">The number of shards. Must be a power of two.</param>
     internal EntryStore(StoreOptions options, int shardCount)
     {
-        IReadOnlyList<string> errors = options.Validate();
-        if (errors.Count > 0) throw new ArgumentException(string.Join(' ', errors), nameof(options));
-
-        // Use fewer shards if necessary, so that every shard can hold at least one entry.
-        while (options.MaxEntries > 0 && shardCount > options.MaxEntries) shardCount /= 2;
-        _shardBits = BitOperations.Log2((uint)shardCount);
+        _shardBits = GetShardBits(options, shardCount);
         _shared = new SharedShardState(options);
-        _shards = ShardPlanner.CreateShards(options, shardCount, _shared);
-        _readers = Array.ConvertAll(_shards, shard => shard.Reader);
+        Publish(ShardPlanner.CreateShards(options, 1 << _shardBits, _shared));
+    }
+
+    /// <summary>
+    /// Creates an empty store in a <see cref="SharedBudget"/>. The store takes no memory from the budget until the
+    /// first write. It accepts only values that fit in its guarantee, however much memory it could borrow.
+    /// </summary>
+    /// <param name="options">The store's limits and eviction policy.</param>
+    /// <param name="share">The share to which the store's memory is charged.</param>
+    /// <param name="fraction">
+    /// The store's fraction of the share's guarantee. The fractions of a share's stores must add up to at most 1.
+    /// </param>
+    /// <exception cref="ArgumentException">The options are invalid.</exception>
+    public EntryStore(StoreOptions options, BudgetShare share, double fraction)
+    {
+        _shardBits = GetShardBits(options, ShardPlanner.GetShardCount(options, Environment.ProcessorCount, share));
+        _shared = new SharedShardState(options);
+        _createPooledShards = () => ShardPlanner.CreateShards(options, 1 << _shardBits, _shared, share, fraction);
     }
 
     /// <summary>
@@ -77,13 +93,19 @@ internal sealed class EntryStore : IDisposable
     {
         get
         {
-            var total = new ShardCounters();
-            foreach (Shard shard in Shards) shard.AddCountersTo(ref total);
+            var total = new ShardCounters { Misses = Interlocked.Read(ref _missesWhileUnused) };
+            foreach (Shard shard in ExistingShards) shard.AddCountersTo(ref total);
             return total.ToStatistics();
         }
     }
 
-    private Shard[] Shards => _shards ?? throw new ObjectDisposedException(nameof(EntryStore));
+    // The shards, which are created now if the store has none yet.
+    private Shard[] Shards => _shards ?? CreateShards();
+
+    private Shard[] ExistingShards => IsUnused ? [] : Shards;
+
+    // Whether the store is in a shared budget and has no shards yet, because nothing was ever written to it.
+    private bool IsUnused => _shards is null && !_isDisposed;
 
     /// <summary>
     /// Looks up a key and copies its value into <paramref name="sink"/>, without allocating. The read counts as an
@@ -102,7 +124,7 @@ internal sealed class EntryStore : IDisposable
     {
         ArgumentOutOfRangeException.ThrowIfNegative(now);
         ThrowIfDefault(key);
-        ShardReader[] readers = _readers ?? throw new ObjectDisposedException(nameof(EntryStore));
+        if (_readers is not { } readers) return CountMissWithoutShards();
         ShardReader reader = readers[GetShardIndex(key.Hash)];
         ReadStatus status = reader.Read(key.Bytes, key.Hash, now, ref sink);
         GC.KeepAlive(reader); // Stop the GC from unmapping the shard's native memory before the read has finished.
@@ -210,7 +232,11 @@ internal sealed class EntryStore : IDisposable
     public bool TryPin(scoped EntryKey key, long now, [NotNullWhen(true)] out EntryPin? pin)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(now);
-        return GetShard(key).LargeValues.TryPin(key, now, out pin);
+        if (!IsUnused) return GetShard(key).LargeValues.TryPin(key, now, out pin);
+        ThrowIfDefault(key);
+        _ = CountMissWithoutShards();
+        pin = null;
+        return false;
     }
 
     /// <summary>
@@ -329,6 +355,7 @@ internal sealed class EntryStore : IDisposable
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
         ArgumentOutOfRangeException.ThrowIfNegative(now);
+        if (IsUnused) return 0;
         ScanBuffer buffer = Interlocked.Exchange(ref _cachedScanBuffer, null) ?? new ScanBuffer();
         do
         {
@@ -353,7 +380,7 @@ internal sealed class EntryStore : IDisposable
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
         ArgumentOutOfRangeException.ThrowIfNegative(now);
         List<HotKey> hottest = [];
-        foreach (Shard shard in Shards) shard.CollectHotKeys(count, now, hottest);
+        foreach (Shard shard in ExistingShards) shard.CollectHotKeys(count, now, hottest);
         return [.. hottest.OrderByDescending(key => key.ReadsPerSecond).Take(count)];
     }
 
@@ -372,7 +399,7 @@ internal sealed class EntryStore : IDisposable
     {
         ArgumentOutOfRangeException.ThrowIfNegative(now);
         ArgumentOutOfRangeException.ThrowIfNegative(maxWork);
-        Shard[] shards = Shards;
+        Shard[] shards = ExistingShards;
         // Start at a different shard on each call, so that no shard is starved.
         int first = Interlocked.Increment(ref _expirationRound);
         int work = 0;
@@ -420,11 +447,24 @@ internal sealed class EntryStore : IDisposable
     /// </summary>
     public void Dispose()
     {
-        if (Interlocked.Exchange(ref _shards, null) is not { } shards) return;
-        _readers = null;
+        Shard[] shards;
+        lock (_lifetimeLock)
+        {
+            shards = _shards ?? [];
+            _isDisposed = true;
+            _shards = null;
+            _readers = null;
+        }
+
         // Close every shard before freeing any memory. Shards share memory regions, so freeing one shard's region would
         // also free the entries of shards that are still open.
         Array.ForEach(shards, shard => shard.Close());
+        if (_createPooledShards is not null)
+        {
+            Array.ForEach(shards, shard => shard.LeavePool());
+            return;
+        }
+
         // Do not free the native memory while a caller still holds a pinned value or an uncommitted entry in it. A
         // finalizer frees the memory after those objects have been garbage collected.
         if (Array.Exists(shards, shard => shard.HasHeldEntries)) return;
@@ -439,7 +479,7 @@ internal sealed class EntryStore : IDisposable
     internal IReadOnlyList<string> CheckConsistency()
     {
         List<string> errors = [];
-        foreach (Shard shard in Shards) shard.CheckConsistency(errors);
+        foreach (Shard shard in ExistingShards) shard.CheckConsistency(errors);
         return errors;
     }
 
@@ -447,6 +487,40 @@ internal sealed class EntryStore : IDisposable
     {
         AvailableMemory.Current.ThrowIfLessThan(options.BudgetBytes);
         return options;
+    }
+
+    // Validates the options, and returns the base-2 logarithm of the number of shards. Uses fewer shards than requested
+    // if necessary, so that every shard can hold at least one entry.
+    private static int GetShardBits(StoreOptions options, int shardCount)
+    {
+        IReadOnlyList<string> errors = options.Validate();
+        if (errors.Count > 0) throw new ArgumentException(string.Join(' ', errors), nameof(options));
+        while (options.MaxEntries > 0 && shardCount > options.MaxEntries) shardCount /= 2;
+        return BitOperations.Log2((uint)shardCount);
+    }
+
+    private Shard[] CreateShards()
+    {
+        lock (_lifetimeLock)
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, this);
+            return _shards ?? Publish(_createPooledShards!());
+        }
+    }
+
+    // Publishes the readers before the shards, so that a read finds every completed write.
+    private Shard[] Publish(Shard[] shards)
+    {
+        Volatile.Write(ref _readers, Array.ConvertAll(shards, shard => shard.Reader));
+        _shards = shards;
+        return shards;
+    }
+
+    private ReadStatus CountMissWithoutShards()
+    {
+        ObjectDisposedException.ThrowIf(_isDisposed, this);
+        Interlocked.Increment(ref _missesWhileUnused);
+        return ReadStatus.NotFound;
     }
 
     private static void ThrowIfInvalid(long now, long expiresAt, long timeToIdle, Condition when)

@@ -20,7 +20,8 @@ internal sealed record StoreOptions
     /// <summary>
     /// The maximum memory for keys, values and all bookkeeping, in bytes. Must be at least
     /// <see cref="MinBudgetBytes"/>. A higher budget retains more entries but leaves less memory for the rest of the
-    /// process.
+    /// process. For a store in a <see cref="SharedBudget"/>, this is the expected guarantee, for which the store's
+    /// shards and tables are sized.
     /// </summary>
     public required long BudgetBytes { get; init; }
 

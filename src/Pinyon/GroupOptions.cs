@@ -88,8 +88,9 @@ public sealed class GroupOptions
     public TimeSpan StaleIfError { get; set; }
 
     /// <summary>
-    /// The group's share of the node's memory, relative to the shares of the other groups. It must be greater than
-    /// zero, and the default is 1.
+    /// The group's guaranteed share of the node's memory, relative to the shares of the other groups. It must be
+    /// greater than zero, and the default is 1. A group also borrows the memory that other groups do not use, but a
+    /// single value must fit in the guaranteed share.
     /// </summary>
     public double CapacityShare { get; set; } = 1;
 

@@ -80,7 +80,8 @@ public readonly record struct GroupStatistics
     public ReplicaStatistics Replicas { get; init; }
 
     /// <summary>
-    /// The group's share of the node's memory, in bytes. It covers entries, the near cache and bookkeeping.
+    /// The memory that the group is guaranteed on this node, in bytes. It covers entries, the near cache and
+    /// bookkeeping. <see cref="UsedBytes"/> is higher while the group borrows memory that other groups do not use.
     /// </summary>
     public long BudgetBytes { get; init; }
 

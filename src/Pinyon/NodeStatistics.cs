@@ -11,6 +11,9 @@ namespace Pinyon;
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct NodeStatistics
 {
+    /// <summary>The memory budget that all groups of this node share, in bytes.</summary>
+    public long BudgetBytes { get; init; }
+
     /// <summary>
     /// The number of requests that this node sent to other members. A batch for one owner counts as one request.
     /// </summary>

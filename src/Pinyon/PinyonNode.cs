@@ -41,6 +41,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
 
     private readonly NodeComponents _components = new();
     private readonly NodeContext _node;
+    private readonly SharedBudget _memory;
     private readonly ViewPublisher _views;
     private readonly ReadLeaseRenewer _renewals;
     private readonly ActiveMigrations _migrations = new();
@@ -73,6 +74,10 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
         List<string> errors = Validate(options);
         if (errors.Count > 0) throw new ArgumentException(string.Join(' ', errors), nameof(options));
         ThrowIfMemoryNotAvailable(options.MemoryBytes);
+        _memory = new SharedBudget(
+            options.MemoryBytes,
+            LocalGroup.GetTableBytes(options.MemoryBytes),
+            [.. options.Groups.Select(group => group.CapacityShare)]);
 
         var logger = new NonThrowingLogger(options.LoggerFactory.CreateLogger<PinyonNode>());
         try
@@ -113,7 +118,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
             };
             foreach (GroupOptions group in options.Groups)
             {
-                NodeLog.GroupMemory(logger, group.Name, options.GetGroupMemory(group));
+                NodeLog.GroupMemory(logger, group.Name, GetLocalGroup(group.Name).Statistics.BudgetBytes);
             }
 
             _monitor = new NodeHealthLogger(logger, _node.Counters, this);
@@ -163,6 +168,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
     /// <summary>A snapshot of this node's statistics on peer traffic, membership and slot migration.</summary>
     public NodeStatistics Statistics => new()
     {
+        BudgetBytes = _memory.Bytes,
         PeerCalls = _node.Counters.PeerCalls.Value,
         PeerErrors = _node.Counters.PeerErrors.Value,
         PeerRequests = _node.Counters.PeerRequests.Value,
@@ -273,8 +279,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
         return errors;
     }
 
-    // Throws if the memory budget of all groups together exceeds the available memory. Each group's store makes the
-    // same check later, but only for its own share.
+    // Throws if the memory budget of all groups together exceeds the available memory.
     private static void ThrowIfMemoryNotAvailable(long bytes)
     {
         long available = EntryStore.AvailableBytes;
@@ -295,7 +300,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
     }
 
     private LocalGroup CreateLocalGroup(GroupOptions group, PinyonNodeOptions options) =>
-        new(group, options.GetGroupMemory(group), options.ReplicaTimeout, _views, _migrations, _node);
+        new(group, _memory, options.ReplicaTimeout, _views, _migrations, _node);
 
     private CacheGroup CreateCacheGroup(LocalGroup localGroup, TimeSpan requestTimeout)
     {
@@ -320,6 +325,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
         {
             _renewals.Tick();
             foreach (LocalGroup localGroup in _localGroups.Values) localGroup.Tick(MaxWorkPerTick);
+            _memory.Tick(_node.Time.Now);
             if (Interlocked.Increment(ref _tickCount) % TicksPerHealthCheck == 0) CheckHealth();
             _isMaintenanceFailing = false;
         }

@@ -45,8 +45,8 @@ public sealed class PinyonNodeOptions
     public TimeSpan RequestTimeout { get; set; } = TimeSpan.FromSeconds(3);
 
     /// <summary>
-    /// The cache groups, which divide the memory by their <see cref="GroupOptions.CapacityShare"/>. The default is one
-    /// group without a loader, named <c>default</c>.
+    /// The cache groups, which share the memory according to their <see cref="GroupOptions.CapacityShare"/>. The
+    /// default is one group without a loader, named <c>default</c>.
     /// </summary>
     public IList<GroupOptions> Groups { get; set; } = [new GroupOptions { Name = DefaultGroup }];
 
@@ -115,10 +115,6 @@ public sealed class PinyonNodeOptions
             if (!isValid) errors.Add(new(option, message));
         }
     }
-
-    /// <summary>Returns a group's part of <see cref="MemoryBytes"/>, in proportion to its capacity share.</summary>
-    internal long GetGroupMemory(GroupOptions group) =>
-        (long)(MemoryBytes * (group.CapacityShare / Groups.Sum(each => each.CapacityShare)));
 
     private void AddGroupErrors(List<OptionError> errors)
     {

@@ -10,7 +10,9 @@ using Pinyon.Store.Tracking;
 namespace Pinyon.Store.Budget;
 
 /// <summary>The limits of one shard, and the sizes that are derived from its memory budget.</summary>
-/// <param name="BudgetBytes">The shard's total memory budget, in bytes.</param>
+/// <param name="BudgetBytes">
+/// The shard's total memory budget, in bytes. For a shard with a <see cref="Pool"/>, the size that it is planned for.
+/// </param>
 /// <param name="MaxValueBytes">The maximum length of a value, in bytes. A value must also fit in the budget.</param>
 /// <param name="MaxEntries">The maximum number of entries in the shard, or 0 for as many as fit.</param>
 /// <param name="ShardBits">The number of top bits of a key's hash that select the shard.</param>
@@ -55,13 +57,15 @@ internal readonly record struct ShardLimits(
     /// </summary>
     public static WriteOptions AllSections => new(Version: 1, Flags: 1, ExpiresAt: 1, TimeToIdle: 1);
 
-    public int PageBytes => (int)Math.Clamp(
+    /// <summary>The pool from which the shard gets its pages, or null if the shard has a fixed budget.</summary>
+    public PoolLimits? Pool { get; init; }
+
+    public int PageBytes => Pool?.Account.Pool.Region.PageBytes ?? (int)Math.Clamp(
         (long)BitOperations.RoundUpToPowerOf2((ulong)(BudgetBytes / TargetPageCount)), MinPageBytes, MaxPageBytes);
 
     /// <summary>The shard's fixed memory overhead in bytes, which it uses even when it has no entries.</summary>
     public long FixedBytes =>
-        ObjectBytes + WatermarkBytes + TimerWheel.Bytes + ReadBuffer.Bytes + HotKeySketch.Bytes
-            + BudgetBytes / PageBytes * Unsafe.SizeOf<PageState>();
+        ObjectBytes + WatermarkBytes + TimerWheel.Bytes + ReadBuffer.Bytes + HotKeySketch.Bytes + PageStateBytes;
 
     /// <summary>The maximum memory that the shard's tombstones may use in total, in bytes.</summary>
     public long MaxTombstoneBytes => BudgetBytes / TombstoneBudgetDivisor;
@@ -83,8 +87,14 @@ internal readonly record struct ShardLimits(
     /// </summary>
     public long DirectoryBytes => Math.Max(
         MinPageBytes,
-        (long)BitOperations.RoundUpToPowerOf2((ulong)(BudgetBytes / MinEntryBytes / (BucketGroup.MaxEntries / 2)))
+        (long)BitOperations.RoundUpToPowerOf2((ulong)(MaxBytes / MinEntryBytes / (BucketGroup.MaxEntries / 2)))
             * sizeof(ulong) * 8);
+
+    // The highest memory usage that the shard can reach, in bytes.
+    private long MaxBytes => Pool is null ? BudgetBytes : Math.Max(BudgetBytes, (long)Pool.MaxPages * PageBytes);
+
+    // The bookkeeping of the shard's pages, in bytes. A pool pays for that bookkeeping itself.
+    private long PageStateBytes => Pool is null ? BudgetBytes / PageBytes * Unsafe.SizeOf<PageState>() : 0;
 
     /// <summary>
     /// Returns whether an entry with the given key and value lengths would fit in the shard if the shard were empty.

@@ -7,8 +7,8 @@ namespace Pinyon.Store.Eviction;
 /// </summary>
 /// <remarks>
 /// The table uses linear probing with backward-shift deletion, so it needs no deletion markers. It grows by a quarter
-/// when it is 7/8 full, and allocates at no other time. A key's home index is its hash scaled to the capacity, so the
-/// capacity need not be a power of two.
+/// when it is 7/8 full, and shrinks only in <see cref="TrimExcess"/>. A key's home index is its hash scaled to the
+/// capacity, so the capacity need not be a power of two.
 /// </remarks>
 internal sealed class FlatTable<TValue>
     where TValue : unmanaged
@@ -17,13 +17,18 @@ internal sealed class FlatTable<TValue>
     private const int MaxCapacity = 1 << 30;
     private const uint HashMultiplier = 0x9E3779B1;
 
+    private readonly int _initialCapacity;
     private uint[] _keys;
     private TValue[] _values;
     private int _growThreshold;
     private int _count;
 
     /// <summary>Creates a table that can hold <paramref name="expectedCount"/> items without growing.</summary>
-    public FlatTable(long expectedCount) => Allocate(expectedCount + expectedCount / 7 + 1);
+    public FlatTable(long expectedCount)
+    {
+        Allocate(expectedCount + expectedCount / 7 + 1);
+        _initialCapacity = _keys.Length;
+    }
 
     public long Bytes
     {
@@ -61,7 +66,7 @@ internal sealed class FlatTable<TValue>
         {
             if (_count >= _growThreshold)
             {
-                Grow();
+                Rehash(_keys.Length + _keys.Length / 4L);
                 index = Find(key);
             }
 
@@ -92,6 +97,13 @@ internal sealed class FlatTable<TValue>
         return true;
     }
 
+    /// <summary>Shrinks the table if half of it would suffice, but not below its initial capacity.</summary>
+    public void TrimExcess()
+    {
+        long size = Math.Max(_count + _count / 4L, _initialCapacity);
+        if (size <= _keys.Length / 2) Rehash(size);
+    }
+
     private int GetHomeIndex(uint key) => (int)((ulong)(key * HashMultiplier) * (uint)_keys.Length >> 32);
 
     private int NextIndex(int index) => index + 1 == _keys.Length ? 0 : index + 1;
@@ -105,11 +117,11 @@ internal sealed class FlatTable<TValue>
         return index;
     }
 
-    private void Grow()
+    private void Rehash(long size)
     {
         uint[] keys = _keys;
         TValue[] values = _values;
-        Allocate(keys.Length + keys.Length / 4L);
+        Allocate(size);
         for (int i = 0; i < keys.Length; i++)
         {
             if (keys[i] == 0) continue;

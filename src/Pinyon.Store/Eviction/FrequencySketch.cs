@@ -75,7 +75,21 @@ internal sealed unsafe class FrequencySketch
     public void EnsureCapacity(long entries)
     {
         if (entries <= (long)_blockCount * _entriesPerBlock) return;
-        uint blockCount = Math.Max(GetBlockCount(entries), _blockCount + _blockCount / 8);
+        Resize(Math.Max(GetBlockCount(entries), _blockCount + _blockCount / 8));
+    }
+
+    /// <summary>
+    /// Shrinks the sketch if it is at least twice as large as <paramref name="entries"/> entries need. Counts may be
+    /// lost.
+    /// </summary>
+    public void TrimExcess(long entries)
+    {
+        uint blockCount = GetBlockCount(entries);
+        if (blockCount <= _blockCount / 2) Resize(blockCount);
+    }
+
+    private void Resize(uint blockCount)
+    {
         VirtualMemoryRange memory = Allocate(blockCount);
         ulong* words = (ulong*)memory.Start;
         for (uint block = 0; block < blockCount; block++)

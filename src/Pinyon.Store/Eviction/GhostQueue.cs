@@ -79,8 +79,19 @@ internal sealed class GhostQueue
         int newCapacity = (int)Math.Clamp(capacity, 1, MaxCapacity);
         while (Count > newCapacity) DropOldest();
         Capacity = newCapacity;
-        if (GetRingLength(newCapacity) <= _ring.Length) return;
+        if (GetRingLength(newCapacity) > _ring.Length) Reallocate();
+    }
 
+    /// <summary>Shrinks the queue's arrays if <paramref name="capacity"/> is at most half its capacity.</summary>
+    public void TrimExcess(long capacity)
+    {
+        if (Math.Max(capacity, 1) > Capacity / 2) return;
+        Resize(capacity);
+        Reallocate();
+    }
+
+    private void Reallocate()
+    {
         uint[] old = _ring;
         long first = _first;
         long next = _next;

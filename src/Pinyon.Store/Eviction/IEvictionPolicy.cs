@@ -16,8 +16,8 @@ namespace Pinyon.Store.Eviction;
 internal interface IEvictionPolicy
 {
     /// <summary>
-    /// The limit on the total size of the policy's entries, measured in bytes or as a number of entries. The shard may
-    /// adjust the capacity slightly at run time.
+    /// The limit on the total size of the policy's entries, measured in bytes or as a number of entries. The shard
+    /// changes the capacity at run time, when it borrows or returns memory.
     /// </summary>
     long Capacity { get; set; }
 
@@ -70,6 +70,11 @@ internal interface IEvictionPolicy
     /// <summary>Selects an entry to evict and stops tracking it. The caller frees the entry's memory.</summary>
     /// <returns>The evicted entry, or 0 if the policy has no entries.</returns>
     uint Evict(long now);
+
+    /// <summary>
+    /// Shrinks the policy's tables if they have grown for at least twice as many entries as the policy tracks now.
+    /// </summary>
+    void TrimExcess();
 
     /// <summary>
     /// Verifies the policy's data structures, and adds a message to <paramref name="errors"/> for each inconsistency.

@@ -37,6 +37,11 @@ internal sealed class LruPolicy(PolicyEntryAccessor entries) : IEvictionPolicy
         return victim;
     }
 
+    public void TrimExcess()
+    {
+        // The policy has no tables.
+    }
+
     public IReadOnlyCollection<uint> CheckConsistency(ICollection<string> errors)
     {
         HashSet<uint> seen = [];

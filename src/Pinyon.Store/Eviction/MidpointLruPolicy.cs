@@ -161,6 +161,8 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
         return victim;
     }
 
+    public void TrimExcess() => _stamps.TrimExcess();
+
     public IReadOnlyCollection<uint> CheckConsistency(ICollection<string> errors)
     {
         HashSet<uint> seen = [];

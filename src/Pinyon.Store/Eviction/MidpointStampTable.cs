@@ -30,6 +30,8 @@ internal sealed class MidpointStampTable(long expectedEntries, MidpointSettings 
 
     public void RecordMoved(uint entry, long evictions) => _stamps.Set(entry, (uint)evictions << 1 | MovedBit);
 
+    public void TrimExcess() => _stamps.TrimExcess();
+
     public void Remove(uint entry) => _stamps.Remove(entry, out _);
 
     /// <summary>

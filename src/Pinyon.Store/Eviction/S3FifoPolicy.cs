@@ -30,6 +30,7 @@ internal sealed class S3FifoPolicy : IEvictionPolicy
     private readonly LinkedQueue _main;
     private readonly GhostQueue _ghosts;
     private readonly int _threshold;
+    private readonly long _expectedEntries;
     private uint _pending;
     private int _pendingCharge;
 
@@ -49,6 +50,7 @@ internal sealed class S3FifoPolicy : IEvictionPolicy
         _main = new LinkedQueue(entries, "main");
         _ghosts = new GhostQueue(GetGhostCapacity(expectedEntries));
         _threshold = threshold;
+        _expectedEntries = expectedEntries;
         Capacity = capacity;
     }
 
@@ -114,6 +116,9 @@ internal sealed class S3FifoPolicy : IEvictionPolicy
         if (lastEntry != 0) GetQueue(lastEntry).Remove(lastEntry);
         return lastEntry;
     }
+
+    public void TrimExcess() =>
+        _ghosts.TrimExcess(GetGhostCapacity(Math.Max(_small.Count + _main.Count, _expectedEntries)));
 
     public IReadOnlyCollection<uint> CheckConsistency(ICollection<string> errors)
     {

@@ -190,6 +190,8 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         return victim;
     }
 
+    public void TrimExcess() => _sketch.TrimExcess(Math.Max(Count, _expectedEntries));
+
     public IReadOnlyCollection<uint> CheckConsistency(ICollection<string> errors)
     {
         HashSet<uint> seen = [];

@@ -25,8 +25,11 @@ internal sealed unsafe class EntryIndex
     // doubles first, which copies about 8 bytes per 30 entries. Apart from that, no step touches more than one group,
     // which has at most 90 entries.
     //
-    // Ranges are ordered by hash, and a split does not change that order. The hash at which the next range starts is
-    // therefore a scan cursor that stays valid while the index grows.
+    // Removals reverse these steps, so that a shard that shrinks does not retain a large index. A sparse group loses
+    // a bucket, the two sparse halves of a range are merged, and the directory is halved when no range needs its size.
+    //
+    // Ranges are ordered by hash, and splits and merges do not change that order. The hash at which the next range
+    // starts is therefore a scan cursor that stays valid while the index grows and shrinks.
     //
     // Lock-free readers may access the index at any time. A directory entry is written as one word, and the directory
     // never moves. Readers validate everything else that they read with the shard's sequence lock.
@@ -38,6 +41,8 @@ internal sealed unsafe class EntryIndex
     // The index directory can grow to this size without reserving pages from the memory budget, because the shard's
     // fixed overhead already includes these bytes.
     private const int PrechargedDirectoryBytes = 4096;
+    // Two bucket groups are merged if they have at most this many entries together: half as many as cause a split.
+    private const int MaxMergedEntries = 45;
 
     private readonly int _shardBits;
     private readonly EntryMemory _entries;
@@ -46,6 +51,8 @@ internal sealed unsafe class EntryIndex
     private readonly int _maxDepth;
     private readonly uint[] _compactionBuffer;
     private int _depth;
+    // The number of bucket groups that have only one directory entry. The directory is halved when none is left.
+    private int _deepestGroups;
 
     /// <summary>Creates an empty index with one bucket group.</summary>
     /// <param name="shardBits">
@@ -177,11 +184,13 @@ internal sealed unsafe class EntryIndex
         BucketGroup group = GetGroup(hash);
         group.Remove(entry, hash);
         Count--;
-        if (group.ShouldShrink && CountFreeGroups(group.BucketCount - 1) > 0) Resize(hash, group.BucketCount - 1);
+        while (group.Count <= MaxMergedEntries / 2 && TryMerge(hash)) group = GetGroup(hash);
+        if (group.ShouldShrink && CanAllocateGroup(group.BucketCount - 1)) Resize(hash, group.BucketCount - 1);
     }
 
     /// <summary>
-    /// Copies the entry references of the bucket group that covers a hash value, and returns their count.
+    /// Copies the entry references of the bucket group that covers a hash value, and returns their count. Skips the
+    /// entries with lower hashes, which a scan has already visited before their group was merged into this one.
     /// </summary>
     /// <param name="position">
     /// A hash value. On return, the start of the next group's hash range, or 0 after the last range.
@@ -191,6 +200,8 @@ internal sealed unsafe class EntryIndex
     {
         int count = GetGroup(position).CopyTo(target);
         int bits = _shardBits + GetLocalDepth(position);
+        bool isStartOfRange = position << bits == 0;
+        if (!isStartOfRange) count = RemoveHashesBelow(position, target[..count]);
         position = bits == 0 ? 0 : ((position >> (64 - bits)) + 1) << (64 - bits);
         return count;
     }
@@ -210,8 +221,7 @@ internal sealed unsafe class EntryIndex
             previous = group;
         }
 
-        _allocator.UnreservePages(DirectoryPages(_depth));
-        _depth = 0;
+        ShrinkDirectory(0);
         *_directory = EncodeDirectoryEntry(AllocateGroup(1), 1, 0);
         return true;
     }
@@ -263,6 +273,20 @@ internal sealed unsafe class EntryIndex
 
     private int CountFreeGroups(int buckets) => _allocator.GetFreeBlockCount(_allocator.Classes.GetGroupClass(buckets));
 
+    private bool CanAllocateGroup(int buckets) => CountFreeGroups(buckets) > 0 || _allocator.AvailablePages > 0;
+
+    // Removes the entries whose key hash is below the given hash from a list, and returns the list's new length.
+    private int RemoveHashesBelow(ulong hash, Span<uint> references)
+    {
+        int count = 0;
+        foreach (uint entry in references)
+        {
+            if (_entries.ComputeHash(entry) >= hash) references[count++] = entry;
+        }
+
+        return count;
+    }
+
     private int PagesToDouble() => DirectoryPages(_depth + 1) - DirectoryPages(_depth);
 
     private int DirectoryPages(int depth) =>
@@ -283,7 +307,8 @@ internal sealed unsafe class EntryIndex
         for (int i = 0; i < count; i++) target.Add(references[i], hashes[i]);
         byte oldBuckets = (byte)(_directory[GetDirectoryIndex(hash)] >> BucketsShift);
         Publish(hash, EncodeDirectoryEntry(group, buckets, GetLocalDepth(hash)));
-        Free(old, oldBuckets);
+        _allocator.Free(old);
+        CompactGroups(oldBuckets);
     }
 
     /// <summary>
@@ -303,7 +328,41 @@ internal sealed unsafe class EntryIndex
 
         CreateHalfGroup(hash & ~splitBit, depth, count - upperCount, splitBit, references, hashes);
         CreateHalfGroup(hash | splitBit, depth, upperCount, splitBit, references, hashes);
-        Free(old, BucketGroup.MaxBuckets);
+        if (depth == _depth) _deepestGroups += 2;
+        _allocator.Free(old);
+        CompactGroups(BucketGroup.MaxBuckets);
+    }
+
+    /// <summary>
+    /// Reverses a split: merges the bucket group that covers <paramref name="hash"/> with the group of the other half
+    /// of the split range, if both groups together have few entries.
+    /// </summary>
+    private bool TryMerge(ulong hash)
+    {
+        int depth = GetLocalDepth(hash);
+        if (depth == 0) return false;
+        ulong otherHalf = hash ^ (1UL << (64 - _shardBits - depth));
+        if (GetLocalDepth(otherHalf) != depth) return false;
+        BucketGroup first = GetGroup(hash);
+        BucketGroup second = GetGroup(otherHalf);
+        int count = first.Count + second.Count;
+        int buckets = BucketGroup.GetBucketCount(count);
+        if (count > MaxMergedEntries || !CanAllocateGroup(buckets)) return false;
+
+        Span<uint> references = stackalloc uint[MaxMergedEntries];
+        _ = second.CopyTo(references[first.CopyTo(references)..]);
+        uint merged = AllocateGroup(buckets);
+        var target = new BucketGroup(_entries.GetAddress(merged), buckets);
+        foreach (uint entry in references[..count]) target.Add(entry, _entries.ComputeHash(entry));
+        _allocator.Free((uint)_directory[GetDirectoryIndex(hash)]);
+        _allocator.Free((uint)_directory[GetDirectoryIndex(otherHalf)]);
+        Publish(hash, EncodeDirectoryEntry(merged, buckets, depth - 1));
+
+        if (depth == _depth) _deepestGroups -= 2;
+        if (_deepestGroups == 0) HalveDirectory();
+        CompactGroups(first.BucketCount);
+        CompactGroups(second.BucketCount);
+        return true;
     }
 
     /// <summary>
@@ -331,12 +390,11 @@ internal sealed unsafe class EntryIndex
         return group;
     }
 
-    // Frees the memory of an index bucket group. If many blocks of that size are now free, also compacts one page of
-    // them, so that the page can be reused early. This case is common: all groups fill at the same rate, so many of
-    // them move to a larger block size at about the same time.
-    private void Free(uint group, int buckets)
+    // Compacts one page of the bucket groups with the given size if many blocks of that size are free, so that the page
+    // can be reused early. This case is common: all groups fill at the same rate, so many of them move to a larger
+    // block size at about the same time.
+    private void CompactGroups(int buckets)
     {
-        _allocator.Free(group);
         int sizeClass = _allocator.Classes.GetGroupClass(buckets);
         int perPage = _allocator.Classes.GetBlocksPerPage(sizeClass);
         if (_allocator.GetFreeBlockCount(sizeClass) < perPage + perPage / 4) return;
@@ -401,6 +459,30 @@ internal sealed unsafe class EntryIndex
         }
 
         _depth++;
+        _deepestGroups = 0;
+    }
+
+    /// <summary>Halves the index directory in place. Every bucket group must have several directory entries.</summary>
+    private void HalveDirectory()
+    {
+        int depth = _depth - 1;
+        for (nint i = 0; i < (nint)1 << depth; i++)
+        {
+            _directory[i] = _directory[2 * i];
+            if ((byte)(_directory[i] >> DepthShift) == depth) _deepestGroups++;
+        }
+
+        ShrinkDirectory(depth);
+    }
+
+    /// <summary>Lowers the directory's depth, and releases the memory of the directory entries that it loses.</summary>
+    private void ShrinkDirectory(int depth)
+    {
+        long oldBytes = (long)sizeof(ulong) << _depth;
+        long retainedBytes = Math.Max((long)sizeof(ulong) << depth, PrechargedDirectoryBytes);
+        _allocator.UnreservePages(DirectoryPages(_depth) - DirectoryPages(depth));
+        _depth = depth;
+        if (oldBytes > retainedBytes) DirectoryMemory.Decommit(retainedBytes, oldBytes - retainedBytes);
     }
 
     /// <summary>

@@ -51,6 +51,9 @@ internal sealed class PageRegion
     /// </summary>
     public PageState[] States { get; }
 
+    /// <summary>The number of pages that have ever been rented, which bounds the region's physical memory.</summary>
+    public int TouchedPages => Volatile.Read(ref _nextUnusedPage) - 1;
+
     /// <summary>
     /// Rents an unused memory page to a shard, and returns the page's number. A page is always available, provided that
     /// no shard exceeds its page limit.
@@ -74,8 +77,18 @@ internal sealed class PageRegion
         Memory.Decommit((long)pageNumber * PageBytes, PageBytes);
         lock (_lock)
         {
-            States[pageNumber].Next = _firstFreePage;
+            States[pageNumber] = new PageState { Next = _firstFreePage };
             _firstFreePage = pageNumber;
+        }
+    }
+
+    /// <summary>Returns all pages of a shard that no longer accesses them.</summary>
+    /// <param name="owner">The shard's ID. It must be above 0, because free pages have the owner 0.</param>
+    public void ReturnAll(short owner)
+    {
+        for (int pageNumber = TouchedPages; pageNumber > 0; pageNumber--)
+        {
+            if (States[pageNumber].Owner == owner) Return(pageNumber);
         }
     }
 }

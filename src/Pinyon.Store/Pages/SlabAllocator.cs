@@ -31,6 +31,7 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
     // Compaction frees a sparsely used page by moving its blocks to other pages of the same size class. The shard
     // compacts when it needs a page and none is left, or earlier if more than 1/32 of the bytes in used pages are free.
     private const int MinWarmPages = 16;
+    private const int WarmPagesDivisor = 16;
     private const int FragmentationDivisor = 32;
     private const int MinFragmentedBytes = 1 << 20;
 
@@ -39,7 +40,6 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
     private readonly PageState[] _pages = source.Region.States;
     private readonly SizeClassState[] _classes = new SizeClassState[classes.Count];
     private readonly ulong[] _compactableClasses = new ulong[(classes.Count + 63) / 64];
-    private readonly int _maxWarmPages = Math.Max(MinWarmPages, maxPages / 16);
     private int _maxPages = maxPages;
     private long _freeBytes;
     private int _firstWarmPage;
@@ -310,7 +310,7 @@ internal sealed unsafe class SlabAllocator(PageSource source, SizeClasses classe
         AdjustFreeBlocks(sizeClass, -classes.GetBlocksPerPage(sizeClass));
         _classes[sizeClass].PageCount--;
         PagesInUse--;
-        if (WarmPages >= _maxWarmPages)
+        if (WarmPages >= Math.Max(MinWarmPages, _maxPages / WarmPagesDivisor))
         {
             source.Region.Return(pageNumber);
             return;

@@ -37,16 +37,19 @@ internal sealed unsafe class EntryRegistry : IDisposable
         Policy = EvictionPolicies.Create(limits.Eviction, accessor, capacity, limits.ExpectedEntries, shared.Midpoint);
         _initialPolicyBytes = Policy.OverheadBytes;
         OverheadBytes = limits.FixedBytes + _initialPolicyBytes;
-        int pages = (int)((limits.BudgetBytes - OverheadBytes) / limits.PageBytes);
-        CapacityBytes = (long)pages * limits.PageBytes;
-        if (!CountsEntries) Policy.Capacity = CapacityBytes;
-        Allocator = new SlabAllocator(source, classes, pages);
+        int plannedPages = (int)Math.Max((limits.BudgetBytes - OverheadBytes) / limits.PageBytes, 1);
+        long plannedBytes = (long)plannedPages * limits.PageBytes;
+        if (!CountsEntries) Policy.Capacity = plannedBytes;
+        // A shard in a pool starts with only the page for its index, and asks the pool for more.
+        PageLimit = limits.Pool is null ? plannedPages : 1;
+        CapacityBytes = (long)PageLimit * limits.PageBytes;
+        Allocator = new SlabAllocator(source, classes, PageLimit);
         Blocks = new EntryBlocks(Memory, Allocator);
         Index = new EntryIndex(limits.ShardBits, Memory, Allocator, new VirtualMemoryRange(limits.DirectoryBytes));
         Wheel = new TimerWheel(Memory);
         Watermarks = shared.Watermarks;
         Tombstones = new TombstoneQueue(Memory, Watermarks, limits.MaxTombstoneBytes);
-        Held = new HeldEntryTracker(Blocks, _charge, shared, CapacityBytes / 2);
+        Held = new HeldEntryTracker(Blocks, _charge, shared, plannedBytes / 2);
         _counters.Bytes = OverheadBytes;
     }
 
@@ -82,8 +85,11 @@ internal sealed unsafe class EntryRegistry : IDisposable
     /// </summary>
     public long OverheadBytes { get; }
 
-    /// <summary>The total size of all pages that the shard may use, in bytes.</summary>
-    public long CapacityBytes { get; }
+    /// <summary>The number of pages that the shard may currently use.</summary>
+    public int PageLimit { get; private set; }
+
+    /// <summary>The total size of all pages that the shard may currently use, in bytes.</summary>
+    public long CapacityBytes { get; private set; }
 
     /// <summary>
     /// The memory that is charged for the shard's entries, in bytes. Includes uncommitted entries, and removed entries
@@ -112,6 +118,18 @@ internal sealed unsafe class EntryRegistry : IDisposable
     }
 
     public void ThrowIfClosed() => ObjectDisposedException.ThrowIf(IsClosed, this);
+
+    /// <summary>
+    /// Adds <paramref name="pages"/> to the shard's page limit. A negative number lowers the limit, by at most the
+    /// allocator's available pages.
+    /// </summary>
+    public void ChangePageLimit(int pages)
+    {
+        if (pages >= 0) Allocator.UnreservePages(pages);
+        else if (!Allocator.TryReservePages(-pages)) throw new InvalidOperationException("The pages are in use.");
+        PageLimit += pages;
+        CapacityBytes = (long)PageLimit * Memory.Classes.PageBytes;
+    }
 
     /// <summary>Returns the entry or tombstone for a key. If that record has expired, removes it instead.</summary>
     /// <returns>The record's reference, or 0 if the key has no unexpired entry or tombstone.</returns>

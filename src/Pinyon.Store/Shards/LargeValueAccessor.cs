@@ -32,6 +32,7 @@ internal sealed class LargeValueAccessor(
                 return BeginWriteStatus.TooLarge;
             }
 
+            writer.RequestPages(key.Bytes.Length + length);
             uint entry = writer.AllocateUncommitted(key, (int)length, now);
             if (entry == 0) return BeginWriteStatus.Busy;
             uncommitted =
@@ -45,6 +46,8 @@ internal sealed class LargeValueAccessor(
         EntryKey key = uncommitted.HashedKey;
         lock (shardLock)
         {
+            writer.RequestPages(0);
+
             // 1. Check the write's condition. If it fails, the entry stays uncommitted and the caller still owns it.
             uint existing = registry.Find(key, now);
             uint entry = _preconditions.ExcludeTombstone(existing);

@@ -34,23 +34,27 @@ internal sealed class Shard : IDisposable
     private readonly ShardWriter _writer;
     private readonly WritePreconditionChecker _preconditions;
     private readonly ShardLimits _limits;
+    private readonly ShardQuota? _quota;
 
     /// <summary>Creates an empty shard.</summary>
     /// <param name="limits">The shard's memory budget and other limits.</param>
     /// <param name="region">The region from which the shard rents pages.</param>
-    /// <param name="indexInRegion">The shard's index among the shards that share <paramref name="region"/>.</param>
+    /// <param name="ownerId">The shard's ID among the shards that share <paramref name="region"/>.</param>
     /// <param name="shared">The state that all shards of the store share.</param>
-    public Shard(in ShardLimits limits, PageRegion region, short indexInRegion, SharedShardState shared)
+    public Shard(in ShardLimits limits, PageRegion region, short ownerId, SharedShardState shared)
     {
         _limits = limits;
         var sequence = new SequenceLock();
-        _registry = new EntryRegistry(in limits, new PageSource(region, indexInRegion), sequence, shared);
-        _writer = new ShardWriter(_registry, sequence, new SpaceReclaimer(_registry, sequence, _readBuffer));
+        _registry = new EntryRegistry(in limits, new PageSource(region, ownerId), sequence, shared);
+        var reclaimer = new SpaceReclaimer(_registry, sequence, _readBuffer);
+        _quota = limits.Pool is null ? null : new ShardQuota(in limits, ownerId, _lock, _registry, reclaimer);
+        _writer = new ShardWriter(_registry, sequence, reclaimer, _quota);
         _preconditions = new WritePreconditionChecker(_registry);
         _index = _registry.Index;
         _memory = _registry.Memory;
         Reader = new ShardReader(_lock, sequence, _readBuffer, _registry);
         LargeValues = new LargeValueAccessor(_lock, _readBuffer, _registry, _writer, limits.MaxValueBytes);
+        _quota?.Join();
     }
 
     /// <summary>The component that reads from this shard without taking its lock.</summary>
@@ -78,6 +82,7 @@ internal sealed class Shard : IDisposable
         bool canHold = CanHold(key.Bytes.Length, value.Length);
         lock (_lock)
         {
+            if (canHold) _writer.RequestPages(key.Bytes.Length + value.Length);
             uint existing = _registry.Find(key, now);
             uint entry = _preconditions.ExcludeTombstone(existing);
             if (!canHold)
@@ -100,6 +105,7 @@ internal sealed class Shard : IDisposable
     {
         lock (_lock)
         {
+            if (LeavesTombstone(in options, now)) _writer.RequestPages(key.Bytes.Length);
             uint entry = _registry.Find(key, now);
             if (_preconditions.ExcludeTombstone(entry) == 0) return RemoveAbsentLocked(entry, key, in options, now);
             ulong version = _memory.Version(entry);
@@ -118,6 +124,7 @@ internal sealed class Shard : IDisposable
     {
         lock (_lock)
         {
+            _writer.RequestPages(key.Bytes.Length);
             uint entry = _registry.FindLive(key, now);
             if (entry == 0) return new(WriteStatus.NotFound, 0);
             if (_preconditions.GetRejection(in options, key, entry, winsTie: false) is { } rejection) return rejection;
@@ -232,6 +239,9 @@ internal sealed class Shard : IDisposable
     {
         lock (_lock) _registry.Close();
     }
+
+    /// <summary>Returns the pages of a closed shard to its shared budget, instead of <see cref="Dispose"/>.</summary>
+    public void LeavePool() => _quota?.Leave();
 
     /// <summary>
     /// Releases the physical memory of the shard and of its whole page region. All shards that share the region must be

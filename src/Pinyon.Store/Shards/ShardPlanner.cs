@@ -16,6 +16,13 @@ internal static class ShardPlanner
     private const long MinShardBytes = 4 << 20;
     private const long MinShardEntries = 4000;
 
+    // The minimum number of pages of a shard in a shared budget, whose page size does not adapt to the shard's size.
+    private const int MinPooledShardPages = 256;
+
+    // A shard in a shared budget can grow to twice the size that it has when its store fills the whole budget evenly.
+    // The limit bounds the address space that the shard's index reserves.
+    private const int MaxPooledShardGrowth = 2;
+
     /// <summary>
     /// Returns the number of shards for a store: a power of two, up to four per core, and low enough that each shard
     /// can hold the largest allowed entry.
@@ -31,13 +38,45 @@ internal static class ShardPlanner
         return count;
     }
 
+    /// <summary>
+    /// Returns the number of shards for a store in a shared budget. The store gets at least one shard in each pool.
+    /// </summary>
+    public static int GetShardCount(StoreOptions options, int cores, BudgetShare share)
+    {
+        long pages = options.BudgetBytes / share.Accounts[0].Pool.Region.PageBytes;
+        int count = GetShardCount(options, cores);
+        while (count > 1 && pages / count < MinPooledShardPages) count /= 2;
+        return Math.Max(count, share.Accounts.Count);
+    }
+
+    /// <summary>Creates the shards of a store in a shared budget.</summary>
+    /// <param name="options">The store's options.</param>
+    /// <param name="count">The number of shards.</param>
+    /// <param name="shared">The state that all shards of the store share.</param>
+    /// <param name="share">The share to which the shards' pages are charged.</param>
+    /// <param name="fraction">The store's fraction of the share's guarantee.</param>
+    public static Shard[] CreateShards(
+        StoreOptions options, int count, SharedShardState shared, BudgetShare share, double fraction)
+    {
+        int shardsPerPool = Math.Max(count / share.Accounts.Count, 1);
+        var shards = new Shard[count];
+        for (int i = 0; i < count; i++)
+        {
+            PoolAccount account = share.Accounts[i % share.Accounts.Count];
+            PagePool pool = account.Pool;
+            int maxPages = Math.Min(pool.PageCount, MaxPooledShardGrowth * pool.PageCount / shardsPerPool);
+            var poolLimits = new PoolLimits(account, fraction / shardsPerPool, maxPages);
+            ShardLimits limits = GetLimits(options, count, i) with { Pool = poolLimits };
+            shards[i] = new Shard(in limits, pool.Region, pool.AcquireOwnerId(), shared);
+        }
+
+        return shards;
+    }
+
     /// <summary>Creates a store's shards and the page regions that they share.</summary>
     public static Shard[] CreateShards(StoreOptions options, int count, SharedShardState shared)
     {
         ShardLimits limits = GetLimits(options, count);
-        // MaxEntries may not divide evenly among the shards. Distribute the remainder by allowing this many shards one
-        // more entry.
-        long remainder = options.MaxEntries % count;
         int shardsPerRegion = (int)Math.Clamp(ShardLimits.MaxRegionBytes / limits.BudgetBytes, 1, count);
         var shards = new Shard[count];
         PageRegion? region = null;
@@ -45,7 +84,7 @@ internal static class ShardPlanner
         {
             int shardsInRegion = Math.Min(shardsPerRegion, count - i);
             if (i % shardsPerRegion == 0) region = new PageRegion(shardsInRegion * limits.PageCount, limits.PageBytes);
-            ShardLimits shardLimits = i < remainder ? limits with { MaxEntries = limits.MaxEntries + 1 } : limits;
+            ShardLimits shardLimits = GetLimits(options, count, i);
             shards[i] = new Shard(in shardLimits, region!, (short)(i % shardsPerRegion), shared);
         }
 
@@ -65,4 +104,12 @@ internal static class ShardPlanner
         BitOperations.Log2((uint)count),
         options.Eviction,
         ((long)options.WatermarkCount * sizeof(ulong) + count - 1) / count);
+
+    // Returns the limits of one shard. If MaxEntries does not divide evenly among the shards, each of the first shards
+    // may hold one more entry.
+    private static ShardLimits GetLimits(StoreOptions options, int count, int index)
+    {
+        ShardLimits limits = GetLimits(options, count);
+        return index < options.MaxEntries % count ? limits with { MaxEntries = limits.MaxEntries + 1 } : limits;
+    }
 }

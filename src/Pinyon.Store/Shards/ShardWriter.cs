@@ -11,7 +11,9 @@ namespace Pinyon.Store.Shards;
 /// <param name="registry">The shard's entries and the data structures that track them.</param>
 /// <param name="sequence">The sequence lock that signals changes to lock-free readers.</param>
 /// <param name="reclaimer">Frees space before each write.</param>
-internal sealed class ShardWriter(EntryRegistry registry, SequenceLock sequence, SpaceReclaimer reclaimer)
+/// <param name="quota">Gets pages from a shared budget, or null if the shard has a fixed budget.</param>
+internal sealed class ShardWriter(
+    EntryRegistry registry, SequenceLock sequence, SpaceReclaimer reclaimer, ShardQuota? quota)
 {
     // A write has four steps: it frees space, allocates memory blocks, fills them while readers cannot reach them, and
     // then makes the entry visible by adding it to this registry. If the new value needs the same block size as the old
@@ -24,11 +26,19 @@ internal sealed class ShardWriter(EntryRegistry registry, SequenceLock sequence,
 
     /// <summary>
     /// Returns whether an entry with the given key and value lengths would fit in the shard if the shard were empty.
+    /// Memory that the shard can only borrow does not count.
     /// </summary>
     public bool CanHold(int keyLength, int valueLength) =>
         EntryShape.Create(keyLength, valueLength, ShardLimits.AllSections, _memory.Classes)
             .PlanBlocks(_memory.Classes)
-            .FitsInEmptyShard((int)(_registry.CapacityBytes / _memory.Classes.PageBytes));
+            .FitsInEmptyShard(quota?.GuaranteedEntryPages ?? _registry.PageLimit);
+
+    /// <summary>
+    /// Gets the pages for a write from the shared budget, if the shard has too few and is entitled to more. Call this
+    /// method before looking up the key, because it may release the shard's lock and take it again.
+    /// </summary>
+    /// <param name="bytes">The length of the key and the value that will be written.</param>
+    public void RequestPages(long bytes) => quota?.RequestPages(bytes);
 
     /// <summary>Stores a value, replacing the key's current entry or tombstone if there is one.</summary>
     /// <param name="existing">The key's current entry or tombstone, or 0 if it has neither.</param>

@@ -25,8 +25,19 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
 
     private readonly SlabAllocator _allocator = registry.Allocator;
     private readonly uint[] _compactionBuffer = new uint[registry.Allocator.Classes.GetBlocksPerPage(0)];
-    private readonly int _totalPages = (int)(registry.CapacityBytes / registry.Allocator.Classes.PageBytes);
+    private readonly int _pageBytes = registry.Allocator.Classes.PageBytes;
     private int _policyPages;
+
+    /// <summary>
+    /// The memory that writes can use before the shard has to compact or evict, in bytes. Negative if the eviction
+    /// policy's tables have just outgrown the shard's page limit.
+    /// </summary>
+    public long UnusedBytes => Math.Min(
+        (long)(_allocator.AvailablePages + _policyPages) * _pageBytes - registry.PolicyGrowthBytes,
+        registry.CapacityBytes - registry.Bytes);
+
+    /// <summary>The number of pages by which the shard's page limit can be lowered right now.</summary>
+    public int UnusedPages => Math.Min((int)(UnusedBytes / _pageBytes), _allocator.AvailablePages);
 
     /// <summary>
     /// Compacts pages and evicts entries until a new entry's blocks and index position can be allocated.
@@ -50,8 +61,7 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
         {
             if (!TryReservePolicyPages() || GetPagesNeeded(in plan, key.Hash) > _allocator.AvailablePages)
             {
-                int mostFragmented = _allocator.FindMostFragmentedClass();
-                if (mostFragmented >= 0 && TryCompactPage(mostFragmented)) continue;
+                if (TryCompact()) continue;
                 if (TryEvict(now))
                 {
                     LowerCapacity(GetNetWeight(key, added, replaces).PolicyCharge);
@@ -71,12 +81,38 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
         }
     }
 
+    /// <summary>Compacts pages until <paramref name="pages"/> pages are unused, or no page can be freed.</summary>
+    public void CompactUntilUnused(int pages)
+    {
+        while (UnusedPages < pages && TryCompact()) continue;
+    }
+
+    /// <summary>
+    /// Compacts pages and evicts entries until <paramref name="pages"/> pages are unused, or nothing is left to evict.
+    /// </summary>
+    public void EvictUntilUnused(int pages, long now)
+    {
+        TrimPolicy();
+        while (UnusedPages < pages)
+        {
+            if (TryCompact() || TryEvict(now)) continue;
+            if (!registry.TryDropTombstone() && !TryShrinkIndex()) return;
+        }
+    }
+
+    /// <summary>Shrinks oversized tables of the eviction policy, and makes their memory available as pages.</summary>
+    public void TrimPolicy()
+    {
+        registry.Policy.TrimExcess();
+        _ = TryReservePolicyPages();
+    }
+
     /// <summary>
     /// Returns whether an entry with the given blocks could be stored if all unpinned entries were evicted.
     /// </summary>
     public bool CanFitAfterEviction(in BlockPlan plan, ulong hash) =>
         GetPagesNeeded(in plan, hash) <= _allocator.AvailablePages
-        || plan.FitsInEmptyShard(_totalPages - _policyPages - _allocator.PinnedPages);
+        || plan.FitsInEmptyShard(registry.PageLimit - _policyPages - _allocator.PinnedPages);
 
     /// <summary>
     /// Returns whether enough pages are available for an entry's blocks and index position without evicting or
@@ -105,8 +141,7 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
     private bool TryReservePolicyPages()
     {
         long grownBytes = Math.Max(0, registry.PolicyGrowthBytes);
-        int pageBytes = _allocator.Classes.PageBytes;
-        int requiredPages = (int)((grownBytes + pageBytes - 1) / pageBytes);
+        int requiredPages = (int)((grownBytes + _pageBytes - 1) / _pageBytes);
         if (requiredPages > _policyPages && !_allocator.TryReservePages(requiredPages - _policyPages)) return false;
         if (requiredPages < _policyPages) _allocator.UnreservePages(_policyPages - requiredPages);
         _policyPages = requiredPages;
@@ -141,12 +176,17 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
     private bool TryRaiseCapacity(int pagesNeeded)
     {
         long maxCapacity = registry.CapacityBytes;
-        int pageBytes = _allocator.Classes.PageBytes;
-        int spare = 1 + (int)(maxCapacity / pageBytes / CapacityStepDivisor);
+        int spare = 1 + registry.PageLimit / CapacityStepDivisor;
         if (registry.CountsEntries || registry.Policy.Capacity >= maxCapacity) return false;
         if (_allocator.AvailablePages - pagesNeeded <= spare) return false;
-        registry.Policy.Capacity = Math.Min(maxCapacity, registry.Policy.Capacity + pageBytes);
+        registry.Policy.Capacity = Math.Min(maxCapacity, registry.Policy.Capacity + _pageBytes);
         return true;
+    }
+
+    private bool TryCompact()
+    {
+        int mostFragmented = _allocator.FindMostFragmentedClass();
+        return mostFragmented >= 0 && TryCompactPage(mostFragmented);
     }
 
     private bool TryCompactPage(int sizeClass)

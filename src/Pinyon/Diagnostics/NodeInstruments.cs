@@ -36,6 +36,9 @@ internal sealed class NodeInstruments : IDisposable
 
     private void AddNodeInstruments()
     {
+        AddUpDownCounter("pinyon.memory.limit", "By",
+            "The memory budget that all groups of this node share, in bytes.",
+            node => node.BudgetBytes);
         AddCounter("pinyon.peer.calls", "{call}",
             "Calls from this node to other members. A batch for one owner counts as one call.",
             node => node.PeerCalls);
@@ -123,8 +126,8 @@ internal sealed class NodeInstruments : IDisposable
         AddGroupUpDownCounter("pinyon.memory.usage", "By",
             "Memory used by the group's store on this node, in bytes.",
             group => group.Store.Bytes);
-        AddGroupUpDownCounter("pinyon.memory.limit", "By",
-            "The group's memory limit on this node, in bytes.",
+        AddGroupUpDownCounter("pinyon.memory.guaranteed", "By",
+            "Memory that the group is guaranteed on this node, in bytes. The group can borrow more.",
             group => group.BudgetBytes);
     }
 

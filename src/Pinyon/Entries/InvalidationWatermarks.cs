@@ -39,11 +39,11 @@ internal sealed class InvalidationWatermarks
     private static readonly ulong ExpiredTag = MemberHash.Of(StrictUtf8.GetBytes(TagList.Expired));
     private static readonly ulong AnyTag = MemberHash.Of(StrictUtf8.GetBytes(TagList.Any));
 
-    private readonly int _maxTags;
     private readonly Lock _lock = new();
     private readonly SlotWatermarks _slots = new();
     private SlotSet _slotsRaisedDuringSweep = SlotSet.Empty;
     private readonly ConcurrentDictionary<ulong, ulong> _tags = new();
+    private int _maxTags;
     private ulong _group;
     private ulong _otherTags;
     private ulong _highest;
@@ -56,7 +56,7 @@ internal sealed class InvalidationWatermarks
     /// <param name="bytes">
     /// The memory budget for tag watermarks, in bytes. There is always space for at least one.
     /// </param>
-    public InvalidationWatermarks(long bytes) => _maxTags = (int)Math.Clamp(bytes / BytesPerTag, 1, int.MaxValue);
+    public InvalidationWatermarks(long bytes) => SetBudget(bytes);
 
     /// <summary>
     /// The highest version that any watermark invalidates. An entry with a higher version is certainly not invalidated.
@@ -95,6 +95,11 @@ internal sealed class InvalidationWatermarks
     /// watermarks of individual tags that were merged because their table was full.
     /// </summary>
     public ulong OtherTags => Volatile.Read(ref _otherTags);
+
+    /// <summary>
+    /// Sets the memory budget for tag watermarks, in bytes. Excess watermarks are merged when further tags are removed.
+    /// </summary>
+    public void SetBudget(long bytes) => _maxTags = (int)Math.Clamp(bytes / BytesPerTag, 1, int.MaxValue);
 
     /// <summary>
     /// Returns the tag watermarks as pairs of tag hash and version, including the expiration watermark.

@@ -25,22 +25,26 @@ internal sealed class NearCache : IDisposable
 
     private const int StripeCount = 1024;
 
-    /// <summary>One entry may use at most 1/16 of the near cache's memory.</summary>
+    /// <summary>One entry may use at most 1/16 of the near cache's guaranteed memory.</summary>
     private const int MaxEntrySizeDivisor = 16;
 
     private readonly int _maxEntryBytes;
     private readonly EntryStore _store;
-    private readonly Stripe[] _stripes = [.. Enumerable.Range(0, StripeCount).Select(_ => new Stripe())];
+    // Each stripe is created on first use, so that an unused near cache costs almost no memory.
+    private readonly Stripe?[] _stripes = new Stripe?[StripeCount];
     private long _invalidationSequence;
     private long _lastFullInvalidation;
     private long _invalidHits;
 
     /// <summary>Creates an empty near cache.</summary>
-    /// <param name="bytes">The memory budget for all near-cache entries, in bytes.</param>
-    public NearCache(long bytes)
+    /// <param name="share">The group's share of the node's memory.</param>
+    /// <param name="fraction">The fraction of the share that is guaranteed to the near cache.</param>
+    public NearCache(BudgetShare share, double fraction)
     {
+        long bytes = (long)(share.PlannedBytes * fraction);
         _maxEntryBytes = (int)Math.Min(bytes / MaxEntrySizeDivisor, StoreOptions.MaxValueBytesLimit);
-        _store = new EntryStore(new StoreOptions { BudgetBytes = bytes, MaxValueBytes = _maxEntryBytes });
+        var options = new StoreOptions { BudgetBytes = bytes, MaxValueBytes = _maxEntryBytes };
+        _store = new EntryStore(options, share, fraction);
     }
 
     /// <summary>
@@ -157,7 +161,8 @@ internal sealed class NearCache : IDisposable
 
     public void Dispose() => _store.Dispose();
 
-    private Stripe GetStripe(scoped EntryKey key) => _stripes[(int)key.Hash & (StripeCount - 1)];
+    private Stripe GetStripe(scoped EntryKey key) =>
+        LazyInitializer.EnsureInitialized(ref _stripes[(int)key.Hash & (StripeCount - 1)], static () => new Stripe());
 
     private sealed class Stripe
     {

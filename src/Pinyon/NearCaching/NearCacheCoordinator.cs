@@ -13,7 +13,9 @@ namespace Pinyon.NearCaching;
 /// </summary>
 internal sealed class NearCacheCoordinator : IAsyncDisposable
 {
-    /// <summary>The near cache gets 1/8 of the group's memory.</summary>
+    /// <summary>The fraction of the group's memory that is guaranteed to the near cache.</summary>
+    public const double CacheFraction = 1.0 / CacheMemoryDivisor;
+
     private const int CacheMemoryDivisor = 8;
 
     /// <summary>The table that tracks which members cache this node's keys gets 1/64 of the group's memory.</summary>
@@ -21,6 +23,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
 
     private readonly ViewPublisher _views;
     private readonly NodeContext _node;
+    private readonly BudgetShare _share;
     private readonly TrackingTable _table;
     private readonly HotKeyTracker _hotKeys;
     private readonly KeyChangeCounters _changeCounters;
@@ -28,8 +31,8 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
 
     /// <summary>Creates the group's near cache, tracking table and invalidator.</summary>
     /// <param name="group">The group's name.</param>
-    /// <param name="budget">
-    /// The group's total memory in bytes, from which the near cache and the tracking table take fixed shares.
+    /// <param name="share">
+    /// The group's share of the node's memory, which includes the near cache and the tracking table.
     /// </param>
     /// <param name="hotKeys">The set of this node's hot keys, which other members may cache.</param>
     /// <param name="watermarks">The group's invalidation watermarks.</param>
@@ -37,7 +40,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// <param name="node">The node's shared clocks and counters.</param>
     public NearCacheCoordinator(
         string group,
-        long budget,
+        BudgetShare share,
         HotKeyTracker hotKeys,
         InvalidationWatermarks watermarks,
         ViewPublisher views,
@@ -47,8 +50,9 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         _node = node;
         _hotKeys = hotKeys;
         _changeCounters = new KeyChangeCounters(watermarks);
-        _table = new TrackingTable(GetTableBudget(budget));
-        Cache = new NearCache(GetCacheBudget(budget));
+        _share = share;
+        _table = new TrackingTable(GetTableBudget(share.PlannedBytes));
+        Cache = new NearCache(share, CacheFraction);
         Invalidator = new NearCacheInvalidator(group, _table, _changeCounters, views, node);
     }
 
@@ -61,17 +65,15 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     public NearCacheStatistics Statistics =>
         Cache.Statistics with { Granted = _granted.Value, Invalidations = Invalidator.Invalidations.Value };
 
-    /// <summary>
-    /// Returns the bytes of a group's memory budget that remain for the entries that this node stores, after
-    /// subtracting the near cache and its <see cref="TrackingTable"/>.
-    /// </summary>
-    public static long GetEntryBudget(long budget) => budget - GetCacheBudget(budget) - GetTableBudget(budget);
+    /// <summary>Returns the bytes of a memory budget that are reserved for the <see cref="TrackingTable"/>.</summary>
+    public static long GetTableBudget(long budget) => budget / TableMemoryDivisor;
 
     /// <summary>
     /// Returns whether a group's memory budget is large enough for a near cache, whose share must be at least the
-    /// minimum size of an entry store.
+    /// minimum size of a store in <paramref name="memory"/>.
     /// </summary>
-    public static bool IsLargeEnough(long budget) => GetCacheBudget(budget) >= StoreOptions.MinBudgetBytes;
+    public static bool IsLargeEnough(long budget, SharedBudget memory) =>
+        budget / CacheMemoryDivisor >= memory.MinShareBytes;
 
     // The following methods cache entries that other members own: they read, request, store and invalidate them.
 
@@ -195,6 +197,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     public void Tick(long now, int maxWork)
     {
         Cache.Tick(now, maxWork);
+        _table.SetBudget(GetTableBudget(_share.GuaranteedBytes));
         _table.Sweep(now);
         _hotKeys.Tick(now);
     }
@@ -204,10 +207,6 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         using NearCache cache = Cache; // Dispose the near cache last, even if disposing the invalidator throws.
         await Invalidator.DisposeAsync();
     }
-
-    private static long GetCacheBudget(long budget) => budget / CacheMemoryDivisor;
-
-    private static long GetTableBudget(long budget) => budget / TableMemoryDivisor;
 
     private void AddToCache(in CacheKey key, in PeerResult result, in NearCacheRequest sent, HeldLease lease, long now)
     {

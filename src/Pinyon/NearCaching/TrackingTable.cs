@@ -44,7 +44,7 @@ internal sealed class TrackingTable
     private const int MinBalance = -256;
 
     private readonly Stripe[] _stripes;
-    private readonly int _maxRecordsPerStripe;
+    private int _maxRecordsPerStripe;
     private int _sweepCursor;
 
     /// <summary>Creates an empty tracking table.</summary>
@@ -56,11 +56,15 @@ internal sealed class TrackingTable
         long records = Math.Max(1, bytes / BytesPerRecord);
         int stripes = 1 << BitOperations.Log2((ulong)Math.Clamp(records / RecordsPerStripe, 1, MaxStripes));
         _stripes = [.. Enumerable.Range(0, stripes).Select(_ => new Stripe())];
-        _maxRecordsPerStripe = (int)Math.Min(int.MaxValue, Math.Max(1, records / stripes));
+        SetBudget(bytes);
     }
 
     /// <summary>The number of records in the table, including expired records that have not been swept yet.</summary>
     public int Count => _stripes.Sum(stripe => stripe.Count());
+
+    /// <summary>Sets the table's memory budget, in bytes. Excess records stay until they expire.</summary>
+    public void SetBudget(long bytes) =>
+        _maxRecordsPerStripe = (int)Math.Clamp(bytes / BytesPerRecord / _stripes.Length, 1, int.MaxValue);
 
     /// <summary>
     /// Decides whether a member may put a key in its near cache and, if so, registers the member as a lease holder.

@@ -15,15 +15,19 @@ internal static class GroupStoreFactory
 
     /// <summary>Creates the store for a group's entries.</summary>
     /// <param name="options">The group's options, which select the eviction policy and the entry limit.</param>
-    /// <param name="bytes">The memory budget in bytes. A smaller value is raised to the store's minimum.</param>
-    public static EntryStore Create(GroupOptions options, long bytes)
+    /// <param name="share">The group's share of the node's memory.</param>
+    /// <param name="fraction">The fraction of the share that is guaranteed to the store.</param>
+    /// <param name="bytes">
+    /// The memory for which the store is sized, in bytes. A smaller value is raised to the store's minimum.
+    /// </param>
+    public static EntryStore Create(GroupOptions options, BudgetShare share, double fraction, long bytes)
     {
         // Give the store as many tombstone watermarks as the memory budget allows, up to one per slot. When a tombstone
         // is evicted, its watermark rejects all older entries that other members send for the keys that share it. More
         // watermarks mean that fewer unrelated keys are affected.
         bytes = Math.Max(bytes, StoreOptions.MinBudgetBytes);
         var watermarkCount = (int)Math.Clamp(bytes / BytesPerWatermark, 1, KeySlot.Count);
-        return new EntryStore(new StoreOptions
+        var storeOptions = new StoreOptions
         {
             BudgetBytes = bytes,
             Eviction = options.Eviction,
@@ -32,7 +36,8 @@ internal static class GroupStoreFactory
             MidpointOldTime = options.MidpointOldTime,
             WatermarkCount = watermarkCount,
             WatermarkSelector = key => KeySlot.Of(key, options.UseHashTags) % watermarkCount,
-        });
+        };
+        return new EntryStore(storeOptions, share, fraction);
     }
 
     /// <summary>

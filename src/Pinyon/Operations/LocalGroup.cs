@@ -46,7 +46,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
 
     private readonly NodeContext _node;
     private readonly ViewPublisher _views;
-    private readonly long _budgetBytes;
+    private readonly BudgetShare _share;
     private readonly EntryStore _store;
     private readonly InvalidationWatermarks _watermarks;
     private readonly EntryReader _reader;
@@ -59,14 +59,14 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
 
     /// <summary>Creates the empty local store of a group and connects its components.</summary>
     /// <param name="options">The group's options.</param>
-    /// <param name="budgetBytes">The group's total memory budget, in bytes.</param>
+    /// <param name="memory">The node's memory budget, in which the group has a share until it is disposed.</param>
     /// <param name="replicaTimeout">The time that a write waits for replicas.</param>
     /// <param name="views">The source of the current cluster view.</param>
     /// <param name="migrations">The slot migrations from this node that are in progress.</param>
     /// <param name="node">The node's shared clocks, counters and logger.</param>
     public LocalGroup(
         GroupOptions options,
-        long budgetBytes,
+        SharedBudget memory,
         TimeSpan replicaTimeout,
         ViewPublisher views,
         ActiveMigrations migrations,
@@ -76,11 +76,12 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         UsesHashTags = options.UseHashTags;
         _node = node;
         _views = views;
-        _budgetBytes = budgetBytes;
-        bool hasNearCache = options.EnableNearCache && NearCacheCoordinator.IsLargeEnough(budgetBytes);
-        long entryBytes = (hasNearCache ? NearCacheCoordinator.GetEntryBudget(budgetBytes) : budgetBytes)
-            - budgetBytes / WatermarkMemoryDivisor;
-        _store = GroupStoreFactory.Create(options, entryBytes);
+        _share = memory.AddShare(options.CapacityShare);
+        long budgetBytes = _share.PlannedBytes;
+        bool hasNearCache = options.EnableNearCache && NearCacheCoordinator.IsLargeEnough(budgetBytes, memory);
+        double entryFraction = hasNearCache ? 1 - NearCacheCoordinator.CacheFraction : 1;
+        long entryBytes = (long)((budgetBytes - GetTableBytes(budgetBytes)) * entryFraction);
+        _store = GroupStoreFactory.Create(options, _share, entryFraction, entryBytes);
         _watermarks = new InvalidationWatermarks(budgetBytes / WatermarkMemoryDivisor);
         _reader = new EntryReader(_store, _watermarks, node.Time) { UsesHashTags = UsesHashTags };
         _oversizedSlots = new OversizedSlotDetector(options, _store, node);
@@ -105,7 +106,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         }
 
         NearCache = hasNearCache
-            ? new NearCacheCoordinator(options.Name, budgetBytes, _hotKeys, _watermarks, views, node)
+            ? new NearCacheCoordinator(options.Name, _share, _hotKeys, _watermarks, views, node)
             : null;
         LoadLeases = new LoadLeaseTable(_reader, options.LoadTimeout, MaxLoadLeaseBytes, views, node);
         Invalidator = new GroupInvalidator(Name, _watermarks, flights, NearCache, options.ReplicaCount, node)
@@ -182,7 +183,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         Store = _store.Statistics,
         NearCache = NearCache?.Statistics ?? default,
         Replicas = Replicas.Statistics,
-        BudgetBytes = _budgetBytes,
+        BudgetBytes = _share.GuaranteedBytes,
     };
 
     /// <summary>Gives the key of each item the slot that it has in this group.</summary>
@@ -194,6 +195,13 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             if (key.Slot != item.Key.Slot) item = item with { Key = key };
         }
     }
+
+    /// <summary>
+    /// Returns the part of a memory budget that is reserved for tag watermarks and the near-cache tracking table. These
+    /// tables are managed objects, so they neither borrow nor lend memory.
+    /// </summary>
+    public static long GetTableBytes(long budget) =>
+        budget / WatermarkMemoryDivisor + NearCacheCoordinator.GetTableBudget(budget);
 
     /// <inheritdoc cref="EntryStore.GetHotKeys"/>
     public IReadOnlyList<HotKey> GetHottestKeys(int count) => _store.GetHotKeys(count, _node.Time.Now);
@@ -307,6 +315,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         if (!_tickLock.TryEnter()) return; // Skip this tick if the previous tick is still running.
         try
         {
+            // The group's guarantee changes when the node adds or removes another group.
+            _watermarks.SetBudget(_share.GuaranteedBytes / WatermarkMemoryDivisor);
             _store.RemoveExpired(_node.Time.Now, maxWork);
             _sweeper.RetainWatermarks = _views.Current.CountLinks(LinkState.Down) > 0;
             _sweeper.Step(_watermarks.HasSlotWatermarks ? SlotSweepEntriesPerTick : SweepEntriesPerTick);
@@ -325,6 +335,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     {
         // Dispose the components in reverse order of creation. The using declarations dispose each one even if another
         // throws.
+        using BudgetShare share = _share;
         using EntryStore store = _store;
         await using NearCacheCoordinator? nearCache = NearCache;
         using GroupReplicator replicas = Replicas;

@@ -275,7 +275,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Cache entries",
-            Bound = "`--memory`, divided among the groups according to their `share`",
+            Bound = "`--memory` for all groups together; `share` sets each group's guaranteed part",
             Time = "The entry's time to live",
             WhenFull = "Other entries are evicted",
             Shown = ["groups.*.store.bytes", "groups.*.store.evicted"],
@@ -284,7 +284,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Near-cache entries",
-            Bound = "1/{NearCacheCoordinator.CacheMemoryDivisor} of the group's memory",
+            Bound = "1/{NearCacheCoordinator.CacheMemoryDivisor} of the group's memory, plus unused memory",
             Time = "{ExpirationPolicy.MaxNearCacheLifetime:ms}",
             WhenFull = "Other near-cache entries are evicted",
             Shown = ["groups.*.nearCache.bytes", "groups.*.nearCache.evicted"],

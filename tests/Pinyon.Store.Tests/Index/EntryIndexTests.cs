@@ -84,7 +84,7 @@ public sealed class EntryIndexTests
     }
 
     [Fact]
-    public void TryShrinkToNothing_EmptyIndex_GivesAllPagesBack()
+    public void Remove_AllEntries_GivesAllPagesBack()
     {
         EntryIndex index = NewIndex(0);
         List<(byte[] Key, uint Entry)> added = [.. Enumerable.Range(0, 100_000).Select(number => Add(index, number))];
@@ -94,10 +94,25 @@ public sealed class EntryIndexTests
             _entries.Free(entry);
         }
 
-        index.TryShrinkIfEmpty().ShouldBeTrue();
-
         _entries.Pages.PagesInUse.ShouldBe(1);
         index.TryShrinkIfEmpty().ShouldBeFalse();
+        ShouldBeSound(index);
+    }
+
+    [Fact]
+    public void CopyGroup_GroupsAreMergedDuringTheScan_ReturnsEachRemainingEntryOnce()
+    {
+        EntryIndex index = NewIndex(0);
+        (byte[] Key, uint Entry)[] added = [.. Enumerable.Range(0, 5000).Select(number => Add(index, number))];
+        uint[] group = new uint[BucketGroup.MaxEntries];
+        List<uint> seen = [];
+        ulong position = 0;
+        while (position < ulong.MaxValue / 3) seen.AddRange(group.AsSpan(0, index.CopyGroup(ref position, group)));
+
+        foreach ((byte[] key, uint entry) in added[20..]) index.Remove(entry, new EntryKey(key).Hash);
+        while (position != 0) seen.AddRange(group.AsSpan(0, index.CopyGroup(ref position, group)));
+
+        foreach ((_, uint remaining) in added[..20]) seen.Count(entry => entry == remaining).ShouldBe(1);
         ShouldBeSound(index);
     }
 

@@ -11,7 +11,7 @@ public sealed class NearCacheTests : IDisposable
 {
     private const ulong Ring = 1;
 
-    private readonly NearCache _nearCache = new(bytes: 128 << 10);
+    private readonly NearCache _nearCache = new(new SharedBudget(128 << 10, 0, [1]).AddShare(1), fraction: 1);
     private readonly HeldLeaseTracker _leases = new(new ReadLeaseCounters());
 
     public void Dispose() => _nearCache.Dispose();

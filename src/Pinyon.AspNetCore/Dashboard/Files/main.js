@@ -51,8 +51,8 @@ function showMemory({ groups }) {
     showFacts("memory",
         { used: bytes(total("bytes")), limit: bytes(total("budget")), entries: rate(total("entries")) });
     show("groups", ...groups.map(group => element("li", "",
-        element("p", "title", named(group.name), " ", `${bytes(group.bytes)} of ${bytes(group.budget)}`),
-        bar(group.bytes / group.budget),
+        element("p", "title", named(group.name), " ", `${bytes(group.bytes)}, ${bytes(group.budget)} guaranteed`),
+        bar(group.bytes / total("budget")),
         element("p", "note",
             `${whole(group.entries)} ${group.entries === 1 ? "entry" : "entries"}, ${whole(group.evicted)} evicted`))));
 }

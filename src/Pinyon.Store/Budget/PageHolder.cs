@@ -1,0 +1,32 @@
+namespace Pinyon.Store.Budget;
+
+/// <summary>
+/// A party that holds pages of a <see cref="PagePool"/> and competes for them with its peers: an account with other
+/// accounts, or a shard with the other shards of its account. Only the pool changes these properties, under its lock.
+/// </summary>
+internal abstract class PageHolder
+{
+    /// <summary>The holder's fraction of the pages for which it competes, above 0 and at most 1.</summary>
+    public double Weight { get; set; }
+
+    /// <summary>The number of pages that the holder currently has, whether or not it uses them.</summary>
+    public int Pages { get; set; }
+
+    /// <summary>The number of pages that the holder can always get, and for which its peers never evict it.</summary>
+    public int GuaranteedPages { get; set; }
+
+    /// <summary>The holder's pages in relation to its weight. The peer with the highest load gives up pages.</summary>
+    public double Load => Pages / Weight;
+
+    /// <summary>
+    /// Returns the number of pages that this holder may take from <paramref name="peer"/>: enough to reach its own
+    /// guarantee or the same <see cref="Load"/>, but only pages that the peer has borrowed. May be negative.
+    /// </summary>
+    public int GetClaimOn(PageHolder peer)
+    {
+        int borrowed = peer.Pages - peer.GuaranteedPages;
+        int toGuarantee = GuaranteedPages - Pages;
+        int toEqualLoad = (int)((peer.Pages * Weight - Pages * peer.Weight) / (Weight + peer.Weight));
+        return Math.Min(borrowed, Math.Max(toGuarantee, toEqualLoad));
+    }
+}

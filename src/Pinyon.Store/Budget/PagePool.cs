@@ -1,0 +1,224 @@
+using System.Runtime.CompilerServices;
+using Pinyon.Store.Pages;
+
+namespace Pinyon.Store.Budget;
+
+/// <summary>Divides the pages of one <see cref="PageRegion"/> among the shards of several stores, by demand.</summary>
+internal sealed class PagePool
+{
+    // Each shard (a member) has a page limit, and the limits together never exceed the pool. A shard that is about to
+    // reach its limit asks for more pages before it writes. The pool uses the first source that has any:
+    //
+    //   1. free pages, which no shard holds;
+    //   2. pages that other shards hold but do not use;
+    //   3. pages that another account has borrowed: one of that account's shards evicts entries;
+    //   4. pages that another shard of the same account has borrowed: that shard evicts entries.
+    //
+    // Sources 3 and 4 implement weighted max-min fairness (see PageHolder.GetClaimOn). Pages move only toward the
+    // holder with fewer pages per weight, so they stop moving when all holders are full. The shard that asks does the
+    // evicting itself, so an idle borrower returns pages as promptly as a busy one.
+    //
+    // All shards rent from one region, so a page that moves is reused at the same address. The resident memory
+    // therefore stays within the pool's size even with huge pages, and on systems where pages cannot be decommitted.
+    //
+    // The pool's lock is always taken before a shard's lock. A shard releases its own lock while it asks for pages.
+
+    // The region has this many more pages than the pool, because a new shard rents the first page of its index before
+    // it joins the pool.
+    private const int JoiningPages = 64;
+
+    private readonly Lock _lock = new();
+    private readonly List<PoolMember> _members = [];
+    private readonly List<PoolMember> _leavingMembers = [];
+    private readonly HashSet<short> _ownerIds = [];
+    private PoolAccount[] _accounts = [];
+    private int _freePages;
+    private long _lastTickTime;
+
+    /// <summary>Reserves the address space for a pool.</summary>
+    /// <param name="bytes">The memory for the pages and their bookkeeping, in bytes.</param>
+    /// <param name="pageBytes">The size of a page, in bytes.</param>
+    public PagePool(long bytes, int pageBytes)
+    {
+        PageCount = (int)(bytes / (pageBytes + Unsafe.SizeOf<PageState>()));
+        Region = new PageRegion(PageCount + JoiningPages, pageBytes);
+        _freePages = PageCount;
+    }
+
+    public int PageCount { get; }
+
+    public PageRegion Region { get; }
+
+    /// <summary>Replaces the accounts that compete for the pool's pages, and recomputes all guarantees.</summary>
+    /// <param name="accounts">The accounts.</param>
+    /// <param name="fractions">Each account's fraction of the pool.</param>
+    public void SetAccounts(PoolAccount[] accounts, double[] fractions)
+    {
+        lock (_lock)
+        {
+            _accounts = accounts;
+            for (int i = 0; i < accounts.Length; i++)
+            {
+                accounts[i].Weight = fractions[i];
+                accounts[i].GuaranteedPages = (int)(PageCount * fractions[i]);
+                accounts[i].Members.ForEach(UpdateGuarantee);
+            }
+        }
+    }
+
+    /// <summary>Returns an unused ID, above 0, with which a new shard marks its pages in the region.</summary>
+    public short AcquireOwnerId()
+    {
+        lock (_lock)
+        {
+            short id = 1;
+            while (!_ownerIds.Add(id)) id++;
+            return id;
+        }
+    }
+
+    /// <summary>Adds a shard that already uses <paramref name="pages"/> pages, and frees as many elsewhere.</summary>
+    public void Join(PoolMember member, int pages)
+    {
+        lock (_lock)
+        {
+            _members.Add(member);
+            member.Account.Members.Add(member);
+            UpdateGuarantee(member);
+            Charge(member, pages);
+            while (_freePages < 0 && TryFreePages(member, -_freePages)) continue;
+        }
+    }
+
+    /// <summary>
+    /// Removes a closed shard. Its pages become free now, or at the first tick after its last pin is released.
+    /// </summary>
+    public void Leave(PoolMember member)
+    {
+        lock (_lock)
+        {
+            member.HasLeft = true;
+            member.Account.Members.Remove(member);
+            _members.Remove(member);
+            if (!TryFreeAllPages(member)) _leavingMembers.Add(member);
+        }
+    }
+
+    /// <summary>
+    /// Raises a shard's page limit by at most <paramref name="pages"/>. The caller must not hold any shard's lock.
+    /// </summary>
+    /// <returns>False if the shard got no page, and must evict its own entries.</returns>
+    public bool TryGrow(PoolMember member, int pages)
+    {
+        lock (_lock)
+        {
+            int wanted = member.HasLeft ? 0 : Math.Min(pages, member.MaxPages - member.Pages);
+            while (wanted > 0 && _freePages <= 0 && TryFreePages(member, wanted)) continue;
+            int granted = Math.Min(wanted, _freePages);
+            member.IsDenied = granted <= 0;
+            if (granted <= 0) return false;
+
+            Charge(member, granted);
+            int withFreePages = member.Pages + (int)(_freePages * member.Weight);
+            member.AddPages(granted, Math.Min(Math.Max(withFreePages, member.GuaranteedPages), member.MaxPages));
+            return true;
+        }
+    }
+
+    /// <inheritdoc cref="SharedBudget.Tick"/>
+    public void Tick(long now)
+    {
+        lock (_lock)
+        {
+            _lastTickTime = now;
+            if (_leavingMembers.Count > 0) _leavingMembers.RemoveAll(TryFreeAllPages);
+            foreach (PoolMember member in _members)
+            {
+                member.Tick();
+                member.IsDenied = false;
+            }
+        }
+    }
+
+    /// <summary>Adds a message to <paramref name="errors"/> for each inconsistency. Intended for tests.</summary>
+    public void CheckConsistency(ICollection<string> errors)
+    {
+        lock (_lock)
+        {
+            int held = _members.Concat(_leavingMembers).Sum(member => member.Pages);
+            if (held + _freePages != PageCount) errors.Add($"{held} held and {_freePages} free of {PageCount} pages");
+            if (held > PageCount) errors.Add($"the shards hold {held} pages, but the pool has {PageCount}");
+            if (Region.TouchedPages > PageCount) errors.Add($"{Region.TouchedPages} pages were used, of {PageCount}");
+        }
+    }
+
+    private static void UpdateGuarantee(PoolMember member)
+    {
+        member.GuaranteedPages = Math.Max((int)(member.Account.GuaranteedPages * member.Weight), member.MinPages);
+        member.IsDenied = false;
+    }
+
+    // Moves pages from the free pages to a member, or back if the number is negative.
+    private void Charge(PoolMember member, int pages)
+    {
+        member.Pages += pages;
+        member.Account.Pages += pages;
+        _freePages -= pages;
+    }
+
+    // Frees between 1 and the given number of pages for the requester. Returns false if it has no claim on any page.
+    private bool TryFreePages(PoolMember requester, int pages)
+    {
+        foreach (PoolMember member in _members)
+        {
+            if (member != requester && TryTakeBack(member, member.ReleaseUnusedPages(pages))) return true;
+        }
+
+        foreach (PoolAccount account in _accounts.OrderByDescending(static account => account.Load))
+        {
+            if (account == requester.Account) continue;
+            if (TryEvictFrom(account, Math.Min(pages, requester.Account.GetClaimOn(account)))) return true;
+        }
+
+        foreach (PoolMember sibling in requester.Account.Members.OrderByDescending(static member => member.Load))
+        {
+            if (sibling != requester && TryEvictFrom(sibling, Math.Min(pages, requester.GetClaimOn(sibling))))
+            {
+                return true;
+            }
+        }
+
+        return false;
+    }
+
+    private bool TryEvictFrom(PoolAccount account, int pages)
+    {
+        if (pages <= 0) return false;
+        foreach (PoolMember member in account.Members.OrderByDescending(static member => member.Load))
+        {
+            if (TryEvictFrom(member, Math.Min(pages, member.Pages - member.GuaranteedPages))) return true;
+        }
+
+        return false;
+    }
+
+    private bool TryEvictFrom(PoolMember member, int pages) =>
+        pages > 0 && TryTakeBack(member, member.EvictPages(pages, _lastTickTime));
+
+    private bool TryTakeBack(PoolMember member, int releasedPages)
+    {
+        if (releasedPages == 0) return false;
+        Charge(member, -releasedPages);
+        member.IsDenied = false;
+        return true;
+    }
+
+    private bool TryFreeAllPages(PoolMember member)
+    {
+        if (!member.TryReleaseAllPages()) return false;
+        Charge(member, -member.Pages);
+        _ownerIds.Remove(member.OwnerId);
+        foreach (PoolMember other in _members) other.IsDenied = false;
+        return true;
+    }
+}

@@ -1,0 +1,186 @@
+using Pinyon.Store.Budget;
+
+namespace Pinyon.Store.Shards;
+
+/// <summary>
+/// Adjusts the page limit of a shard whose store uses a <see cref="SharedBudget"/>: asks the <see cref="PagePool"/> for
+/// pages before a write, and frees pages when the pool takes them back.
+/// </summary>
+internal sealed class ShardQuota : PoolMember
+{
+    // The pages that a shard needs for entries, so that it can store any value below 16 KiB.
+    private const int MinEntryPages = 8;
+
+    // The pages that one write can need in addition to its value: for partly filled blocks and for splitting a bucket
+    // group of the index.
+    private const int WritePages = 6;
+
+    // Doubling the directory of the index needs less than 1/128 of the shard's pages. The headers of a large value's
+    // segments need less than 1/128 of the value.
+    private const int MarginDivisor = 128;
+
+    // A shard asks for 1/64 more pages than it has, so that it rarely takes the pool's lock. The step is limited,
+    // because the write that asks may have to evict that many bytes from another shard.
+    private const int StepDivisor = 64;
+    private const int MaxStepBytes = 256 << 10;
+
+    private readonly Lock _shardLock;
+    private readonly EntryRegistry _registry;
+    private readonly SpaceReclaimer _reclaimer;
+    private readonly int _pageBytes;
+    private readonly int _overheadPages;
+    // Whether a write has been short of pages since the last tick. Such a shard does not offer its unused pages.
+    private bool _wasShort;
+    private volatile bool _offersPages;
+
+    /// <summary>Creates the quota of a new shard. <see cref="Join"/> must be called before the first write.</summary>
+    /// <param name="limits">The shard's limits, whose <see cref="ShardLimits.Pool"/> must be set.</param>
+    /// <param name="ownerId">The ID that marks the shard's pages in the pool's region.</param>
+    /// <param name="shardLock">The shard's lock.</param>
+    /// <param name="registry">The shard's entries and the data structures that track them.</param>
+    /// <param name="reclaimer">Frees pages by compacting and evicting.</param>
+    public ShardQuota(
+        in ShardLimits limits, short ownerId, Lock shardLock, EntryRegistry registry, SpaceReclaimer reclaimer)
+        : base(limits.Pool!.Account, ownerId)
+    {
+        _shardLock = shardLock;
+        _registry = registry;
+        _reclaimer = reclaimer;
+        _pageBytes = limits.PageBytes;
+        _overheadPages = ToPages(registry.OverheadBytes);
+        Weight = limits.Pool.Weight;
+        MinPages = _overheadPages + MinEntryPages;
+        MaxPages = Math.Max(limits.Pool.MaxPages, MinPages);
+    }
+
+    /// <summary>The number of pages for entries that the shard can always get. It limits the size of a value.</summary>
+    public int GuaranteedEntryPages => GuaranteedPages - _overheadPages;
+
+    // The number of pages that the shard tries to keep unused, so that no write has to evict while the pool has pages.
+    private int HeadroomPages => WritePages + _registry.PageLimit / MarginDivisor;
+
+    /// <summary>Adds the shard to its pool. The caller must not hold any shard's lock.</summary>
+    public void Join() => Account.Pool.Join(this, _overheadPages + _registry.PageLimit);
+
+    /// <summary>Removes the closed shard from its pool. The caller must not hold any shard's lock.</summary>
+    public void Leave() => Account.Pool.Leave(this);
+
+    /// <inheritdoc cref="ShardWriter.RequestPages"/>
+    public void RequestPages(long bytes)
+    {
+        if (GetMissingBytes(bytes) <= 0) return;
+        _wasShort = true;
+        if (!IsDenied) Grow(bytes);
+    }
+
+    public override void AddPages(int pages, int expectedPages)
+    {
+        lock (_shardLock)
+        {
+            _registry.ChangePageLimit(pages);
+            if (_registry.IsClosed || _registry.CountsEntries) return;
+
+            // Let the eviction policy plan for the size that the shard can reach. With the current page limit as its
+            // capacity, the policy would do the work of a full cache although no eviction is near.
+            _registry.Policy.Capacity = (long)(expectedPages - _overheadPages) * _pageBytes;
+        }
+    }
+
+    public override int ReleaseUnusedPages(int pages)
+    {
+        if (!_offersPages) return 0;
+        lock (_shardLock)
+        {
+            if (_registry.IsClosed || _wasShort) return 0;
+            int headroom = HeadroomPages;
+            _reclaimer.CompactUntilUnused(pages + headroom);
+            int released = Release(Math.Min(pages, _reclaimer.UnusedPages - headroom));
+            _offersPages = released == pages;
+            return released;
+        }
+    }
+
+    public override int EvictPages(int pages, long now)
+    {
+        lock (_shardLock)
+        {
+            pages = Math.Min(pages, _registry.PageLimit - _registry.Allocator.PinnedPages);
+            if (_registry.IsClosed || pages <= 0) return 0;
+            LimitPolicyCapacity(_registry.PageLimit - pages);
+            _reclaimer.EvictUntilUnused(pages, now);
+            return Release(Math.Min(pages, _reclaimer.UnusedPages));
+        }
+    }
+
+    public override bool TryReleaseAllPages()
+    {
+        lock (_shardLock)
+        {
+            if (!_registry.Held.IsEmpty) return false;
+            Account.Pool.Region.ReturnAll(OwnerId);
+            _registry.Index.DirectoryMemory.DecommitAll();
+            return true;
+        }
+    }
+
+    public override void Tick()
+    {
+        lock (_shardLock)
+        {
+            bool mayOffer = !_wasShort && !_registry.IsClosed;
+            _wasShort = false;
+            if (mayOffer) _reclaimer.TrimPolicy();
+            _offersPages = mayOffer && HasUnusedPages();
+        }
+    }
+
+    private bool HasUnusedPages() =>
+        _reclaimer.UnusedPages > HeadroomPages || _registry.Allocator.FindMostFragmentedClass() >= 0;
+
+    private long GetMissingBytes(long bytes) =>
+        bytes + bytes / MarginDivisor + (long)HeadroomPages * _pageBytes - _reclaimer.UnusedBytes;
+
+    private int ToPages(long bytes) => (int)((bytes + _pageBytes - 1) / _pageBytes);
+
+    private void Grow(long bytes)
+    {
+        // Repeat the request, because the pool may grant fewer pages than requested, and other writes can use the pages
+        // while the shard's lock is released.
+        for (long missing = GetMissingBytes(bytes); missing > 0; missing = GetMissingBytes(bytes))
+        {
+            int step = Math.Min(_registry.PageLimit / StepDivisor, MaxStepBytes / _pageBytes);
+            bool isGranted = TryGrowUnlocked(ToPages(missing) + step);
+            _registry.ThrowIfClosed();
+            if (isGranted) continue;
+            LimitPolicyCapacity(_registry.PageLimit);
+            return;
+        }
+    }
+
+    private bool TryGrowUnlocked(int pages)
+    {
+        _shardLock.Exit();
+        try
+        {
+            return Account.Pool.TryGrow(this, pages);
+        }
+        finally
+        {
+            _shardLock.Enter();
+            _wasShort = true;
+        }
+    }
+
+    private int Release(int pages)
+    {
+        if (pages <= 0) return 0;
+        _registry.ChangePageLimit(-pages);
+        return pages;
+    }
+
+    private void LimitPolicyCapacity(int pages)
+    {
+        if (_registry.CountsEntries) return;
+        _registry.Policy.Capacity = Math.Min(_registry.Policy.Capacity, (long)pages * _pageBytes);
+    }
+}

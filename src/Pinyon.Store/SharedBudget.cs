@@ -1,0 +1,136 @@
+using System.Numerics;
+using Pinyon.Store.Budget;
+
+namespace Pinyon.Store;
+
+/// <summary>
+/// A memory budget that several instances of <see cref="EntryStore"/> use together. Each <see cref="BudgetShare"/> is
+/// guaranteed a part of the budget, and can borrow the memory that other shares do not use.
+/// </summary>
+/// <remarks>
+/// All members are thread-safe. All stores in the budget must use the same clock. <see cref="PagePool"/> explains how
+/// memory moves between stores.
+/// </remarks>
+internal sealed class SharedBudget
+{
+    /// <summary>The number of pages that every share is guaranteed, however low its weight is.</summary>
+    private const int MinSharePages = 16;
+
+    // The page size is chosen so that the largest share has about half this many pages or more. That is enough for its
+    // store to use closely spaced size classes, after a part of the share has gone to other uses.
+    private const int LargestSharePages = 2400;
+
+    // The page size is lowered until the smallest share has this many pages, because each size class that a store uses
+    // leaves one page partly empty.
+    private const int SmallestSharePages = 128;
+
+    private readonly Lock _lock = new();
+    private readonly List<BudgetShare> _shares = [];
+    private readonly PagePool[] _pools;
+    private readonly double _plannedWeight;
+
+    /// <summary>Creates a budget without shares. Reserves address space, but no physical memory.</summary>
+    /// <param name="bytes">The size of the budget, in bytes.</param>
+    /// <param name="reservedBytes">
+    /// The part of <paramref name="bytes"/> that the stores may not use, because the caller uses it for other data.
+    /// </param>
+    /// <param name="plannedWeights">
+    /// The weights of the shares that the caller will add first, at least one. They determine the page size.
+    /// </param>
+    public SharedBudget(long bytes, long reservedBytes, IReadOnlyCollection<double> plannedWeights)
+    {
+        Bytes = bytes;
+        _plannedWeight = plannedWeights.Sum();
+        long largest = GetPlannedBytes(plannedWeights.Max());
+        long smallest = GetPlannedBytes(plannedWeights.Min());
+        long preferredPageBytes = (long)BitOperations.RoundUpToPowerOf2((ulong)(largest / LargestSharePages));
+        long maxPageBytes = 1L << BitOperations.Log2((ulong)(smallest / SmallestSharePages));
+        PageBytes = (int)Math.Clamp(
+            Math.Min(preferredPageBytes, maxPageBytes), ShardLimits.MinPageBytes, ShardLimits.MaxPageBytes);
+
+        long storeBytes = bytes - reservedBytes;
+        int poolCount = 1;
+        while (storeBytes / poolCount > ShardLimits.MaxRegionBytes) poolCount *= 2;
+        _pools = [.. Enumerable.Range(0, poolCount).Select(_ => new PagePool(storeBytes / poolCount, PageBytes))];
+    }
+
+    /// <summary>The size of the budget, in bytes.</summary>
+    public long Bytes { get; }
+
+    /// <summary>The unit in which memory moves between stores, in bytes.</summary>
+    public int PageBytes { get; }
+
+    /// <summary>The memory that every share is guaranteed, however low its weight is, in bytes.</summary>
+    public long MinShareBytes => (long)MinSharePages * PageBytes * _pools.Length;
+
+    /// <summary>
+    /// Adds a share, which lowers the guarantees of all other shares. No memory moves until a store in the new share
+    /// needs it.
+    /// </summary>
+    /// <param name="weight">The size of the share relative to the other shares: a positive, finite number.</param>
+    /// <returns>The share. Dispose it after its stores.</returns>
+    public BudgetShare AddShare(double weight)
+    {
+        var share = new BudgetShare(this, weight, Array.ConvertAll(_pools, pool => new PoolAccount(pool)));
+        lock (_lock)
+        {
+            _shares.Add(share);
+            UpdateGuaranteesLocked();
+            share.PlannedBytes = Math.Max(Math.Min(share.GuaranteedBytes, GetPlannedBytes(weight)), MinShareBytes);
+        }
+
+        return share;
+    }
+
+    /// <summary>
+    /// Finds the memory that stores no longer use, so that other stores can borrow it. Call this method a few times per
+    /// second. The budget and the guarantees hold without it.
+    /// </summary>
+    /// <param name="now">The current time on the stores' clock, in milliseconds.</param>
+    public void Tick(long now)
+    {
+        foreach (PagePool pool in _pools) pool.Tick(now);
+    }
+
+    /// <summary>Verifies that the stores hold no more pages than the budget has. Intended for tests.</summary>
+    /// <returns>One message for each inconsistency.</returns>
+    internal IReadOnlyList<string> CheckConsistency()
+    {
+        List<string> errors = [];
+        foreach (PagePool pool in _pools) pool.CheckConsistency(errors);
+        return errors;
+    }
+
+    internal void RemoveShare(BudgetShare share)
+    {
+        lock (_lock)
+        {
+            if (_shares.Remove(share)) UpdateGuaranteesLocked();
+        }
+    }
+
+    private long GetPlannedBytes(double weight) => (long)(Bytes * Math.Min(weight / _plannedWeight, 1));
+
+    private void UpdateGuaranteesLocked()
+    {
+        double[] fractions = GetFractionsLocked();
+        for (int i = 0; i < fractions.Length; i++) _shares[i].GuaranteedBytes = (long)Math.Round(Bytes * fractions[i]);
+        for (int pool = 0; pool < _pools.Length; pool++)
+        {
+            _pools[pool].SetAccounts([.. _shares.Select(share => share.Accounts[pool])], fractions);
+        }
+    }
+
+    // Returns each share's fraction of the budget. The fractions add up to 1.
+    private double[] GetFractionsLocked()
+    {
+        if (_shares.Count == 0) return [];
+
+        // Divide the weights by the highest weight before adding them up, so that the sum cannot overflow.
+        double highest = _shares.Max(share => share.Weight);
+        double[] weights = [.. _shares.Select(share => share.Weight / highest)];
+        double minWeight = weights.Sum() * MinShareBytes / Bytes;
+        double total = weights.Sum(weight => Math.Max(weight, minWeight));
+        return Array.ConvertAll(weights, weight => Math.Max(weight, minWeight) / total);
+    }
+}

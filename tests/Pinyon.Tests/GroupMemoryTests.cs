@@ -1,0 +1,68 @@
+using Microsoft.Extensions.Time.Testing;
+
+namespace Pinyon.Tests;
+
+public sealed class GroupMemoryTests
+{
+    private const long Budget = 64 << 20;
+
+    private readonly FakeTimeProvider _time = new();
+
+    [Theory]
+    [InlineData(2)]
+    [InlineData(16)]
+    public async Task OneBusyGroup_OtherGroupsAreUnused_ReachesNinetyPercentOfTheBudget(int groups)
+    {
+        await using PinyonNode node = CreateNode(groups);
+
+        await WriteAsync(node.GetGroup("g1"), Budget);
+
+        node.GetGroup("g1").Statistics.UsedBytes.ShouldBeInRange(Budget * 90 / 100, Budget);
+        node.GetGroup("g1").Statistics.BudgetBytes.ShouldBe(Budget / groups);
+        node.GetGroup("g0").Statistics.UsedBytes.ShouldBe(0);
+        node.Statistics.BudgetBytes.ShouldBe(Budget);
+    }
+
+    [Fact]
+    public async Task Group_ItsShareIsLentToAnIdleGroup_GetsItBackWithoutATick()
+    {
+        await using PinyonNode node = CreateNode(2);
+        CacheGroup borrower = node.GetGroup("g0");
+        CacheGroup owner = node.GetGroup("g1");
+        await WriteAsync(borrower, Budget);
+
+        await WriteAsync(owner, Budget * 42 / 100);
+
+        owner.Statistics.Evictions.ShouldBe(0);
+        (owner.Statistics.UsedBytes + borrower.Statistics.UsedBytes).ShouldBeInRange(Budget * 90 / 100, Budget);
+    }
+
+    [Fact]
+    public async Task Group_ItsEntriesHaveExpired_LendsItsShareAgain()
+    {
+        await using PinyonNode node = CreateNode(2);
+        await WriteAsync(node.GetGroup("g0"), Budget, TimeSpan.FromSeconds(1));
+
+        _time.Advance(TimeSpan.FromSeconds(5));
+        await WriteAsync(node.GetGroup("g1"), Budget);
+
+        node.GetGroup("g1").Statistics.UsedBytes.ShouldBeGreaterThan(Budget * 90 / 100);
+    }
+
+    private static async Task WriteAsync(CacheGroup group, long bytes, TimeSpan? timeToLive = null)
+    {
+        var value = new CacheValue(new byte[10_000]) { TimeToLive = timeToLive };
+        for (int i = 0; i < bytes / 10_000; i++)
+        {
+            await group.SetAsync($"key-{i}", value, TestContext.Current.CancellationToken);
+        }
+    }
+
+    private PinyonNode CreateNode(int groups) => new(new PinyonNodeOptions
+    {
+        Name = "alone",
+        MemoryBytes = Budget,
+        TimeProvider = _time,
+        Groups = [.. Enumerable.Range(0, groups).Select(number => new GroupOptions { Name = $"g{number}" })],
+    });
+}
