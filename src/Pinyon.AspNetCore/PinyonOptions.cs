@@ -1,9 +1,9 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Discovery;
-using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
 using Pinyon.Peering;
+using Pinyon.Peering.Connections;
 
 namespace Pinyon;
 
@@ -59,9 +59,10 @@ public sealed class PinyonOptions
     public bool? JoinLocal { get; set; }
 
     /// <summary>
-    /// The cluster name for gossip and etcd. Nodes ignore members with another name. The default is <c>pinyon</c>.
+    /// The name of the cluster, 1 to 255 characters. With every membership provider, a node exchanges no data with a
+    /// node that has another cluster name. The default is <c>pinyon</c>.
     /// </summary>
-    public string ClusterName { get; set; } = new GossipOptions { Self = null! }.ClusterName;
+    public string ClusterName { get; set; } = HelloMessage.DefaultClusterName;
 
     /// <summary>
     /// The address at which other members reach this node. The default, null, means this node's entry in
@@ -89,7 +90,7 @@ public sealed class PinyonOptions
 
     /// <summary>
     /// A custom membership provider. The default, null, uses the <see cref="IMembershipProvider"/> service if one is
-    /// registered and <see cref="Members"/> is empty.
+    /// registered.
     /// </summary>
     public IMembershipProvider? Membership { get; set; }
 
@@ -198,6 +199,12 @@ public sealed class PinyonOptions
     /// <summary>The etcd settings, or null if the application has not called <c>UseEtcd</c>.</summary>
     internal IServiceDiscoveryOptions? Etcd { get; set; }
 
+    /// <summary>Whether the application has registered an <see cref="IMembershipProvider"/> service.</summary>
+    internal bool HasMembershipService { get; set; }
+
+    /// <summary>Whether the application supplies the membership provider, as an option or as a service.</summary>
+    internal bool HasCustomMembership => Membership is not null || HasMembershipService;
+
     /// <summary>Returns the IP addresses of this machine.</summary>
     internal Func<IEnumerable<IPAddress>> MachineAddresses { get; set; } = static () => [];
 
@@ -214,7 +221,7 @@ public sealed class PinyonOptions
 
     /// <summary>Whether members are discovered by gossip, DNS or etcd, instead of a list or custom provider.</summary>
     internal bool UsesDiscovery =>
-        Members.Count == 0 && Membership is null && (DiscoveryAddresses.Length > 0 || PeerEndpoint is { Port: > 0 });
+        Members.Count == 0 && !HasCustomMembership && (DiscoveryAddresses.Length > 0 || PeerEndpoint is { Port: > 0 });
 
     /// <summary>This node's entry in <see cref="Members"/>, or null if it is not listed.</summary>
     internal Member? OwnEntry => Members.FirstOrDefault(member => member?.Name == Name);

@@ -112,6 +112,8 @@ public static class PinyonServiceCollectionExtensions
         services.AddKeyedSingleton(key, static (provider, name) => NodeFactory.CreateNode(provider, (string?)name));
         services.AddKeyedSingleton(key, static (provider, name) => NodeFactory.CreatePeerPort(provider, (string?)name));
         services.AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<NodeHostedService>(key));
+        builder.Options.Configure<IServiceProviderIsKeyedService>((options, known) =>
+            options.HasMembershipService = known.IsKeyedService(typeof(IMembershipProvider), key));
         return builder.Configure(static options => options.MachineAddresses = OwnAddress.GetMachineAddresses);
     }
 

@@ -234,8 +234,9 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IAsyncDispos
         if (MemberRegistrationCodec.Deserialize(_self.Name, sameName.Value) is not { } registered) return null;
         if (await _probe.ProbeAsync(registered.Address, cancellationToken) is not { } responder) return null;
 
-        bool isConflict = responder.Name == _self.Name && responder.RunId != _self.RunId;
-        return isConflict ? responder : null;
+        // Ignore a responder that is not the registered process. It has only taken over that process's address.
+        bool isRegistered = responder.Name == registered.Name && responder.RunId == registered.RunId;
+        return isRegistered && responder.RunId != _self.RunId ? responder : null;
     }
 
     private void Stop(NameConflictException conflict)

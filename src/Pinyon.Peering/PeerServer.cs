@@ -36,7 +36,7 @@ internal sealed class PeerServer : IAsyncDisposable
     private readonly PeerPortContext _context;
     private readonly PeeringOptions _options;
     private readonly MemberAddressCache _memberAddresses;
-    private readonly PeerPortLimiter<ConnectionContext> _connectionLimiter;
+    private readonly PeerPortLimiter<BulkConnection> _connectionLimiter;
     private readonly BulkCallLimiter _callLimiter = new(MaxCalls);
     private readonly PeerApplication _application;
     private readonly KestrelServer _kestrel;
@@ -63,6 +63,7 @@ internal sealed class PeerServer : IAsyncDisposable
     {
         Members = () => node.Members;
         node.ReadPeerPortStatistics = () => Statistics;
+        node.ForeignNodes = _options.Verifier.ForeignNodes;
     }
 
     internal PeerServer(
@@ -81,11 +82,14 @@ internal sealed class PeerServer : IAsyncDisposable
         _context = new PeerPortContext(handler, DeferredReplies, logger, options.TimeProvider)
         {
             Gossip = gossip is null ? null : message => gossip.Receive(message.Span),
+            Verifier = options.Verifier,
         };
         _options = options;
         _memberAddresses = new MemberAddressCache(() => Members(), options.TimeProvider);
-        _connectionLimiter = new PeerPortLimiter<ConnectionContext>(
-            options.MaxConnections, connection => IsMember(connection.RemoteEndPoint));
+        _connectionLimiter = new PeerPortLimiter<BulkConnection>(
+            options.MaxConnections,
+            connection => IsMember(connection.Context.RemoteEndPoint),
+            static connection => connection.HasHello);
         _application = new PeerApplication(
             new BulkService(handler, DeferredReplies, budgets, options, loggers.CreateLogger<BulkService>()),
             loggers);
@@ -111,6 +115,7 @@ internal sealed class PeerServer : IAsyncDisposable
         BulkConnections = _connectionLimiter.Count,
         Closed = _context.Closed.Value,
         Rejected = _context.Rejected.Value,
+        ForeignContacts = _options.Verifier.ForeignNodes.Count,
         DeferredReplies = DeferredReplies.Count,
         BufferedBytes = _context.Memory.Bytes,
     };
@@ -201,25 +206,34 @@ internal sealed class PeerServer : IAsyncDisposable
 
     private async Task AdmitAsync(ConnectionDelegate next, ConnectionContext connection)
     {
+        var bulk = new BulkConnection(connection);
+        if (_connectionLimiter.Admit(bulk) is { } evicted)
+        {
+            _context.Closed.Add(1);
+            evicted.Context.Abort(new ConnectionAbortedException("There are too many connections."));
+        }
+
+        try
+        {
+            if (await bulk.HandshakeAsync(_context.Verifier, _context.Handler, _context.Time))
+            {
+                await ServeAsync(next, connection);
+            }
+        }
+        finally
+        {
+            _connectionLimiter.Release(bulk);
+        }
+    }
+
+    private async Task ServeAsync(ConnectionDelegate next, ConnectionContext connection)
+    {
         using BulkCallLimiter.ConnectionQuota callQuota = _callLimiter.AddConnection();
         var resetGuard = new RapidResetGuard(connection);
         connection.Features.Set(callQuota);
         connection.Features.Set(resetGuard);
         connection.Transport = new ThrottledHttp2Transport(connection.Transport, callQuota, resetGuard);
-        if (_connectionLimiter.Admit(connection) is { } evicted)
-        {
-            _context.Closed.Add(1);
-            evicted.Abort(new ConnectionAbortedException("There are too many connections."));
-        }
-
-        try
-        {
-            await next(connection);
-        }
-        finally
-        {
-            _connectionLimiter.Release(connection);
-        }
+        await next(connection);
     }
 
     /// <summary>

@@ -65,6 +65,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
             MaxMessageBytes = options.MaxMessageBytes,
             KeepAliveTimeout = KeepAlive,
             Identity = options.Identity,
+            Verifier = options.Verifier,
             Time = options.TimeProvider,
         };
     }

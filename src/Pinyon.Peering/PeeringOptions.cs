@@ -1,3 +1,5 @@
+using Pinyon.Peering.Connections;
+
 namespace Pinyon.Peering;
 
 /// <summary>Timeouts, limits and credentials for the connections between cluster members.</summary>
@@ -34,6 +36,9 @@ internal sealed record PeeringOptions
     /// unless <see cref="InsecurePeers"/> is set.
     /// </summary>
     public PeerIdentity? Identity { get; init; }
+
+    /// <summary>Verifies that the other side of each connection is the intended member of this cluster.</summary>
+    public ClusterVerifier Verifier { get; init; } = new();
 
     /// <summary>
     /// Allows a node without an <see cref="Identity"/> to listen on non-loopback addresses. Anyone who can connect to

@@ -30,6 +30,12 @@ internal readonly record struct PeerPortStatistics
     public long Rejected { get; init; }
 
     /// <summary>
+    /// The number of contacts, in either direction, that were refused because the other node is not a member of this
+    /// cluster.
+    /// </summary>
+    public long ForeignContacts { get; init; }
+
+    /// <summary>
     /// The number of replies that were too large for a peer connection and are waiting to be fetched over a bulk
     /// connection.
     /// </summary>

@@ -207,6 +207,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
     /// <summary>The callback that reads the peer port's statistics, or null while the node has no peer port.</summary>
     internal Func<PeerPortStatistics>? ReadPeerPortStatistics { get; set; }
 
+    /// <summary>The record of contacts with nodes of other clusters, or null while the node has no peer port.</summary>
+    internal ForeignNodeLog? ForeignNodes { get; set; }
+
     /// <summary>The membership provider that supplies the member list.</summary>
     internal IMembershipProvider Membership => _views.Membership;
 

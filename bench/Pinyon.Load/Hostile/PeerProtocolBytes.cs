@@ -7,6 +7,7 @@ internal static class PeerProtocolBytes
 {
     // Wire format:
     //   hello    "pinyon peer " | oldest u16 | newest u16 | length u16 | run ID u64 | clock u64 | name | rejection
+    //            | zone | cluster name
     //   frame    length u32 | request ID u32 | type u8 | message …
     //   request  length u16 | header | length u32 | group, lease holder, trace, item count u32, items | values
     //   item     field mask u16 | key | the fields in the mask
@@ -22,14 +23,17 @@ internal static class PeerProtocolBytes
     public static byte[] Hello { get; } = Write(static writer =>
     {
         byte[] name = Encoding.UTF8.GetBytes("stranger");
+        byte[] cluster = Encoding.UTF8.GetBytes("pinyon");
         writer.Write("pinyon peer "u8);
         writer.Write((ushort)1);
         writer.Write((ushort)1);
-        writer.Write((ushort)(20 + name.Length));
+        writer.Write((ushort)(24 + name.Length + cluster.Length));
         writer.Write(0UL);
         writer.Write(0UL);
         WriteText(writer, name);
         WriteText(writer, []);
+        WriteText(writer, []);
+        WriteText(writer, cluster);
     });
 
     public static byte[] Frame(int requestId, byte[] message, int announced) => Write(writer =>

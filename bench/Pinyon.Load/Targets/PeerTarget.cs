@@ -22,7 +22,7 @@ internal sealed class PeerTarget : ITarget
     private static readonly PeerHeader WriteHeader = ReadHeader with { NotAfter = ulong.MaxValue };
 
     private readonly PeerTransport _transport = new(new PeeringOptions());
-    private readonly IPeer[] _peers;
+    private readonly Lazy<Task<IPeer>>[] _peers;
     private readonly ValueText _values;
     private readonly bool _verifies;
     private readonly bool _loads;
@@ -31,8 +31,7 @@ internal sealed class PeerTarget : ITarget
 
     public PeerTarget(LoadOptions options, ValueText values)
     {
-        IPeerTransport transport = _transport;
-        _peers = [.. options.Peers.Select(address => transport.Connect(new Member(address, address)))];
+        _peers = [.. options.Peers.Select(address => new Lazy<Task<IPeer>>(() => ConnectAsync(address)))];
         _values = values;
         _verifies = options.Verify;
         _loads = options.Loads;
@@ -51,8 +50,8 @@ internal sealed class PeerTarget : ITarget
             CreateItems(request));
         try
         {
-            PeerReply reply =
-                await _peers[request.Server].SendAsync(peerRequest, LoadOptions.Timeout, cancellationToken);
+            IPeer peer = await _peers[request.Server].Value;
+            PeerReply reply = await peer.SendAsync(peerRequest, LoadOptions.Timeout, cancellationToken);
             return Validate(request, reply);
         }
         catch (PeerException exception)
@@ -74,6 +73,14 @@ internal sealed class PeerTarget : ITarget
     }
 
     /// <summary>Creates a load request for a key that was never requested before.</summary>
+    /// <summary>Asks for the node's name first, because a node refuses a connection that is meant for another.</summary>
+    private async Task<IPeer> ConnectAsync(string address)
+    {
+        var unnamed = new Member(address, address);
+        Member? found = await _transport.ProbeAsync(unnamed.Address, CancellationToken.None);
+        return ((IPeerTransport)_transport).Connect(found ?? unnamed);
+    }
+
     private PeerRequest CreateLoadRequest()
     {
         byte[] key = BitConverter.GetBytes(Interlocked.Increment(ref _lastKey));

@@ -61,6 +61,11 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
     private static IEnumerable<string> ValidateNode(PinyonOptions options)
     {
         List<OptionError> errors = options.ToNodeOptions(membership: null!, transport: null!).FindErrors();
+        if (!Member.IsValidName(options.ClusterName ?? ""))
+        {
+            errors.Add(new(nameof(options.ClusterName), $"must have 1 to {Member.MaxNameLength} characters"));
+        }
+
         if (options.MigrationTimeout < TimeSpan.Zero || options.MigrationTimeout > TimeSpan.FromDays(1))
         {
             string actual = FormatDuration(options.MigrationTimeout);
@@ -121,6 +126,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
             (Etcd, options.UsesEtcd),
             (Members, options.Members.Count > 0),
             (nameof(options.Membership), options.Membership is not null),
+            (nameof(IMembershipProvider), options is { Membership: null, HasMembershipService: true }),
             (nameof(options.JoinLocal), options.JoinLocal is true),
         ];
         string[] used = [.. providers.Where(each => each.IsSet).Select(each => options.Describe(each.Option))];

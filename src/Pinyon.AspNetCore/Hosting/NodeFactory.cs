@@ -4,11 +4,14 @@ using System.Net.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.Diagnostics;
 using Pinyon.Membership.Dns;
 using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
 using Pinyon.Peering;
+using Pinyon.Peering.Connections;
 
 namespace Pinyon.AspNetCore.Hosting;
 
@@ -27,8 +30,10 @@ internal static class NodeFactory
     public static PeeringOptions CreatePeeringOptions(IServiceProvider services, string? key)
     {
         PinyonOptions options = GetOptions(services, key);
+        ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger<PinyonNode>();
         return new PeeringOptions
         {
+            Verifier = new ClusterVerifier(options.ClusterName, new ForeignNodeLog(logger, services.GetTimeProvider())),
             MaxInFlightBytes = options.MaxInFlightBytes,
             Identity =
                 options.CreateIdentity(services.GetRequiredService<ILoggerFactory>(), services.GetTimeProvider()),
@@ -44,9 +49,11 @@ internal static class NodeFactory
         IPeerTransport transport = options.Transport
             ?? services.GetKeyedService<IPeerTransport>(key)
             ?? services.GetRequiredKeyedService<PeerTransport>(key);
-        PinyonNodeOptions node = options.ToNodeOptions(GetMembership(services, options, key), transport);
-        ThrowIfZoneIsIgnored(options, node.Membership);
-        node.WaitForJoin = options.MigratesSlots && NeedsPeerPort(services, options, key);
+        IMembershipProvider membership = GetMembership(services, options, key);
+        if (options.HasCustomMembership) ThrowIfAdvertisedEndpointDiffers(options, membership, key);
+        ThrowIfZoneIsIgnored(options, membership);
+        PinyonNodeOptions node = options.ToNodeOptions(membership, transport);
+        node.WaitForJoin = options.MigratesSlots && NeedsPeerPort(options);
         node.TimeProvider = services.GetTimeProvider();
         node.LoggerFactory = services.GetRequiredService<ILoggerFactory>();
         node.MeterFactory = services.GetService<IMeterFactory>();
@@ -61,7 +68,6 @@ internal static class NodeFactory
             {
                 Self = CreateLocalMember(options),
                 Seeds = [.. options.Seeds],
-                ClusterName = options.ClusterName,
             },
             services.GetRequiredService<ILoggerFactory>());
     }
@@ -74,10 +80,15 @@ internal static class NodeFactory
         PinyonOptions options = GetOptions(services, key);
         var probe = services.GetRequiredKeyedService<PeerTransport>(key);
         var loggers = services.GetRequiredService<ILoggerFactory>();
-        return options.Dns is { } name
-            ? new DnsMembership(CreateLocalMember(options), name, probe, loggers, services.GetTimeProvider())
-            : options.Etcd!.CreateProvider(
-                CreateLocalMember(options), options.ClusterName, probe, loggers, services.GetTimeProvider());
+        Member self = CreateLocalMember(options);
+        if (options.Dns is not { } name)
+        {
+            return options.Etcd!.CreateProvider(self, options.ClusterName, probe, loggers, services.GetTimeProvider());
+        }
+
+        var resolver = new RecordingDnsResolver(name, self.Address);
+        services.GetRequiredKeyedService<PeeringOptions>(key).Verifier.ListAddresses = () => resolver.Addresses;
+        return new DnsMembership(self, name, probe, loggers, services.GetTimeProvider(), resolver.ResolveAsync);
     }
 
     public static NodeHostedService CreatePeerPort(IServiceProvider services, string? key)
@@ -87,7 +98,12 @@ internal static class NodeFactory
         var loggers = services.GetRequiredService<ILoggerFactory>();
         var node = services.GetRequiredKeyedService<PinyonNode>(key);
         var peering = services.GetRequiredKeyedService<PeeringOptions>(key);
-        PeerServer? server = GetPeerEndPoint(services, options, key, node) is { } endpoint
+        if (!options.UsesDiscovery)
+        {
+            peering.Verifier.ListAddresses = () => node.Membership.Current.Members.Select(member => member.Address);
+        }
+
+        PeerServer? server = GetPeerEndPoint(options, node) is { } endpoint
             ? new PeerServer(node, endpoint, peering, loggers) { ListenSocket = setup.Listener }
             : null;
         return new NodeHostedService(server, setup, peering.Identity)
@@ -100,7 +116,7 @@ internal static class NodeFactory
 
     private static IMembershipProvider GetMembership(IServiceProvider services, PinyonOptions options, string? key) =>
         options.Membership
-        ?? FindRegisteredMembership(services, options, key)
+        ?? services.GetKeyedService<IMembershipProvider>(key)
         ?? (!options.UsesDiscovery ? options.CreateStaticMembership()
             : options.Dns is not null || options.UsesEtcd
                 ? services.GetRequiredKeyedService<IJoinableMembershipProvider>(key)
@@ -119,19 +135,29 @@ internal static class NodeFactory
             + $"in that zone; set {nameof(Member)}.{nameof(Member.Zone)} for all of the provider's members.");
     }
 
-    private static IMembershipProvider? FindRegisteredMembership(
-        IServiceProvider services, PinyonOptions options, string? key) =>
-        options.Members.Count > 0 ? null : services.GetKeyedService<IMembershipProvider>(key);
+    /// <summary>
+    /// Throws if a custom membership provider lists this node at another address than the advertised one. Members use
+    /// the provider's address, so the option would have no effect.
+    /// </summary>
+    private static void ThrowIfAdvertisedEndpointDiffers(
+        PinyonOptions options, IMembershipProvider membership, string? key)
+    {
+        if (options.AdvertisedEndpoint is not { } advertised) return;
+        Member? own = membership.Current?.Members.FirstOrDefault(member => member.Name == options.Name);
+        if (own is null || MemberAddresses.AreSame(advertised, own.Address)) return;
+        string error = $"{options.Describe(nameof(options.AdvertisedEndpoint))} is {advertised}, but the membership "
+            + $"provider puts this node, '{options.Name}', at {own.Address}; the two must agree.";
+        throw new OptionsValidationException(key ?? "", typeof(PinyonOptions), [error]);
+    }
 
-    private static bool NeedsPeerPort(IServiceProvider services, PinyonOptions options, string? key) =>
+    private static bool NeedsPeerPort(PinyonOptions options) =>
         options.PeerEndpoint is not null
         || options.HasPeers
-        || FindRegisteredMembership(services, options, key) is not null;
+        || options.HasMembershipService;
 
-    private static IPEndPoint? GetPeerEndPoint(
-        IServiceProvider services, PinyonOptions options, string? key, PinyonNode node) =>
+    private static IPEndPoint? GetPeerEndPoint(PinyonOptions options, PinyonNode node) =>
         options.PeerEndpoint
-        ?? (NeedsPeerPort(services, options, key)
+        ?? (NeedsPeerPort(options)
             ? new IPEndPoint(GetDefaultListenAddress(options, node.Self.Address.Host), node.Self.Address.Port)
             : null);
 

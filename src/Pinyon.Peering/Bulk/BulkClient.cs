@@ -5,6 +5,7 @@ using Grpc.Net.Client;
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
 using Pinyon.Peering.Codecs;
+using Pinyon.Peering.Connections;
 using Pinyon.Peering.Wire;
 
 namespace Pinyon.Peering.Bulk;
@@ -129,9 +130,30 @@ internal sealed class BulkClient : IDisposable
 
         // Perform the TLS handshake in this callback instead of using an https address, so that each new connection
         // uses the latest certificates.
-        ConnectCallback = (_, cancellationToken) => PeerSocket.ConnectAsync(
-            member.Address, options.Identity, member.Name, SslApplicationProtocol.Http2, cancellationToken),
+        ConnectCallback = (_, cancellationToken) => ConnectAsync(member, options, cancellationToken),
     };
+
+    /// <summary>
+    /// Opens a bulk connection, and verifies that the intended member answers before HTTP/2 starts on it.
+    /// </summary>
+    private static async ValueTask<Stream> ConnectAsync(
+        Member member, PeeringOptions options, CancellationToken cancellationToken)
+    {
+        Stream stream = await PeerSocket.ConnectAsync(
+            member.Address, options.Identity, member.Name, SslApplicationProtocol.Http2, cancellationToken);
+        try
+        {
+            await stream.WriteAsync(new[] { HelloMessage.BulkMarker }, cancellationToken);
+            await HelloExchange.RunAsync(
+                stream, options.Verifier, HelloRecipient.FromMember(member), cancellationToken);
+            return stream;
+        }
+        catch
+        {
+            await stream.DisposeAsync();
+            throw;
+        }
+    }
 
     /// <summary>
     /// Creates gRPC call options that pass the call's deadline to the member and carry its cancellation token.

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Net.Sockets;
 using Grpc.Core;
+using Pinyon.Membership;
 using Pinyon.Messages;
 
 namespace Pinyon.Peering.Bulk;
@@ -73,6 +74,11 @@ internal static class BulkStatusMapper
     private static string Describe(RpcException status, TimeSpan connectTimeout)
     {
         if (IsConnectTimeout(status)) return $"no connection within {connectTimeout.TotalSeconds:0.###} s";
+        if (FindInnerException<ForeignNodeException>(status.Status.DebugException) is { } foreign)
+        {
+            return foreign.Message;
+        }
+
         return FindInnerException<SocketException>(status.Status.DebugException) is { } socket
             ? PeerExceptionFactory.Describe(socket)
             : status.Status.Detail;

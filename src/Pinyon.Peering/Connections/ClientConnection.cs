@@ -44,7 +44,7 @@ internal sealed class ClientConnection
     private readonly FrameReader _reader = new();
     private readonly KeepAliveMonitor _keepAlive;
     private Stream? _stream;
-    private PeerHello _localHello = PeerHello.Unknown;
+    private HelloMessage? _localHello;
     private PeerException? _closeException;
     private volatile int _version;
 
@@ -150,7 +150,8 @@ internal sealed class ClientConnection
     public void Open(Stream stream)
     {
         Volatile.Write(ref _stream, stream);
-        _localHello = _observer?.Hello ?? _localHello;
+        _localHello = _options.Verifier.CreateClientHello(
+            _observer?.Hello ?? PeerHello.Unknown, HelloRecipient.FromMember(_member));
         if (IsClosed) stream.Dispose();
         _ = SendHelloAsync(stream);
         _keepAlive.Start();
@@ -226,7 +227,7 @@ internal sealed class ClientConnection
     {
         try
         {
-            await stream.WriteAsync(new HelloMessage(_localHello).ToBytes());
+            await stream.WriteAsync(_localHello!.ToBytes());
         }
         catch (Exception error)
         {
@@ -235,21 +236,25 @@ internal sealed class ClientConnection
     }
 
     /// <summary>
-    /// Reads the member's hello, negotiates the protocol version and starts sending the queued requests. Returns false
-    /// if the hello is incomplete or the handshake failed.
+    /// Reads and verifies the member's hello, negotiates the protocol version and starts sending the queued requests.
+    /// Returns false if the hello is incomplete or the handshake failed.
     /// </summary>
     private bool TryCompleteHandshake()
     {
         FrameReadStatus read = _reader.ReadHello(out HelloMessage? hello);
-        if (read is FrameReadStatus.Invalid) Close(PeerFailure.InvalidMessage, "it does not speak the peer protocol");
+        if (read is FrameReadStatus.Invalid) Close(PeerFailure.Unreachable, "it does not speak the peer protocol");
         if (read is not FrameReadStatus.Complete) return false;
 
         PeerHello peer = hello!.Peer;
-        if (hello.RejectionReason.Length > 0)
+        if (_options.Verifier.VerifyServer(HelloRecipient.FromMember(_member), _localHello!, hello) is { } foreign)
+        {
+            Close(foreign);
+        }
+        else if (hello.RejectionReason.Length > 0)
         {
             Close(PeerFailure.InvalidMessage, $"it refused the connection: {hello.RejectionReason}");
         }
-        else if (HelloMessage.NegotiateVersion(_localHello, peer) is not { } version)
+        else if (HelloMessage.NegotiateVersion(_localHello!.Peer, peer) is not { } version)
         {
             Close(
                 PeerFailure.InvalidMessage,

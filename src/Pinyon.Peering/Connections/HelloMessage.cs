@@ -1,10 +1,11 @@
 using System.Buffers.Binary;
+using System.Collections.Immutable;
 using System.Text;
 using Pinyon.Messages;
 
 namespace Pinyon.Peering.Connections;
 
-/// <summary>The handshake message that each side sends first on a peer connection.</summary>
+/// <summary>The handshake message that each side sends first on a connection between members.</summary>
 /// <param name="Peer">The sender's identity and supported protocol versions.</param>
 /// <param name="RejectionReason">
 /// The reason why the server rejects the connection, or empty if it accepts. Always empty from the client.
@@ -14,20 +15,50 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
     // Wire format:
     //
     //   0         12            14            16       18       26      34
-    //   | preface | min version | max version | length | run ID | clock | name | rejection | zone | newer fields …
+    //   | preface | min version | max version | length | run ID | clock | name | rejection | zone | cluster name
+    //   | recipient name | recipient run ID u64 | recipient address u64 | flags u64 | address count u64
+    //   | listed addresses, u64 each | newer fields …
     //
     // Numbers are little-endian, and length counts the bytes after the length field. A string is its length in bytes
     // (u16) followed by UTF-8. A reader skips unknown fields and treats missing fields as zero or empty. Members with
     // no protocol version in common can therefore still read this message and report the mismatch.
 
+    /// <summary>The name of a cluster for which none is configured.</summary>
+    public const string DefaultClusterName = "pinyon";
+
+    /// <summary>
+    /// The byte that precedes the client's hello on a bulk connection. It differs from the first bytes of both
+    /// <see cref="Preface"/> and the HTTP/2 preface.
+    /// </summary>
+    public const byte BulkMarker = (byte)'b';
+
     private const int FixedLength = 18;
     private const int MaxTextLength = 1024;
+    private const ulong ListsOtherMembersFlag = 1;
 
     /// <summary>
     /// The magic bytes that start a peer connection. The first byte differs from that of the HTTP/2 preface, so that
     /// one port can serve both protocols.
     /// </summary>
     public static ReadOnlySpan<byte> Preface => "pinyon peer "u8;
+
+    /// <summary>The name of the sender's cluster.</summary>
+    public string ClusterName { get; init; } = DefaultClusterName;
+
+    /// <summary>The name of the node that the client means to reach, or empty for any member.</summary>
+    public string RecipientName { get; init; } = "";
+
+    /// <summary>The run ID of the process that the client means to reach, or zero for any process.</summary>
+    public ulong RecipientRunId { get; init; }
+
+    /// <summary>The hash of the address to which the client connected.</summary>
+    public ulong RecipientAddress { get; init; }
+
+    /// <summary>The hashes of the client's <see cref="ClusterVerifier.ListAddresses"/>.</summary>
+    public ImmutableArray<ulong> ListedAddresses { get; init; } = [];
+
+    /// <summary>Whether the server found that its member list describes another cluster than the client's.</summary>
+    public bool ListsOtherMembers { get; init; }
 
     /// <summary>Returns the highest protocol version that both members support, or null if there is none.</summary>
     public static int? NegotiateVersion(PeerHello one, PeerHello other)
@@ -39,7 +70,7 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
     /// <summary>Parses a hello message from the start of <paramref name="bytes"/>.</summary>
     /// <param name="bytes">The bytes received so far.</param>
     /// <param name="hello">The message, or null if it is incomplete or invalid.</param>
-    /// <param name="length">The message's length in bytes, if it is complete.</param>
+    /// <param name="length">The message's length in bytes, as far as the received bytes show it.</param>
     public static FrameReadStatus Read(ReadOnlySpan<byte> bytes, out HelloMessage? hello, out int length)
     {
         hello = null;
@@ -60,38 +91,58 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
             MaxVersion = BinaryPrimitives.ReadUInt16LittleEndian(bytes[14..]),
         };
         string rejection = ReadString(ref remaining);
-        hello = new HelloMessage(peer with { Zone = ReadString(ref remaining) }, rejection);
+        hello = new HelloMessage(peer with { Zone = ReadString(ref remaining) }, rejection)
+        {
+            ClusterName = ReadString(ref remaining),
+            RecipientName = ReadString(ref remaining),
+            RecipientRunId = ReadUInt64(ref remaining),
+            RecipientAddress = ReadUInt64(ref remaining),
+            ListsOtherMembers = (ReadUInt64(ref remaining) & ListsOtherMembersFlag) != 0,
+            ListedAddresses = ReadNumbers(ref remaining),
+        };
         return FrameReadStatus.Complete;
     }
 
     public byte[] ToBytes()
     {
-        byte[] name = EncodeTruncated(Peer.Name);
-        byte[] rejection = EncodeTruncated(RejectionReason);
-        byte[] zone = EncodeTruncated(Peer.Zone);
-        byte[] bytes = new byte[FixedLength + 22 + name.Length + rejection.Length + zone.Length];
-        Preface.CopyTo(bytes);
-        BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(12), (ushort)Peer.MinVersion);
-        BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(14), (ushort)Peer.MaxVersion);
+        var stream = new MemoryStream();
+        using var writer = new BinaryWriter(stream);
+        writer.Write(Preface);
+        writer.Write((ushort)Peer.MinVersion);
+        writer.Write((ushort)Peer.MaxVersion);
+        writer.Write((ushort)0); // The length, which is filled in below.
+        writer.Write(Peer.RunId);
+        writer.Write(Peer.Clock);
+        WriteString(writer, Peer.Name);
+        WriteString(writer, RejectionReason);
+        WriteString(writer, Peer.Zone);
+        WriteString(writer, ClusterName);
+        WriteString(writer, RecipientName);
+        writer.Write(RecipientRunId);
+        writer.Write(RecipientAddress);
+        writer.Write(ListsOtherMembers ? ListsOtherMembersFlag : 0UL);
+        writer.Write((ulong)ListedAddresses.Length);
+        foreach (ulong address in ListedAddresses) writer.Write(address);
+
+        byte[] bytes = stream.ToArray();
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(16), (ushort)(bytes.Length - FixedLength));
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(18), Peer.RunId);
-        BinaryPrimitives.WriteUInt64LittleEndian(bytes.AsSpan(26), Peer.Clock);
-        WriteString(name, bytes.AsSpan(34));
-        WriteString(rejection, bytes.AsSpan(36 + name.Length));
-        WriteString(zone, bytes.AsSpan(38 + name.Length + rejection.Length));
         return bytes;
     }
 
-    private static byte[] EncodeTruncated(string text)
+    private static void WriteString(BinaryWriter writer, string text)
     {
         byte[] bytes = Encoding.UTF8.GetBytes(text);
-        return bytes.Length <= MaxTextLength ? bytes : bytes[..MaxTextLength];
+        int length = Math.Min(bytes.Length, MaxTextLength);
+        writer.Write((ushort)length);
+        writer.Write(bytes, 0, length);
     }
 
-    private static void WriteString(byte[] text, Span<byte> bytes)
+    private static ImmutableArray<ulong> ReadNumbers(ref ReadOnlySpan<byte> remaining)
     {
-        BinaryPrimitives.WriteUInt16LittleEndian(bytes, (ushort)text.Length);
-        text.CopyTo(bytes[2..]);
+        ulong announced = ReadUInt64(ref remaining);
+        ulong[] numbers = new ulong[Math.Min(announced, (ulong)(remaining.Length / sizeof(ulong)))];
+        for (int i = 0; i < numbers.Length; i++) numbers[i] = ReadUInt64(ref remaining);
+        return ImmutableArray.Create(numbers);
     }
 
     private static ulong ReadUInt64(ref ReadOnlySpan<byte> remaining)

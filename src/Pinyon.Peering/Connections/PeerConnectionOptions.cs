@@ -18,6 +18,9 @@ internal sealed record PeerConnectionOptions
     /// <summary>The credentials for mutual TLS, or null for unauthenticated, unencrypted connections.</summary>
     public PeerIdentity? Identity { get; init; }
 
+    /// <inheritdoc cref="PeeringOptions.Verifier"/>
+    public ClusterVerifier Verifier { get; init; } = new();
+
     /// <summary>The clock for request deadlines and keep-alive timers.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 }

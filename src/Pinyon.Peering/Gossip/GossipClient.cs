@@ -1,7 +1,6 @@
 using System.Net;
 using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
-using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Identity;
 
@@ -15,7 +14,7 @@ namespace Pinyon.Peering.Gossip;
 /// New connections are used for seeds, for dead members, and for members whose connection may be broken: after a
 /// one-minute network partition, TCP may wait another minute before it retransmits on an old connection.
 /// </remarks>
-/// <param name="options">Provides the TLS identity and the clock.</param>
+/// <param name="options">Provides the TLS identity, the verifier and the clock.</param>
 /// <param name="findPeer">Returns the existing client for a member, or null if there is none.</param>
 internal sealed class GossipClient(PeeringOptions options, Func<GossipPeer, Peer?> findPeer) : IGossipTransport
 {
@@ -96,13 +95,14 @@ internal sealed class GossipClient(PeeringOptions options, Func<GossipPeer, Peer
         GossipPeer recipient, string host, ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
     {
         string? name = recipient.Name.Length > 0 ? recipient.Name : null;
+        var address = new HostPort(host, recipient.Address.Port);
         await using Stream connection = await PeerSocket.ConnectAsync(
-            new HostPort(host, recipient.Address.Port),
-            options.Identity,
-            name,
-            PeerProtocols.PeerConnection,
-            cancellationToken);
-        await connection.WriteAsync(EncodeWithHelloAndPing(message), cancellationToken);
+            address, options.Identity, name, PeerProtocols.PeerConnection, cancellationToken);
+
+        // Accept any process with the recipient's name, because gossip is how a restarted member is found again.
+        var expected = new HelloRecipient(address, recipient.Name) { MayBeGone = name is not null };
+        await HelloExchange.RunAsync(connection, options.Verifier, expected, cancellationToken);
+        await connection.WriteAsync(EncodeWithPing(message), cancellationToken);
         if (!await WaitForPongAsync(connection, cancellationToken))
         {
             throw new IOException("The connection closed before the gossip message was acknowledged.");
@@ -110,16 +110,14 @@ internal sealed class GossipClient(PeeringOptions options, Func<GossipPeer, Peer
     }
 
     /// <summary>
-    /// Encodes all bytes for a connection that carries only one gossip message: a hello message, the gossip message and
-    /// a ping. The recipient's answer to the ping confirms that it has read the gossip message.
+    /// Encodes the frames for a connection that carries only one gossip message: the gossip message and a ping. The
+    /// recipient's answer to the ping confirms that it has read the gossip message.
     /// </summary>
-    private static byte[] EncodeWithHelloAndPing(ReadOnlyMemory<byte> message)
+    private static byte[] EncodeWithPing(ReadOnlyMemory<byte> message)
     {
-        byte[] hello = new HelloMessage(PeerHello.Unknown).ToBytes();
-        byte[] bytes = new byte[hello.Length + message.Length + (2 * FrameHeader.HeaderLength)];
-        hello.CopyTo(bytes, 0);
-        new FrameHeader((uint)message.Length, 0, FrameType.Gossip).Write(bytes.AsSpan(hello.Length));
-        message.CopyTo(bytes.AsMemory(hello.Length + FrameHeader.HeaderLength));
+        byte[] bytes = new byte[message.Length + (2 * FrameHeader.HeaderLength)];
+        new FrameHeader((uint)message.Length, 0, FrameType.Gossip).Write(bytes);
+        message.CopyTo(bytes.AsMemory(FrameHeader.HeaderLength));
         new FrameHeader(0, 0, FrameType.Ping).Write(bytes.AsSpan(bytes.Length - FrameHeader.HeaderLength));
         return bytes;
     }
@@ -127,12 +125,10 @@ internal sealed class GossipClient(PeeringOptions options, Func<GossipPeer, Peer
     private static async Task<bool> WaitForPongAsync(Stream connection, CancellationToken cancellationToken)
     {
         var reader = new FrameReader();
-        FrameReadStatus hello = FrameReadStatus.NeedMoreData;
         while (await connection.ReadAsync(reader.ReceiveBuffer, cancellationToken) is > 0 and var count)
         {
             reader.Advance(count);
-            if (hello is FrameReadStatus.NeedMoreData) hello = reader.ReadHello(out _);
-            FrameReadStatus read = hello;
+            FrameReadStatus read = FrameReadStatus.Complete;
             while (read is FrameReadStatus.Complete)
             {
                 read = reader.Read(out FrameHeader frame, out _);

@@ -82,7 +82,9 @@ internal sealed class PeerListener : IConnectionListener
         _maxConnections = options.MaxConnections;
         _isMember = isMember;
         _peerConnections = new PeerPortLimiter<ServerConnectionDriver>(
-            _maxConnections, connection => isMember(connection.RemoteEndPoint));
+            _maxConnections,
+            connection => isMember(connection.RemoteEndPoint),
+            static connection => connection.IsAddressedByName);
         _http2Connections = Channel.CreateBounded<ConnectionContext>(_maxConnections);
         _listenSocket = listenSocket ?? Listen(endpoint);
         _listenSocket.Blocking = false;

@@ -1,15 +1,18 @@
 namespace Pinyon.Peering.Port;
 
 /// <summary>
-/// Limits the number of connections on the peer port. At the limit, a new connection evicts the oldest connection that
-/// is not a member's. If all connections are members', a new member's connection evicts the oldest one, and any other
-/// new connection is rejected.
+/// Limits the number of connections on the peer port. At the limit, a new connection evicts the least valuable one:
+/// connections without a member's hello go first, then those that are not from a member's address, and the oldest
+/// among equals. A connection that is not from a member's address never evicts one that is.
 /// </summary>
 /// <param name="maxConnections">The maximum number of connections.</param>
 /// <param name="isMember">
-/// Returns whether a connection belongs to a member. Called only when many connections are open.
+/// Returns whether a connection comes from a member's address. Called only when many connections are open.
 /// </param>
-internal sealed class PeerPortLimiter<T>(int maxConnections, Func<T, bool> isMember)
+/// <param name="hasHello">
+/// Returns whether the client has sent a member's hello, which tells a member from other processes on its machine.
+/// </param>
+internal sealed class PeerPortLimiter<T>(int maxConnections, Func<T, bool> isMember, Func<T, bool> hasHello)
     where T : class
 {
     /// <summary>
@@ -47,8 +50,7 @@ internal sealed class PeerPortLimiter<T>(int maxConnections, Func<T, bool> isMem
             T? evicted = null;
             if (_connections.Count >= maxConnections || ExceedsUnauthenticatedLimitLocked(connection))
             {
-                evicted = _connections.Find(other => !isMember(other));
-                evicted ??= isMember(connection) ? _connections[0] : connection;
+                evicted = FindLeastValuableLocked(includesMembers: isMember(connection)) ?? connection;
             }
 
             _connections.Add(connection);
@@ -58,13 +60,13 @@ internal sealed class PeerPortLimiter<T>(int maxConnections, Func<T, bool> isMem
     }
 
     /// <summary>
-    /// Removes and returns the oldest connection that does not belong to a member, or returns null if there is none.
+    /// Removes and returns the least valuable connection that is not from a member's address, or null if there is none.
     /// </summary>
     public T? EvictUnauthenticated()
     {
         lock (_lock)
         {
-            T? evicted = _connections.Find(other => !isMember(other));
+            T? evicted = FindLeastValuableLocked(includesMembers: false);
             if (evicted is not null) _connections.Remove(evicted);
             return evicted;
         }
@@ -81,6 +83,10 @@ internal sealed class PeerPortLimiter<T>(int maxConnections, Func<T, bool> isMem
     {
         lock (_lock) return [.. _connections];
     }
+
+    private T? FindLeastValuableLocked(bool includesMembers) => _connections
+        .Where(connection => includesMembers || !isMember(connection))
+        .MinBy(connection => (hasHello(connection), isMember(connection)));
 
     private bool ExceedsUnauthenticatedLimitLocked(T connection)
     {

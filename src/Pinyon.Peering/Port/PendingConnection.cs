@@ -16,7 +16,7 @@ internal sealed class PendingConnection : IDisposable
 {
     // How the protocol is detected:
     //   with TLS:      ALPN selects it during the handshake
-    //   without TLS:   first byte 'P' ─► HTTP/2; the socket is passed on unread
+    //   without TLS:   first byte 'b' or 'P' ─► HTTP/2; the socket is passed on unread
     //                  first byte 'p' ─► peer connection, as soon as its hello is complete
 
     /// <summary>

@@ -133,7 +133,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     public bool HasReplied { get; private set; }
 
     /// <summary>
-    /// Whether the member is down because nothing listens at its address, which means that its process has exited.
+    /// Whether the member is down because it no longer listens at its address, so its process has exited.
     /// </summary>
     public bool HasExited =>
         State is LinkState.Down && Volatile.Read(ref _lastFailure) is { IsConnectionRefused: true };

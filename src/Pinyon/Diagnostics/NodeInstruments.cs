@@ -173,6 +173,9 @@ internal sealed class NodeInstruments : IDisposable
         AddCounter("pinyon.peer_port.rejected", "{request}",
             "Requests from other members that were rejected because too many were already waiting.",
             node => node.PeerPort.Rejected);
+        AddCounter("pinyon.peer_port.foreign_contacts", "{contact}",
+            "Contacts, in either direction, that were refused because the other node is not a member of this cluster.",
+            node => node.PeerPort.ForeignContacts);
         AddUpDownCounter("pinyon.peer_port.deferred_replies", "{reply}",
             "Replies that are too large for a peer connection and are waiting to be fetched.",
             node => node.PeerPort.DeferredReplies);
@@ -196,7 +199,7 @@ internal sealed class NodeInstruments : IDisposable
             "Changes to this node's gossip member table, such as joins, suspicions and deaths.",
             node => node.Gossip.Changes);
         AddCounter("pinyon.gossip.dropped", "{message}",
-            "Gossip messages dropped as malformed, from another cluster or version, or too far in the future.",
+            "Gossip messages dropped as malformed, from an incompatible version, or too far in the future.",
             node => node.Gossip.Dropped);
         AddUpDownCounter("pinyon.gossip.health", "{factor}",
             "Multiplier of the gossip probe timeouts: 1 if this node is healthy, up to 8 if it is slow or cut off.",

@@ -21,6 +21,12 @@ internal static partial class NodeLog
         + "until it returns. If this persists, check that member and the network.")]
     public static partial void LinkDown(ILogger logger, string member, string address, string reason);
 
+    [LoggerMessage(35, LogLevel.Warning,
+        "{Description} This node exchanges no data with that node. If it should be a member, give both nodes the same "
+        + "cluster name and the same member list, seeds or DNS name. Otherwise an address has been reused; remove it "
+        + "from the configuration that still names it.")]
+    public static partial void ForeignNode(ILogger logger, string description);
+
     [LoggerMessage(4, LogLevel.Warning,
         "The membership provider threw an exception. This node retains its current member list and retries in a "
         + "second.")]

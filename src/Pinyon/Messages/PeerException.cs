@@ -1,4 +1,5 @@
 using System.Net.Sockets;
+using Pinyon.Membership;
 
 namespace Pinyon.Messages;
 
@@ -15,11 +16,11 @@ internal sealed class PeerException(PeerFailure failure, string message, Excepti
     public bool IsUnresponsive => InnerException is TimeoutException;
 
     /// <summary>
-    /// Whether the connection was refused. Nothing listens at the peer's address, so its process has exited and cannot
-    /// apply any request that was sent earlier.
+    /// Whether the connection was refused. Nothing listens at the peer's address, or another node does, so the peer's
+    /// process has exited and cannot apply any request that was sent earlier.
     /// </summary>
     public bool IsConnectionRefused =>
-        InnerException is SocketException { SocketErrorCode: SocketError.ConnectionRefused };
+        InnerException is SocketException { SocketErrorCode: SocketError.ConnectionRefused } or ForeignNodeException;
 
     /// <summary>
     /// Whether the failure occurred before a connection was established, so that the peer has certainly not received

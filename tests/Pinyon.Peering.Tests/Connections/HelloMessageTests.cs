@@ -8,7 +8,14 @@ public sealed class HelloMessageTests
 {
     private static readonly HelloMessage Hello = new(
         new PeerHello("nödé", ulong.MaxValue - 1, 77) { MinVersion = 2, MaxVersion = 65_535, Zone = "öst" },
-        "Not today.");
+        "Not today.")
+    {
+        ClusterName = "shop",
+        RecipientName = "node2",
+        RecipientRunId = 5,
+        RecipientAddress = 6,
+        ListsOtherMembers = true,
+    };
 
     [Fact]
     public void Read_EveryLength_IsCompleteWithTheLastByteAndNotBefore()
@@ -56,7 +63,8 @@ public sealed class HelloMessageTests
         {
             MinVersion = 2,
             MaxVersion = 65_535,
-        }));
+        })
+        { ClusterName = "" });
     }
 
     [Theory]

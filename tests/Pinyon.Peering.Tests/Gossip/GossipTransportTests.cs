@@ -39,7 +39,7 @@ public sealed class GossipTransportTests
         GossipClient outsider = ClientWithoutTimeLimit(identity);
 
         await Should.ThrowAsync<PeerCertificateException>(
-            outsider.SendAsync(new GossipPeer(one.Address), Hello("pinyon"), useNewConnection: false, Token));
+            outsider.SendAsync(new GossipPeer(one.Address), Hello(), useNewConnection: false, Token));
 
         (await one.Log.First.WaitAsync(Token)).ShouldContain("not created with the cluster's secret");
         one.Membership.Current.Members.Length.ShouldBe(1);
@@ -54,7 +54,7 @@ public sealed class GossipTransportTests
         GossipClient client = ClientWithoutTimeLimit();
         for (int i = 0; i < 3; i++)
         {
-            await client.SendAsync(new GossipPeer(one.Address, "one"), Hello("pinyon", $"m{i}"), afresh, Token);
+            await client.SendAsync(new GossipPeer(one.Address, "one"), Hello($"m{i}"), afresh, Token);
         }
 
         one.Membership.Current.Members.Select(member => member.Name).ShouldBe(["m0", "m1", "m2", "one"]);
@@ -67,7 +67,7 @@ public sealed class GossipTransportTests
         using var transport = new PeerTransport(new PeeringOptions { TimeProvider = new ManualTimeProvider() });
         using var peer = (Peer)((IPeerTransport)transport).Connect(new Member("one", one.Address.ToString()));
 
-        peer.SendGossip(Hello("pinyon", "by peer connection"));
+        peer.SendGossip(Hello("by peer connection"));
 
         await one.SeesAsync("by peer connection", "one");
     }
@@ -78,18 +78,18 @@ public sealed class GossipTransportTests
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], []);
         GossipClient client = ClientWithoutTimeLimit();
         var to = new GossipPeer(one.Address);
-        byte[] good = Hello("pinyon");
+        byte[] good = Hello();
         byte[] older = [.. good[..2], 0, 0, .. good[4..]], newer = [.. good[..2], 9, 9, .. good[4..]];
         byte[] lying = [0xFF, 0x7F, .. good[2..]];
 
-        foreach (byte[] message in new[] { Hello("theirs"), new byte[100], older, newer, lying, good[..^1] })
+        foreach (byte[] message in new[] { new byte[100], older, newer, lying, good[..^1] })
         {
             await client.SendAsync(to, message, useNewConnection: false, Token);
         }
 
-        one.Membership.Statistics.Dropped.ShouldBe(6);
+        one.Membership.Statistics.Dropped.ShouldBe(5);
         one.Membership.Current.Members.Length.ShouldBe(1);
-        one.Log.Lines.ShouldHaveSingleItem().ShouldContain("its sender belongs to another cluster");
+        one.Log.Lines.ShouldHaveSingleItem().ShouldContain("it was malformed");
     }
 
     [Fact]
@@ -102,7 +102,7 @@ public sealed class GossipTransportTests
         for (int i = 1; i <= count; i++)
         {
             var to = new GossipPeer(new HostPort($"127.0.0.{i}", one.Address.Port), $"n{i}", (ulong)i);
-            await client.SendAsync(to, Hello("pinyon"), useNewConnection: false, Token);
+            await client.SendAsync(to, Hello(), useNewConnection: false, Token);
         }
 
         one.Connections.ShouldBeLessThan(count / 2); // the port notices the closed connections slightly later
@@ -132,7 +132,7 @@ public sealed class GossipTransportTests
         List<Task> Send(GossipPeer to) =>
         [
             .. Enumerable.Range(0, GossipClient.MaxConcurrentSends + 1)
-                .Select(_ => client.SendAsync(to, Hello("pinyon"), useNewConnection: false, Token)),
+                .Select(_ => client.SendAsync(to, Hello(), useNewConnection: false, Token)),
         ];
     }
 
@@ -143,7 +143,7 @@ public sealed class GossipTransportTests
         new(new PeeringOptions { Identity = identity, TimeProvider = new ManualTimeProvider() }, _ => null);
 
     /// <summary>Encodes a gossip message that reports a member as alive.</summary>
-    private static byte[] Hello(string cluster, string name = "new")
+    private static byte[] Hello(string name = "new")
     {
         var member = new Member(name, "127.0.0.1:1") { RunId = 5 };
         var message = new GossipMessage(GossipMessageType.Rumors)
@@ -151,7 +151,7 @@ public sealed class GossipTransportTests
             From = GossipPeer.FromMember(member),
             Rumors = [new Rumor(member, 1)],
         };
-        return GossipCodec.Write(message, cluster);
+        return GossipCodec.Write(message);
     }
 
     /// <summary>A peer port with a gossip membership provider.</summary>

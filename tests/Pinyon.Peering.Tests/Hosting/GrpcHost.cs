@@ -1,12 +1,15 @@
 using System.Net;
 using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Hosting;
 using Microsoft.AspNetCore.Routing;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging;
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
+using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Serving;
+using Pinyon.Peering.Port;
 
 namespace Pinyon.Peering.Tests.Hosting;
 
@@ -47,10 +50,14 @@ internal sealed class GrpcHost : IAsyncDisposable
         return new GrpcHost(server, new Uri($"http://{server.EndPoint}"), log);
     }
 
-    /// <summary>Starts a web application that supports only HTTP/2.</summary>
+    /// <summary>Starts a web application that supports only HTTP/2, and answers a bulk hello.</summary>
     public static Task<GrpcHost> StartAsync(Action<IEndpointRouteBuilder> map) =>
         StartAsync(map, host => host.ConfigureKestrel(kestrel => kestrel.Listen(
-            IPAddress.Loopback, port: 0, static listen => listen.Protocols = HttpProtocols.Http2)));
+            IPAddress.Loopback, port: 0, static listen =>
+            {
+                listen.Protocols = HttpProtocols.Http2;
+                listen.Use(next => connection => AnswerHelloAsync(next, connection));
+            })));
 
     public static async Task<GrpcHost> StartAsync(Action<IEndpointRouteBuilder> map, Action<IWebHostBuilder> listen)
     {
@@ -74,4 +81,13 @@ internal sealed class GrpcHost : IAsyncDisposable
     public Task StopAsync(CancellationToken cancellationToken) => ((PeerServer)_server).StopAsync(cancellationToken);
 
     public ValueTask DisposeAsync() => _server.DisposeAsync();
+
+    private static async Task AnswerHelloAsync(ConnectionDelegate next, ConnectionContext connection)
+    {
+        var bulk = new BulkConnection(connection);
+        if (await bulk.HandshakeAsync(new ClusterVerifier(), new RecordingPeerHandler(), TimeProvider.System))
+        {
+            await next(connection);
+        }
+    }
 }

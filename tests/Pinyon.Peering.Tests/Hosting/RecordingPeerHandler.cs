@@ -8,6 +8,8 @@ internal sealed class RecordingPeerHandler : IPeerHandler
 {
     public ConcurrentQueue<PeerRequest> Requests { get; } = [];
 
+    public PeerHello Hello { get; init; } = PeerHello.Unknown;
+
     public Func<PeerRequest, PeerReply> Answer { get; set; } = request => new PeerReply(
         RingChecksum: 10,
         Clock: 20,

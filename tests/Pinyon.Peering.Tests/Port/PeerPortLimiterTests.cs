@@ -17,10 +17,23 @@ public sealed class PeerPortLimiterTests
     public void Admit_BeyondTheLimit_ClosesTheOldestUnauthenticatedConnectionFirst(
         int most, string come, string leave, string stay)
     {
-        var places = new PeerPortLimiter<string>(most, name => char.IsUpper(name[0]));
+        var places = new PeerPortLimiter<string>(most, name => char.IsUpper(name[0]), _ => true);
 
         string left = string.Concat(come.Select(name => places.Admit(name.ToString())));
 
         (left, string.Concat(places.ToArray())).ShouldBe((leave, stay));
+    }
+
+    // Uppercase letters come from a member's address. Only the first letter of the alphabet has sent a hello.
+    [Theory]
+    [InlineData(3, "ABCDE", "ADE")]
+    [InlineData(24, "abcde", "ade")]
+    public void Admit_BeyondTheLimit_ClosesConnectionsWithoutAHelloFirst(int most, string come, string stay)
+    {
+        var places = new PeerPortLimiter<string>(most, name => char.IsUpper(name[0]), name => name is "a" or "A");
+
+        foreach (char name in come) places.Admit(name.ToString());
+
+        string.Concat(places.ToArray()).ShouldBe(stay);
     }
 }

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Grpc.Net.Client;
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
 using Pinyon.Peering.Bulk;
@@ -14,6 +15,7 @@ public sealed class GrpcioServerTests : IAsyncLifetime
     private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
 
     private PythonProcess _server = null!;
+    private GrpcChannel _channel = null!;
     private BulkClient _client = null!;
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
@@ -23,13 +25,20 @@ public sealed class GrpcioServerTests : IAsyncLifetime
         _server = PythonProcess.Start(
             "bulk_server.py", PythonProcess.InOutput("Protos"), Convert.ToHexString(MisbehavingServers.Reply));
         int port = int.Parse(await _server.ReadLineAsync(Token), CultureInfo.InvariantCulture);
+
+        // Use a plain channel, because the Python server does not know the hello that precedes HTTP/2.
+        _channel = GrpcChannel.ForAddress($"http://127.0.0.1:{port}");
         _client = new BulkClient(
-            new Member("node2", $"127.0.0.1:{port}"), new PeeringOptions(), MessageBudgets.Unbounded);
+            new Member("node2", $"127.0.0.1:{port}"),
+            new PeeringOptions(),
+            MessageBudgets.Unbounded,
+            _channel.CreateCallInvoker());
     }
 
     public ValueTask DisposeAsync()
     {
         _client?.Dispose();
+        _channel?.Dispose();
         _server?.Dispose();
         return default;
     }

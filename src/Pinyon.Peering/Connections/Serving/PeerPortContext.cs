@@ -20,6 +20,9 @@ internal sealed record PeerPortContext(
     /// </summary>
     public Action<ReadOnlyMemory<byte>>? Gossip { get; init; }
 
+    /// <summary>Verifies that each client means to reach this node.</summary>
+    public ClusterVerifier Verifier { get; init; } = new();
+
     /// <summary>Tracks and limits the memory that all incoming peer connections use for buffers.</summary>
     public ConnectionMemoryLimiter Memory { get; } = new();
 

@@ -79,6 +79,9 @@ internal sealed class ServerConnection : IDisposable
     /// <summary>The negotiated protocol version, or zero until the client's hello has arrived.</summary>
     public int Version { get; private set; }
 
+    /// <summary>Whether the client's hello addressed this node by its name, as the hello of a member does.</summary>
+    public bool IsAddressedByName { get; private set; }
+
     /// <summary>
     /// The free buffer space into which the socket reader must put the next received bytes before it calls
     /// <see cref="Receive"/>. Never empty.
@@ -132,11 +135,19 @@ internal sealed class ServerConnection : IDisposable
         if (read is not FrameReadStatus.Complete) return false;
 
         PeerHello self = _context.Handler.Hello;
+        HelloMessage answer = _context.Verifier.AnswerClient(self, hello!);
+        if (answer.RejectionReason.Length > 0)
+        {
+            _ = RejectHandshakeAsync(answer, isLogged: false);
+            return false;
+        }
+
         if (HelloMessage.NegotiateVersion(self, hello!.Peer) is { } version)
         {
             _handshakeTimer.Dispose();
             Version = version;
-            _writer.Open(_stream, new HelloMessage(self).ToBytes(), _context.Handler.Watermarks);
+            IsAddressedByName = hello.RecipientName.Length > 0;
+            _writer.Open(_stream, answer.ToBytes(), _context.Handler.Watermarks);
             return true;
         }
 
@@ -371,21 +382,23 @@ internal sealed class ServerConnection : IDisposable
     /// </summary>
     private void Reject(string reason)
     {
-        if (Version == 0) _ = RejectHandshakeAsync(reason);
+        if (Version > 0) return;
+        _ = RejectHandshakeAsync(_context.Verifier.CreateRejection(_context.Handler.Hello, reason), isLogged: true);
     }
 
-    private async Task RejectHandshakeAsync(string reason)
+    private async Task RejectHandshakeAsync(HelloMessage rejection, bool isLogged)
     {
         try
         {
-            await _stream.WriteAsync(new HelloMessage(_context.Handler.Hello, reason).ToBytes());
+            await _stream.WriteAsync(rejection.ToBytes());
         }
         catch (Exception error) when (error is IOException or ObjectDisposedException)
         {
             // Ignore the failed write: the client has already disconnected.
         }
 
-        Close(reason);
+        if (isLogged) Close(rejection.RejectionReason);
+        else Dispose();
     }
 
     private void OnWriteFailed(Exception error)

@@ -12,7 +12,7 @@ namespace Pinyon.Peering.Connections.Sockets;
 /// <remarks>
 /// A TCP connect alone is not enough: a frozen process still accepts connections, but sends no hello.
 /// </remarks>
-/// <param name="options">Provides the connect timeout and the TLS identity.</param>
+/// <param name="options">Provides the connect timeout, the TLS identity and the verifier.</param>
 internal sealed class HelloProbe(PeerConnectionOptions options)
 {
     /// <inheritdoc cref="IMemberProbe.ProbeAsync"/>
@@ -35,19 +35,10 @@ internal sealed class HelloProbe(PeerConnectionOptions options)
     {
         await using Stream stream = await PeerSocket.ConnectAsync(
             address, options.Identity, name: null, PeerProtocols.PeerConnection, cancellation.Token);
-        await stream.WriteAsync(new HelloMessage(PeerHello.Unknown).ToBytes(), cancellation.Token);
-
-        var reader = new FrameReader();
-        FrameReadStatus read = FrameReadStatus.NeedMoreData;
-        HelloMessage? hello = null;
-        while (read is FrameReadStatus.NeedMoreData
-            && await stream.ReadAsync(reader.ReceiveBuffer, cancellation.Token) is > 0 and var count)
-        {
-            reader.Advance(count);
-            read = reader.ReadHello(out hello);
-        }
-
-        return hello is { Peer: var peer } && Member.IsValidName(peer.Name)
+        HelloMessage hello =
+            await HelloExchange.RunAsync(stream, options.Verifier, new HelloRecipient(address), cancellation.Token);
+        PeerHello peer = hello.Peer;
+        return Member.IsValidName(peer.Name)
             ? new Member(peer.Name, address.ToString())
             {
                 RunId = peer.RunId,

@@ -28,6 +28,9 @@ internal sealed class ServerConnectionDriver : IDisposable
     /// <summary>The client's address.</summary>
     public EndPoint? RemoteEndPoint { get; init; }
 
+    /// <inheritdoc cref="ServerConnection.IsAddressedByName"/>
+    public bool IsAddressedByName => _connection.IsAddressedByName;
+
     /// <summary>
     /// A task that completes when the connection has closed and its thread has finished. The task never faults.
     /// </summary>

@@ -10,8 +10,7 @@ internal static partial class GossipLog
 {
     [LoggerMessage(30, LogLevel.Warning,
         "{Count} gossip messages were dropped or partly ignored, the last one because {Reason}. Membership changes may "
-        + "be missed. Check that all nodes have the same cluster name, compatible Pinyon versions and synchronized "
-        + "clocks.")]
+        + "be missed. Check that all nodes have compatible Pinyon versions and synchronized clocks.")]
     public static partial void MessagesDropped(ILogger logger, long count, string reason);
 
     [LoggerMessage(31, LogLevel.Warning,
@@ -19,12 +18,6 @@ internal static partial class GossipLog
         + "Until it joins, it does not see writes and removals made on other nodes. Check that the seeds are running "
         + "and reachable.")]
     public static partial void NoSeedReplied(ILogger logger, string seeds, string reason);
-
-    [LoggerMessage(34, LogLevel.Warning,
-        "The node at {Address} does not belong to cluster '{Cluster}'. This node starts alone and keeps trying to "
-        + "join. To let it join, set the same --cluster on both nodes, or point --join at a member of the intended "
-        + "cluster.")]
-    public static partial void ClusterNameMismatch(ILogger logger, string address, string cluster);
 
     [LoggerMessage(32, LogLevel.Error, "The gossip timer failed {Count} times with an exception. Gossip continues.")]
     public static partial void GossipFailed(ILogger logger, long count, Exception exception);
@@ -44,7 +37,7 @@ internal static partial class GossipLog
         // that the log message already contains.
         SocketException socket => new SocketException((int)socket.SocketErrorCode).Message,
         OperationCanceledException => "the connection timed out",
-        PeerCertificateException => failure.Message,
+        PeerCertificateException or ForeignNodeException => failure.Message,
         _ => "the remote side closed the connection; check that the address has the peer port, not the HTTP port, "
             + "and that all members have the same secret",
     };

@@ -46,7 +46,6 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
     private readonly CancellationTokenSource _nameConflict = new();
     private readonly CancellationTokenSource _disposed = new();
     private readonly ITimer _timer;
-    private volatile GossipMessage? _foreignClusterReply;
     private GossipError _lastDecodeError;
     private long _droppedCount;
     private Exception? _lastTickException;
@@ -132,15 +131,8 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
             // If marking fails, the join has just finished by itself; await it to throw any name conflict that it
             // found.
             if (!_joined.TrySetResult()) await _joined.Task;
-            if (_foreignClusterReply is { From: var other })
-            {
-                GossipLog.ClusterNameMismatch(_logger, $"{other.Address}", _options.ClusterName);
-            }
-            else
-            {
-                GossipLog.NoSeedReplied(
-                    _logger, string.Join(", ", _options.Seeds), GossipLog.DescribeSeedFailure(_sendFailure));
-            }
+            GossipLog.NoSeedReplied(
+                _logger, string.Join(", ", _options.Seeds), GossipLog.DescribeSeedFailure(_sendFailure));
         }
     }
 
@@ -176,12 +168,8 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
     /// </summary>
     internal void Receive(ReadOnlySpan<byte> bytes)
     {
-        GossipError error = GossipCodec.Read(bytes, _options.ClusterName, out GossipMessage? message);
-        if (error is GossipError.ClusterMismatch)
-        {
-            HandleForeignCluster(message!);
-        }
-        else if (message is not null)
+        GossipError error = GossipCodec.Read(bytes, out GossipMessage? message);
+        if (message is not null)
         {
             ulong maxIncarnation = MaxAcceptedIncarnation;
             Rumor[] accepted = [.. message.Rumors.Where(rumor => rumor.Incarnation <= maxIncarnation)];
@@ -195,23 +183,6 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
             _lastDecodeError = error;
             _dropLog.LogIfDue(++_droppedCount, Now);
         }
-    }
-
-    /// <summary>
-    /// Handles a gossip message from a node with a different cluster name. If that node is trying to join, sends it an
-    /// empty reply, from which it learns that the names differ. Any other message is taken as such a reply to this
-    /// node's own join attempt, and is saved for the warning that is logged if the join times out.
-    /// </summary>
-    private void HandleForeignCluster(GossipMessage foreign)
-    {
-        if (foreign.Kind is not GossipMessageType.Pull)
-        {
-            _foreignClusterReply = foreign;
-            return;
-        }
-
-        var reply = new GossipMessage(GossipMessageType.Rumors) { From = GossipPeer.FromMember(_options.Self) };
-        _ = SendAsync(new OutgoingGossip(foreign.From, reply));
     }
 
     private long Now => (long)_time.GetElapsedTime(_start).TotalMilliseconds;
@@ -228,7 +199,6 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
 
     private static string Describe(GossipError error) => error switch
     {
-        GossipError.ClusterMismatch => "its sender belongs to another cluster",
         GossipError.UnsupportedVersion => "its sender uses an incompatible protocol version",
         GossipError.IncarnationTooHigh => "its timestamp is more than a day ahead of this node's clock",
         _ => "it was malformed",
@@ -301,7 +271,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
 
     private async Task SendAsync(OutgoingGossip outgoing)
     {
-        byte[] bytes = GossipCodec.Write(outgoing.Message, _options.ClusterName);
+        byte[] bytes = GossipCodec.Write(outgoing.Message);
         try
         {
             await _transport.SendAsync(outgoing.To, bytes, outgoing.UseNewConnection, _disposed.Token);

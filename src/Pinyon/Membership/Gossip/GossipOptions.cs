@@ -11,10 +11,4 @@ internal sealed record GossipOptions
     /// this node. If the list is empty, the default, this node starts a new cluster and waits for others to join.
     /// </summary>
     public IReadOnlyList<HostPort> Seeds { get; init; } = [];
-
-    /// <summary>
-    /// The name of the cluster. The default is <c>pinyon</c>. Gossip from nodes with a different cluster name is
-    /// ignored, even if they have the same secret.
-    /// </summary>
-    public string ClusterName { get; init; } = "pinyon";
 }

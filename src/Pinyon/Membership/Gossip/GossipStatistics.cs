@@ -24,7 +24,7 @@ internal readonly record struct GossipStatistics
 
     /// <summary>
     /// The number of gossip messages that were dropped or partly ignored because they were malformed, came from another
-    /// cluster or protocol version, or had timestamps too far in the future.
+    /// protocol version, or had timestamps too far in the future.
     /// </summary>
     public long Dropped { get; init; }
 

@@ -29,9 +29,9 @@ public sealed class GossipCodecTests
     [Fact]
     public void Read_WrittenMessage_RoundTrips()
     {
-        byte[] bytes = GossipCodec.Write(Message, "ours");
+        byte[] bytes = GossipCodec.Write(Message);
 
-        GossipCodec.Read(bytes, "ours", out GossipMessage? read).ShouldBe(GossipError.None);
+        GossipCodec.Read(bytes, out GossipMessage? read).ShouldBe(GossipError.None);
 
         (read! with { Rumors = [] }).ShouldBe(Message with { Rumors = [] });
         read.Rumors.Select(rumor => rumor.Member).ShouldBe(Message.Rumors.Select(rumor => rumor.Member));
@@ -39,30 +39,26 @@ public sealed class GossipCodecTests
         read.Rumors.Select(rumor => rumor.Accuser).ShouldBe(["one", ""]);
     }
 
-    [Fact]
-    public void Read_OfAnotherCluster_ReportsTheMismatch() =>
-        GossipCodec.Read(GossipCodec.Write(Message, "theirs"), "ours", out _).ShouldBe(GossipError.ClusterMismatch);
-
     [Theory]
     [InlineData(2, 3, GossipError.UnsupportedVersion)]
     [InlineData(0, 0, GossipError.UnsupportedVersion)]
     [InlineData(0, 2, GossipError.None)]
     public void Read_OfOtherVersions_IsReadIfOneIsCommon(byte oldest, byte newest, object expected)
     {
-        byte[] bytes = GossipCodec.Write(Message, "ours");
+        byte[] bytes = GossipCodec.Write(Message);
         (bytes[2], bytes[3]) = (oldest, newest);
 
-        GossipCodec.Read(bytes, "ours", out _).ShouldBe((GossipError)expected);
+        GossipCodec.Read(bytes, out _).ShouldBe((GossipError)expected);
     }
 
     [Fact]
     public void Read_WithFieldsOfNewerVersions_SkipsThem()
     {
-        byte[] bytes = GossipCodec.Write(Message with { Rumors = [] }, "ours");
+        byte[] bytes = GossipCodec.Write(Message with { Rumors = [] });
         byte[] longer = [.. bytes, 1, 2, 3];
         longer[0] += 3;
 
-        GossipCodec.Read(longer, "ours", out GossipMessage? read).ShouldBe(GossipError.None);
+        GossipCodec.Read(longer, out GossipMessage? read).ShouldBe(GossipError.None);
 
         read!.Subject.ShouldBe("two");
         read.Rumors.ShouldBeEmpty();
@@ -71,10 +67,10 @@ public sealed class GossipCodecTests
     [Fact]
     public void Read_EveryShorterMessage_IsDamagedOrHasFewerRumors()
     {
-        byte[] bytes = GossipCodec.Write(Message, "ours");
+        byte[] bytes = GossipCodec.Write(Message);
         for (int length = 0; length < bytes.Length; length++)
         {
-            GossipError fault = GossipCodec.Read(bytes.AsSpan(0, length), "ours", out GossipMessage? read);
+            GossipError fault = GossipCodec.Read(bytes.AsSpan(0, length), out GossipMessage? read);
             if (fault is GossipError.None) read!.Rumors.Count.ShouldBeLessThan(Message.Rumors.Count);
         }
     }
@@ -83,19 +79,19 @@ public sealed class GossipCodecTests
     public void Read_DamagedBytes_ThrowsNothing()
     {
         var random = new Random(1);
-        byte[] good = GossipCodec.Write(Message, "ours");
+        byte[] good = GossipCodec.Write(Message);
         int faults = 0;
         for (int i = 0; i < 100_000; i++)
         {
             byte[] bytes = i % 2 == 0 ? [.. good] : new byte[random.Next(300)];
             if (i % 2 == 1) random.NextBytes(bytes);
             else bytes[random.Next(bytes.Length)] = (byte)random.Next(256);
-            GossipError fault = GossipCodec.Read(bytes, "ours", out GossipMessage? read);
-            (read is null).ShouldBe(fault is not (GossipError.None or GossipError.ClusterMismatch));
+            GossipError fault = GossipCodec.Read(bytes, out GossipMessage? read);
+            (read is null).ShouldBe(fault is not GossipError.None);
             faults += fault is GossipError.None ? 0 : 1;
         }
 
         faults.ShouldBeGreaterThan(60_000);
-        GossipCodec.Read(new byte[GossipCodec.MaxLength + 1], "ours", out _).ShouldBe(GossipError.Malformed);
+        GossipCodec.Read(new byte[GossipCodec.MaxLength + 1], out _).ShouldBe(GossipError.Malformed);
     }
 }

@@ -114,13 +114,13 @@ public sealed class GossipLimitsTests
         byte[] bytes = Write(new Rumor(new Member("subject", "10.0.0.3:1") { Zone = "east" }, 1));
         bytes.AsSpan(bytes.AsSpan().IndexOf("east"u8), 4).Fill(0xFF);
 
-        GossipCodec.Read(bytes, "test", out _).ShouldBe(GossipError.Malformed);
+        GossipCodec.Read(bytes, out _).ShouldBe(GossipError.Malformed);
     }
 
     private static byte[] Write(Rumor rumor) =>
-        GossipCodec.Write(new GossipMessage(GossipMessageType.Rumors) { From = Sender, Rumors = [rumor] }, "test");
+        GossipCodec.Write(new GossipMessage(GossipMessageType.Rumors) { From = Sender, Rumors = [rumor] });
 
-    private static GossipError Read(Rumor rumor) => GossipCodec.Read(Write(rumor), "test", out _);
+    private static GossipError Read(Rumor rumor) => GossipCodec.Read(Write(rumor), out _);
 
     private void Learn(Rumor rumor) =>
         _node.Receive(new GossipMessage(GossipMessageType.Rumors) { From = Sender, Rumors = [rumor] }, 0);

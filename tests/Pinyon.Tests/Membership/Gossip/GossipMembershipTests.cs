@@ -88,6 +88,7 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
         { new SocketException((int)SocketError.ConnectionRefused), "Connection refused" },
         { new PeerCertificateException("its certificate has no DNS name"), "its certificate has no DNS name" },
         { new PeerCertificateException("CN=b is not a member"), "CN=b is not a member" },
+        { new ForeignNodeException("the node belongs to cluster 'b'"), "the node belongs to cluster 'b'" },
         { new AuthenticationException("handshake failure"), "the remote side closed the connection" },
         { new IOException("Disconnected."), "not the HTTP port, and that all members have the same secret. This" },
         { new SocketException((int)SocketError.TryAgain), "the host name does not resolve" },
@@ -131,22 +132,6 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
         log.Texts.ShouldContain(text => text.Contains("rival.test"));
     }
 
-    [Fact]
-    public async Task Join_OfAnotherCluster_LogsWhichMemberRejectedIt()
-    {
-        var log = new RecordedLog();
-        await using GossipMembership a = Start(A);
-        var options = new GossipOptions { Self = B with { RunId = 2 }, Seeds = [A.Address], ClusterName = "other" };
-        await using GossipMembership b = _nodes[B.Address] = new(options, this, _time, log);
-
-        Task join = b.JoinAsync(Cancellation);
-        Pass(TimeSpan.FromSeconds(5));
-        await join;
-
-        log.Texts[^1].ShouldStartWith($"The node at {A.Address} does not belong to cluster 'other'.");
-        a.Current.Members.ShouldHaveSingleItem();
-    }
-
     [Theory]
     [InlineData(long.MaxValue)]
     [InlineData(24 * 60 * 60 * 1_000L)]
@@ -178,5 +163,5 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
     }
 
     private static void Receive(GossipMembership source, GossipMessage message) =>
-        source.Receive(GossipCodec.Write(message, "pinyon"));
+        source.Receive(GossipCodec.Write(message));
 }

@@ -163,7 +163,7 @@ internal sealed class GossipWorld(int seed)
     {
         foreach (OutgoingGossip outgoing in messages)
         {
-            byte[] bytes = Reads ? GossipCodec.Write(outgoing.Message, "test") : [];
+            byte[] bytes = Reads ? GossipCodec.Write(outgoing.Message) : [];
             int length = Reads ? bytes.Length : 61 + outgoing.Message.Rumors.Sum(rumor => rumor.Bytes.Length);
             Messages++;
             Bytes += length;
@@ -186,7 +186,7 @@ internal sealed class GossipWorld(int seed)
     private void Receive(SimulatedMember member, GossipMessage message, byte[] bytes) => Do(member, () =>
     {
         GossipMessage? read = message;
-        if (bytes.Length > 0) GossipCodec.Read(bytes, "test", out read).ShouldBe(GossipError.None);
+        if (bytes.Length > 0) GossipCodec.Read(bytes, out read).ShouldBe(GossipError.None);
         Send(member, member.Node.Receive(read!, member.Clock(Now)));
     });
 }

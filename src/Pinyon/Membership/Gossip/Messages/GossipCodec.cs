@@ -8,7 +8,7 @@ internal static class GossipCodec
 {
     // A message is a header block followed by rumor blocks until the message ends. Field sizes are in parentheses:
     //
-    //   header   length (2) | min version (1) | max version (1) | cluster name | type (1) | sender name
+    //   header   length (2) | min version (1) | max version (1) | type (1) | sender name
     //            | sender address | run ID (8) | table checksum (8) | sequence (4) | subject
     //   rumor    length (2) | state (1) | incarnation (8) | run ID (8) | protocol version (2) | weight (1) | name
     //            | address | accuser | zone | endpoint count (1) | name and address of each client endpoint
@@ -35,22 +35,21 @@ internal static class GossipCodec
     /// </summary>
     private const int MaxClientEndpointsLength = 1_000;
 
-    public static byte[] Write(GossipMessage message, string clusterName)
+    public static byte[] Write(GossipMessage message)
     {
         var stream = new MemoryStream(256);
         var writer = new BinaryWriter(stream);
-        WriteBlock(writer, (Message: message, ClusterName: clusterName), static (writer, header) =>
+        WriteBlock(writer, message, static (writer, header) =>
         {
             writer.Write(Version);
             writer.Write(Version);
-            WriteString(writer, header.ClusterName);
-            writer.Write((byte)header.Message.Kind);
-            WriteString(writer, header.Message.From.Name);
-            WriteString(writer, header.Message.From.Address.ToString());
-            writer.Write(header.Message.From.RunId);
-            writer.Write(header.Message.TableChecksum);
-            writer.Write(header.Message.Sequence);
-            WriteString(writer, header.Message.Subject);
+            writer.Write((byte)header.Kind);
+            WriteString(writer, header.From.Name);
+            WriteString(writer, header.From.Address.ToString());
+            writer.Write(header.From.RunId);
+            writer.Write(header.TableChecksum);
+            writer.Write(header.Sequence);
+            WriteString(writer, header.Subject);
         });
         foreach (Rumor rumor in message.Rumors) writer.Write(rumor.Bytes);
         return stream.ToArray();
@@ -69,13 +68,9 @@ internal static class GossipCodec
     /// input's size.
     /// </summary>
     /// <param name="bytes">The received bytes.</param>
-    /// <param name="clusterName">This node's cluster name.</param>
-    /// <param name="message">
-    /// The decoded message, or null if it cannot be decoded. A message from another cluster is returned without its
-    /// rumors.
-    /// </param>
+    /// <param name="message">The decoded message, or null if it cannot be decoded.</param>
     /// <returns>The reason why the message was rejected, or <see cref="GossipError.None"/>.</returns>
-    public static GossipError Read(ReadOnlySpan<byte> bytes, string clusterName, out GossipMessage? message)
+    public static GossipError Read(ReadOnlySpan<byte> bytes, out GossipMessage? message)
     {
         message = null;
         if (bytes.Length > MaxLength) return GossipError.Malformed;
@@ -86,7 +81,6 @@ internal static class GossipCodec
         if (header.IsMalformed) return GossipError.Malformed;
         if (minVersion > Version || maxVersion < Version) return GossipError.UnsupportedVersion;
 
-        string senderCluster = header.ReadString();
         var kind = (GossipMessageType)header.ReadByte();
         string name = header.ReadString();
         HostPort address = header.ReadAddress();
@@ -99,11 +93,6 @@ internal static class GossipCodec
             Subject = header.ReadString(),
         };
         if (header.IsMalformed || !Member.IsValidName(name)) return GossipError.Malformed;
-        if (senderCluster != clusterName)
-        {
-            message = decoded;
-            return GossipError.ClusterMismatch;
-        }
 
         List<Rumor> rumors = [];
         while (!reader.IsAtEnd)

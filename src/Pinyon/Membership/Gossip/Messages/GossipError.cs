@@ -12,9 +12,6 @@ internal enum GossipError
     /// <summary>The sender supports no gossip protocol version that this node supports.</summary>
     UnsupportedVersion,
 
-    /// <summary>The sender has a different cluster name.</summary>
-    ClusterMismatch,
-
     /// <summary>
     /// The message contains rumors whose incarnation numbers are more than a day ahead of this node's clock. Those
     /// rumors are ignored, and the rest of the message is processed.

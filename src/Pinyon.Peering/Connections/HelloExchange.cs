@@ -1,0 +1,35 @@
+using Pinyon.Messages;
+
+namespace Pinyon.Peering.Connections;
+
+/// <summary>
+/// Performs the client's part of the handshake on a connection that has no <see cref="ClientConnection"/>: a probe, a
+/// temporary gossip connection or a bulk connection.
+/// </summary>
+internal static class HelloExchange
+{
+    /// <summary>
+    /// Sends this node's hello message, and returns the server's after verifying it. Reads nothing beyond that message.
+    /// </summary>
+    /// <exception cref="Membership.ForeignNodeException">The server is not <paramref name="recipient"/>.</exception>
+    /// <exception cref="IOException">The connection failed, or the server speaks another protocol.</exception>
+    public static async ValueTask<HelloMessage> RunAsync(
+        Stream stream, ClusterVerifier verifier, HelloRecipient recipient, CancellationToken cancellationToken)
+    {
+        HelloMessage client = verifier.CreateClientHello(PeerHello.Unknown, recipient);
+        await stream.WriteAsync(client.ToBytes(), cancellationToken);
+
+        byte[] bytes = [];
+        HelloMessage? server;
+        while (HelloMessage.Read(bytes, out server, out int length) is FrameReadStatus.NeedMoreData)
+        {
+            int received = bytes.Length;
+            Array.Resize(ref bytes, length);
+            await stream.ReadExactlyAsync(bytes.AsMemory(received), cancellationToken);
+        }
+
+        if (server is null) throw new IOException("It does not speak the peer protocol.");
+        if (verifier.VerifyServer(recipient, client, server) is { } foreign) throw foreign;
+        return server;
+    }
+}

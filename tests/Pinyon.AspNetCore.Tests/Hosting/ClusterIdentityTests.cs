@@ -1,0 +1,58 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Options;
+using Pinyon.TestKit.Processes;
+
+namespace Pinyon.AspNetCore.Tests.Hosting;
+
+/// <summary>Tests that hosted nodes of different clusters stay apart, and that no membership option is ignored.</summary>
+public sealed class ClusterIdentityTests
+{
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData("billing", "belongs to cluster 'billing', not 'shop'")]
+    [InlineData("shop", "belongs to another cluster with the same name")]
+    public async Task StaticList_WithAnAddressOfAnotherCluster_UsesAFallbackNode(string otherCluster, string reason)
+    {
+        string reused = $"n3=127.0.0.1:{Ports.Next()}";
+        await using PinyonHost foreign = await StartAsync(otherCluster, "n3", $"n1=127.0.0.1:{Ports.Next()}", reused);
+        await using PinyonHost own = await StartAsync("shop", "n1", $"n1=127.0.0.1:{Ports.Next()}", reused);
+        string key = Enumerable.Range(0, 100).Select(number => $"key{number}")
+            .First(candidate => own.Node.GetOwner(candidate).Name == "n3");
+        CacheGroup ownGroup = own.Node.GetGroup("default");
+        CacheGroup foreignGroup = foreign.Node.GetGroup("default");
+        await foreignGroup.SetAsync(key, new CacheValue("foreign"u8.ToArray()), Token);
+
+        (await ownGroup.GetAsync(key, Token)).ShouldBeNull();
+        await ownGroup.SetAsync(key, new CacheValue(new byte[200_000]), Token);
+
+        (await foreignGroup.GetAsync(key, Token)).ShouldNotBeNull().Value.ToArray().ShouldBe("foreign"u8.ToArray());
+        own.Node.ForeignNodes!.Problem.ShouldNotBeNull().ShouldContain(reason);
+    }
+
+    [Theory]
+    [InlineData("Pinyon:Seeds:0=127.0.0.1:1", "Seeds and IMembershipProvider each select a membership provider")]
+    [InlineData("Pinyon:Dns=localhost:1", "Dns and IMembershipProvider each select a membership provider")]
+    [InlineData("Pinyon:Weight=2", "Weight must be 1")]
+    [InlineData("Pinyon:AdvertisedEndpoint=127.0.0.1:2", "the membership provider puts this node, 'n1', at")]
+    [InlineData("Pinyon:ClusterName=\uFFFD", "ClusterName must have 1 to 255 characters")]
+    public async Task Start_WithAnOptionThatACustomProviderWouldIgnore_Fails(string setting, string error)
+    {
+        var membership = new StaticMembership([new Member("n1", "127.0.0.1:1")]);
+        using var app = new Application(
+            pinyon => pinyon.Services.AddSingleton<IMembershipProvider>(membership), "Pinyon:Name=n1", setting);
+
+        (await Should.ThrowAsync<OptionsValidationException>(app.StartAsync)).Message.ShouldContain(error);
+    }
+
+    private static Task<PinyonHost> StartAsync(string cluster, string name, params string[] members) =>
+        PinyonHost.StartAsync(
+            pinyon => pinyon.UseStatic(members).Configure(options =>
+            {
+                options.Name = name;
+                options.ClusterName = cluster;
+                options.MemoryBytes = 16 << 20;
+                options.MigrationTimeout = TimeSpan.Zero;
+            }),
+            Token);
+}
