@@ -94,7 +94,11 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
         ILogger logger = (loggers ?? NullLoggerFactory.Instance).CreateLogger<GossipMembership>();
         ulong runId = BitConverter.ToUInt64(RandomNumberGenerator.GetBytes(sizeof(ulong)));
         return new GossipMembership(
-            gossip with { Self = gossip.Self with { RunId = runId } }, _gossip, _options.TimeProvider, logger);
+            gossip with { Self = gossip.Self with { RunId = runId } },
+            _gossip,
+            _options.TimeProvider,
+            logger,
+            _options.Verifier.ForeignNodes);
     }
 
     /// <summary>Closes all connections. Pending requests fail as unreachable.</summary>

@@ -142,11 +142,11 @@ public sealed class GossipTransportTests
     private static GossipClient ClientWithoutTimeLimit(PeerIdentity? identity = null) =>
         new(new PeeringOptions { Identity = identity, TimeProvider = new ManualTimeProvider() }, _ => null);
 
-    /// <summary>Encodes a gossip message that reports a member as alive.</summary>
+    /// <summary>Encodes a gossip message with which a new member joins and reports itself as alive.</summary>
     private static byte[] Hello(string name = "new")
     {
         var member = new Member(name, "127.0.0.1:1") { RunId = 5 };
-        var message = new GossipMessage(GossipMessageType.Rumors)
+        var message = new GossipMessage(GossipMessageType.Join)
         {
             From = GossipPeer.FromMember(member),
             Rumors = [new Rumor(member, 1)],

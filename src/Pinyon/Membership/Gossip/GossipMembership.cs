@@ -35,6 +35,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
     private readonly IGossipTransport _transport;
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
+    private readonly ForeignNodeLog _foreignNodes;
     private readonly long _start;
     private readonly ulong _initialIncarnation;
     private readonly Lock _lock = new();
@@ -60,10 +61,16 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
     /// <param name="transport">Sends gossip messages to other nodes.</param>
     /// <param name="time">The time provider for timers and incarnation numbers.</param>
     /// <param name="logger">The logger for gossip problems.</param>
+    /// <param name="foreignNodes">Records contacts with other clusters that have the same name.</param>
     /// <exception cref="ArgumentException">
     /// This node's zone or client endpoints exceed the limits of the gossip protocol.
     /// </exception>
-    internal GossipMembership(GossipOptions options, IGossipTransport transport, TimeProvider time, ILogger logger)
+    internal GossipMembership(
+        GossipOptions options,
+        IGossipTransport transport,
+        TimeProvider time,
+        ILogger logger,
+        ForeignNodeLog? foreignNodes = null)
     {
         if (GossipCodec.Validate(options.Self) is { } error)
         {
@@ -74,6 +81,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
         _transport = transport;
         _time = time;
         _logger = new NonThrowingLogger(logger);
+        _foreignNodes = foreignNodes ?? new ForeignNodeLog(logger, time);
         _start = time.GetTimestamp();
         _initialIncarnation = WallMilliseconds;
         _dropLog =
@@ -247,6 +255,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
         lock (_lock)
         {
             messages = step(_node, Now);
+            RecordForeignNode();
             if (_node.ChangeCount != _publishedChangeCount) Publish();
             Schedule(isTick: false);
         }
@@ -267,6 +276,12 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
         if (live.Length == 0) return;
         var snapshot = new MembershipSnapshot(live);
         if (!snapshot.Members.SequenceEqual(Current.Members)) _members.Set(snapshot);
+    }
+
+    private void RecordForeignNode()
+    {
+        if (_node.TakeForeignNode(out bool isSeed) is not { } foreign) return;
+        _foreignNodes.Record($"The node at {foreign.Address} belongs to another cluster with the same name.", isSeed);
     }
 
     private async Task SendAsync(OutgoingGossip outgoing)

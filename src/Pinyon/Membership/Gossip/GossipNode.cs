@@ -25,6 +25,7 @@ internal sealed class GossipNode
     //   full.
     // * Reconnection. Seeds and dead members are periodically asked for their tables. This is how a node joins, and how
     //   a network partition heals.
+    // * Cluster identity. Messages from other clusters with the same name are kept out (see ClusterJoiner).
     //
     // Time during which this process was paused is not counted, so timeouts that expire in a pause do not make other
     // members suspect.
@@ -38,7 +39,9 @@ internal sealed class GossipNode
     /// <summary>The maximum number of members that this node notifies directly when it leaves.</summary>
     private const int LeaveFanout = 32;
 
-    private readonly IReadOnlyList<HostPort> _seeds;
+    private readonly SeedList _seeds;
+    private readonly ClusterIdentity _identity;
+    private readonly ClusterJoiner _joiner;
     private readonly Random _random;
     private readonly MemberTable _table = new();
     private readonly RumorQueue _rumors;
@@ -66,15 +69,16 @@ internal sealed class GossipNode
     /// <param name="now">The current monotonic time, in milliseconds.</param>
     public GossipNode(Member self, ulong incarnation, IReadOnlyList<HostPort> seeds, Random random, long now)
     {
-        _seeds = [.. seeds.Where(seed => seed != self.Address)];
+        _seeds = new SeedList(seeds, self.Address);
+        _identity = new ClusterIdentity(self.RunId);
         _random = random;
         _lastCallAt = now;
         _rumors = new RumorQueue(_table);
-        _outbox = new GossipOutbox(GossipPeer.FromMember(self), _table, _rumors);
+        _outbox = new GossipOutbox(GossipPeer.FromMember(self), _identity, _table, _rumors);
+        _joiner = new ClusterJoiner(_identity, _seeds, _table, _outbox);
         _prober = new FailureDetector(self.Name, _table, _outbox, random);
         _local = new LocalMemberRecord(new Rumor(self, incarnation), _table, _rumors, _outbox);
-        _isAlone = _seeds.Count == 0;
-        if (_isAlone) _local.Announce(_time);
+        if (_seeds.Addresses.Count == 0) StartAlone();
     }
 
     /// <summary>The latest known state of every member, including this node, in no particular order.</summary>
@@ -138,12 +142,8 @@ internal sealed class GossipNode
     {
         AdvanceClock(now);
         if (ConflictingMember is not null) return [];
-        if (_time >= _aloneAt)
-        {
-            _isAlone = true;
-            _local.Announce(_time);
-        }
-
+        if (_time >= _aloneAt) StartAlone();
+        _joiner.Tick(_time);
         _local.Tick(_time);
         foreach (Rumor overdue in _table.FindExpiredSuspects(_time)) ApplyRumor(overdue.WithState(MemberState.Dead));
         if (_prober.Tick(_time) is { } suspect)
@@ -165,9 +165,13 @@ internal sealed class GossipNode
         if (ConflictingMember is not null) return [];
         if (message.From.RunId == _local.Rumor.Member.RunId)
         {
-            if (_seeds.Count == 1) _aloneAt ??= _time + GossipParameters.SelfSeedTimeout;
+            if (_seeds.Addresses.Count == 1) _aloneAt ??= _time + GossipParameters.SelfSeedTimeout;
             return [];
         }
+
+        // Keep waiting if another node has answered at the seed address that also leads to this node.
+        if (message is { Kind: GossipMessageType.Introduction, Sequence: > 0 }) _aloneAt = null;
+        if (!_joiner.Receive(message, _time)) return _outbox.Drain();
 
         bool isTable = message.Kind is GossipMessageType.Push or GossipMessageType.PushPull;
 
@@ -213,6 +217,24 @@ internal sealed class GossipNode
         return _outbox.Drain();
     }
 
+    /// <summary>
+    /// Returns the node that the latest message showed to be in another cluster with the same name, or null.
+    /// </summary>
+    /// <param name="isSeed">Whether that node runs at one of this node's seed addresses.</param>
+    public GossipPeer? TakeForeignNode(out bool isSeed)
+    {
+        GossipPeer? node = _joiner.TakeForeignNode();
+        isSeed = node is { } foreign && _seeds.Contains(foreign);
+        return node;
+    }
+
+    private void StartAlone()
+    {
+        _isAlone = true;
+        _identity.IsFounder |= _joiner.IsAlone;
+        _local.Announce(_time);
+    }
+
     private void HandleMessage(GossipMessage message)
     {
         switch (message.Kind)
@@ -231,7 +253,8 @@ internal sealed class GossipNode
             case GossipMessageType.Nack:
                 _prober.OnNack(message);
                 break;
-            case GossipMessageType.Pull when message.TableChecksum != _table.Checksum || message.TableChecksum == 0:
+            case GossipMessageType.Pull or GossipMessageType.Join
+                when message.TableChecksum != _table.Checksum || message.TableChecksum == 0:
                 _outbox.SendTable(message.From, GossipMessageType.PushPull);
                 break;
             case GossipMessageType.PushPull:
@@ -299,7 +322,7 @@ internal sealed class GossipNode
         _table.Prune(_time);
         HashSet<HostPort> liveAddresses = [.. _table.All.Where(r => r.Member.IsLive).Select(r => r.Member.Address)];
         GossipPeer[] seeds =
-            [.. _seeds.Where(seed => !liveAddresses.Contains(seed)).Select(seed => new GossipPeer(seed))];
+            [.. _seeds.Addresses.Where(seed => !liveAddresses.Contains(seed)).Select(seed => new GossipPeer(seed))];
         GossipPeer[] dead = [.. _table.DeadMembers.Select(GossipPeer.FromMember)];
 
         // Order the candidates, because only the first few are contacted. One seed and the two members that died most
@@ -311,7 +334,8 @@ internal sealed class GossipNode
         GossipPeer[] missing = [.. seeds.Take(1), .. dead.Take(2), .. others];
         foreach (GossipPeer peer in missing.Take(GossipParameters.ReconnectFanout))
         {
-            _outbox.Send(peer, GossipMessageType.Pull);
+            if (peer.Name.Length == 0) _joiner.PullFromSeed(peer.Address);
+            else _outbox.Send(peer, GossipMessageType.Pull);
         }
 
         if (!HasJoined && _time < GossipParameters.JoinTimeout)
@@ -329,8 +353,7 @@ internal sealed class GossipNode
     /// differ. The request is made only after rumors have had time to remove the difference.
     /// </summary>
     /// <remarks>
-    /// If this node knows no other member, it requests the table immediately. This node has then probably restarted,
-    /// and the ping was meant for its previous process. The request lets it rejoin even if no seed is reachable.
+    /// If this node knows no other member, it requests the table immediately. The reply to its join has then been lost.
     /// </remarks>
     private void PullTableIfDiverged(GossipMessage ping)
     {

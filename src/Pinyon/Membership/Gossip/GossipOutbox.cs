@@ -6,9 +6,10 @@ namespace Pinyon.Membership.Gossip;
 /// Collects the messages that one step of the gossip state machine produces, and piggybacks pending rumors on them.
 /// </summary>
 /// <param name="self">This node, as the sender of the messages.</param>
+/// <param name="identity">The identity of this node's cluster, which every message carries.</param>
 /// <param name="table">The member table of this node.</param>
 /// <param name="rumors">The rumors that are still being spread.</param>
-internal sealed class GossipOutbox(GossipPeer self, MemberTable table, RumorQueue rumors)
+internal sealed class GossipOutbox(GossipPeer self, ClusterIdentity identity, MemberTable table, RumorQueue rumors)
 {
     /// <summary>
     /// The maximum total size of the rumors in one gossip message, in bytes, which is enough for more than a hundred
@@ -57,6 +58,9 @@ internal sealed class GossipOutbox(GossipPeer self, MemberTable table, RumorQueu
     public void SendRumor(GossipPeer to, Rumor rumor) =>
         Add(to, new GossipMessage(GossipMessageType.Rumors) { Rumors = [rumor] }, useNewConnection: false);
 
+    /// <summary>Queues a message for a node that may be in another cluster, without piggybacked rumors.</summary>
+    public void SendWithoutGossip(GossipPeer to, GossipMessage message) => Add(to, message, useNewConnection: false);
+
     /// <summary>Queues the whole member table for sending, split into several messages if necessary.</summary>
     /// <remarks>
     /// Each message starts with the table's entry for the receiver's name. A new node therefore detects a name conflict
@@ -90,6 +94,15 @@ internal sealed class GossipOutbox(GossipPeer self, MemberTable table, RumorQueu
         List<Rumor> StartChunk() => receiverEntry is null ? [] : [receiverEntry];
     }
 
-    private void Add(GossipPeer to, GossipMessage message, bool useNewConnection) => _messages.Add(
-        new OutgoingGossip(to, message with { From = self, TableChecksum = table.Checksum }, useNewConnection));
+    private void Add(GossipPeer to, GossipMessage message, bool useNewConnection)
+    {
+        message = message with
+        {
+            From = self,
+            ClusterId = identity.Id,
+            Facts = message.Facts | identity.Facts,
+            TableChecksum = table.Checksum,
+        };
+        _messages.Add(new OutgoingGossip(to, message, useNewConnection));
+    }
 }

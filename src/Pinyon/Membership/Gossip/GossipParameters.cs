@@ -85,6 +85,12 @@ internal static class GossipParameters
     public const long SelfSeedTimeout = 1_000;
 
     /// <summary>
+    /// How long a starting node waits for its other seeds before it joins a cluster that it does not recognize, in
+    /// milliseconds.
+    /// </summary>
+    public const long SeedChoiceTimeout = 1_000;
+
+    /// <summary>
     /// The initial interval between attempts to contact unreachable seeds and dead members, in milliseconds. It doubles
     /// after each attempt, up to <see cref="MaxReconnectInterval"/>.
     /// </summary>

@@ -8,6 +8,9 @@ public sealed class GossipCodecTests
     private static readonly GossipMessage Message = new(GossipMessageType.PingRequest)
     {
         From = new GossipPeer(new HostPort("10.0.0.1", 7946), "one", 17),
+        ClusterId = 18,
+        Facts = JoinFacts.IsFounder,
+        SeedHashes = [19, 20],
         TableChecksum = 99,
         Sequence = 5,
         Subject = "two",
@@ -33,7 +36,8 @@ public sealed class GossipCodecTests
 
         GossipCodec.Read(bytes, out GossipMessage? read).ShouldBe(GossipError.None);
 
-        (read! with { Rumors = [] }).ShouldBe(Message with { Rumors = [] });
+        (read! with { Rumors = [], SeedHashes = [] }).ShouldBe(Message with { Rumors = [], SeedHashes = [] });
+        read.SeedHashes.ShouldBe(Message.SeedHashes);
         read.Rumors.Select(rumor => rumor.Member).ShouldBe(Message.Rumors.Select(rumor => rumor.Member));
         read.Rumors.Select(rumor => rumor.Incarnation).ShouldBe([12UL, 0UL]);
         read.Rumors.Select(rumor => rumor.Accuser).ShouldBe(["one", ""]);

@@ -7,6 +7,9 @@ namespace Pinyon.Tests.Membership.Gossip;
 /// <summary>Tests the limits on the state that other members can make a node store.</summary>
 public sealed class GossipLimitsTests
 {
+    /// <summary>The cluster ID of the node under test, which is its run ID.</summary>
+    private const ulong ClusterId = 1;
+
     private static readonly GossipPeer Sender = new(new HostPort("10.0.0.2", 1), "sender", 2);
 
     private readonly GossipNode _node = new(new Member("self", "10.0.0.1:1") { RunId = 1 }, 1, [], new Random(1), 0);
@@ -20,6 +23,7 @@ public sealed class GossipLimitsTests
                 new GossipMessage(GossipMessageType.Rumors)
                 {
                     From = Sender,
+                    ClusterId = ClusterId,
                     Rumors = [.. Enumerable.Range(i * 100, 100).Select(n => new Rumor(new Member($"n{n}", "a:1"), 1))],
                 },
                 0);
@@ -48,7 +52,7 @@ public sealed class GossipLimitsTests
     public void Receive_MoreThanTheMaxPendingPingRequests_DropsTheRest()
     {
         var rumor = new Rumor(new Member("subject", "10.0.0.3:1"), 1);
-        _node.Receive(new GossipMessage(GossipMessageType.Rumors) { From = Sender, Rumors = [rumor] }, 0);
+        Learn(rumor);
 
         Ask(FailureDetector.MaxRelays + 10).ShouldBe(FailureDetector.MaxRelays);
         _node.Tick(GossipParameters.ProbeTimeout).Count(sent => sent.Message.Kind is GossipMessageType.Nack)
@@ -78,6 +82,7 @@ public sealed class GossipLimitsTests
                     new GossipMessage(GossipMessageType.Ack)
                     {
                         From = sent.To,
+                        ClusterId = ClusterId,
                         Subject = sent.To.Name,
                         Sequence = sent.Message.Sequence,
                     },
@@ -122,14 +127,15 @@ public sealed class GossipLimitsTests
 
     private static GossipError Read(Rumor rumor) => GossipCodec.Read(Write(rumor), out _);
 
-    private void Learn(Rumor rumor) =>
-        _node.Receive(new GossipMessage(GossipMessageType.Rumors) { From = Sender, Rumors = [rumor] }, 0);
+    private void Learn(Rumor rumor) => _node.Receive(
+        new GossipMessage(GossipMessageType.Rumors) { From = Sender, ClusterId = ClusterId, Rumors = [rumor] }, 0);
 
     private int Ask(int count) => Enumerable.Range(1, count).Sum(sequence =>
         _node.Receive(
             new GossipMessage(GossipMessageType.PingRequest)
             {
                 From = Sender,
+                ClusterId = ClusterId,
                 Subject = "subject",
                 Sequence = (uint)sequence,
             },

@@ -162,6 +162,10 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
         a.Current.Members.Length.ShouldBe(2);
     }
 
-    private static void Receive(GossipMembership source, GossipMessage message) =>
-        source.Receive(GossipCodec.Write(message));
+    /// <summary>Delivers a message as if it came from the cluster that the member A has founded.</summary>
+    private static void Receive(GossipMembership source, GossipMessage message)
+    {
+        ulong clusterId = source.Current.Members.Single(member => member.Name == A.Name).RunId;
+        source.Receive(GossipCodec.Write(message with { ClusterId = clusterId }));
+    }
 }

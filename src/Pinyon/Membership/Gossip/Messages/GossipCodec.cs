@@ -9,7 +9,8 @@ internal static class GossipCodec
     // A message is a header block followed by rumor blocks until the message ends. Field sizes are in parentheses:
     //
     //   header   length (2) | min version (1) | max version (1) | type (1) | sender name
-    //            | sender address | run ID (8) | table checksum (8) | sequence (4) | subject
+    //            | sender address | run ID (8) | table checksum (8) | sequence (4) | subject | cluster ID (8)
+    //            | join facts (1) | seed count (1) | hash (4) of each seed
     //   rumor    length (2) | state (1) | incarnation (8) | run ID (8) | protocol version (2) | weight (1) | name
     //            | address | accuser | zone | endpoint count (1) | name and address of each client endpoint
     //
@@ -50,6 +51,10 @@ internal static class GossipCodec
             writer.Write(header.TableChecksum);
             writer.Write(header.Sequence);
             WriteString(writer, header.Subject);
+            writer.Write(header.ClusterId);
+            writer.Write((byte)header.Facts);
+            writer.Write((byte)header.SeedHashes.Count);
+            foreach (uint hash in header.SeedHashes) writer.Write(hash);
         });
         foreach (Rumor rumor in message.Rumors) writer.Write(rumor.Bytes);
         return stream.ToArray();
@@ -91,6 +96,9 @@ internal static class GossipCodec
             TableChecksum = header.ReadUInt64(),
             Sequence = header.ReadUInt32(),
             Subject = header.ReadString(),
+            ClusterId = header.ReadUInt64(),
+            Facts = (JoinFacts)header.ReadByte(),
+            SeedHashes = ReadHashes(ref header),
         };
         if (header.IsMalformed || !Member.IsValidName(name)) return GossipError.Malformed;
 
@@ -159,6 +167,14 @@ internal static class GossipCodec
             WriteString(writer, endpoint);
             WriteString(writer, address.ToString());
         }
+    }
+
+    private static uint[] ReadHashes(ref GossipReader reader)
+    {
+        int count = reader.ReadByte();
+        uint[] hashes = count == 0 ? [] : new uint[count];
+        for (int i = 0; i < count; i++) hashes[i] = reader.ReadUInt32();
+        return hashes;
     }
 
     private static Rumor? ReadRumor(GossipReader reader)

@@ -33,4 +33,22 @@ internal enum GossipMessageType : byte
     /// Carries the last chunk of the sender's member table, and requests the receiver's table in return.
     /// </summary>
     PushPull = 8,
+
+    /// <summary>
+    /// Answers a ping or pull from another cluster with the sender's <see cref="JoinFacts"/>. The receiver replies with
+    /// a <see cref="Join"/> or an <see cref="IntroductionReply"/>.
+    /// </summary>
+    Introduction = 9,
+
+    /// <summary>
+    /// Carries the <see cref="JoinFacts"/> of a sender that does not join the receiver's cluster now. The receiver
+    /// replies with a <see cref="Join"/> or a <see cref="Refusal"/>, unless it is still deciding.
+    /// </summary>
+    IntroductionReply = 10,
+
+    /// <summary>A <see cref="Pull"/> from a sender that has decided to merge its cluster with the receiver's.</summary>
+    Join = 11,
+
+    /// <summary>Reports that the two clusters stay separate.</summary>
+    Refusal = 12,
 }

@@ -1,0 +1,248 @@
+using Pinyon.Membership.Gossip.Messages;
+
+namespace Pinyon.Membership.Gossip;
+
+/// <summary>
+/// Keeps the gossip of other clusters with the same name away from this node, and decides when two clusters merge.
+/// </summary>
+/// <param name="identity">The ID of this node's cluster.</param>
+/// <param name="seeds">This node's seeds.</param>
+/// <param name="table">This node's member table.</param>
+/// <param name="outbox">Collects the messages to send.</param>
+internal sealed class ClusterJoiner(ClusterIdentity identity, SeedList seeds, MemberTable table, GossipOutbox outbox)
+{
+    // A message belongs to this cluster if it has the cluster's ID, or if the member table has its sender's run ID. A
+    // network partition therefore heals without any decision. A ping or pull from any other node leads to an exchange
+    // of introductions, after which either node may decide to merge, for one of four reasons:
+    //
+    // 1. Each node has the other as a seed.
+    // 2. This node has not joined yet, and the other node is one of its seeds. This is the ordinary join. A seed
+    //    address may have passed to another cluster, so the node prefers a cluster that has the same seeds or
+    //    remembers it, and otherwise gives its other seeds a moment to answer.
+    // 3. This node is a seed that has restarted. The other node has it as a seed, remembers its name, and knows all of
+    //    its seeds. A founder (a node without seeds) that is still alone also qualifies if it has merely started late.
+    // 4. This node has restarted while its seeds are down. The other node remembers it, and knows all of its seeds.
+    //
+    // Reasons 2 and 4, and reason 3 for a founder, end when the node has joined, so that the node cannot connect two
+    // established clusters. A node has joined once one of its seeds is in its cluster and it has met an established
+    // member. If all nodes are new, none is established, and they all count as joined after the join timeout.
+    //
+    // See docs/decisions/0031-cluster-identity.md.
+
+    /// <summary>The maximum number of members that an introduction lists, to reveal clusters with equal names.</summary>
+    private const int MaxIntroducedMembers = 16;
+
+    private const JoinFacts Established = JoinFacts.HasJoined | JoinFacts.IsFounder;
+    private const JoinFacts KnowsReceiver = JoinFacts.KnowsReceiverName | JoinFacts.KnowsReceiverAddress;
+
+    private GossipMessage? _candidate;
+    private long _candidateDeadline;
+    private long? _reachedSeedAt;
+    private bool _hasMetEstablishedMember;
+    private GossipPeer? _foreignNode;
+
+    /// <summary>Whether this node has never been in a cluster with another node.</summary>
+    public bool IsAlone { get; private set; } = true;
+
+    /// <summary>
+    /// Returns the node that the latest message showed to be in a cluster that stays separate, or null. Each node is
+    /// returned once.
+    /// </summary>
+    public GossipPeer? TakeForeignNode()
+    {
+        GossipPeer? node = _foreignNode;
+        _foreignNode = null;
+        return node;
+    }
+
+    /// <summary>Asks a seed for its member table, in a way that lets this node recognize the answer.</summary>
+    public void PullFromSeed(HostPort seed) =>
+        outbox.Send(new GossipPeer(seed), GossipMessageType.Pull, seeds.GetPosition(seed));
+
+    /// <summary>Processes the part of a message that concerns cluster identity.</summary>
+    /// <returns>True if the message is gossip of this node's cluster, which the caller must process.</returns>
+    public bool Receive(GossipMessage message, long now)
+    {
+        switch (message.Kind)
+        {
+            case GossipMessageType.Introduction or GossipMessageType.IntroductionReply:
+                OnIntroduction(message, now);
+                return false;
+            case GossipMessageType.Refusal:
+                if (!IsFromOwnCluster(message)) _foreignNode = message.From;
+                return false;
+        }
+
+        bool isOwn = message.Kind is GossipMessageType.Join || IsFromOwnCluster(message);
+        if (isOwn) OnMemberMessage(message, now);
+
+        // Introduce this node to a foreign sender. Do the same for a member that has not joined yet and contacts this
+        // node as a seed, because only the introduction shows that member that it has reached a seed.
+        uint seedPosition = message.Kind is GossipMessageType.Pull ? message.Sequence : 0;
+        bool needsIntroduction = isOwn
+            ? seedPosition > 0 && !message.Facts.HasFlag(JoinFacts.HasJoined)
+            : message.Kind is GossipMessageType.Ping or GossipMessageType.Pull;
+        if (needsIntroduction) Introduce(message.From, new(GossipMessageType.Introduction) { Sequence = seedPosition });
+        return isOwn;
+    }
+
+    /// <summary>Ends the wait for a better cluster, and the join of a cluster in which all nodes are new.</summary>
+    public void Tick(long now)
+    {
+        if (_candidate is not { } candidate)
+        {
+            if (now >= _reachedSeedAt + GossipParameters.JoinTimeout) identity.HasJoined = true;
+        }
+        else if (now >= _candidateDeadline)
+        {
+            _candidate = null;
+            if (Decide(candidate) is not MergeDecision.Decline) Merge(candidate, now);
+        }
+    }
+
+    private static bool IsEstablished(JoinFacts facts) => (facts & Established) != JoinFacts.None;
+
+    private bool IsFromOwnCluster(GossipMessage message) =>
+        identity.Includes(message.ClusterId) || table.Find(message.From.Name)?.Member.RunId == message.From.RunId;
+
+    private void OnMemberMessage(GossipMessage message, long now)
+    {
+        IsAlone = false;
+        identity.Merge(message.ClusterId);
+        if (identity.HasJoined) return;
+        if (seeds.Contains(message.From)) _reachedSeedAt ??= now;
+        _hasMetEstablishedMember |= IsEstablished(message.Facts);
+        identity.HasJoined = _reachedSeedAt is not null && _hasMetEstablishedMember;
+    }
+
+    private void OnIntroduction(GossipMessage other, long now)
+    {
+        seeds.RecordAnswer(other);
+        if (IsFromOwnCluster(other))
+        {
+            // If the IDs differ, the sender has not learned of the merge yet.
+            bool hasOtherId = other.ClusterId != identity.Id;
+            OnMemberMessage(other, now);
+            if (hasOtherId) outbox.Send(other.From, GossipMessageType.Join);
+            return;
+        }
+
+        MergeDecision decision = Decide(other);
+        if (decision is MergeDecision.Merge)
+        {
+            Merge(other, now);
+            return;
+        }
+
+        if (decision is MergeDecision.Wait) Consider(other, now);
+        if (other.Kind is GossipMessageType.Introduction)
+        {
+            Reply(other);
+        }
+        else if (IsEstablished(identity.Facts) && IsEstablished(other.Facts) && _candidate is null)
+        {
+            _foreignNode = other.From;
+            outbox.SendWithoutGossip(other.From, new GossipMessage(GossipMessageType.Refusal));
+        }
+    }
+
+    private void Reply(GossipMessage other)
+    {
+        // A founder that answers in place of a live member has probably just restarted, and needs to hear that it is a
+        // seed. If this node knows its seeds only by host name, it must first find out who answers there.
+        bool mayBeRestartedSeed = other.Facts.HasFlag(JoinFacts.IsFounder)
+            && table.Find(other.From.Name) is { Member.IsLive: true };
+        if (mayBeRestartedSeed && !seeds.Contains(other.From))
+        {
+            foreach (HostPort seed in seeds.HostNames.Take(GossipParameters.ReconnectFanout)) PullFromSeed(seed);
+            return;
+        }
+
+        JoinFacts facts = KnowsSeedsOf(other) ? JoinFacts.KnowsReceiverSeeds : JoinFacts.None;
+        Introduce(other.From, new(GossipMessageType.IntroductionReply) { Facts = facts });
+    }
+
+    private MergeDecision Decide(GossipMessage other)
+    {
+        JoinFacts own = GetFactsAbout(other.From);
+        if ((own & other.Facts).HasFlag(JoinFacts.HasReceiverAsSeed)) return MergeDecision.Merge;
+        bool isRemembered = other.Facts.HasFlag(KnowsReceiver);
+
+        // A seed address at which this cluster has had a member no longer leads to a new cluster.
+        bool isNewSeed = own.HasFlag(JoinFacts.HasReceiverAsSeed) && !own.HasFlag(JoinFacts.KnowsReceiverAddress);
+        if (isNewSeed && !identity.HasJoined)
+        {
+            bool isFamiliar = isRemembered || other.SeedHashes.SequenceEqual(seeds.Hashes);
+            return isFamiliar || seeds.AllBelongTo(other.ClusterId) ? MergeDecision.Merge : MergeDecision.Wait;
+        }
+
+        if (identity.IsFounder && !identity.HasJoined)
+        {
+            return IsMissingSeedOf(other) ? MergeDecision.Merge : MergeDecision.Decline;
+        }
+
+        // Wait before merging after a restart, so that this node's own seeds can reveal that it belongs elsewhere.
+        bool hasKnownSeeds = seeds.Addresses.Count > 0 && other.Facts.HasFlag(JoinFacts.KnowsReceiverSeeds);
+        bool hasRestarted = IsMissingSeedOf(other) || (IsAlone && isRemembered);
+        return hasKnownSeeds && hasRestarted ? MergeDecision.Wait : MergeDecision.Decline;
+    }
+
+    /// <summary>Returns whether this node is a seed that the other node's cluster has lost, or has never reached.</summary>
+    private bool IsMissingSeedOf(GossipMessage other)
+    {
+        if (!other.Facts.HasFlag(JoinFacts.HasReceiverAsSeed) || other.Rumors.Any(HasNameOfAnotherMember)) return false;
+        if (other.Facts.HasFlag(JoinFacts.KnowsReceiverName)) return true;
+        return IsAlone && !other.Facts.HasFlag(JoinFacts.KnowsReceiverAddress);
+    }
+
+    private bool KnowsSeedsOf(GossipMessage other)
+    {
+        IEnumerable<HostPort> addresses = table.All.Select(rumor => rumor.Member.Address).Append(other.From.Address);
+        HashSet<uint> known = [.. seeds.Hashes, .. addresses.Select(SeedList.HashOf)];
+        return known.IsSupersetOf(other.SeedHashes);
+    }
+
+    private bool HasNameOfAnotherMember(Rumor rumor) =>
+        table.Find(rumor.Name)?.Member is { IsLive: true } member && member.Address != rumor.Member.Address;
+
+    /// <summary>
+    /// Remembers a cluster that this node joins unless it finds a better one. A seed takes precedence over other nodes.
+    /// </summary>
+    private void Consider(GossipMessage other, long now)
+    {
+        if (_candidate is not null && (seeds.Contains(_candidate.From) || !seeds.Contains(other.From))) return;
+        _candidate = other;
+        _candidateDeadline = now + GossipParameters.SeedChoiceTimeout;
+    }
+
+    private void Merge(GossipMessage other, long now)
+    {
+        if (IsAlone) identity.Adopt(other.ClusterId);
+        if (!seeds.Contains(other.From)) identity.HasJoined = true;
+        OnMemberMessage(other, now);
+        outbox.Send(other.From, GossipMessageType.Join);
+    }
+
+    private void Introduce(GossipPeer to, GossipMessage introduction)
+    {
+        JoinFacts facts = introduction.Facts | GetFactsAbout(to);
+        IEnumerable<Rumor> members = facts.HasFlag(JoinFacts.HasReceiverAsSeed)
+            ? table.All.Where(rumor => rumor.Member.IsLive).OrderBy(rumor => rumor.Name, StringComparer.Ordinal)
+            : [];
+        outbox.SendWithoutGossip(to, introduction with
+        {
+            Facts = facts,
+            SeedHashes = seeds.Hashes,
+            Rumors = [.. members.Take(MaxIntroducedMembers)],
+        });
+    }
+
+    private JoinFacts GetFactsAbout(GossipPeer node)
+    {
+        JoinFacts facts = JoinFacts.None;
+        if (seeds.Contains(node)) facts |= JoinFacts.HasReceiverAsSeed;
+        if (table.Find(node.Name) is not null) facts |= JoinFacts.KnowsReceiverName;
+        if (table.All.Any(rumor => rumor.Member.Address == node.Address)) facts |= JoinFacts.KnowsReceiverAddress;
+        return facts;
+    }
+}

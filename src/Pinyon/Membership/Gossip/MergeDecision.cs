@@ -1,0 +1,14 @@
+namespace Pinyon.Membership.Gossip;
+
+/// <summary>A node's decision about merging its cluster with that of a node that has introduced itself.</summary>
+internal enum MergeDecision
+{
+    /// <summary>This node has no reason to merge. The other node may still have one.</summary>
+    Decline,
+
+    /// <summary>This node merges unless it finds a better cluster soon.</summary>
+    Wait,
+
+    /// <summary>This node merges now.</summary>
+    Merge,
+}

@@ -1,0 +1,68 @@
+using System.Net;
+using System.Text;
+using Pinyon.Membership.Gossip.Messages;
+using Pinyon.Routing;
+
+namespace Pinyon.Membership.Gossip;
+
+/// <summary>
+/// Holds this node's seed addresses, and records which nodes have answered at them. A seed can be a host name, so a
+/// node's own address does not always show that the node is a seed.
+/// </summary>
+internal sealed class SeedList
+{
+    /// <summary>The maximum number of processes that are remembered as having answered at a seed address.</summary>
+    private const int MaxAnswers = 256;
+
+    /// <summary>The maximum number of seeds that an introduction lists.</summary>
+    private const int MaxHashes = 32;
+
+    private readonly HostPort[] _addresses;
+    private readonly ulong?[] _clusterIds;
+    private readonly Queue<ulong> _answeredRunIds = [];
+
+    /// <summary>Creates the list.</summary>
+    /// <param name="configured">The configured seeds, which may include <paramref name="self"/>.</param>
+    /// <param name="self">This node's address.</param>
+    public SeedList(IReadOnlyList<HostPort> configured, HostPort self)
+    {
+        _addresses = [.. configured.Distinct().Where(seed => seed != self)];
+        _clusterIds = new ulong?[_addresses.Length];
+        Hashes = [.. configured.Select(HashOf).Distinct().Order().Take(MaxHashes)];
+    }
+
+    /// <summary>The seeds other than this node's own address.</summary>
+    public IReadOnlyList<HostPort> Addresses => _addresses;
+
+    /// <summary>The seeds that are host names, at which any node may answer.</summary>
+    public IEnumerable<HostPort> HostNames => _addresses.Where(seed => !IPAddress.TryParse(seed.Host, out _));
+
+    /// <summary>The sorted hashes of the configured seeds, which are equal on nodes with the same seeds.</summary>
+    public IReadOnlyList<uint> Hashes { get; }
+
+    public static uint HashOf(HostPort address) => (uint)MemberHash.Of(Encoding.UTF8.GetBytes(address.ToString()));
+
+    /// <summary>Returns a seed's position in the list, from 1, or 0 if the address is not a seed.</summary>
+    public uint GetPosition(HostPort address) => (uint)(Array.IndexOf(_addresses, address) + 1);
+
+    /// <summary>Returns whether a node runs at one of the seed addresses.</summary>
+    public bool Contains(GossipPeer node) => GetPosition(node.Address) > 0 || _answeredRunIds.Contains(node.RunId);
+
+    /// <summary>Records the sender of an introduction, if the introduction answers a pull that went to a seed.</summary>
+    public void RecordAnswer(GossipMessage introduction)
+    {
+        if (introduction.Sequence == 0 || introduction.Sequence > _addresses.Length) return;
+        uint index = introduction.Sequence - 1;
+        if (LeadsOnlyTo(_addresses[index], introduction.From)) _clusterIds[index] = introduction.ClusterId;
+        if (_answeredRunIds.Contains(introduction.From.RunId)) return;
+        if (_answeredRunIds.Count == MaxAnswers) _answeredRunIds.Dequeue();
+        _answeredRunIds.Enqueue(introduction.From.RunId);
+    }
+
+    /// <summary>Returns whether no cluster except the given one can answer at a seed address.</summary>
+    public bool AllBelongTo(ulong clusterId) => Array.TrueForAll(_clusterIds, id => id == clusterId);
+
+    /// <summary>Returns false if the seed may be a host name at which several nodes answer.</summary>
+    private static bool LeadsOnlyTo(HostPort seed, GossipPeer node) =>
+        seed == node.Address || seed.Host is "localhost" || IPAddress.TryParse(seed.Host, out _);
+}
