@@ -336,7 +336,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     private static BudgetReservation TakeAll(MessageBudget budget) => budget.TryReserve(2 * Quarter).ShouldNotBeNull();
 
     private static IPeer Connect(GrpcHost host, PeerTransport transport) =>
-        ((IPeerTransport)transport).Connect(new Member("node2", $"127.0.0.1:{host.Address.Port}"));
+        ((IPeerTransport)transport).Connect(new Member("owner", $"127.0.0.1:{host.Address.Port}"));
 
     private static async Task<PeerException> GetFailureAsync(Task<PeerReply> asked) =>
         await Should.ThrowAsync<PeerException>(asked);

@@ -75,10 +75,10 @@ public sealed class PeerTests : IDisposable
             SendAsync(PeerRequests.Get("k"u8) with { Operation = PeerOperation.Set, Items = items });
 
         using Socket connection = await _owner.AcceptSocketAsync(Token);
-        byte[] first = new byte[3];
+        byte[] first = new byte[1];
         await connection.ReceiveAsync(first, Token);
 
-        first.ShouldBe("PRI"u8.ToArray());
+        first.ShouldBe("b"u8.ToArray());
         DisposeWithoutThreads();
         (await Should.ThrowAsync<PeerException>(asked)).Failure.ShouldBe(PeerFailure.Unreachable);
     }

@@ -73,7 +73,7 @@ internal sealed class PeerTarget : ITarget
     }
 
     /// <summary>Creates a load request for a key that was never requested before.</summary>
-    /// <summary>Asks for the node's name first, because a node refuses a connection that is meant for another.</summary>
+    /// <summary>Asks for the node's name first, because a node refuses a client that expects another name.</summary>
     private async Task<IPeer> ConnectAsync(string address)
     {
         var unnamed = new Member(address, address);

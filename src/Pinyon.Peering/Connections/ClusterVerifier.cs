@@ -64,7 +64,11 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
     /// </summary>
     public HelloMessage AnswerClient(PeerHello self, HelloMessage client)
     {
-        var answer = new HelloMessage(self) { ClusterName = clusterName, ListsOtherMembers = ListsOtherMembers(client) };
+        var answer = new HelloMessage(self)
+        {
+            ClusterName = clusterName,
+            ListsOtherMembers = ListsOtherMembers(client),
+        };
         HelloMismatch mismatch = FindMismatch(client, answer);
         if (mismatch is HelloMismatch.None) return answer;
 

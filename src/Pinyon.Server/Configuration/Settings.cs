@@ -118,9 +118,8 @@ internal static class Settings
             + "connection, so renewal needs no restart.") { Key = "Etcd:CertificateFile" },
         new("--etcd-key FILE", "The private key (PEM) of --etcd-cert. Anyone who can read it can write to etcd.")
             { Key = "Etcd:KeyFile" },
-        new("--cluster NAME", "The name of the cluster, used when members find each other with --join or --etcd. Nodes "
-            + "ignore members with another cluster name. Several clusters can therefore share an etcd, and a wrong "
-            + "--join address cannot merge two clusters.")
+        new("--cluster NAME", "The name of the cluster. Nodes with different cluster names exchange no data, even at a "
+            + "reused address, and can share an etcd. Give each cluster on a network its own name.")
             { Key = nameof(PinyonOptions.ClusterName), Default = "pinyon" },
         new("--weight COUNT", "This node's relative share of the keys, in a cluster that is formed with --join or "
             + "--etcd.",

@@ -16,7 +16,7 @@ internal enum PeerFailure : byte
     TooLarge,
 
     /// <summary>
-    /// A message was malformed, the other side speaks a different protocol, or the member failed while handling the
+    /// A message was malformed, the member speaks another protocol version, or the member failed while handling the
     /// request.
     /// </summary>
     InvalidMessage,

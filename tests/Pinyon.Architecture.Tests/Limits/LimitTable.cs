@@ -43,9 +43,19 @@ internal static class LimitTable
             Resource = "Bulk connections, which carry large messages",
             Bound = "{PeeringOptions.MaxConnections}, or 1/{FileDescriptorBudget.PeerDivisor} of the open file limit "
                 + "if that is lower; 1/8 of that for unauthenticated connections from unknown addresses",
-            WhenFull = "The oldest connection is closed; connections from members are closed last",
+            Time = "{ServerConnection.HandshakeTimeout} to send the hello message",
+            WhenFull = "The oldest connection without a hello is closed; connections from members are closed last",
             Shown = ["node.peerPort.bulkConnections", "node.peerPort.closed"],
-            Test = "PeerListenerTests.Connections_BeyondTheLimit_CloseTheOldest",
+            Test = "PeerListenerTests.IdleConnections_FromAMembersAddress_DoNotEvictItsBulkConnection",
+        },
+        new()
+        {
+            Resource = "Log lines about nodes of other clusters",
+            Bound = "{ForeignNodeLog.MaxLoggedNodes}",
+            Time = "{ForeignNodeLog.LogInterval}",
+            WhenFull = "Further nodes are only counted",
+            Shown = ["node.peerPort.foreignContacts"],
+            Test = "ClusterVerifierTests.Answer_ToEverNewClusterNames_LogsALimitedNumber",
         },
         new()
         {

@@ -4,7 +4,7 @@ using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
 
-/// <summary>Tests that hosted nodes of different clusters stay apart, and that no membership option is ignored.</summary>
+/// <summary>Tests that hosted clusters stay apart, and that no membership option is ignored.</summary>
 public sealed class ClusterIdentityTests
 {
     private static CancellationToken Token => TestContext.Current.CancellationToken;

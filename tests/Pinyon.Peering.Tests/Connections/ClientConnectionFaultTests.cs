@@ -185,7 +185,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     }
 
     [Fact]
-    public async Task Send_MemberThatSpeaksHttp_IsInvalidMessageAndNotTooLarge()
+    public async Task Send_MemberThatSpeaksHttp_IsUnreachable()
     {
         Task<PeerReply> asked = SendAsync();
         using var owner = new RawPeerConnection(await _owner.AcceptSocketAsync(Token));
@@ -194,7 +194,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
         await owner.SendAsync("HTTP/1.1 400 Bad Request\r\n\r\n"u8.ToArray());
 
         (await Should.ThrowAsync<PeerException>(asked.WaitAsync(LongTimeout, Token))).Failure
-            .ShouldBe(PeerFailure.InvalidMessage);
+            .ShouldBe(PeerFailure.Unreachable);
     }
 
     [Fact]

@@ -29,7 +29,7 @@ internal sealed class ClusterJoiner(ClusterIdentity identity, SeedList seeds, Me
     //
     // See docs/decisions/0031-cluster-identity.md.
 
-    /// <summary>The maximum number of members that an introduction lists, to reveal clusters with equal names.</summary>
+    /// <summary>The maximum number of members that an introduction lists, to reveal equal node names.</summary>
     private const int MaxIntroducedMembers = 16;
 
     private const JoinFacts Established = JoinFacts.HasJoined | JoinFacts.IsFounder;
@@ -187,7 +187,7 @@ internal sealed class ClusterJoiner(ClusterIdentity identity, SeedList seeds, Me
         return hasKnownSeeds && hasRestarted ? MergeDecision.Wait : MergeDecision.Decline;
     }
 
-    /// <summary>Returns whether this node is a seed that the other node's cluster has lost, or has never reached.</summary>
+    /// <summary>Returns whether this node is a seed that the other cluster has lost or never reached.</summary>
     private bool IsMissingSeedOf(GossipMessage other)
     {
         if (!other.Facts.HasFlag(JoinFacts.HasReceiverAsSeed) || other.Rumors.Any(HasNameOfAnotherMember)) return false;

@@ -48,7 +48,7 @@ internal sealed class SeedList
     /// <summary>Returns whether a node runs at one of the seed addresses.</summary>
     public bool Contains(GossipPeer node) => GetPosition(node.Address) > 0 || _answeredRunIds.Contains(node.RunId);
 
-    /// <summary>Records the sender of an introduction, if the introduction answers a pull that went to a seed.</summary>
+    /// <summary>Records the sender of an introduction that answers a pull to a seed, and ignores others.</summary>
     public void RecordAnswer(GossipMessage introduction)
     {
         if (introduction.Sequence == 0 || introduction.Sequence > _addresses.Length) return;

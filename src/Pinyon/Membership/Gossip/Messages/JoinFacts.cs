@@ -9,7 +9,7 @@ internal enum JoinFacts : byte
 {
     None = 0,
 
-    /// <summary>The sender has found its cluster, and no longer joins another one merely because it is a seed.</summary>
+    /// <summary>The sender has found its cluster, and no longer joins any cluster that answers at a seed.</summary>
     HasJoined = 1,
 
     /// <summary>The sender has no seed other than itself.</summary>
