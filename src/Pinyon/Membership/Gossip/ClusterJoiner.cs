@@ -81,7 +81,7 @@ internal sealed class ClusterJoiner(ClusterIdentity identity, SeedList seeds, Me
         uint seedPosition = message.Kind is GossipMessageType.Pull ? message.Sequence : 0;
         bool needsIntroduction = isOwn
             ? seedPosition > 0 && !message.Facts.HasFlag(JoinFacts.HasJoined)
-            : message.Kind is GossipMessageType.Ping or GossipMessageType.Pull;
+            : message.Kind is GossipMessageType.Ping or GossipMessageType.Pull or GossipMessageType.PushPull;
         if (needsIntroduction) Introduce(message.From, new(GossipMessageType.Introduction) { Sequence = seedPosition });
         return isOwn;
     }
@@ -190,7 +190,9 @@ internal sealed class ClusterJoiner(ClusterIdentity identity, SeedList seeds, Me
     /// <summary>Returns whether this node is a seed that the other cluster has lost or never reached.</summary>
     private bool IsMissingSeedOf(GossipMessage other)
     {
-        if (!other.Facts.HasFlag(JoinFacts.HasReceiverAsSeed) || other.Rumors.Any(HasNameOfAnotherMember)) return false;
+        // A node that has not joined yet decides for itself whether it joins a seed.
+        if (!other.Facts.HasFlag(JoinFacts.HasJoined | JoinFacts.HasReceiverAsSeed)) return false;
+        if (other.Rumors.Any(HasNameOfAnotherMember)) return false;
         if (other.Facts.HasFlag(JoinFacts.KnowsReceiverName)) return true;
         return IsAlone && !other.Facts.HasFlag(JoinFacts.KnowsReceiverAddress);
     }

@@ -35,8 +35,8 @@ internal enum GossipMessageType : byte
     PushPull = 8,
 
     /// <summary>
-    /// Answers a ping or pull from another cluster with the sender's <see cref="JoinFacts"/>. The receiver replies with
-    /// a <see cref="Join"/> or an <see cref="IntroductionReply"/>.
+    /// Answers a request from another cluster with the sender's <see cref="JoinFacts"/>. The receiver replies with a
+    /// <see cref="Join"/> or an <see cref="IntroductionReply"/>.
     /// </summary>
     Introduction = 9,
 
