@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.OutputCaching;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Distributed;
+using Pinyon.AspNetCore.Hosting;
 
 namespace Pinyon;
 
@@ -34,7 +35,8 @@ public static class PinyonBuilderStoreExtensions
         });
         builder.Services
             .AddKeyedSingleton<IBufferDistributedCache>(
-                builder.Key, (services, _) => groupReference.CreateDistributedCache(services))
+                builder.Key,
+                (services, _) => groupReference.CreateDistributedCache(services, services.GetApplicationClock()))
             .AddKeyedSingleton<IDistributedCache>(
                 builder.Key, static (services, key) => services.GetRequiredKeyedService<IBufferDistributedCache>(key));
         return builder;

@@ -131,5 +131,5 @@ public static class PinyonEndpointRouteBuilderExtensions
         services.GetKeyedService<NodeHealthCheck>(key) ?? CreateHealthCheck(services, key);
 
     private static NodeHealthCheck CreateHealthCheck(IServiceProvider services, string? key) =>
-        new(services.GetPinyonNode(key), services.GetRequiredService<IHostApplicationLifetime>());
+        new(services.GetPinyonNode(key), services.GetService<IHostApplicationLifetime>());
 }

@@ -35,12 +35,13 @@ public sealed class PinyonHost : IAsyncDisposable
     /// <param name="cancellationToken">Cancels the start.</param>
     /// <returns>The host, which the caller must dispose.</returns>
     /// <exception cref="Microsoft.Extensions.Options.OptionsValidationException">The options are invalid.</exception>
+    /// <exception cref="InvalidOperationException">The peer port cannot be opened.</exception>
     /// <exception cref="NameConflictException">Another member has the same name.</exception>
     public static async Task<PinyonHost> StartAsync(
         Action<PinyonBuilder> configure, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(configure);
-        IServiceCollection services = new ServiceCollection().AddLogging();
+        IServiceCollection services = new ServiceCollection();
         configure(services.AddPinyon(static _ => { }));
 
         var host = new PinyonHost(services.BuildServiceProvider());

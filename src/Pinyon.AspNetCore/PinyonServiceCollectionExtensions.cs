@@ -22,7 +22,9 @@ public static class PinyonServiceCollectionExtensions
     /// Modifies the node's options. Settings in the configuration override those made here.
     /// </param>
     /// <returns>A builder for adding cache groups and choosing how members are discovered.</returns>
-    /// <remarks>The node is created when the host starts, and runs until the host has stopped.</remarks>
+    /// <remarks>
+    /// The node joins its cluster when the host starts or the cache is first used, and leaves when the host stops.
+    /// </remarks>
     /// <example>
     /// <code>
     /// var builder = WebApplication.CreateBuilder(args);
@@ -96,25 +98,29 @@ public static class PinyonServiceCollectionExtensions
 
         // Register the options validator and the node's services. The container disposes services in reverse order of
         // creation, so at shutdown it closes the peer port first, then disposes the node, and then the transport.
+        services.AddLogging();
         services.TryAddEnumerable(
             ServiceDescriptor.Singleton<IValidateOptions<PinyonOptions>, PinyonOptionsValidator>());
         services.TryAddKeyedSingleton(
             KeyedService.AnyKey, static (provider, name) => ResolveGroup(provider, (string)name!));
         services.AddSingleton(new NodeServiceKey(key));
         services.AddKeyedSingleton(key, static (provider, name) => new NodeSetup(provider, (string?)name));
-        services.AddKeyedSingleton(
-            key, static (provider, name) => NodeFactory.CreateServiceDiscovery(provider, (string?)name));
-        services.AddKeyedSingleton(key, static (provider, name) =>
-            NodeFactory.CreatePeeringOptions(provider, (string?)name));
+        AddService(NodeFactory.CreateServiceDiscovery);
+        AddService(NodeFactory.CreatePeeringOptions);
         services.AddKeyedSingleton(key, static (provider, name) =>
             new PeerTransport(provider.GetRequiredKeyedService<PeeringOptions>(name)));
-        services.AddKeyedSingleton(key, static (provider, name) => NodeFactory.CreateGossip(provider, (string?)name));
-        services.AddKeyedSingleton(key, static (provider, name) => NodeFactory.CreateNode(provider, (string?)name));
-        services.AddKeyedSingleton(key, static (provider, name) => NodeFactory.CreatePeerPort(provider, (string?)name));
+        AddService(NodeFactory.CreateGossip);
+        AddService(NodeFactory.CreateNode);
+        AddService(NodeFactory.CreatePeerPort);
         services.AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<NodeHostedService>(key));
         builder.Options.Configure<IServiceProviderIsKeyedService>((options, known) =>
             options.HasMembershipService = known.IsKeyedService(typeof(IMembershipProvider), key));
         return builder.Configure(static options => options.MachineAddresses = OwnAddress.GetMachineAddresses);
+
+        void AddService<T>(Func<IServiceProvider, string?, T> create)
+            where T : class =>
+            services.AddKeyedSingleton(
+                key, (provider, name) => NodeFactory.CreateWithoutContext(provider, name, create));
     }
 
     private static CacheGroup ResolveGroup(IServiceProvider provider, string name)

@@ -4,6 +4,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Blocking;
 using Pinyon.Diagnostics;
 using Pinyon.Membership;
 
@@ -17,7 +18,7 @@ namespace Pinyon.Etcd;
 /// The member list initially contains only this member, and reading the list never waits for etcd. While etcd is
 /// unreachable, the last known list stays in effect.
 /// </remarks>
-internal sealed class EtcdMembership : IJoinableMembershipProvider, IAsyncDisposable
+internal sealed class EtcdMembership : IJoinableMembershipProvider, IAsyncDisposable, IDisposable
 {
     // Two loops run in the background. Each has its own connection to an etcd server, and switches to the next endpoint
     // after a failure:
@@ -131,6 +132,9 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IAsyncDispos
         _members.Dispose();
         _connectionFactory.Dispose();
     }
+
+    /// <inheritdoc cref="DisposeAsync"/>
+    public void Dispose() => BlockingCall.Dispose(this);
 
     private static ulong CreateRunId() => BinaryPrimitives.ReadUInt64LittleEndian(RandomNumberGenerator.GetBytes(8));
 

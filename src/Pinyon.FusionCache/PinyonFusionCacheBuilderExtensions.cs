@@ -53,8 +53,8 @@ public static class PinyonFusionCacheBuilderExtensions
         // would leave a short window in which notifications are missed.
         builder.SetupOptionsAction += static options => options.WaitForInitialBackplaneSubscribe = true;
         return builder
-            .WithDistributedCache(
-                services => groupReference.CreateDistributedCache(services, CreateKeyPrefix(builder.CacheName)))
+            .WithDistributedCache(services => groupReference.CreateDistributedCache(
+                services, services.GetTimeProvider(), CreateKeyPrefix(builder.CacheName)))
             .WithBackplane(services => new ClusterBackplane(
                 groupReference.GetNode(services).Channels,
                 CreateKeyPrefix(group),

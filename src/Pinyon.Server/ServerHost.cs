@@ -187,9 +187,6 @@ internal static class ServerHost
     {
         logging.SetMinimumLevel(options.LogLevel);
         logging.AddFilter("Microsoft", LogLevel.Warning);
-        // Log only warnings and errors from gRPC. At lower levels, it logs a stack trace for every call that a member
-        // cancels.
-        logging.AddFilter("Grpc", LogLevel.Warning);
 
         // Turn off ASP.NET Core's request logging completely. At Information it logs every request, and at any level
         // other than None it still creates an activity and a logging scope per request.

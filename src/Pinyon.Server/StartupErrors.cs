@@ -1,6 +1,7 @@
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Options;
+using Pinyon.AspNetCore.Hosting;
 using Pinyon.Store;
 
 namespace Pinyon.Server;
@@ -19,6 +20,7 @@ internal static class StartupErrors
     public static IReadOnlyList<string> GetMessages(Exception exception) => exception switch
     {
         OptionsValidationException invalidOptions => [.. invalidOptions.Failures],
+        StartupException startup => [startup.Reason],
         MemoryNotAvailableException or InvalidDataException or NameConflictException => [exception.Message],
         IOException { InnerException: AddressInUseException } addressInUse => [addressInUse.Message],
         AddressInUseException or SocketException => [$"The node cannot listen: {exception.Message}"],

@@ -1,6 +1,7 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
+using Pinyon.Blocking;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Entries;
@@ -30,7 +31,7 @@ namespace Pinyon;
 /// CacheEntry? user = await node.GetGroup("users").GetAsync("user:42");
 /// </code>
 /// </example>
-public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
+public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDisposable
 {
     private const int MaxWorkPerTick = 10_000;
 
@@ -79,6 +80,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
             LocalGroup.GetTableBytes(options.MemoryBytes),
             [.. options.Groups.Select(group => group.CapacityShare)]);
 
+        // Keep the application's clock for expiration only. All components get the node's clock from the options.
+        TimeProvider applicationClock = options.TimeProvider;
+        options.TimeProvider = ApplicationClock.GetNodeClock(applicationClock);
         var logger = new NonThrowingLogger(options.LoggerFactory.CreateLogger<PinyonNode>());
         try
         {
@@ -86,6 +90,11 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
             _node = new NodeContext(options.TimeProvider, meter, logger)
             {
                 MigrationRateLimiter = new ByteRateLimiter(options.MigrationBytesPerSecond, options.TimeProvider),
+                EntryTime = applicationClock == options.TimeProvider
+                    ? null
+                    : new MonotonicTime(new ApplicationClock(applicationClock, options.TimeProvider)),
+                StartGate = new StartGate(options.Start),
+                DescribeOption = options.DescribeOption,
             };
             var log = new ClusterEventLogger(_node);
             _views = _components.Add(new ViewPublisher(options, _node, log));
@@ -121,7 +130,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
                 NodeLog.GroupMemory(logger, group.Name, GetLocalGroup(group.Name).Statistics.BudgetBytes);
             }
 
-            _monitor = new NodeHealthLogger(logger, _node.Counters, this);
+            _monitor = new NodeHealthLogger(logger, _node.Counters, this, options.DescribeOption);
             _components.Add(_node.Meter.CreateInstruments(this));
             IViewObserver[] migrationObservers =
                 [
@@ -257,6 +266,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
         if (Membership is not IJoinableMembershipProvider) await ThrowIfNameIsTakenAsync(cancellationToken);
         await _views.RefreshAsync();
         await _importer.JoinAsync(cancellationToken);
+        _node.StartGate.Open();
     }
 
     /// <summary>
@@ -271,6 +281,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
 
     /// <summary>Stops the node and frees its memory. Stop all code that uses the node first.</summary>
     public ValueTask DisposeAsync() => _components.DisposeAsync();
+
+    /// <inheritdoc cref="DisposeAsync"/>
+    public void Dispose() => BlockingCall.Dispose(this);
 
     /// <summary>Returns the local storage and request handling of the group named <paramref name="group"/>.</summary>
     internal LocalGroup GetLocalGroup(string group) => _localGroups[group];
@@ -328,7 +341,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable
         {
             _renewals.Tick();
             foreach (LocalGroup localGroup in _localGroups.Values) localGroup.Tick(MaxWorkPerTick);
-            _memory.Tick(_node.Time.Now);
+            _memory.Tick(_node.EntryTime.Now);
             if (Interlocked.Increment(ref _tickCount) % TicksPerHealthCheck == 0) CheckHealth();
             _isMaintenanceFailing = false;
         }

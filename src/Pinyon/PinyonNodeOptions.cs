@@ -63,7 +63,10 @@ public sealed class PinyonNodeOptions
     /// </summary>
     public long MigrationBytesPerSecond { get; set; }
 
-    /// <summary>The node's clock and timers. The default is <see cref="TimeProvider.System"/>.</summary>
+    /// <summary>
+    /// The clock by which entries expire. The default is <see cref="TimeProvider.System"/>. Timeouts and background
+    /// work use the system's clock regardless of this option, except with the clock of a <c>VirtualCluster</c>.
+    /// </summary>
     public TimeProvider TimeProvider { get; set; } = TimeProvider.System;
 
     /// <summary>Creates the node's logger. By default, nothing is logged.</summary>
@@ -71,6 +74,18 @@ public sealed class PinyonNodeOptions
 
     /// <summary>Creates the meter named <c>Pinyon</c>. If null (the default), the node creates its own meter.</summary>
     public IMeterFactory? MeterFactory { get; set; }
+
+    /// <summary>
+    /// The function with which the node's host opens the peer port and joins the cluster, or null if the node's creator
+    /// calls <see cref="PinyonNode.JoinAsync"/>. Every request that is made before the node has joined calls it.
+    /// </summary>
+    internal Func<Task>? Start { get; set; }
+
+    /// <summary>
+    /// A function that takes an option's property name, and returns the name by which the node's host knows the option,
+    /// such as a server's flag. Log messages use that name.
+    /// </summary>
+    internal Func<string, string> DescribeOption { get; set; } = static option => option;
 
     /// <summary>
     /// How long a write waits for replicas: one second, or a third of <see cref="RequestTimeout"/> if that is less, so

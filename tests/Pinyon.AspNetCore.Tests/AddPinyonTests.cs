@@ -59,7 +59,7 @@ public sealed class AddPinyonTests
         fault.Message.ShouldContain("RequestTimeout");
         fault.Message.ShouldContain("MaxInFlightBytes");
         fault.Message.ShouldContain("Group 'users': ReplicaCount");
-        fault.Message.Split(Environment.NewLine).ShouldBe(fault.Failures);
+        fault.Message.Split(Environment.NewLine).ShouldBe(["Pinyon cannot start:", .. fault.Failures]);
     }
 
     [Fact]

@@ -187,8 +187,8 @@ public sealed class PeerEndpointTests : IAsyncDisposable
         using IHost host = builder.Build();
 
         (await Should.ThrowAsync<OptionsValidationException>(host.StartAsync(Token))).Message.ShouldBe(
-            $"Members puts this node at 10.0.0.1:{port}, where non-members could read and write all entries; "
-                + "give all members PeerSecretFile, or allow it with InsecurePeers.");
+            $"Pinyon cannot start: Members puts this node at 10.0.0.1:{port}, where non-members could read and write "
+                + "all entries; give all members PeerSecretFile, or allow it with InsecurePeers.");
     }
 
     private static void Describe(PinyonOptions options, string name, int[] ports)

@@ -5,17 +5,18 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.AspNetCore.Hosting;
+using Pinyon.Timing;
 
 namespace Pinyon.AspNetCore.Tests;
 
 /// <summary>
-/// Checks that a registered <see cref="TimeProvider"/> is used by the node and by both ends of its connections.
+/// Checks that a simulation's <see cref="TimeProvider"/> is used by the node and by both ends of its connections.
 /// </summary>
 public sealed class TimeProviderTests : IDisposable
 {
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
 
-    private readonly FakeTimeProvider _time = new();
+    private readonly VirtualFakeTime _time = new();
     private readonly TcpListener _silent = new(IPAddress.Loopback, 0);
     private readonly IHost _host;
 
@@ -116,4 +117,6 @@ public sealed class TimeProviderTests : IDisposable
             return false;
         }
     }
+
+    private sealed class VirtualFakeTime : FakeTimeProvider, IVirtualTime;
 }

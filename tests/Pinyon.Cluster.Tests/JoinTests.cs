@@ -55,7 +55,7 @@ public sealed class JoinTests(ITestOutputHelper output)
         ]);
 
         (await second.ExitAsync(Cancellation)).ShouldBe(2, second.Output);
-        second.Output.ShouldContain($"Another node named 'node1' is running at {AddressOf(cluster.Nodes[0])}.");
+        second.Output.ShouldContain($"Another node named 'node1' is running at {AddressOf(cluster.Nodes[0])};");
         second.Output.ShouldNotContain("Exception");
         await cluster.SeesAsync(cluster.Nodes[0], members: list.Split(',').Length);
     }
@@ -72,7 +72,7 @@ public sealed class JoinTests(ITestOutputHelper output)
         await cluster.Nodes[0].StartAsync("--memory", "64MB");
 
         (await early.ExitAsync(Cancellation)).ShouldBe(2, early.Output);
-        early.Output.ShouldContain($"Another node named 'node1' is running at {AddressOf(cluster.Nodes[0])}.");
+        early.Output.ShouldContain($"Another node named 'node1' is running at {AddressOf(cluster.Nodes[0])};");
     }
 
     [Fact]

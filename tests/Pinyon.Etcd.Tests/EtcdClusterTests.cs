@@ -40,7 +40,7 @@ public sealed class EtcdClusterTests
         ]);
 
         (await second.ExitAsync(Cancellation)).ShouldBe(2, second.Output);
-        second.Output.ShouldContain($"Another node named '{first.Name}' is running at 127.0.0.1:{first.PeerPort}.");
+        second.Output.ShouldContain($"Another node named '{first.Name}' is running at 127.0.0.1:{first.PeerPort};");
         second.Output.ShouldNotContain("Exception");
     }
 

@@ -2,6 +2,7 @@ using Pinyon.Messages;
 using Pinyon.Store;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Operations;
+using Pinyon.Timing;
 
 namespace Pinyon.Tests;
 
@@ -122,7 +123,7 @@ public sealed class PinyonNodeTests
     }
 
     /// <summary>A clock whose timers never fire, and whose timers finish disposing when a task completes.</summary>
-    private sealed class BusyTimers(Task end) : TimeProvider, ITimer
+    private sealed class BusyTimers(Task end) : TimeProvider, IVirtualTime, ITimer
     {
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
             this;
@@ -137,7 +138,7 @@ public sealed class PinyonNodeTests
     }
 
     /// <summary>A clock whose timers throw when they are created or disposed.</summary>
-    private sealed class BrokenTimers(bool failsAtOnce) : TimeProvider
+    private sealed class BrokenTimers(bool failsAtOnce) : TimeProvider, IVirtualTime
     {
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
             failsAtOnce ? throw new InvalidOperationException("There are no timers.") : new Timer();

@@ -32,6 +32,11 @@ internal sealed class GroupReference(string? nodeKey, string groupName)
     public TimeSpan GetRequestTimeout(IServiceProvider services) =>
         services.GetRequiredService<IOptionsMonitor<PinyonOptions>>().Get(OptionsName).RequestTimeout;
 
-    public PinyonDistributedCache CreateDistributedCache(IServiceProvider services, string prefix = "") =>
-        new(GetGroup(services), prefix, GetRequestTimeout(services), services.GetTimeProvider());
+    /// <summary>Creates a distributed cache that stores its entries in the group.</summary>
+    /// <param name="services">The application's services.</param>
+    /// <param name="time">The clock from which the cache's callers compute absolute expiration dates.</param>
+    /// <param name="prefix">The prefix of all keys.</param>
+    public PinyonDistributedCache CreateDistributedCache(
+        IServiceProvider services, TimeProvider time, string prefix = "") =>
+        new(GetGroup(services), prefix, GetRequestTimeout(services), time);
 }

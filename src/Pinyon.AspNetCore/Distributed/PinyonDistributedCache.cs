@@ -2,6 +2,7 @@ using System.Buffers;
 using Microsoft.Extensions.Caching.Distributed;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.Blocking;
+using Pinyon.Requests;
 
 namespace Pinyon.AspNetCore.Distributed;
 
@@ -16,6 +17,10 @@ namespace Pinyon.AspNetCore.Distributed;
 internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix, TimeSpan timeout, TimeProvider time)
     : IBufferDistributedCache
 {
+    private readonly L2Cache _l2 = group.AsL2Cache();
+
+    private TimeSpan BlockingTimeout => _l2.ExtendTimeout(timeout);
+
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
     {
         token.ThrowIfCancellationRequested();
@@ -58,12 +63,13 @@ internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix,
     // the caller's buffers to that request, because the request can keep running after the timeout, when the caller may
     // be reusing the buffers.
 
-    public byte[]? Get(string key) => BlockingCall.Run(token => GetAsync(key, token), timeout);
+    public byte[]? Get(string key) => BlockingCall.Run(token => GetAsync(key, token), BlockingTimeout);
 
     public bool TryGet(string key, IBufferWriter<byte> destination)
     {
         ArgumentNullException.ThrowIfNull(destination);
-        CacheEntry? entry = BlockingCall.Run(token => group.GetAsync(ToCacheKey(key), token).AsTask(), timeout);
+        CacheEntry? entry =
+            BlockingCall.Run(token => group.GetAsync(ToCacheKey(key), token).AsTask(), BlockingTimeout);
         if (entry is { } found) destination.Write(found.Value.Span);
         return entry is not null;
     }
@@ -75,11 +81,11 @@ internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix,
     }
 
     public void Set(string key, ReadOnlySequence<byte> value, DistributedCacheEntryOptions options) =>
-        BlockingCall.Run(token => SetAsync(key, value.ToArray(), options, token), timeout);
+        BlockingCall.Run(token => SetAsync(key, value.ToArray(), options, token), BlockingTimeout);
 
-    public void Refresh(string key) => BlockingCall.Run(token => RefreshAsync(key, token), timeout);
+    public void Refresh(string key) => BlockingCall.Run(token => RefreshAsync(key, token), BlockingTimeout);
 
-    public void Remove(string key) => BlockingCall.Run(token => RemoveAsync(key, token), timeout);
+    public void Remove(string key) => BlockingCall.Run(token => RemoveAsync(key, token), BlockingTimeout);
 
     private CacheKey ToCacheKey(string key)
     {

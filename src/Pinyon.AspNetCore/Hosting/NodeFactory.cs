@@ -4,7 +4,6 @@ using System.Net.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Diagnostics;
 using Pinyon.Membership.Dns;
@@ -20,6 +19,26 @@ namespace Pinyon.AspNetCore.Hosting;
 /// </summary>
 internal static class NodeFactory
 {
+    /// <summary>
+    /// Calls <paramref name="create"/> without the caller's synchronization context. The background work of the created
+    /// service would otherwise continue on that context, and disposing the service there would deadlock. A simulation
+    /// retains its context, on which all nodes run.
+    /// </summary>
+    public static T CreateWithoutContext<T>(
+        IServiceProvider services, object? key, Func<IServiceProvider, string?, T> create)
+    {
+        SynchronizationContext? context = SynchronizationContext.Current;
+        if (services.GetTimeProvider() == TimeProvider.System) SynchronizationContext.SetSynchronizationContext(null);
+        try
+        {
+            return create(services, (string?)key);
+        }
+        finally
+        {
+            SynchronizationContext.SetSynchronizationContext(context);
+        }
+    }
+
     public static PinyonOptions GetOptions(IServiceProvider services, string? key) =>
         services.GetRequiredKeyedService<NodeSetup>(key).Options;
 
@@ -50,11 +69,24 @@ internal static class NodeFactory
             ?? services.GetKeyedService<IPeerTransport>(key)
             ?? services.GetRequiredKeyedService<PeerTransport>(key);
         IMembershipProvider membership = GetMembership(services, options, key);
+        if (membership.Current?.IndexOf(options.Name) < 0)
+        {
+            throw new StartupException(
+                $"The membership provider does not list this node, '{options.Name}'; add the node to the provider's "
+                + $"first snapshot, or set {options.Describe(nameof(options.Name))} to a listed name.");
+        }
+
         if (options.HasCustomMembership) ThrowIfAdvertisedEndpointDiffers(options, membership, key);
         ThrowIfZoneIsIgnored(options, membership);
         PinyonNodeOptions node = options.ToNodeOptions(membership, transport);
         node.WaitForJoin = options.MigratesSlots && NeedsPeerPort(options);
-        node.TimeProvider = services.GetTimeProvider();
+        if (node.WaitForJoin && options.Transport is null)
+        {
+            node.Start = () => services.GetRequiredKeyedService<NodeHostedService>(key).JoinAsync();
+        }
+
+        node.DescribeOption = option => options.Describe(option);
+        node.TimeProvider = services.GetApplicationClock();
         node.LoggerFactory = services.GetRequiredService<ILoggerFactory>();
         node.MeterFactory = services.GetService<IMeterFactory>();
         return new PinyonNode(node);
@@ -68,6 +100,7 @@ internal static class NodeFactory
             {
                 Self = CreateLocalMember(options),
                 Seeds = [.. options.Seeds],
+                WaitForJoin = true,
             },
             services.GetRequiredService<ILoggerFactory>());
     }
@@ -130,8 +163,8 @@ internal static class NodeFactory
         if (options.Zone.Length == 0) return;
         Member? own = membership.Current?.Members.FirstOrDefault(member => member.Name == options.Name);
         if (own is null || own.Zone == options.Zone) return;
-        throw new InvalidOperationException(
-            $"Pinyon's {nameof(options.Zone)} is '{options.Zone}', but the membership provider does not put this node "
+        throw new StartupException(
+            $"{nameof(options.Zone)} is '{options.Zone}', but the membership provider does not put this node "
             + $"in that zone; set {nameof(Member)}.{nameof(Member.Zone)} for all of the provider's members.");
     }
 
@@ -147,7 +180,7 @@ internal static class NodeFactory
         if (own is null || MemberAddresses.AreSame(advertised, own.Address)) return;
         string error = $"{options.Describe(nameof(options.AdvertisedEndpoint))} is {advertised}, but the membership "
             + $"provider puts this node, '{options.Name}', at {own.Address}; the two must agree.";
-        throw new OptionsValidationException(key ?? "", typeof(PinyonOptions), [error]);
+        throw new InvalidOptionsException(key ?? "", [error], isDevelopment: false);
     }
 
     private static bool NeedsPeerPort(PinyonOptions options) =>

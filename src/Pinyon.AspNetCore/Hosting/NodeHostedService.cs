@@ -1,4 +1,7 @@
+using System.Net.Sockets;
+using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Hosting;
+using Pinyon.Blocking;
 using Pinyon.Peering;
 
 namespace Pinyon.AspNetCore.Hosting;
@@ -8,13 +11,20 @@ namespace Pinyon.AspNetCore.Hosting;
 /// application serves requests, leaves the cluster when the application begins to stop, and closes the port after all
 /// other services have stopped.
 /// </summary>
+/// <remarks>
+/// The node is started by the host or by the first cache request, whichever comes first. If the host never starts, the
+/// node leaves the cluster when this service is disposed or the process exits.
+/// </remarks>
 /// <param name="server">The server of the peer port, or null if the node runs without a cluster.</param>
 /// <param name="setup">The validated options of the node.</param>
 /// <param name="identity">The node's TLS identity, which is disposed together with this service.</param>
 internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, PeerIdentity? identity)
-    : IHostedLifecycleService, IAsyncDisposable
+    : IHostedLifecycleService, IAsyncDisposable, IDisposable
 {
     private readonly Lock _lock = new();
+
+    /// <summary>Cancelled when the node begins to stop, which ends a start that is still in progress.</summary>
+    private readonly CancellationTokenSource _stopping = new();
 
     /// <summary>
     /// True once the peer port is open. From then on other members may know this node, so it must leave the cluster at
@@ -22,7 +32,9 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
     /// </summary>
     private volatile bool _isMember;
 
+    private Task? _startTask;
     private Task? _leaveTask;
+    private bool _isDisposed;
 
     public PeerServer? Server => server;
 
@@ -43,10 +55,79 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
     /// </summary>
     public IHostApplicationLifetime? Lifetime { get; init; }
 
-    public async Task StartingAsync(CancellationToken cancellationToken)
+    private bool HasHostStarted => Lifetime?.ApplicationStarted.IsCancellationRequested is true;
+
+    public Task StartingAsync(CancellationToken cancellationToken) => JoinAsync().WaitAsync(cancellationToken);
+
+    /// <summary>Opens the peer port and joins the cluster. Later calls return the task of the first call.</summary>
+    /// <exception cref="StartupException">The node cannot listen, or its settings do not fit the cluster.</exception>
+    /// <exception cref="NameConflictException">Another member has the same name.</exception>
+    public Task JoinAsync()
     {
-        if (server is null) return;
-        await server.StartAsync(cancellationToken);
+        lock (_lock)
+        {
+            ObjectDisposedException.ThrowIf(_isDisposed, typeof(PinyonNode));
+            if (server is null) return Task.CompletedTask;
+            if (_startTask is not null) return _startTask;
+
+            // Run the start on the thread pool and without the caller's ambient state, because the caller may be a
+            // request, and the start creates background work that lives as long as the node.
+            AppDomain.CurrentDomain.ProcessExit += OnProcessExit;
+            using AsyncFlowControl suppressedFlow = ExecutionContext.SuppressFlow();
+            return _startTask = Task.Run(() => JoinCoreAsync(server, _stopping.Token), CancellationToken.None);
+        }
+    }
+
+    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StoppingAsync(CancellationToken cancellationToken) => LeaveAsync(cancellationToken);
+
+    /// <summary>
+    /// Leaves the cluster gracefully. First migrates this node's entries to other members while it still serves
+    /// requests, and then announces the leave. Later calls return the task of the first call.
+    /// </summary>
+    public Task LeaveAsync(CancellationToken cancellationToken = default)
+    {
+        lock (_lock)
+        {
+            if (_startTask is null) return Task.CompletedTask;
+            return _leaveTask ??= LeaveCoreAsync(_startTask, cancellationToken);
+        }
+    }
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StoppedAsync(CancellationToken cancellationToken) =>
+        server is null ? Task.CompletedTask : server.StopAsync(cancellationToken);
+
+    public async ValueTask DisposeAsync()
+    {
+        lock (_lock)
+        {
+            if (_isDisposed) return;
+            _isDisposed = true;
+        }
+
+        // Leave the cluster here if the host never started or failed to start, because such a host is disposed without
+        // being stopped. The node may already have imported entries, and leaving migrates them back.
+        AppDomain.CurrentDomain.ProcessExit -= OnProcessExit;
+        if (!HasHostStarted) await LeaveAsync();
+        identity?.Dispose();
+        if (server is not null) await server.DisposeAsync();
+    }
+
+    public void Dispose() => BlockingCall.Dispose(this);
+
+    private void OnProcessExit(object? sender, EventArgs arguments)
+    {
+        if (!HasHostStarted) Dispose();
+    }
+
+    private async Task JoinCoreAsync(PeerServer peerPort, CancellationToken cancellationToken)
+    {
+        await ListenAsync(peerPort, cancellationToken);
         _isMember = true;
         try
         {
@@ -65,6 +146,10 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
             _isMember = false;
             throw;
         }
+        catch (InvalidOperationException exception) when (exception is not ObjectDisposedException)
+        {
+            throw new StartupException(exception.Message, exception);
+        }
 
         if (Node is { Self.Weight: 0 } && setup.Options.VerifiesClusterGroups)
         {
@@ -72,41 +157,39 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
         }
     }
 
-    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StoppingAsync(CancellationToken cancellationToken) => LeaveAsync(cancellationToken);
-
-    /// <summary>
-    /// Leaves the cluster gracefully. First migrates this node's entries to other members while it still serves
-    /// requests, and then announces the leave. Later calls return the task of the first call.
-    /// </summary>
-    public Task LeaveAsync(CancellationToken cancellationToken = default)
+    private async Task ListenAsync(PeerServer peerPort, CancellationToken cancellationToken)
     {
-        lock (_lock)
+        try
         {
-            if (!_isMember) return Task.CompletedTask;
-            return _leaveTask ??= LeaveCoreAsync(cancellationToken);
+            await peerPort.StartAsync(cancellationToken);
+        }
+        catch (Exception exception) when (exception is IOException or SocketException)
+        {
+            PinyonOptions options = setup.Options;
+            string option = options switch
+            {
+                { PeerEndpoint: null, Members.Count: > 0 } =>
+                    $"this node's entry in {options.Describe(nameof(options.Members))}",
+                _ => options.Describe(nameof(options.PeerEndpoint)),
+            };
+            string problem = exception.InnerException is AddressInUseException
+                ? $"is already in use; stop the process that uses it, or give {option} another port"
+                : $"cannot be opened ({exception.Message}); give {option} a local address and a permitted port";
+            throw new StartupException($"The peer port {peerPort.EndPoint} {problem}.", exception);
+        }
+        catch (InvalidOperationException exception) when (exception is not ObjectDisposedException)
+        {
+            throw new StartupException(exception.Message, exception);
         }
     }
 
-    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
-
-    public Task StoppedAsync(CancellationToken cancellationToken) =>
-        server is null ? Task.CompletedTask : server.StopAsync(cancellationToken);
-
-    public async ValueTask DisposeAsync()
+    private async Task LeaveCoreAsync(Task start, CancellationToken cancellationToken)
     {
-        // Leave the cluster here if the host failed to start, because such a host is disposed without being stopped.
-        // The node may already have imported entries, and leaving migrates them back to the other members.
-        if (Lifetime is { ApplicationStarted.IsCancellationRequested: false }) await LeaveAsync();
-        identity?.Dispose();
-        if (server is not null) await server.DisposeAsync();
-    }
+        await _stopping.CancelAsync();
+        await start.ConfigureAwait(
+            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        if (!_isMember) return;
 
-    private async Task LeaveCoreAsync(CancellationToken cancellationToken)
-    {
         using var migrationTimeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
         migrationTimeout.CancelAfter(setup.Options.MigrationTimeout);
         if (Node is not null)

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.DependencyInjection;
+using Pinyon.Timing;
 
 namespace Pinyon.AspNetCore.Hosting;
 
@@ -7,7 +8,12 @@ namespace Pinyon.AspNetCore.Hosting;
 /// </summary>
 internal static class NodeServiceProviderExtensions
 {
+    /// <summary>Returns the clock for timers and timeouts, which a test clock does not replace.</summary>
     public static TimeProvider GetTimeProvider(this IServiceProvider services) =>
+        ApplicationClock.GetNodeClock(services.GetApplicationClock());
+
+    /// <summary>Returns the application's own clock, by which entries expire.</summary>
+    public static TimeProvider GetApplicationClock(this IServiceProvider services) =>
         services.GetService<TimeProvider>() ?? TimeProvider.System;
 
     public static PinyonNode GetPinyonNode(this IServiceProvider services, string? key) =>

@@ -90,8 +90,9 @@ internal sealed class NodeSetup : IDisposable
             }
         }
 
-        if (errors.Count > 0) throw new InvalidOptionsException(key ?? "", errors);
-        return all.Get(key);
+        if (errors.Count == 0) return all.Get(key);
+        bool isDevelopment = services.GetService<IHostEnvironment>()?.IsDevelopment() is true;
+        throw new InvalidOptionsException(key ?? "", errors, isDevelopment);
     }
 
     /// <summary>
@@ -151,15 +152,5 @@ internal sealed class NodeSetup : IDisposable
         {
             HostingLog.LocalRegistrationFailed(Logger, exception.Message);
         }
-    }
-
-    /// <summary>
-    /// An options validation exception whose message has one error per line. The base class joins the errors with
-    /// semicolons.
-    /// </summary>
-    private sealed class InvalidOptionsException(string name, List<string> errors)
-        : OptionsValidationException(name, typeof(PinyonOptions), errors)
-    {
-        public override string Message => string.Join(Environment.NewLine, Failures);
     }
 }

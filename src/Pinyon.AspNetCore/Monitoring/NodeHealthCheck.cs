@@ -13,7 +13,7 @@ namespace Pinyon.AspNetCore.Monitoring;
 /// which makes a rolling upgrade wait for the import. Problems with other members never make a node unready, because
 /// all nodes would then leave the load balancer at the same time.
 /// </remarks>
-internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime lifetime) : IHealthCheck
+internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime? lifetime) : IHealthCheck
 {
     private const string Ready = "ready";
 
@@ -23,7 +23,8 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime 
     {
         get
         {
-            if (node.IsLeaving || lifetime.ApplicationStopping.IsCancellationRequested) return "draining";
+            bool isHostStopping = lifetime is { ApplicationStopping.IsCancellationRequested: true };
+            if (node.IsLeaving || isHostStopping) return "draining";
             return HasJoined() ? Ready : "joining";
         }
     }
@@ -66,7 +67,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime 
     private bool HasJoined()
     {
         if (_hasJoined) return true;
-        if (!lifetime.ApplicationStarted.IsCancellationRequested) return false;
+        if (lifetime is { ApplicationStarted.IsCancellationRequested: false }) return false;
         if (node.Statistics.Migration.SlotsImporting == 0) _hasJoined = true;
         return _hasJoined;
     }

@@ -126,11 +126,11 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
 
     /// <summary>
     /// Wraps the host application's logger factory, so that disposing the peer port's services does not dispose the
-    /// factory.
+    /// factory, and so that those services log only warnings and errors.
     /// </summary>
     private sealed class NonDisposingLoggerFactory(ILoggerFactory loggers) : ILoggerFactory
     {
-        public ILogger CreateLogger(string categoryName) => loggers.CreateLogger(categoryName);
+        public ILogger CreateLogger(string categoryName) => new WarningLogger(loggers.CreateLogger(categoryName));
 
         public void AddProvider(ILoggerProvider provider) => loggers.AddProvider(provider);
 

@@ -1,3 +1,5 @@
+using Pinyon.Timing;
+
 namespace Pinyon.Testing.InProcess;
 
 /// <summary>A virtual clock that advances only when a test tells it to.</summary>
@@ -13,7 +15,7 @@ namespace Pinyon.Testing.InProcess;
 /// been set.
 /// </para>
 /// </remarks>
-internal sealed class ManualTimeProvider : TimeProvider
+internal sealed class ManualTimeProvider : TimeProvider, IVirtualTime
 {
     private readonly Lock _lock = new();
 

@@ -1,3 +1,5 @@
+using Pinyon.Timing;
+
 namespace Pinyon.Testing.InProcess;
 
 /// <summary>
@@ -12,7 +14,8 @@ namespace Pinyon.Testing.InProcess;
 /// <param name="skew">
 /// The offset of this node's wall clock from the shared clock. A negative offset puts the node's clock behind.
 /// </param>
-internal sealed class NodeTimeProvider(ManualTimeProvider sharedClock, TimeSpan skew = default) : TimeProvider
+internal sealed class NodeTimeProvider(ManualTimeProvider sharedClock, TimeSpan skew = default)
+    : TimeProvider, IVirtualTime
 {
     private readonly List<Action> _deferredCallbacks = [];
     private TimeSpan _skew = skew;

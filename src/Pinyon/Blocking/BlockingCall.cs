@@ -23,6 +23,8 @@ internal sealed class BlockingCall : SynchronizationContext
     /// </summary>
     private static readonly TimeSpan TimeoutMargin = TimeSpan.FromSeconds(1);
 
+    private static readonly TimeSpan NoTimeout = TimeSpan.MaxValue - TimeoutMargin;
+
     // The time at which the call started blocking. It comes from the system clock, not an injected one, because a real
     // thread is waiting.
     private readonly long _startTimestamp = TimeProvider.System.GetTimestamp();
@@ -45,6 +47,9 @@ internal sealed class BlockingCall : SynchronizationContext
     public static T Run<T>(
         Func<CancellationToken, Task<T>> request, TimeSpan timeout, CancellationToken cancellationToken = default) =>
         Complete(request, timeout, cancellationToken).GetAwaiter().GetResult();
+
+    /// <summary>Runs the asynchronous disposal of <paramref name="service"/>, and blocks until it completes.</summary>
+    public static void Dispose(IAsyncDisposable service) => Run(_ => service.DisposeAsync().AsTask(), NoTimeout);
 
     public override void Post(SendOrPostCallback d, object? state)
     {

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Logging;
 using Pinyon.Cluster.Watermarks;
 using Pinyon.Diagnostics;
@@ -20,8 +21,25 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     /// <summary>The hybrid logical clock that issues entry versions.</summary>
     public HybridClock Clock { get; } = new(TimeProvider);
 
-    /// <summary>The monotonic clock, in milliseconds, that is used for entry expiration and leases.</summary>
+    /// <summary>The monotonic clock, in milliseconds, for leases and intervals.</summary>
     public MonotonicTime Time { get; } = new(TimeProvider);
+
+    /// <summary>
+    /// The monotonic clock, in milliseconds, by which entries expire. Use it for every call to a group's store. It is
+    /// <see cref="Time"/> unless the application has its own clock.
+    /// </summary>
+    [AllowNull]
+    public MonotonicTime EntryTime
+    {
+        get => field ?? Time;
+        init;
+    }
+
+    /// <summary>Makes requests wait until the node has joined its cluster.</summary>
+    public StartGate StartGate { get; init; } = new(start: null);
+
+    /// <inheritdoc cref="PinyonNodeOptions.DescribeOption"/>
+    public Func<string, string> DescribeOption { get; init; } = static option => option;
 
     public NodeCounters Counters { get; } = new();
 
@@ -54,4 +72,10 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     /// The handshake message that this node sends when it connects to a member: its name, run ID, clock and zone.
     /// </summary>
     public PeerHello Hello => new(Self?.Name ?? "", RunId, Clock.Now) { Zone = Self?.Zone ?? "" };
+
+    /// <summary>
+    /// Returns the current <see cref="EntryTime"/>, given the reading <paramref name="now"/> that the caller has just
+    /// taken of <see cref="Time"/>. Reads no clock if the two are the same.
+    /// </summary>
+    public long GetEntryTime(long now) => EntryTime == Time ? now : EntryTime.Now;
 }

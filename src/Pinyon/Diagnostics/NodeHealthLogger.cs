@@ -6,7 +6,8 @@ namespace Pinyon.Diagnostics;
 /// Logs a warning when one of the node's error counters increases, at most once per minute for each counter. Also logs
 /// progress while the node is importing slots.
 /// </summary>
-internal sealed class NodeHealthLogger(ILogger logger, NodeCounters counters, INodeStatisticsSource statistics)
+internal sealed class NodeHealthLogger(
+    ILogger logger, NodeCounters counters, INodeStatisticsSource statistics, Func<string, string> describeOption)
 {
     private const int ChecksPerProgressLine = 5;
 
@@ -20,7 +21,8 @@ internal sealed class NodeHealthLogger(ILogger logger, NodeCounters counters, IN
     private readonly ThrottledCounterLog _writesPastDeadline = new(count => NodeLog.WritesPastDeadline(logger, count));
     private readonly ThrottledCounterLog _leasesLost = new(count => NodeLog.ReadLeasesLost(logger, count));
     private readonly ThrottledCounterLog _clocksAhead = new(_ => NodeLog.ClockAhead(logger));
-    private readonly ThrottledCounterLog _budgetTimeouts = new(count => NodeLog.MessageBudgetTimeouts(logger, count));
+    private readonly ThrottledCounterLog _budgetTimeouts =
+        new(count => NodeLog.MessageBudgetTimeouts(logger, count, describeOption("MaxInFlightBytes")));
     private readonly ThrottledCounterLog _ringMismatches = new(_ => NodeLog.RingMismatch(logger));
     private readonly ThrottledCounterLog _missingGroups =
         new(count => NodeLog.GroupMissing(logger, count, counters.LastMissingGroup));

@@ -63,8 +63,8 @@ internal static partial class NodeLog
 
     [LoggerMessage(14, LogLevel.Warning,
         "{Count} large messages between members timed out while they waited for memory from the message budget. Raise "
-        + "MaxInFlightBytes (--max-in-flight) to allow more large messages at a time.")]
-    public static partial void MessageBudgetTimeouts(ILogger logger, long count);
+        + "{Option} to allow more large messages at a time.")]
+    public static partial void MessageBudgetTimeouts(ILogger logger, long count, string option);
 
     [LoggerMessage(18, LogLevel.Information, "Migrating {Slots} slots to {Member}.")]
     public static partial void MigrationStarted(ILogger logger, int slots, string member);
@@ -79,8 +79,8 @@ internal static partial class NodeLog
 
     [LoggerMessage(21, LogLevel.Warning,
         "Slot migration timed out with {Slots} slots left; {Missing:N0} of {Entries:N0} entries were not migrated. "
-        + "Increase --migration-timeout so that a stopping node has time to migrate all its entries.")]
-    public static partial void MigrationTimedOut(ILogger logger, int slots, long missing, long entries);
+        + "Increase {Option} so that a stopping node has time to migrate all its entries.")]
+    public static partial void MigrationTimedOut(ILogger logger, int slots, long missing, long entries, string option);
 
     [LoggerMessage(22, LogLevel.Warning,
         "This node is dropping its entries that are older than ten minutes. It was missing from {Member}'s member list "
@@ -109,6 +109,12 @@ internal static partial class NodeLog
         + "several members. If those keys share a hash tag (text in braces), give them different hash tags or turn off "
         + "the group's UseHashTags (hash-tags) option.")]
     public static partial void OversizedSlot(ILogger logger, int slot, int percent, string group);
+
+    [LoggerMessage(60, LogLevel.Warning,
+        "The loader of group {Group} failed: {Reason} Failures since the previous such message: {Count}. At most one "
+        + "failure per minute is logged.")]
+    public static partial void LoaderFailed(
+        ILogger logger, string group, string reason, long count, Exception? exception);
 
     [LoggerMessage(15, LogLevel.Error,
         "An unexpected exception occurred while applying a membership change or migrating slots.")]

@@ -4,7 +4,7 @@ namespace Pinyon.Loading;
 /// Invokes a group's user-supplied loader on the loader threads, and converts exceptions and invalid results into
 /// failed <see cref="LoadResult"/> values.
 /// </summary>
-internal sealed class LoaderInvoker(GroupOptions options)
+internal sealed class LoaderInvoker(GroupOptions options, LoadFailureLog failures)
 {
     private readonly LoadContext _loadContext = new(options.Name, isRefresh: false);
     private readonly LoadContext _refreshContext = new(options.Name, isRefresh: true);
@@ -67,28 +67,38 @@ internal sealed class LoaderInvoker(GroupOptions options)
     private async Task<LoadResult[]> InvokeAsync(
         IReadOnlyList<Flight> flights, LoadContext context, CancellationToken cancellationToken)
     {
+        LoadResult[] results;
+        Exception? error = null;
         try
         {
             // Do not call the loader if the load was cancelled while it was waiting for a thread.
             cancellationToken.ThrowIfCancellationRequested();
-            if (options.Loader is { } loader && (flights.Count == 1 || !SupportsBatches))
-            {
-                return [Validate(await loader(flights[0].Key, context, cancellationToken))];
-            }
-
-            // Call the batch loader, and enumerate its result list only once. The list is user code, so its Count can
-            // differ from the number of items that it yields.
-            CacheKey[] keys = [.. flights.Select(flight => flight.Key)];
-            IReadOnlyList<LoadResult>? returned = await options.BatchLoader!(keys, context, cancellationToken);
-            LoadResult[] results = [.. (returned ?? []).Take(keys.Length + 1).Select(Validate)];
-            return results.Length == keys.Length && returned!.Count == keys.Length
-                ? results
-                : FailAll(flights, $"The loader returned {returned?.Count ?? 0} results for {keys.Length} keys.");
+            results = options.Loader is { } loader && (flights.Count == 1 || !SupportsBatches)
+                ? [Validate(await loader(flights[0].Key, context, cancellationToken))]
+                : ValidateBatch(
+                    flights,
+                    await options.BatchLoader!([.. flights.Select(flight => flight.Key)], context, cancellationToken));
         }
         catch (Exception exception)
         {
-            return FailAll(flights, ExceptionText.GetMessage(exception));
+            error = exception;
+            results = FailAll(flights, ExceptionText.GetMessage(exception));
         }
+
+        // Do not log the failure of a cancelled load, which is normally caused by the cancellation.
+        LoadResult? failure = Array.Find(results, static result => result.Status is LoadStatus.Failed);
+        if (failure is not null && !cancellationToken.IsCancellationRequested) failures.Record(failure.Message, error);
+        return results;
+    }
+
+    // Validates a batch loader's results, and enumerates its list only once. The list is user code, so its Count can
+    // differ from the number of items that it yields.
+    private static LoadResult[] ValidateBatch(IReadOnlyList<Flight> flights, IReadOnlyList<LoadResult>? returned)
+    {
+        LoadResult[] results = [.. (returned ?? []).Take(flights.Count + 1).Select(Validate)];
+        return results.Length == flights.Count && returned!.Count == flights.Count
+            ? results
+            : FailAll(flights, $"The loader returned {returned?.Count ?? 0} results for {flights.Count} keys.");
     }
 
     // Validates a loader's result and returns a failure if it is invalid. The tag list is copied first, so that the

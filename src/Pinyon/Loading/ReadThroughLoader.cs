@@ -15,6 +15,7 @@ internal sealed class ReadThroughLoader(
     FlightTable flights,
     IFlightObserver observer,
     GroupCounters counters,
+    LoadFailureLog failures,
     TimeProvider time) : IAsyncDisposable
 {
     // A flight is the load in progress for one key. This class handles two races.
@@ -34,7 +35,7 @@ internal sealed class ReadThroughLoader(
     //   writer                          version 9, detaches the flight, acknowledges
     //   C                                                        lookup: version 9 (after a delete: a new flight)
 
-    private readonly LoaderInvoker _loader = new(options);
+    private readonly LoaderInvoker _loader = new(options, failures);
     private readonly LoadLimiter _limiter = new(options.MaxConcurrentLoads);
     private readonly ConcurrentDictionary<LoaderInvocation, bool> _invocations = new();
     private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -6,9 +6,12 @@ namespace Pinyon;
 /// </summary>
 /// <param name="conflictingMember">The other node that has the same name.</param>
 public sealed class NameConflictException(Member conflictingMember) : Exception(
-    $"Another node named '{conflictingMember.Name}' is running at {conflictingMember.Address}. "
-    + "Give each node a unique name.")
+    $"Another node named '{conflictingMember.Name}' is running at {conflictingMember.Address}; "
+    + "give each Pinyon node a unique name.")
 {
     /// <summary>The other node that has the same name.</summary>
     public Member ConflictingMember => conflictingMember;
+
+    /// <summary>Returns the message without a stack trace, which would only hide the advice.</summary>
+    public override string ToString() => Message;
 }

@@ -150,7 +150,8 @@ internal sealed class SlotMigrator(
         SlotSet slots = GetSlotsToMigrate();
         long entries = sources.Sum(source => source.CountEntries(slots));
         long missing = entries - (activeMigrations.Plan?.GetSentTotals(slots).Entries ?? 0);
-        if (missing > 0) NodeLog.MigrationTimedOut(node.Logger, slots.Count, missing, entries);
+        if (missing <= 0) return;
+        NodeLog.MigrationTimedOut(node.Logger, slots.Count, missing, entries, node.DescribeOption("MigrationTimeout"));
     }
 
     /// <summary>Returns the slots that this node still has to migrate to other members.</summary>

@@ -19,14 +19,19 @@ internal sealed class EntryChangeToken(ulong keyHash, KeyChangeCounters changeCo
     private readonly long _changeCount = changeCounters.GetCount(keyHash);
     private HeldLease? _lease;
     private long _expiresAt;
+    private long _expiresAtEntryTime;
 
     /// <summary>Activates the token after the owner has allowed the entry to be cached.</summary>
     /// <param name="lease">The read lease from the key's owner, or null if this node is the owner.</param>
     /// <param name="expiresAt">The time at which the token expires, in monotonic milliseconds.</param>
-    public void Grant(HeldLease? lease, long expiresAt)
+    /// <param name="expiresAtEntryTime">
+    /// The expiration on the clock by which entries expire. The token expires by whichever clock is faster.
+    /// </param>
+    public void Grant(HeldLease? lease, long expiresAt, long expiresAtEntryTime)
     {
         _lease = lease;
         _expiresAt = expiresAt;
+        _expiresAtEntryTime = expiresAtEntryTime;
     }
 
     /// <summary>
@@ -34,13 +39,12 @@ internal sealed class EntryChangeToken(ulong keyHash, KeyChangeCounters changeCo
     /// cluster view has changed, and the read lease is still held.
     /// </summary>
     /// <param name="now">The current time in monotonic milliseconds, read after the request started.</param>
+    /// <param name="entryTime">The same moment on the clock by which entries expire.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool IsValid(long now)
+    public bool IsValid(long now, long entryTime)
     {
-        if (now >= _expiresAt || changeCounters.GetCount(keyHash) != _changeCount || views.ChangeCount != _viewChanges)
-        {
-            return false;
-        }
+        if (now >= _expiresAt || entryTime >= _expiresAtEntryTime) return false;
+        if (changeCounters.GetCount(keyHash) != _changeCount || views.ChangeCount != _viewChanges) return false;
 
         _lease?.MarkUsed(now);
         return _lease is null || _lease.IsValid(now);

@@ -82,16 +82,18 @@ internal sealed class NearCache : IDisposable
     /// The read lease from the key's owner, which the caller has verified to be valid at <paramref name="now"/>.
     /// </param>
     /// <param name="now">The current time in monotonic milliseconds, read after the request started.</param>
+    /// <param name="entryTime">The same moment on the clock by which entries expire.</param>
     /// <param name="result">The cached entry, if a valid entry was found.</param>
     /// <returns>True on a hit.</returns>
-    public bool TryRead(scoped EntryKey key, HeldLease lease, long now, out PeerResult result)
+    public bool TryRead(scoped EntryKey key, HeldLease lease, long now, long entryTime, out PeerResult result)
     {
         CopySink sink = default;
         result = default;
         if (_store.Read(key, now, ref sink) is not ReadStatus.Found) return false;
 
         NearCacheHeader header = MemoryMarshal.Read<NearCacheHeader>(sink.Bytes);
-        if (header.LeaseId != lease.Id || header.LastInvalidation < Volatile.Read(ref _lastFullInvalidation))
+        bool isInvalidated = header.LastInvalidation < Volatile.Read(ref _lastFullInvalidation);
+        if (isInvalidated || header.LeaseId != lease.Id || entryTime >= header.ValidUntil)
         {
             Interlocked.Increment(ref _invalidHits);
             return false;
@@ -99,7 +101,7 @@ internal sealed class NearCache : IDisposable
 
         lease.MarkUsed(now);
         ReadOnlyMemory<byte> value = sink.Bytes.AsMemory(NearCacheHeader.Length);
-        long remaining = header.ExpiresAt == 0 ? 0 : Math.Max(1, header.ExpiresAt - now);
+        long remaining = header.ExpiresAt == 0 ? 0 : Math.Max(1, header.ExpiresAt - entryTime);
         result = new PeerResult(PeerStatus.Found, value, sink.Info.Flags, sink.Info.Version, remaining);
         return true;
     }

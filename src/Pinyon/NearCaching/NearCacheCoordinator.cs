@@ -88,7 +88,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         long now = _node.Time.Now;
         cached = default;
         return owner.HeldLeases.GetValidLease(view.RingChecksum, now) is { } lease
-            && Cache.TryRead(key.StoreKey, lease, now, out cached);
+            && Cache.TryRead(key.StoreKey, lease, now, _node.GetEntryTime(now), out cached);
     }
 
     /// <summary>
@@ -105,7 +105,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
             LeaseHolder = view.Self.Name,
             RequestsLease = owner.HeldLeases.ShouldRequestLease(header.RingChecksum, now),
         };
-        return new NearCacheRequest(now, Cache.LastInvalidation);
+        return new NearCacheRequest(now, _node.GetEntryTime(now), Cache.LastInvalidation);
     }
 
     /// <summary>
@@ -199,7 +199,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         Cache.Tick(now, maxWork);
         _table.SetBudget(GetTableBudget(_share.GuaranteedBytes));
         _table.Sweep(now);
-        _hotKeys.Tick(now);
+        _hotKeys.Tick(_node.GetEntryTime(now));
     }
 
     public async ValueTask DisposeAsync()
@@ -210,13 +210,13 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
 
     private void AddToCache(in CacheKey key, in PeerResult result, in NearCacheRequest sent, HeldLease lease, long now)
     {
-        long expiresAt = result.TimeToLive == 0 ? 0 : ExpirationPolicy.SaturatingAdd(sent.SentAt, result.TimeToLive);
-        long cacheUntil = sent.SentAt + Math.Min(result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime);
-        cacheUntil = expiresAt == 0 ? cacheUntil : Math.Min(cacheUntil, expiresAt);
-        if (cacheUntil > now)
-        {
-            Cache.Add(
-                key.StoreKey, result, new NearCacheHeader(lease.Id, sent.LastInvalidation, expiresAt), cacheUntil, now);
-        }
+        long lifetime = Math.Min(result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime);
+        if (result.TimeToLive != 0) lifetime = Math.Min(lifetime, result.TimeToLive);
+        long cacheUntil = sent.SentAt + lifetime;
+        if (cacheUntil <= now) return;
+
+        long expiresAt = ExpirationPolicy.ToAbsolute(result.TimeToLive, sent.EntryTime);
+        var header = new NearCacheHeader(lease.Id, sent.LastInvalidation, expiresAt, sent.EntryTime + lifetime);
+        Cache.Add(key.StoreKey, result, header, cacheUntil, now);
     }
 }

@@ -10,8 +10,12 @@ namespace Pinyon.NearCaching;
 /// <param name="ExpiresAt">
 /// The expiration time of the owner's entry, or 0 if it does not expire. The near-cache entry can expire earlier.
 /// </param>
+/// <param name="ValidUntil">
+/// The end of the near-cache entry's life. Like <paramref name="ExpiresAt"/>, it is a time on the clock by which
+/// entries expire.
+/// </param>
 [StructLayout(LayoutKind.Sequential)]
-internal readonly record struct NearCacheHeader(long LeaseId, long LastInvalidation, long ExpiresAt)
+internal readonly record struct NearCacheHeader(long LeaseId, long LastInvalidation, long ExpiresAt, long ValidUntil)
 {
-    public const int Length = 3 * sizeof(long);
+    public const int Length = 4 * sizeof(long);
 }

@@ -9,8 +9,9 @@ namespace Pinyon.NearCaching;
 /// <param name="SentAt">
 /// The time just before the request was sent, in monotonic milliseconds, or 0 if the reply must not be cached.
 /// </param>
+/// <param name="EntryTime">The same moment on the clock by which entries expire.</param>
 /// <param name="LastInvalidation">
 /// The latest invalidation number at that time. A later invalidation of a key prevents caching its result.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
-internal readonly record struct NearCacheRequest(long SentAt, long LastInvalidation);
+internal readonly record struct NearCacheRequest(long SentAt, long EntryTime, long LastInvalidation);

@@ -83,26 +83,30 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         long entryBytes = (long)((budgetBytes - GetTableBytes(budgetBytes)) * entryFraction);
         _store = GroupStoreFactory.Create(options, _share, entryFraction, entryBytes);
         _watermarks = new InvalidationWatermarks(budgetBytes / WatermarkMemoryDivisor);
-        _reader = new EntryReader(_store, _watermarks, node.Time) { UsesHashTags = UsesHashTags };
+        _reader = new EntryReader(_store, _watermarks, node.EntryTime) { UsesHashTags = UsesHashTags };
         _oversizedSlots = new OversizedSlotDetector(options, _store, node);
         _largeValues = new LargeValueStore(
             new LargeValueReader(_reader, node.TimeProvider),
-            new LargeValueWriter(_store, node.Time, node.TimeProvider));
-        _sweeper = new InvalidationSweeper(_store, _reader, _watermarks, node.Clock, node.Time);
+            new LargeValueWriter(_store, node.EntryTime, node.TimeProvider));
+        _sweeper = new InvalidationSweeper(_store, _reader, _watermarks, node.Clock, node.EntryTime);
         _hotKeys = new HotKeyTracker(_store, options.NearCacheMinReadsPerSecond);
-        KeyScanner = new LocalKeyScanner(_store, _reader, node.Time, hasNoLoader: !options.HasLoader);
-        var writer =
-            new EntryWriter(_store, node.Time) { MaxValueBytes = GroupStoreFactory.GetMaxValueBytes(entryBytes) };
+        KeyScanner = new LocalKeyScanner(_store, _reader, node.EntryTime, hasNoLoader: !options.HasLoader);
+        var writer = new EntryWriter(_store, node.EntryTime)
+        {
+            MaxValueBytes = GroupStoreFactory.GetMaxValueBytes(entryBytes),
+        };
         var times =
             new ExpirationPolicy(options, GroupStoreFactory.GetJitterSeed(views.Current.Self.Name, options.Name));
         FlightTable? flights = options.HasLoader ? new FlightTable() : null;
         if (flights is not null)
         {
-            var loaded = new LoadResultStore(_reader, writer, times, node.Clock, node.Time)
+            var loaded = new LoadResultStore(_reader, writer, times, node.Clock, node.EntryTime)
             {
                 IsFallbackFor = slot => views.Current.IsServingAsFallback(slot),
             };
-            _readThrough = new ReadThroughLoader(options, loaded, flights, this, Counters, node.TimeProvider);
+            _readThrough = new ReadThroughLoader(
+                options, loaded, flights, this, Counters, new LoadFailureLog(Name, node.Logger, node.Time),
+                node.TimeProvider);
         }
 
         NearCache = hasNearCache
@@ -114,10 +118,11 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             LoadLeases = LoadLeases,
         };
         node.Watermarks.Add(Invalidator);
-        var replicated = new ReplicaStore(_reader, _largeValues.Reader, writer, _watermarks, node.Clock, node.Time);
+        var replicated =
+            new ReplicaStore(_reader, _largeValues.Reader, writer, _watermarks, node.Clock, node.EntryTime);
         Replicas = new GroupReplicator(options, replicated, views, migrations, node, replicaTimeout);
         SlotStreamer = new SlotStreamer(_store, _watermarks, Replicas.Sender, node) { UsesHashTags = UsesHashTags };
-        var entries = new EntryMutator(_reader, _largeValues, writer, times, node.Clock, node.Time);
+        var entries = new EntryMutator(_reader, _largeValues, writer, times, node.Clock, node.EntryTime);
         var intake = new ReplicationReceiver(replicated, _watermarks, Replicas, views);
         var keys = new KeyWriter(entries, intake, Invalidator, flights, _hotKeys, views) { LoadLeases = LoadLeases };
         var received = new WriteValueReceiver(_largeValues.Writer, replicated, views);
@@ -204,7 +209,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         budget / WatermarkMemoryDivisor + NearCacheCoordinator.GetTableBudget(budget);
 
     /// <inheritdoc cref="EntryStore.GetHotKeys"/>
-    public IReadOnlyList<HotKey> GetHottestKeys(int count) => _store.GetHotKeys(count, _node.Time.Now);
+    public IReadOnlyList<HotKey> GetHottestKeys(int count) => _store.GetHotKeys(count, _node.EntryTime.Now);
 
     // The read path: look the key up. On a miss in a group with a loader, look it up again under the key's lock, then
     // join or start a single-flight load, which stores the result.
@@ -280,7 +285,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     {
         EntryLookupResult lookup = _reader.Peek(key, out _);
         // Update the hot keys here, because the periodic update runs only if the group has a near cache.
-        _hotKeys.Tick(_node.Time.Now);
+        _hotKeys.Tick(_node.EntryTime.Now);
         PeerResult result = lookup.State is EntryState.Found
             ? PeerResultMapper.ToResult(lookup)
             : new PeerResult(PeerStatus.NotFound);
@@ -317,7 +322,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         {
             // The group's guarantee changes when the node adds or removes another group.
             _watermarks.SetBudget(_share.GuaranteedBytes / WatermarkMemoryDivisor);
-            _store.RemoveExpired(_node.Time.Now, maxWork);
+            _store.RemoveExpired(_node.EntryTime.Now, maxWork);
             _sweeper.RetainWatermarks = _views.Current.CountLinks(LinkState.Down) > 0;
             _sweeper.Step(_watermarks.HasSlotWatermarks ? SlotSweepEntriesPerTick : SweepEntriesPerTick);
             NearCache?.Tick(_node.Time.Now, maxWork);

@@ -58,7 +58,7 @@ internal sealed class OversizedSlotDetector(GroupOptions options, EntryStore sto
     {
         var sampler = new SlotSampler(options.UseHashTags);
         ulong position = 0;
-        do position = store.Scan(position, count: 1, node.Time.Now, ref sampler, ref sampler);
+        do position = store.Scan(position, count: 1, node.EntryTime.Now, ref sampler, ref sampler);
         while (position != 0 && !sampler.IsFull);
         return sampler.Slots;
     }

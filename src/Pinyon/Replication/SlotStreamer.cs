@@ -54,7 +54,7 @@ internal sealed class SlotStreamer(
     {
         var counter = new EntryCounter(slots, UsesHashTags);
         ulong position = 0;
-        do position = store.Scan(position, KeysPerStep, node.Time.Now, ref counter, ref counter);
+        do position = store.Scan(position, KeysPerStep, node.EntryTime.Now, ref counter, ref counter);
         while (position != 0);
         return counter.Entries;
     }
@@ -70,7 +70,7 @@ internal sealed class SlotStreamer(
         do
         {
             await Task.Yield(); // Do not scan on a peer connection's thread, where that would delay replies to clients.
-            position = store.Scan(position, KeysPerStep, node.Time.Now, ref collector, ref collector);
+            position = store.Scan(position, KeysPerStep, node.EntryTime.Now, ref collector, ref collector);
             await Task.WhenAll(windows.Values.Select(static window => window.SendFullBatchesAsync()));
         }
         while (position != 0 && plan.Migrations.Any(migration => migration.IsIntact));
@@ -83,10 +83,10 @@ internal sealed class SlotStreamer(
 
     private void CollectHotKeys(KeyCollector collector)
     {
-        foreach (HotKey hot in store.GetHotKeys(MaxHotKeys, node.Time.Now))
+        foreach (HotKey hot in store.GetHotKeys(MaxHotKeys, node.EntryTime.Now))
         {
             CacheKey key = new CacheKey(hot.Key).WithHashTags(UsesHashTags);
-            if (!store.TryPin(key.StoreKey, node.Time.Now, out EntryPin? pin)) continue;
+            if (!store.TryPin(key.StoreKey, node.EntryTime.Now, out EntryPin? pin)) continue;
             using (pin) collector.Add(new ReplicaWrite(key, pin.Info.Version), hasPrefix: pin.Info.IsMarked);
         }
     }

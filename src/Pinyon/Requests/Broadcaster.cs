@@ -40,6 +40,13 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     public async ValueTask BroadcastAsync(
         PeerOperation operation, PeerItem item, Deadline deadline, CancellationToken cancellationToken)
     {
+        if (!node.StartGate.IsOpen)
+        {
+            TimeSpan timeout = deadline.Remaining;
+            await node.StartGate.WaitAsync(cancellationToken);
+            deadline = Deadline.After(timeout, node.TimeProvider);
+        }
+
         using RequestMeasurement? watch = node.Meter.StartRequest(operation, localGroup.Name);
         var request = new PeerRequest(operation, localGroup.Name, CreateHeader(deadline), [item]);
         ConcurrentQueue<MemberFailure> failed = [];

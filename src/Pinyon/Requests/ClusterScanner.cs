@@ -24,6 +24,7 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
         ScanCursor cursor, int count, KeyPattern pattern, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
+        await node.StartGate.WaitAsync(cancellationToken);
         ClusterView view = views.Current;
         int memberIndex = FindMemberIndex(view, cursor.Member);
         if (memberIndex == view.Members.Length) return new ScanPage([], default);
@@ -67,6 +68,7 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     /// <exception cref="CacheException">A member did not reply, or counting exceeded the request timeout.</exception>
     public async ValueTask<long> CountAsync(CancellationToken cancellationToken)
     {
+        await node.StartGate.WaitAsync(cancellationToken);
         ClusterView view = views.Current;
         Deadline deadline = router.CreateDeadline();
         long[] counts = await Task.WhenAll(view.Members.Select(CountMemberAsync));

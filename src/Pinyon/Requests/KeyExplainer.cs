@@ -18,6 +18,7 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
 
     public async ValueTask<KeyExplanation> ExplainAsync(CacheKey key, CancellationToken cancellationToken)
     {
+        await node.StartGate.WaitAsync(cancellationToken);
         ClusterView view = views.Current;
         SlotTable slots = view.Slots;
         int slot = GetSlot(key);

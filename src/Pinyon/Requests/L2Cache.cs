@@ -17,6 +17,9 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
 
     public NodeContext Node => node;
 
+    /// <inheritdoc cref="StartGate.ExtendTimeout"/>
+    public TimeSpan ExtendTimeout(TimeSpan timeout) => node.StartGate.ExtendTimeout(timeout);
+
     public GroupCounters Counters => router.LocalGroup.Counters;
 
     /// <inheritdoc cref="Loading.Leases.LoadLeaseTable.LoadTimeoutMilliseconds"/>
@@ -52,11 +55,12 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
         CacheKey key = call.Items[0].Key;
         bool isStableLocalKey = call.View.IsServing(key.Slot) && nearCache?.IsWriteInProgress(key) == false;
         long sentAt = node.Time.Now;
+        long sentAtEntryTime = node.GetEntryTime(sentAt);
 
         PeerResult result = await router.ExecuteAsync(call, cancellationToken);
         if (!isStableLocalKey && call.ReadLease is null) return (result, null);
-        changeToken?.Grant(
-            call.ReadLease, sentAt + Math.Min(result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime));
+        long lifetime = Math.Min(result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime);
+        changeToken?.Grant(call.ReadLease, sentAt + lifetime, sentAtEntryTime + lifetime);
         return (result, changeToken);
     }
 

@@ -52,6 +52,7 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
                 CacheFailure.TooLarge, $"A message and its channel name must not exceed {MaxMessageBytes} bytes.");
         }
 
+        await node.StartGate.WaitAsync(cancellationToken);
         ClusterView view = views.Current;
         var header = new PeerHeader(view.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
         var request = new PeerRequest(PeerOperation.Publish, PinyonNodeOptions.DefaultGroup, header, [item]);

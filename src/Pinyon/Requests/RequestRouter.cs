@@ -150,6 +150,8 @@ internal sealed class RequestRouter(
     // Routes a batch: sends each item to its owner, then resolves redirects and failures.
     private async ValueTask<ItemOutcome[]> RouteBatchAsync(RoutedRequest call, CancellationToken cancellationToken)
     {
+        if (!node.StartGate.IsOpen) await WaitForStartAsync(call, cancellationToken);
+
         // 1. Serve the keys that are in the near cache, and send all other items to their owners in parallel.
         await SendBatchesAsync(call, PlanFirstAttempt(call), cancellationToken);
 
@@ -166,6 +168,7 @@ internal sealed class RequestRouter(
     private async ValueTask<T> RouteSingleAsync<T>(
         RoutedRequest call, Func<PeerResult, T> convertResult, CancellationToken cancellationToken)
     {
+        if (!node.StartGate.IsOpen) await WaitForStartAsync(call, cancellationToken);
         RequestTarget target = call.GetTarget(0);
         if (target.Link is { } link)
         {
@@ -198,6 +201,13 @@ internal sealed class RequestRouter(
         ItemOutcome outcome = call.Outcomes[0];
         if (outcome.IsFallbackRead(call.Operation)) LocalGroup.Replicas.FallbackReads.Add(1);
         return outcome.Error is { } error ? throw error : convertResult(outcome.Result);
+    }
+
+    private async Task WaitForStartAsync(RoutedRequest call, CancellationToken cancellationToken)
+    {
+        await node.StartGate.WaitAsync(cancellationToken);
+        call.View = views.Current;
+        call.Deadline = CreateDeadline();
     }
 
     private async ValueTask ResolveRemainingAsync(RoutedRequest call, CancellationToken cancellationToken)

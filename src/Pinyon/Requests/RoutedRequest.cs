@@ -37,6 +37,9 @@ internal sealed record RoutedRequest(
     /// </summary>
     public ClusterView View { get; set; } = View;
 
+    /// <summary>The request's deadline, which is renewed if the request had to wait for the node to start.</summary>
+    public Deadline Deadline { get; set; } = Deadline;
+
     /// <summary>The current outcome of each item, in the order of the items.</summary>
     public ItemOutcome[] Outcomes { get; } = new ItemOutcome[Items.Length];
 

@@ -1,12 +1,14 @@
 using Microsoft.Extensions.Internal;
 using Microsoft.Extensions.Time.Testing;
+using Pinyon.Timing;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
 
 /// <summary>
 /// A stopped clock, so that nothing expires or times out on a slow machine. Short delays still complete.
 /// </summary>
-internal sealed class StillClock() : FakeTimeProvider(new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero)), ISystemClock
+internal sealed class StillClock()
+    : FakeTimeProvider(new(2026, 1, 1, 0, 0, 0, TimeSpan.Zero)), ISystemClock, IVirtualTime
 {
     public DateTimeOffset UtcNow => GetUtcNow();
 

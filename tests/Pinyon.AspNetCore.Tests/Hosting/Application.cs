@@ -27,6 +27,9 @@ internal sealed class Application : ILogger, ILoggerProvider
 
     public ConcurrentQueue<string> Log { get; } = [];
 
+    /// <summary>The exceptions that were logged at the default levels, Information and above.</summary>
+    public ConcurrentQueue<Exception> Exceptions { get; } = [];
+
     public IServiceProvider Services => _host.Services;
 
     public PinyonNode Node => Services.GetRequiredService<PinyonNode>();
@@ -57,6 +60,8 @@ internal sealed class Application : ILogger, ILoggerProvider
 
     public Task StartAsync() => _host.StartAsync(Token);
 
+    public Task StopAsync() => _host.StopAsync(Token);
+
     public void Dispose() => _host.Dispose();
 
     ILogger ILoggerProvider.CreateLogger(string categoryName) => this;
@@ -67,5 +72,9 @@ internal sealed class Application : ILogger, ILoggerProvider
 
     void ILogger.Log<TState>(
         LogLevel logLevel, EventId eventId, TState state, Exception? exception,
-        Func<TState, Exception?, string> formatter) => Log.Enqueue($"{logLevel}: {formatter(state, exception)}");
+        Func<TState, Exception?, string> formatter)
+    {
+        Log.Enqueue($"{logLevel}: {formatter(state, exception)}");
+        if (exception is not null && logLevel >= LogLevel.Information) Exceptions.Enqueue(exception);
+    }
 }

@@ -7,6 +7,7 @@ using Microsoft.AspNetCore.Routing;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Time.Testing;
 using OpenTelemetry.Metrics;
+using Pinyon.Timing;
 
 namespace Pinyon.Cluster.Tests.Monitoring;
 
@@ -88,7 +89,7 @@ public sealed class MetricsTests
     [Fact]
     public async Task Scrapes_ThatAreNotRead_AreBounded()
     {
-        var time = new FakeTimeProvider();
+        var time = new VirtualFakeTime();
         await using var web = new WebNode(pinyon => pinyon.Services.AddSingleton<TimeProvider>(time));
         await web.StartAsync();
         RequestDelegate scrape = web.App.Services.GetRequiredService<EndpointDataSource>().Endpoints
@@ -109,4 +110,6 @@ public sealed class MetricsTests
 
     private static async Task<string[]> ScrapeAsync(WebNode web) =>
         (await web.RequestAsync("metrics")).Text.Split('\n');
+
+    private sealed class VirtualFakeTime : FakeTimeProvider, IVirtualTime;
 }

@@ -85,7 +85,7 @@ public sealed class NearCacheCoordinatorTests : IAsyncDisposable
         ulong ring = View.Slots.RingChecksum;
 
         Coordinator.ProcessReply(
-            new NearCacheRequest(SentAt: 501, 0),
+            new NearCacheRequest(SentAt: 501, EntryTime: 501, 0),
             Owner,
             new PeerRequest(PeerOperation.RenewReadLease, PinyonNodeOptions.DefaultGroup, new(ring, 0, false, 0), []),
             new PeerReply(ring + otherRing, 0, [], LeaseId: 7, LeaseMilliseconds: 1000));

@@ -22,7 +22,7 @@ public sealed class NearCacheTests : IDisposable
         HeldLease lease = Lease(7);
         Store("k", "v", lease, expiresAt: 9000);
 
-        _nearCache.TryRead(KeyOf("k"), lease, now: 5100, out PeerResult copy).ShouldBeTrue();
+        _nearCache.TryRead(KeyOf("k"), lease, now: 5100, entryTime: 5100, out PeerResult copy).ShouldBeTrue();
 
         Encoding.ASCII.GetString(copy.Value.Span).ShouldBe("v");
         (copy.Flags, copy.Version, copy.TimeToLive).ShouldBe((3u, 11ul, 3900));
@@ -130,7 +130,7 @@ public sealed class NearCacheTests : IDisposable
         long before = GC.GetAllocatedBytesForCurrentThread();
         for (int i = 0; i < 100; i++)
         {
-            _nearCache.TryRead(new EntryKey(key), lease, now: 5100, out _);
+            _nearCache.TryRead(new EntryKey(key), lease, now: 5100, entryTime: 5100, out _);
         }
 
         long allocated = (GC.GetAllocatedBytesForCurrentThread() - before) / 100;
@@ -176,10 +176,10 @@ public sealed class NearCacheTests : IDisposable
         _nearCache.Add(
             KeyOf(key),
             new PeerResult(PeerStatus.Found, Encoding.ASCII.GetBytes(value), 3, 11),
-            new NearCacheHeader(lease.Id, asked ?? _nearCache.LastInvalidation, expiresAt),
+            new NearCacheHeader(lease.Id, asked ?? _nearCache.LastInvalidation, expiresAt, endsAt),
             endsAt,
             now: 5000);
 
     private bool Reads(string key, HeldLease lease, long now = 5200) =>
-        _nearCache.TryRead(KeyOf(key), lease, now, out _);
+        _nearCache.TryRead(KeyOf(key), lease, now, entryTime: now, out _);
 }

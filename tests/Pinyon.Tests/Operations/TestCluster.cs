@@ -55,7 +55,7 @@ internal sealed class TestCluster : IAsyncDisposable
             Membership = new StaticMembership(members),
             Transport = Transport,
             MemoryBytes = 16 << 20,
-            TimeProvider = time ?? Time,
+            TimeProvider = time is null ? Time : new WatchedTimeProvider(time, static () => { }), // as virtual time
             RequestTimeout = RequestTimeout,
             LoggerFactory = LoggerFactory,
             Groups = Groups ?? [new GroupOptions { Name = PinyonNodeOptions.DefaultGroup }],

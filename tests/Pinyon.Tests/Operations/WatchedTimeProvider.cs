@@ -1,7 +1,9 @@
+using Pinyon.Timing;
+
 namespace Pinyon.Tests.Operations;
 
 /// <summary>A clock that raises a callback whenever it is read.</summary>
-internal sealed class WatchedTimeProvider(TimeProvider time, Action onRead) : TimeProvider
+internal sealed class WatchedTimeProvider(TimeProvider time, Action onRead) : TimeProvider, IVirtualTime
 {
     public override long TimestampFrequency => time.TimestampFrequency;
 

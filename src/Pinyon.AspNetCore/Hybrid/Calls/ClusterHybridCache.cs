@@ -7,6 +7,7 @@ using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.Diagnostics;
 using Pinyon.Requests;
+using Pinyon.Timing;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
@@ -25,6 +26,10 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     private readonly CancellationTokenSource _disposed = new();
     private readonly L1Cache _l1;
     private readonly CoarseClock _clock;
+
+    /// <summary>The clock by which entries expire, or null if <see cref="_clock"/> also approximates it.</summary>
+    private readonly MonotonicTime? _entryTime;
+
     private readonly HybridCallFactory _callFactory;
     private readonly HybridEventReporter _events;
     private readonly HybridCacheReader _reader;
@@ -41,6 +46,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         _l1 = new L1Cache(options, _events);
         _callFactory = new HybridCallFactory(options, _events);
         _clock = new CoarseClock(l2.Node.Time, l2.Node.TimeProvider);
+        _entryTime = l2.Node.EntryTime == l2.Node.Time ? null : l2.Node.EntryTime;
 
         var serializer = new PayloadSerializer(
             services.GetRequiredService<ValueCodecProvider>(), options.MaximumPayloadBytes, _events);
@@ -49,7 +55,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         _reader = new HybridCacheReader(components);
         _writer = new HybridCacheWriter(components);
         using AsyncFlowControl suppressedFlow = ExecutionContext.SuppressFlow();
-        _sweepTimer = components.Time.CreateTimer(_ => Sweep(tiers.Now), state: null, SweepInterval, SweepInterval);
+        _sweepTimer = components.Time.CreateTimer(_ => Sweep(tiers), state: null, SweepInterval, SweepInterval);
     }
 
     public override ValueTask<T> GetOrCreateAsync<TState, T>(
@@ -183,7 +189,8 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     {
         value = default!;
         if (entry is not TypedL1Entry<T> typed || cancellationToken.IsCancellationRequested) return false;
-        if (!entry.IsHit(_clock.UpperBound) || !_callFactory.CanReadL1(entry.Key, options)) return false;
+        long now = _clock.UpperBound;
+        if (!entry.IsHit(now, _entryTime?.Now ?? now) || !_callFactory.CanReadL1(entry.Key, options)) return false;
         // For speed, count the hit before copying the value. Counting is an atomic increment, and after the copy it
         // would stall the CPU until the copy's memory writes have completed.
         _events.Report(HybridCacheEventKind.LocalHit, entry.Key, tags);
@@ -219,9 +226,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         cancellationToken.ThrowIfCancellationRequested();
     }
 
-    private void Sweep(long now)
+    private void Sweep(TieredReader tiers)
     {
         _clock.Recalibrate();
-        _l1.Sweep(now);
+        _l1.Sweep(tiers.NodeTime, tiers.Now);
     }
 }

@@ -34,7 +34,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
         }
 
         long callerSequence = _flights.NextSequence();
-        long startTime = _tiers.Now;
+        long startTime = _tiers.NodeTime;
         LocalFlight? flight = null;
         bool continueInBackground = false;
         try
@@ -47,7 +47,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
                 if (flight is null) Report(lookup.IsHit ? lookup.Kind : HybridCacheEventKind.Miss, call);
                 if (lookup.IsHit)
                 {
-                    if (lookup.Entry!.TryBeginRefresh(startTime)) StartEagerRefresh(call, factory, lookup);
+                    if (lookup.Entry!.TryBeginRefresh(_tiers.Now)) StartEagerRefresh(call, factory, lookup);
                     return lookup.Value;
                 }
 
@@ -104,7 +104,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
         in TieredLookupResult<T> lookup,
         out bool isNew)
     {
-        LocalFlight flight = _flights.Join(call, typeof(T), _tiers.Now, out isNew);
+        LocalFlight flight = _flights.Join(call, typeof(T), _tiers.NodeTime, out isNew);
         if (isNew) _ = new HybridLoadOperation<T>(flight, factory, lookup, components).StartAsync();
         return flight;
     }
@@ -134,7 +134,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
                 Math.Min(startTime, flight.StartTime) + EntryLifetime.ToMilliseconds(softTimeout, hardTimeout));
         }
 
-        return TimeSpan.FromMilliseconds(Math.Max(0, deadline - _tiers.Now));
+        return TimeSpan.FromMilliseconds(Math.Max(0, deadline - _tiers.NodeTime));
     }
 
     private T HandleTimeout<T>(HybridCall call, in TieredLookupResult<T> lookup)

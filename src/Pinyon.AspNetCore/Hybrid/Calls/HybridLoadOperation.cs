@@ -209,14 +209,14 @@ internal sealed class HybridLoadOperation<T>(
         // exception would otherwise be reported as an unobserved task exception.
         _ = running.CompletesWithinAsync(Timeout.InfiniteTimeSpan, components.Time, default).AsTask();
         var interval = TimeSpan.FromMilliseconds(LoadLease.RenewalTimeout / 4);
-        long startTime = _tiers.Now;
+        long startTime = _tiers.NodeTime;
         bool hasLease = _leaseToken != 0;
         while (!await running.CompletesWithinAsync(interval, components.Time, _cancellation))
         {
             // If a write has revoked the load lease, check the load timeout here, because the key's owner no longer
             // does. After the timeout, tell the waiting callers that they may start a new load.
             bool hasLostLease = !hasLease && _leaseToken != 0;
-            if (hasLostLease && _tiers.Now - startTime >= _tiers.L2.LoadTimeoutMilliseconds)
+            if (hasLostLease && _tiers.NodeTime - startTime >= _tiers.L2.LoadTimeoutMilliseconds)
             {
                 flight.CompletedOrOverdue.TrySetResult();
             }

@@ -104,11 +104,12 @@ internal sealed class L1Cache
     /// Removes all entries whose time in the L1 cache has elapsed. Also removes entries that were never written to the
     /// cluster, if their tag or the whole cache has been invalidated.
     /// </summary>
-    public void Sweep(long now)
+    /// <inheritdoc cref="L1Entry.IsCurrent" path="/param"/>
+    public void Sweep(long nodeTime, long now)
     {
         foreach ((_, L1Entry entry) in _entries)
         {
-            if (now >= entry.RetainedUntil || entry.LocalOnly?.IsValid(entry, now) == false) Remove(entry);
+            if (now >= entry.RetainedUntil || entry.LocalOnly?.IsValid(entry, nodeTime) == false) Remove(entry);
         }
     }
 
@@ -116,7 +117,7 @@ internal sealed class L1Cache
     public void Close()
     {
         lock (_lock) _maxEntries = 0;
-        Sweep(long.MaxValue);
+        Sweep(long.MaxValue, long.MaxValue);
     }
 
     private string EvictLocked()

@@ -5,7 +5,7 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
 /// <summary>
 /// The part of an in-process (L1) cache entry that does not depend on the value's type: key, version, expiration and
-/// eviction state. All times are milliseconds on the node's monotonic clock.
+/// eviction state. The entry's times are milliseconds on the clock by which entries expire.
 /// </summary>
 internal abstract class L1Entry
 {
@@ -101,15 +101,20 @@ internal abstract class L1Entry
     /// Returns true if the entry can be served on the fast path: it is up to date, has not expired, and is not due for
     /// an eager refresh.
     /// </summary>
+    /// <inheritdoc cref="IsCurrent" path="/param"/>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool IsHit(long now) => IsCurrent(now) && now < _refreshAt && now < ExpiresAt && now < RetainedUntil;
+    public bool IsHit(long nodeTime, long now) =>
+        IsCurrent(nodeTime, now) && now < _refreshAt && now < ExpiresAt && now < RetainedUntil;
 
     /// <summary>
     /// Returns true if the entry is known not to have been overwritten or removed, so that the key's owner need not be
     /// contacted.
     /// </summary>
+    /// <param name="nodeTime">The current time on the node's clock for leases and intervals.</param>
+    /// <param name="now">The current time on the clock by which entries expire.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool IsCurrent(long now) => _changeToken?.IsValid(now) ?? LocalOnly?.IsValid(this, now) ?? false;
+    public bool IsCurrent(long nodeTime, long now) =>
+        _changeToken?.IsValid(nodeTime, now) ?? LocalOnly?.IsValid(this, nodeTime) ?? false;
 
     /// <summary>Updates the entry after the key's owner has confirmed that its version is the latest.</summary>
     /// <param name="changeToken">

@@ -24,7 +24,11 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
 
     public PayloadSerializer Serializer => serializer;
 
-    public long Now => l2.Node.Time.Now;
+    /// <summary>The current time in milliseconds, on the clock by which entries expire.</summary>
+    public long Now => l2.Node.EntryTime.Now;
+
+    /// <summary>The current time in milliseconds, on the clock for leases and timeouts.</summary>
+    public long NodeTime => l2.Node.Time.Now;
 
     /// <summary>
     /// Looks up a key in the L1 cache and, if necessary, at the key's owner. A failed request to the owner is reported
@@ -34,9 +38,10 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     public async ValueTask<TieredLookupResult<T>> LookupAsync<T>(HybridCall call, CancellationToken cancellationToken)
     {
         // 1. Use the L1 entry if it is known to be up to date.
-        long now = Now;
+        long nodeTime = NodeTime;
+        long now = l2.Node.GetEntryTime(nodeTime);
         TypedL1Entry<T>? l1Entry = FindInL1<T>(call, now);
-        if (l1Entry?.IsCurrent(now) == true
+        if (l1Entry?.IsCurrent(nodeTime, now) == true
             && ReadEntry(l1Entry, HybridCacheEventKind.LocalHit, now) is { Entry: not null } l1Result
             && (l1Result.IsHit || l1Entry.LocalOnly is null || !call.ReadsCluster))
         {
@@ -84,7 +89,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     /// </summary>
     public void StoreLocalOnly(HybridCall call, L1Entry entry, in EntryLifetime lifetime, ulong version)
     {
-        entry.LocalOnly = new LocalOnlyEntryValidator(TagList.Encode(lifetime.Tags), l2.Watermarks, Now);
+        entry.LocalOnly = new LocalOnlyEntryValidator(TagList.Encode(lifetime.Tags), l2.Watermarks, NodeTime);
         StoreInL1(call, entry, version);
     }
 
@@ -114,7 +119,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
 
         // Prefer an unexpired value that exists only in this instance's L1 cache over the value from the cluster. Such
         // a value may have been stored while the owner's reply was in transit.
-        bool hasLocalOnlyEntry = l1Entry is { LocalOnly: not null } && l1Entry.IsCurrent(now);
+        bool hasLocalOnlyEntry = l1Entry is { LocalOnly: not null } && l1Entry.IsCurrent(NodeTime, now);
         bool hasClusterValue = result.Status is PeerStatus.Found && call.ReadsCluster;
         bool prefersLocalValue = hasLocalOnlyEntry && now < l1Entry!.ExpiresAt;
         if (hasClusterValue

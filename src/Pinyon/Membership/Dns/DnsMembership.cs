@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Blocking;
 using Pinyon.Diagnostics;
 
 namespace Pinyon.Membership.Dns;
@@ -14,7 +15,8 @@ namespace Pinyon.Membership.Dns;
 /// name, so that slots are assigned to names rather than addresses. If the DNS lookup fails, the member list is
 /// unchanged.
 /// </remarks>
-internal sealed class DnsMembership : IJoinableMembershipProvider, IPollingMembershipProvider, IAsyncDisposable
+internal sealed class DnsMembership
+    : IJoinableMembershipProvider, IPollingMembershipProvider, IAsyncDisposable, IDisposable
 {
     /// <summary>
     /// The time between DNS lookups. It is a fixed value because .NET does not expose the TTL of a DNS record.
@@ -149,6 +151,9 @@ internal sealed class DnsMembership : IJoinableMembershipProvider, IPollingMembe
         await _pollTask;
         _members.Dispose();
     }
+
+    /// <inheritdoc cref="DisposeAsync"/>
+    public void Dispose() => BlockingCall.Dispose(this);
 
     private async Task RunAsync()
     {

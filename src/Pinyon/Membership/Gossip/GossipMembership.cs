@@ -1,5 +1,6 @@
 using System.Net.Sockets;
 using Microsoft.Extensions.Logging;
+using Pinyon.Blocking;
 using Pinyon.Diagnostics;
 using Pinyon.Membership.Gossip.Messages;
 
@@ -13,7 +14,7 @@ namespace Pinyon.Membership.Gossip;
 /// This class drives the <see cref="GossipNode"/> state machine with a timer and a transport. The peer transport
 /// creates the instance, and the peer port must pass incoming gossip messages to it.
 /// </remarks>
-internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisposable
+internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisposable, IDisposable
 {
     /// <summary>How long a starting node waits for another member to reply.</summary>
     private static readonly TimeSpan JoinTimeout = TimeSpan.FromMilliseconds(GossipParameters.JoinTimeout);
@@ -36,7 +37,6 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
     private readonly TimeProvider _time;
     private readonly ILogger _logger;
     private readonly ForeignNodeLog _foreignNodes;
-    private readonly long _start;
     private readonly ulong _initialIncarnation;
     private readonly Lock _lock = new();
     private readonly GossipNode _node;
@@ -55,8 +55,10 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
     private long _publishedChangeCount = -1;
     private long _nextTickAt;
     private bool _isLeaving;
+    private long _start;
+    private volatile bool _hasStarted;
 
-    /// <summary>Creates the provider and starts gossiping.</summary>
+    /// <summary>Creates the provider and starts gossiping, unless the options defer that.</summary>
     /// <param name="options">This node, with a unique run ID, and the seed addresses.</param>
     /// <param name="transport">Sends gossip messages to other nodes.</param>
     /// <param name="time">The time provider for timers and incarnation numbers.</param>
@@ -82,7 +84,6 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
         _time = time;
         _logger = new NonThrowingLogger(logger);
         _foreignNodes = foreignNodes ?? new ForeignNodeLog(logger, time);
-        _start = time.GetTimestamp();
         _initialIncarnation = WallMilliseconds;
         _dropLog =
             new ThrottledCounterLog(count => GossipLog.MessagesDropped(_logger, count, Describe(_lastDecodeError)));
@@ -99,7 +100,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
             this,
             Timeout.InfiniteTimeSpan,
             Timeout.InfiniteTimeSpan);
-        _timer.Change(TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+        if (!options.WaitForJoin) Start();
     }
 
     /// <inheritdoc/>
@@ -129,6 +130,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
     /// <exception cref="NameConflictException">Another running node has this node's name.</exception>
     public async Task JoinAsync(CancellationToken cancellationToken = default)
     {
+        if (!_hasStarted) Start();
         try
         {
             await _joined.Task.WaitAsync(JoinTimeout, _time, cancellationToken);
@@ -171,6 +173,9 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
         await _disposed.CancelAsync();
     }
 
+    /// <inheritdoc cref="DisposeAsync"/>
+    public void Dispose() => BlockingCall.Dispose(this);
+
     /// <summary>
     /// Decodes and processes a gossip message that arrived on the peer port. Invalid messages are counted and logged.
     /// </summary>
@@ -193,7 +198,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
         }
     }
 
-    private long Now => (long)_time.GetElapsedTime(_start).TotalMilliseconds;
+    private long Now => _hasStarted ? (long)_time.GetElapsedTime(_start).TotalMilliseconds : 0;
 
     private ulong WallMilliseconds => (ulong)_time.GetUtcNow().ToUnixTimeMilliseconds();
 
@@ -211,6 +216,13 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
         GossipError.IncarnationTooHigh => "its timestamp is more than a day ahead of this node's clock",
         _ => "it was malformed",
     };
+
+    private void Start()
+    {
+        _start = _time.GetTimestamp();
+        _hasStarted = true;
+        _timer.Change(TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+    }
 
     private void Tick()
     {

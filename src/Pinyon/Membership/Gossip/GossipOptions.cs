@@ -11,4 +11,10 @@ internal sealed record GossipOptions
     /// this node. If the list is empty, the default, this node starts a new cluster and waits for others to join.
     /// </summary>
     public IReadOnlyList<HostPort> Seeds { get; init; } = [];
+
+    /// <summary>
+    /// Whether gossip begins only when <see cref="GossipMembership.JoinAsync"/> is called. A node must not announce
+    /// itself while its peer port is still closed, because the other members would assign slots to it.
+    /// </summary>
+    public bool WaitForJoin { get; init; }
 }
