@@ -162,8 +162,11 @@ internal sealed class MemberChanges(World world, HistoryRecorder history)
         return Restarted(_random.Next(2) == 0 ? old.Member.Name : free[_random.Next(free.Length)]);
     }
 
-    private Member Restarted(string name) =>
-        new(name, $"{name}:7946") { RunId = (ulong)_random.NextInt64(1, long.MaxValue) };
+    private Member Restarted(string name) => new(name, $"{name}:7946")
+    {
+        RunId = (ulong)_random.NextInt64(1, long.MaxValue),
+        Zone = world.Scenario.HasZones ? $"zone{_random.Next(2)}" : "",
+    };
 
     /// <summary>Returns either all members, or one dead seed and one live seed.</summary>
     private Member[] Seeds() =>

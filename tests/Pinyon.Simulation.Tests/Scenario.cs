@@ -11,6 +11,9 @@ internal sealed record Scenario(string Name)
     /// <summary>The number of nodes that start as lite members, with a weight of 0.</summary>
     public int LiteMembers { get; init; }
 
+    /// <summary>Whether the nodes are in two zones. A node that restarts may change its zone.</summary>
+    public bool HasZones { get; init; }
+
     public int Clients { get; init; } = 6;
 
     public int Keys { get; init; } = 2;

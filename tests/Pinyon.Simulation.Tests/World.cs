@@ -55,6 +55,7 @@ internal sealed class World : IAsyncDisposable
                 new Member($"node{i}", $"node{i}:7946", weight: i > scenario.LiteMembers ? 1 : 0)
                 {
                     RunId = scenario.Gossips ? (ulong)i : 0,
+                    Zone = scenario.HasZones ? $"zone{i % 2}" : "",
                 })];
         _nodes = [.. all.Select(member => Start(member, all))];
         Watch = new WorldMonitor(this, _nodes, history, time);

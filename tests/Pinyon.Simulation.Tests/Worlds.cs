@@ -14,6 +14,9 @@ internal static class Worlds
     /// <summary>From this seed on, members change while others are lost, in every round.</summary>
     public const int FirstStorm = 2_000_000;
 
+    /// <summary>From this seed on, the kinds in which members change are repeated with zones.</summary>
+    public const int FirstWithZones = 3_000_000;
+
     private const int Rounds = 6;
 
     private static readonly Origin Origin = new()
@@ -84,6 +87,10 @@ internal static class Worlds
         ("storm with gossip", static basis => ScenarioKinds.Storm(ScenarioKinds.Gossiping(basis))),
     ];
 
+    private static readonly (string Name, Func<Scenario, Scenario> Make)[] WithZones = [.. All.Where(kind =>
+        kind.Name.StartsWith("members", StringComparison.Ordinal)
+        || kind.Name.StartsWith("gossip", StringComparison.Ordinal))];
+
     /// <summary>The names of the kinds.</summary>
     public static IEnumerable<string> Names => All.Concat(Hybrid).Concat(Storms).Select(kind => kind.Name);
 
@@ -93,12 +100,19 @@ internal static class Worlds
     public static Scenario Of(int seed, string? kind = null)
     {
         // Odd seeds use peer connections and even seeds use single messages (see Simulation). Each kind gets both.
-        var kinds = seed < FirstHybrid ? All : seed < FirstStorm ? Hybrid : Storms;
+        var kinds = seed switch
+        {
+            < FirstHybrid => All,
+            < FirstStorm => Hybrid,
+            < FirstWithZones => Storms,
+            _ => WithZones,
+        };
         (string name, Func<Scenario, Scenario> make) =
             kind is null ? kinds[seed / 2 % kinds.Length] : kinds.Single(each => each.Name == kind);
         var random = new Random(seed);
         var basis = new Scenario(name)
         {
+            HasZones = seed >= FirstWithZones,
             Rounds = Rounds,
             RoundDuration = TimeSpan.FromSeconds(10),
             Operations = 15,

@@ -8,13 +8,19 @@ public sealed class WorldsTests(ITestOutputHelper output)
 {
     private static readonly int Usual = Tier.Size(usual: 50, full: 1000);
     private static readonly int Storms = Tier.Size(usual: 10, full: 100);
+    private static readonly int WithZones = Tier.Size(usual: 8, full: 100);
 
     [Fact]
     public void Worlds_OfManySeeds_SatisfyTheGuarantees()
     {
         int[] seeds = Seeds.Given is { } given
             ? [.. given]
-            : [.. Enumerable.Range(1, Usual), .. Enumerable.Range(Worlds.FirstStorm, Storms)];
+            :
+            [
+                .. Enumerable.Range(1, Usual),
+                .. Enumerable.Range(Worlds.FirstStorm, Storms),
+                .. Enumerable.Range(Worlds.FirstWithZones, WithZones),
+            ];
         var run = new SeedRun(seeds, seeds.Length);
 
         run.Start(Environment.ProcessorCount);

@@ -302,14 +302,21 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     // Finds out whether the members that the next view removes have failed. With zones, a failed owner's slots can be
     // assigned to another member of its zone, which has none of their entries. This node passes its replicas on to that
     // member only if it has marked the owner as down (see ClusterView.ComputeNextStates).
-    private Task PingRemovedMembersAsync()
+    private async Task PingRemovedMembersAsync()
     {
-        if (_membership.Current?.SlotOwners is not { } owners) return Task.CompletedTask;
-        IEnumerable<MemberLink> removed = Current.Links
-            .Where(link => link is { Member.Weight: > 0, State: not LinkState.Down, IsLeaving: false })
-            .Where(link => owners.IndexOf(link.Member.Name) < 0);
-        return Task.WhenAll(removed.Select(link => link.ProbeAsync()));
+        // Repeat, because the provider may remove more members while a ping waits for its reply.
+        HashSet<MemberLink> pinged = [];
+        while (FindRemovedOwners().Where(pinged.Add).ToArray() is [_, ..] removed)
+        {
+            await Task.WhenAll(removed.Select(link => link.ProbeAsync()));
+        }
     }
+
+    private IEnumerable<MemberLink> FindRemovedOwners() => _membership.Current?.SlotOwners is { } owners
+        ? Current.Links
+            .Where(link => link is { Member.Weight: > 0, State: not LinkState.Down, IsLeaving: false })
+            .Where(link => owners.IndexOf(link.Member.Name) < 0)
+        : [];
 
     /// <summary>Publishes a view with new slot states and the same members.</summary>
     /// <param name="next">

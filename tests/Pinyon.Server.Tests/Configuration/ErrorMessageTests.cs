@@ -57,6 +57,11 @@ public sealed class ErrorMessageTests
     [InlineData("--dns a:1 --join localhost:1", "--join and --dns each select a membership provider; use one.")]
     [InlineData("--dns a:1 --weight 2",
         "--weight must be 1 unless members use gossip or etcd; no other provider publishes weights.")]
+    [InlineData("--name a --zone east --static a=127.0.0.1:1",
+        "--zone is 'east', but --static does not put this node in that zone; list every member with its zone, as in "
+            + "a=127.0.0.1:1@east.")]
+    [InlineData("--name a --static a=127.0.0.1:1@",
+        "--static cannot be used: the zone of 'a' must have 1 to 255 characters.")]
     [InlineData("--weight 101", "--weight must be from 0 to 100, not 101.")]
     [InlineData("--etcd ftp://a", "--etcd takes addresses such as http://10.0.0.5:2379, not 'ftp://a'.")]
     [InlineData("--etcd a:1 --etcd-ca /dev/zero", "--etcd-ca names /dev/zero, which exceeds 1MB.")]

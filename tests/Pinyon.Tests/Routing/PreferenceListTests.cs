@@ -55,10 +55,14 @@ public sealed class PreferenceListTests(ITestOutputHelper output)
         }
     }
 
-    [Fact]
-    public void MemberAt_AllRanksOfAHundredMembers_IsFoundInLittleMemory()
+    [Theory]
+    [InlineData(3)]
+    [InlineData(25)]
+    [InlineData(100)]
+    public void MemberAt_AllRanksOfAHundredMembers_IsFoundInLittleMemory(int zones)
     {
-        var table = new SlotTable(Clusters.Equal(100));
+        var table = new SlotTable(new MembershipSnapshot(
+            Clusters.Equal(100).Members.Select((member, i) => member with { Zone = $"zone{i % zones}" })));
         for (int rank = 1; rank <= Ranks; rank++)
         {
             long timeBefore = TimeProvider.System.GetTimestamp();
