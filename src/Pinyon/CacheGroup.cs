@@ -228,9 +228,9 @@ public sealed class CacheGroup
     /// <param name="cancellationToken">Cancels waiting for the result.</param>
     /// <returns>The new value of the counter.</returns>
     /// <exception cref="CacheException">
-    /// The value is not an integer (<see cref="CacheFailure.NotANumber"/>; leading zeros, a plus sign and spaces are
-    /// not accepted), the sum overflows (<see cref="CacheFailure.Overflow"/>), or the write failed. A request that was
-    /// sent but got no reply fails with <see cref="CacheFailure.OutcomeUnknown"/> and is not retried.
+    /// The value is not an integer (<see cref="CacheFailure.NotANumber"/>; an empty value, leading zeros, a plus sign
+    /// and spaces are not accepted), the sum overflows (<see cref="CacheFailure.Overflow"/>), or the write failed. A
+    /// request that was sent but got no reply fails with <see cref="CacheFailure.OutcomeUnknown"/> and is not retried.
     /// </exception>
     public ValueTask<long> IncrementAsync(
         CacheKey key,

@@ -9,6 +9,8 @@ namespace Pinyon.Operations;
 /// <remarks>The semantics and error cases follow the Redis commands INCRBY, APPEND and SETRANGE.</remarks>
 internal static class ValueTransforms
 {
+    private static readonly ReadOnlyMemory<byte> Zero = FormatNumber(0);
+
     /// <summary>Computes the value that results from applying an update to the current value.</summary>
     /// <param name="item">The update and its operand bytes.</param>
     /// <param name="current">The current value, or null if the key has no entry.</param>
@@ -23,7 +25,8 @@ internal static class ValueTransforms
         switch (update.Kind)
         {
             case PeerUpdateKind.Increment:
-                return TryAdd(current ?? item.Value, update.Amount, out value);
+                ReadOnlyMemory<byte> initial = item.Value.IsEmpty ? Zero : item.Value;
+                return TryAdd(current ?? initial, update.Amount, out value);
             case PeerUpdateKind.Append:
                 return TryWriteAt(current ?? default, current?.Length ?? 0, item.Value, maxBytes, out value);
             case PeerUpdateKind.SetRange:
@@ -38,9 +41,8 @@ internal static class ValueTransforms
     private static PeerStatus? TryAdd(ReadOnlyMemory<byte> current, long amount, out ReadOnlyMemory<byte> value)
     {
         value = default;
-        long number = 0;
-        bool isNumber = current.IsEmpty || (Utf8Parser.TryParse(current.Span, out number, out int read)
-            && read == current.Length && current.Span.SequenceEqual(FormatNumber(number)));
+        bool isNumber = Utf8Parser.TryParse(current.Span, out long number, out _)
+            && current.Span.SequenceEqual(FormatNumber(number));
         if (!isNumber) return PeerStatus.NotANumber;
 
         long sum = unchecked(number + amount);

@@ -9,7 +9,6 @@ public sealed class ValueTransformsTests
 {
     [Theory]
     [InlineData(null, 5, "5")]
-    [InlineData("", 5, "5")]
     [InlineData("41", 1, "42")]
     [InlineData("-1", 1, "0")]
     [InlineData("0", -17, "-17")]
@@ -27,6 +26,9 @@ public sealed class ValueTransformsTests
         Change(PeerUpdateKind.Increment, old, "", amount).ShouldBe((PeerStatus.Overflow, ""));
 
     [Theory]
+    [InlineData("")]
+    [InlineData("\0")]
+    [InlineData("1\n")]
     [InlineData("x")]
     [InlineData("1x")]
     [InlineData(" 1")]
