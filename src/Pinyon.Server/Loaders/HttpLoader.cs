@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Microsoft.AspNetCore.WebUtilities;
 
 namespace Pinyon.Server.Loaders;
 
@@ -12,10 +13,11 @@ internal sealed class HttpLoader : IDisposable
     //
     //   200             the body is the value, cached for the response's freshness lifetime
     //   404, 410        not found, cached for the response's freshness lifetime
+    //   a redirect      followed only if it stays at the scheme, host and port of the URL template
     //   anything else   the load fails, and the error message contains the status
     //
     // Every request has the same headers, so a response that varies by request header can still be cached.
-    private const int MaxRedirections = 5;
+    private const int MaxRedirects = 5;
     private const int MaxHeaderKilobytes = 32;
 
     /// <summary>
@@ -44,9 +46,9 @@ internal sealed class HttpLoader : IDisposable
         _maxBytes = maxBytes;
         var handler = new SocketsHttpHandler
         {
+            AllowAutoRedirect = false,
             AutomaticDecompression = DecompressionMethods.All,
             ConnectTimeout = ConnectTimeout,
-            MaxAutomaticRedirections = MaxRedirections,
             MaxConnectionsPerServer = maxConnections,
             MaxResponseHeadersLength = MaxHeaderKilobytes,
             // Reconnect periodically, so that DNS changes of the origin take effect.
@@ -69,25 +71,20 @@ internal sealed class HttpLoader : IDisposable
             return LoadResult.NotFound;
         }
 
-        long requestTimestamp = _time.GetTimestamp();
         try
         {
-            using HttpResponseMessage response = await _client.GetAsync(
-                address, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
-            TimeSpan? lifetime = FreshnessCalculator.GetRemainingLifetime(
-                response, _time.GetUtcNow(), _time.GetElapsedTime(requestTimestamp));
-            return response.StatusCode switch
-            {
-                HttpStatusCode.OK => WithLifetime(await ReadBodyAsync(response, cancellationToken), lifetime),
-                HttpStatusCode.NotFound or HttpStatusCode.Gone => WithLifetime(LoadResult.NotFound, lifetime),
-                _ => LoadResult.Failed(
-                    $"The origin responded with {(int)response.StatusCode} {response.ReasonPhrase}."),
-            };
+            return await FetchAsync(address, cancellationToken);
         }
         catch (HttpRequestException exception) when (exception.HttpRequestError is HttpRequestError.NameResolutionError
             || exception.InnerException is SocketException { SocketErrorCode: SocketError.TryAgain })
         {
             return LoadResult.Failed("The request to the origin failed: its host name does not resolve.");
+        }
+        catch (HttpRequestException exception)
+            when (exception.HttpRequestError is HttpRequestError.InvalidResponse or HttpRequestError.ProxyTunnelError)
+        {
+            // Omit the exception's message. It quotes the response or the proxy's URL, which can contain credentials.
+            return LoadResult.Failed($"The request to the origin failed: {exception.HttpRequestError}.");
         }
         catch (HttpRequestException exception)
         {
@@ -97,6 +94,59 @@ internal sealed class HttpLoader : IDisposable
         {
             return LoadResult.Failed($"The origin's response ended early: {exception.Message}");
         }
+    }
+
+    /// <summary>Requests a URL, and follows redirects within the origin.</summary>
+    private async Task<LoadResult> FetchAsync(Uri address, CancellationToken cancellationToken)
+    {
+        long requestTimestamp = _time.GetTimestamp();
+        for (int redirects = 0; redirects <= MaxRedirects; redirects++)
+        {
+            using HttpResponseMessage response = await _client.GetAsync(
+                address, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
+            if (GetRedirectTarget(address, response) is not { } target)
+            {
+                return await ReadResultAsync(response, requestTimestamp, cancellationToken);
+            }
+
+            if (!_origin.IsSameOrigin(target))
+            {
+                // Name only the target's host, because the rest of a URL can contain credentials.
+                return LoadResult.Failed(
+                    $"The origin redirected to {target.Scheme}://{target.Authority}. Redirects to another scheme, host "
+                    + "or port are not followed; configure the final URL as the group's origin.");
+            }
+
+            address = target;
+        }
+
+        return LoadResult.Failed($"The origin redirected more than {MaxRedirects} times.");
+    }
+
+    /// <summary>Returns the absolute URL to which a response redirects, or null if it is no valid redirect.</summary>
+    private static Uri? GetRedirectTarget(Uri address, HttpResponseMessage response)
+    {
+        bool isRedirect = (int)response.StatusCode is 300 or 301 or 302 or 303 or 307 or 308;
+        if (!isRedirect || response.Headers.Location is not { } location) return null;
+
+        // Parse the address again, because a relative URL cannot be resolved against one that is not canonicalized.
+        return Uri.TryCreate(new Uri(address.OriginalString), location, out Uri? target) ? target : null;
+    }
+
+    private async Task<LoadResult> ReadResultAsync(
+        HttpResponseMessage response, long requestTimestamp, CancellationToken cancellationToken)
+    {
+        TimeSpan? lifetime = FreshnessCalculator.GetRemainingLifetime(
+            response, _time.GetUtcNow(), _time.GetElapsedTime(requestTimestamp));
+        int status = (int)response.StatusCode;
+        return response.StatusCode switch
+        {
+            HttpStatusCode.OK => WithLifetime(await ReadBodyAsync(response, cancellationToken), lifetime),
+            HttpStatusCode.NotFound or HttpStatusCode.Gone => WithLifetime(LoadResult.NotFound, lifetime),
+
+            // Use the standard reason phrase, because the origin's own phrase can quote credentials from the URL.
+            _ => LoadResult.Failed($"The origin responded with {status} {ReasonPhrases.GetReasonPhrase(status)}."),
+        };
     }
 
     private async Task<LoadResult> ReadBodyAsync(HttpResponseMessage response, CancellationToken cancellationToken)

@@ -1,4 +1,5 @@
 using System.Text;
+using System.Text.RegularExpressions;
 
 namespace Pinyon.Server.Loaders;
 
@@ -6,23 +7,25 @@ namespace Pinyon.Server.Loaders;
 /// A URL template that maps a cache key to the URL of its value at an HTTP origin. The template contains <c>{key}</c>
 /// once, in its path or query.
 /// </summary>
-internal sealed class OriginUrlTemplate
+internal sealed partial class OriginUrlTemplate
 {
     public const string ExpectedFormat =
-        "a URL such as https://origin.example/users/{key}, with {key} once after the host";
+        "a URL such as https://origin.example/users/{key}, with {key} once after the host and no user or password";
 
     private const string KeyPlaceholder = "{key}";
 
+    private readonly Uri _server;
     private readonly string _prefix;
     private readonly string _suffix;
 
-    // The template's text before and after {key} within the same path segment, used to detect a key that would turn the
-    // segment into "." or "..". The prefix is null if {key} is in the query string.
+    // The template's text before and after {key} within the same path segment, used to detect a key that would add "."
+    // or ".." to the path. The prefix is null if {key} is in the query string.
     private readonly string? _segmentPrefix;
     private readonly string _segmentSuffix;
 
-    private OriginUrlTemplate(string prefix, string suffix)
+    private OriginUrlTemplate(Uri server, string prefix, string suffix)
     {
+        _server = server;
         _prefix = prefix;
         _suffix = suffix;
         bool isInPath = !prefix.Contains('?', StringComparison.Ordinal);
@@ -33,57 +36,63 @@ internal sealed class OriginUrlTemplate
 
     public static OriginUrlTemplate? TryParse(string text)
     {
-        string[] parts = text.Split(KeyPlaceholder);
-        if (parts.Length != 2 || !Uri.TryCreate(parts[0], UriKind.Absolute, out Uri? prefix))
-        {
-            return null;
-        }
-
-        // Require a slash between the host and {key}. Otherwise a key could change the host that is contacted.
-        bool isHttp = prefix.Scheme == Uri.UriSchemeHttp || prefix.Scheme == Uri.UriSchemeHttps;
-        bool isKeyAfterHost = parts[0].IndexOf('/', prefix.Scheme.Length + Uri.SchemeDelimiter.Length) > 0;
-        bool isValid = isHttp && isKeyAfterHost && prefix.UserInfo.Length == 0 && prefix.Fragment.Length == 0;
-        return isValid ? new OriginUrlTemplate(parts[0], parts[1]) : null;
+        if (text.Trim().Split(KeyPlaceholder) is not [var prefix, var suffix]) return null;
+        return ValidPrefix().IsMatch(prefix) && Uri.TryCreate(prefix, UriKind.Absolute, out Uri? server)
+            ? new OriginUrlTemplate(server, prefix, suffix)
+            : null;
     }
+
+    /// <summary>Returns true if an absolute URL has the scheme, host and port of this template.</summary>
+    public bool IsSameOrigin(Uri url) => url.Scheme == _server.Scheme && url.Authority == _server.Authority;
 
     /// <summary>
     /// Returns the origin URL for a key. Every byte of the key except ASCII letters, digits and <c>-._~</c> is
     /// percent-encoded.
     /// </summary>
     /// <returns>
-    /// The URL, or null if the key would turn its path segment into <c>.</c> or <c>..</c> and so address a different
+    /// The URL, or null if the key would add the segment <c>.</c> or <c>..</c> to the path and so address a different
     /// resource.
     /// </returns>
     public Uri? GetUrl(CacheKey key)
     {
-        ReadOnlySpan<byte> bytes = key.Bytes.Span;
-        if (FormsDotSegment(bytes))
-        {
-            return null;
-        }
+        string encodedKey = Encode(key.Bytes.Span);
+        if (FormsDotSegment(encodedKey)) return null;
 
-        var address = new StringBuilder(_prefix, _prefix.Length + _suffix.Length + (3 * bytes.Length));
-        foreach (byte value in bytes)
+        var noCanonicalization = new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true };
+        return new Uri(_prefix + encodedKey + _suffix, noCanonicalization);
+    }
+
+    private static string Encode(ReadOnlySpan<byte> key)
+    {
+        var text = new StringBuilder(3 * key.Length);
+        foreach (byte value in key)
         {
             if (char.IsAsciiLetterOrDigit((char)value) || "-._~"u8.Contains(value))
             {
-                address.Append((char)value);
+                text.Append((char)value);
             }
             else
             {
-                address.Append($"%{value:X2}");
+                text.Append($"%{value:X2}");
             }
         }
 
-        address.Append(_suffix);
-        var noCanonicalization = new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true };
-        return new Uri(address.ToString(), noCanonicalization);
+        return text.ToString();
     }
 
-    private bool FormsDotSegment(ReadOnlySpan<byte> key)
+    // Reads the key's path segment as the most lenient web servers do. Many decode %2F before they resolve "..", and
+    // behind a proxy the path can be decoded twice. Some treat a backslash as a slash, or ignore everything after ';'.
+    private bool FormsDotSegment(string encodedKey)
     {
-        if (_segmentPrefix is null || key.ContainsAnyExcept((byte)'.')) return false;
-        string segment = _segmentPrefix + new string('.', Math.Min(key.Length, 3)) + _segmentSuffix;
-        return segment.Replace("%2E", ".", StringComparison.OrdinalIgnoreCase) is "." or "..";
+        if (_segmentPrefix is null) return false;
+        string decoded = Uri.UnescapeDataString(Uri.UnescapeDataString(_segmentPrefix + encodedKey + _segmentSuffix));
+        return Array.Exists(decoded.Split('/', '\\'), segment => segment.Split(';', 2)[0] is "." or "..");
     }
+
+    /// <summary>
+    /// Matches the text before <c>{key}</c>: the scheme, a host without user information, and a path without a
+    /// fragment. The slash after the host ensures that a key cannot change the host or the port.
+    /// </summary>
+    [GeneratedRegex(@"^https?://[^/\\?#@]+/[^#]*$", RegexOptions.IgnoreCase, 1000)]
+    private static partial Regex ValidPrefix();
 }

@@ -168,6 +168,57 @@ public sealed class HttpLoaderTests : IAsyncLifetime
     }
 
     [Theory]
+    [InlineData(301, "moved")]
+    [InlineData(302, "/x/moved")]
+    [InlineData(308, "http://127.0.0.1:PORT/x/moved")]
+    public async Task Load_RedirectWithinTheOrigin_IsFollowed(int status, string location)
+    {
+        RedirectKey(status, location);
+
+        (await LoadAsync("k")).Status.ShouldBe(LoadStatus.Found);
+        _asked.ShouldBe("/x/moved");
+    }
+
+    [Theory]
+    [InlineData("http://localhost:PORT/x/moved?token=secret")]
+    [InlineData("//localhost:PORT/x/moved")]
+    [InlineData("http://127.0.0.1:secret@localhost:PORT/x/moved")]
+    [InlineData("https://127.0.0.1:PORT/x/moved")]
+    [InlineData("http://127.0.0.1:1/x/moved")]
+    [InlineData("file:///etc/passwd")]
+    public async Task Load_RedirectToAnotherOrigin_FailsWithoutARequest(string location)
+    {
+        RedirectKey(302, location);
+
+        LoadResult result = await LoadAsync("k");
+
+        result.Message.ShouldStartWith("The origin redirected to ");
+        result.Message.ShouldNotContain("secret");
+        _asked.ShouldBe("/x/k");
+    }
+
+    [Fact]
+    public async Task Load_RedirectLoop_Fails()
+    {
+        RedirectKey(307, "k");
+
+        (await LoadAsync("k")).Message.ShouldBe("The origin redirected more than 5 times.");
+    }
+
+    [Fact]
+    public async Task Load_ReasonPhraseOfTheOrigin_IsNotRepeated()
+    {
+        _respond = context =>
+        {
+            context.Response.StatusCode = 400;
+            context.Features.GetRequiredFeature<IHttpResponseFeature>().ReasonPhrase = "Bad URL /x/k?token=secret";
+            return Task.CompletedTask;
+        };
+
+        (await LoadAsync("k")).Message.ShouldBe("The origin responded with 400 Bad Request.");
+    }
+
+    [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task Load_BodyTooLarge_FailsWithOrWithoutContentLength(bool isTold)
@@ -238,6 +289,16 @@ public sealed class HttpLoaderTests : IAsyncLifetime
 
         await Should.ThrowAsync<OperationCanceledException>(async () => await LoadAsync("k", token: gone.Token));
     }
+
+    /// <summary>Makes the origin redirect the requests for the key k, and respond to all others with 200.</summary>
+    private void RedirectKey(int status, string location) => _respond = context =>
+    {
+        if (_asked is not "/x/k") return Task.CompletedTask;
+        context.Response.StatusCode = status;
+        context.Response.Headers.Location =
+            location.Replace("PORT", $"{context.Connection.LocalPort}", StringComparison.Ordinal);
+        return Task.CompletedTask;
+    };
 
     private async Task<LoadResult> LoadAsync(CacheKey key, string? host = null, CancellationToken? token = null)
     {

@@ -9,7 +9,7 @@ public sealed class OriginUrlTemplateTests
     [InlineData("a/b?c#d", "http://h:1/x/a%2Fb%3Fc%23d.json")]
     [InlineData("%2F", "http://h:1/x/%252F.json")]
     [InlineData("é", "http://h:1/x/%C3%A9.json")]
-    [InlineData("../y", "http://h:1/x/..%2Fy.json")]
+    [InlineData("@evil:2/y", "http://h:1/x/%40evil%3A2%2Fy.json")]
     public void GetUrl_AnyKey_StaysOnePartOfThePath(string key, string address) =>
         OriginUrlTemplate.TryParse("http://h:1/x/{key}.json")!.GetUrl(key)!.OriginalString.ShouldBe(address);
 
@@ -20,6 +20,11 @@ public sealed class OriginUrlTemplateTests
     [InlineData("{key}?y", ".")]
     [InlineData(".{key}", ".")]
     [InlineData("{key}%2e", ".")]
+    [InlineData("{key}.json", "../y")]
+    [InlineData("user-{key}", "a/../../y")]
+    [InlineData("{key}", "..\\y")]
+    [InlineData("{key}", "..;/y")]
+    [InlineData("{key}", "%2e%2e%2fy")]
     public void GetUrl_KeyThatTraversesThePath_IsNull(string template, string key) =>
         OriginUrlTemplate.TryParse($"http://h/x/{template}")!.GetUrl(key).ShouldBeNull();
 
@@ -40,6 +45,11 @@ public sealed class OriginUrlTemplateTests
     [InlineData("http://h/x")]
     [InlineData("http://{key}/x")]
     [InlineData("http://h{key}")]
+    [InlineData("  http://h{key}")]
+    [InlineData("http://h:{key}/")]
+    [InlineData("http://h:1{key}/")]
+    [InlineData("http://{key}@h/")]
+    [InlineData("{key}://h/")]
     [InlineData("http://h?{key}")]
     [InlineData("http://h/{key}/{key}")]
     [InlineData("http://user:word@h/{key}")]
