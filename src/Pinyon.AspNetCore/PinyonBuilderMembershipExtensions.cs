@@ -1,4 +1,5 @@
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.Text;
 
 namespace Pinyon;
 
@@ -77,5 +78,5 @@ public static class PinyonBuilderMembershipExtensions
     private static string? AddMember(PinyonOptions options, string text) =>
         text.Split('=') is [var name, var address] && Member.IsValidName(name)
             ? MemberAddresses.ReadMember(name, address, options.Members.Add)
-            : $"'{text}' is not a member of the form NAME=HOST:PORT";
+            : $"'{SecretRedactor.RedactMember(text)}' is not a member of the form NAME=HOST:PORT";
 }

@@ -115,9 +115,11 @@ public static class PinyonEndpointRouteBuilderExtensions
             GetHealthCheck(services, key),
             services.GetTimeProvider(),
             context => DashboardAccess.SatisfiesPolicyAsync(context, removePolicy));
-        ui.MapMethods("api/state", ReadMethods, DashboardAccess.RequireAccess(api.HandleStateAsync));
+        ui.MapMethods("api/state", ReadMethods, DashboardAccess.RequireSameOriginAccess(api.HandleStateAsync));
         ui.MapMethods(
-            "api/key", [.. ReadMethods, HttpMethods.Delete], DashboardAccess.RequireAccess(api.HandleKeyAsync));
+            "api/key",
+            [.. ReadMethods, HttpMethods.Delete],
+            DashboardAccess.RequireSameOriginAccess(api.HandleKeyAsync));
         foreach (string name in DashboardFiles.Names)
         {
             ui.MapMethods(

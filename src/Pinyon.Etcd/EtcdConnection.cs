@@ -93,6 +93,9 @@ internal sealed class EtcdConnection(Uri endpoint, GrpcChannel channel) : IDispo
     public static string Describe(Exception exception) => exception switch
     {
         RpcException { StatusCode: StatusCode.DeadlineExceeded } => $"timed out after {CallTimeout.TotalSeconds} s",
+        // Omit the message of a proxy error, because it quotes the proxy's URL, which can contain a password.
+        RpcException { Status.DebugException: HttpRequestException failure }
+            when failure.HttpRequestError is HttpRequestError.ProxyTunnelError => "the proxy refused the connection",
         RpcException { Status.DebugException: { } inner } => inner.GetBaseException().Message.TrimEnd('.'),
         RpcException rpc => rpc.Status.Detail.TrimEnd('.'),
         _ => exception.Message.TrimEnd('.'),

@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.AspNetCore.Discovery;
 using Pinyon.Membership;
+using Pinyon.Text;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.Etcd;
@@ -40,7 +41,8 @@ internal sealed class EtcdDiscoveryOptions(string[] endpoints) : IServiceDiscove
     {
         foreach (string text in _endpoints.Where(text => ParseUri(text) is null))
         {
-            yield return $"'{text}' is not an address like http://10.0.0.5:2379.";
+            yield return $"'{SecretRedactor.Redact(text)}' is not an address like http://10.0.0.5:2379, which has no "
+                + "user, password or path.";
         }
 
         if (Uris.Any() && CreateOptions(clusterName).Validate() is { } error)
@@ -56,5 +58,5 @@ internal sealed class EtcdDiscoveryOptions(string[] endpoints) : IServiceDiscove
     private EtcdOptions CreateOptions(string cluster) => _options with { Endpoints = [.. Uris], Cluster = cluster };
 
     private static Uri? ParseUri(string text) =>
-        Uri.TryCreate(text, UriKind.Absolute, out Uri? uri) && uri.Scheme is "http" or "https" ? uri : null;
+        Uri.TryCreate(text, UriKind.Absolute, out Uri? uri) && IsServerUrl(uri) ? uri : null;
 }

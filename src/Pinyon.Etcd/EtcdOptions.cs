@@ -1,3 +1,6 @@
+using Pinyon.AspNetCore.Configuration;
+using Pinyon.Text;
+
 namespace Pinyon.Etcd;
 
 /// <summary>The settings for discovering cluster members through etcd.</summary>
@@ -41,9 +44,10 @@ internal sealed record EtcdOptions
     public string? Validate()
     {
         if (Endpoints.Count == 0) return $"{nameof(Endpoints)} must contain at least one address.";
-        if (Endpoints.FirstOrDefault(IsInvalid) is { } invalid)
+        if (Endpoints.FirstOrDefault(endpoint => !ValueParsers.IsServerUrl(endpoint)) is { } invalid)
         {
-            return $"{nameof(Endpoints)} takes addresses like http://10.0.0.5:2379, not '{invalid}'.";
+            string text = SecretRedactor.Redact(invalid.ToString());
+            return $"{nameof(Endpoints)} takes addresses like http://10.0.0.5:2379, not '{text}'.";
         }
 
         if (string.IsNullOrWhiteSpace(Cluster) || Cluster.Contains('/', StringComparison.Ordinal))
@@ -75,6 +79,4 @@ internal sealed record EtcdOptions
             return exception.Message;
         }
     }
-
-    private static bool IsInvalid(Uri endpoint) => endpoint is not { IsAbsoluteUri: true, Scheme: "http" or "https" };
 }

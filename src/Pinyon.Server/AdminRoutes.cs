@@ -1,5 +1,6 @@
 using Pinyon.Server.Access;
 using Pinyon.Server.Admin;
+using Pinyon.Server.Configuration;
 using Pinyon.Server.Http;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Telemetry;
@@ -40,9 +41,11 @@ internal sealed class AdminRoutes(
             Access = RouteAccess.Admin,
         },
         new("explainz/", new ExplainApi(keyspaces).HandleAsync) { IsReadOnly = true, Access = RouteAccess.Admin },
-        new("leavez", new LeaveApi(access, Lifetime).HandleAsync) { Access = RouteAccess.Admin },
+        new("leavez", new LeaveApi(AllowsLeave, Lifetime).HandleAsync) { Access = RouteAccess.Admin },
         .. MonitoringRoutes.Create(node, access, services),
     ];
+
+    private bool AllowsLeave => services.GetRequiredService<ServerOptions>().HttpSecurity.AllowsLeave;
 
     private IHostApplicationLifetime Lifetime => services.GetRequiredService<IHostApplicationLifetime>();
 

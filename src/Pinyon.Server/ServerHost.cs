@@ -101,13 +101,16 @@ internal static class ServerHost
         var routeTable = services.GetRequiredService<HttpRouteTable>();
         var logger = services.GetRequiredService<ILogger<HttpFrontEnd>>();
         var access = services.GetRequiredService<TokenAuthenticator>();
-        var mainFrontEnd = new HttpFrontEnd(logger, access, WithTracing(routeTable.Routes));
+        HttpFrontEnd mainFrontEnd = CreateFrontEnd(options.Http, routeTable.Routes);
         if (options.ApiPort is not { } apiPort) return mainFrontEnd.HandleAsync;
-        var apiFrontEnd = new HttpFrontEnd(logger, access, WithTracing(routeTable.ApiPortRoutes));
+        HttpFrontEnd apiFrontEnd = CreateFrontEnd(apiPort, routeTable.ApiPortRoutes);
         return context => (IsAcceptedBy(apiPort, context.Connection) ? apiFrontEnd : mainFrontEnd).HandleAsync(context);
 
-        HttpRoute[] WithTracing(HttpRoute[] routes) =>
-            options.Otlp is null ? routes : [.. routes.Select(RequestTracing.Wrap)];
+        HttpFrontEnd CreateFrontEnd(BindAddress listener, HttpRoute[] routes) => new(
+            logger,
+            access,
+            HostFilter.Create(listener.Address, access.IsEnabled, options.HttpSecurity.AllowedHosts),
+            options.Otlp is null ? routes : [.. routes.Select(RequestTracing.Wrap)]);
 
         static bool IsAcceptedBy(BindAddress listener, ConnectionInfo connection) =>
             listener.CollidesWith(new BindAddress(connection.LocalIpAddress!, connection.LocalPort));

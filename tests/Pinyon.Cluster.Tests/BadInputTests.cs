@@ -67,7 +67,8 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
     [InlineData("DELETE")]
     public async Task Key_Of70Kilobytes_IsTooLarge(string method)
     {
-        string answer = await RawAsync($"{method} /{TooLongKey} HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
+        string answer =
+            await RawAsync($"{method} /{TooLongKey} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
 
         answer.ShouldStartWith("HTTP/1.1 413");
         answer.ShouldContain("A key has at most 65535 bytes; this one has 70000.");
@@ -96,7 +97,7 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
     [InlineData("nonsense", "400", "Connection: close")]
     public async Task Request_ThatIsMalformed_IsRejected(string line, string status, string reason)
     {
-        string answer = await RawAsync($"{line}\r\nHost: a\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
+        string answer = await RawAsync($"{line}\r\nHost: localhost\r\nConnection: close\r\nContent-Length: 0\r\n\r\n");
 
         answer.ShouldStartWith($"HTTP/1.1 {status}");
         answer.ShouldContain(reason);
@@ -106,8 +107,8 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
     [Fact]
     public async Task Request_HalfSentAndThenSilence_TimesOutAlone()
     {
-        Task<string> head = RawAsync("GET /key HTTP/1.1\r\nHost: a\r\n");
-        Task<string> body = RawAsync("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 100\r\n\r\n{\"a\"");
+        Task<string> head = RawAsync("GET /key HTTP/1.1\r\nHost: localhost\r\n");
+        Task<string> body = RawAsync("POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n{\"a\"");
 
         await _cluster.ShouldAnswerAsync();
         (await head).ShouldStartWith("HTTP/1.1 408");
@@ -131,7 +132,7 @@ public sealed class BadInputTests(ThreeNodes nodes) : IClassFixture<ThreeNodes>
     }
 
     private Task<string> TooLargeByHeadAsync() =>
-        RawAsync($"POST / HTTP/1.1\r\nHost: a\r\nConnection: close\r\nContent-Length: {100 << 20}\r\n\r\n");
+        RawAsync($"POST / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\nContent-Length: {100 << 20}\r\n\r\n");
 
     /// <summary>
     /// Sends raw text to the second node, and returns everything received until the node closes the connection.

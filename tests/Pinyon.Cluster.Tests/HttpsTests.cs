@@ -74,7 +74,7 @@ public sealed class HttpsTests : IAsyncLifetime
         await using var tls = new SslStream(socket.GetStream());
         await tls.AuthenticateAsClientAsync(Options(_ => { }), Cancellation);
         await tls.WriteAsync(
-            "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 8\r\n\r\n{\"a\": 1}"u8.ToArray(), Cancellation);
+            "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 8\r\n\r\n{\"a\": 1}"u8.ToArray(), Cancellation);
         await tls.ShutdownAsync();
         socket.Client.Shutdown(SocketShutdown.Send);
 

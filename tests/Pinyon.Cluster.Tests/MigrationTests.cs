@@ -107,7 +107,7 @@ public sealed class MigrationTests(ITestOutputHelper output)
 
     private static Task StartAsync(LocalCluster cluster, ServerNode node, bool gossips) => gossips
         ? node.StartAsync("--join", string.Join(',', cluster.Nodes.Select(each => $"127.0.0.1:{each.PeerPort}")),
-            "--memory", "64MB")
+            "--memory", "64MB", "--allow-leave")
         : node.StartAsync(cluster.Nodes, "--memory", "64MB");
 
     private async Task ShouldHaveAsync(LocalCluster cluster, List<string> keys, int nodes = 3)

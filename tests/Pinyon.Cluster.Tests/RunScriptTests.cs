@@ -74,7 +74,7 @@ public sealed class RunScriptTests
     [Fact]
     public async Task Run_WithoutOneOfItsNodes_GoesOnAndSaysHowToStartItAgain()
     {
-        await using RunScript script = await RunScript.StartAsync("./run.sh 2 --demo");
+        await using RunScript script = await RunScript.StartAsync("./run.sh 2 --allow-leave");
         await script.ReadyAsync();
         using var client = new HttpClient();
 

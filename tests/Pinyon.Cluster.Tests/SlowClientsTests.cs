@@ -14,7 +14,8 @@ public sealed class SlowClientsTests(ITestOutputHelper output)
     private const long BytesPerClient = 40 << 10;
 
     private static readonly byte[] HalfAHead = "GET /ke"u8.ToArray();
-    private static readonly byte[] HalfABody = "POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 100\r\n\r\n{"u8.ToArray();
+    private static readonly byte[] HalfABody =
+        "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n{"u8.ToArray();
 
     [Fact]
     public async Task TenThousandSlowClients_OnOneNode_AreBoundedAndDoNotAffectOthers()

@@ -21,7 +21,7 @@ public sealed class DescriptorTests
             {
                 RawClient client = await RawClient.ConnectAsync(node);
                 clients.Add(client);
-                await client.SendAsync($"GET /key-{i} HTTP/1.1\r\nHost: a\r\n\r\n");
+                await client.SendAsync($"GET /key-{i} HTTP/1.1\r\nHost: localhost\r\n\r\n");
                 (await client.ReadLineAsync()).ShouldBe("HTTP/1.1 404 Not Found", node.Process.Output);
             }
 

@@ -16,7 +16,7 @@ public sealed class HttpRequestTests
         foreach (string size in sizes)
         {
             using RawClient client = await RawClient.ConnectAsync(cluster.Nodes[0]);
-            await client.SendAsync("POST / HTTP/1.1\r\nHost: a\r\nTransfer-Encoding: chunked\r\n\r\n");
+            await client.SendAsync("POST / HTTP/1.1\r\nHost: localhost\r\nTransfer-Encoding: chunked\r\n\r\n");
             await client.SendAsync($"{size}\r\n{{\"a\"");
 
             (await client.ReadToEndAsync()).ShouldStartWith("HTTP/1.1 400");
@@ -37,7 +37,7 @@ public sealed class HttpRequestTests
         await using LocalCluster cluster = await LocalCluster.StartAsync(1);
         using RawClient client = await RawClient.ConnectAsync(cluster.Nodes[0]);
 
-        await client.SendAsync($"GET /{new string('x', 201_000)} HTTP/1.1\r\nHost: a\r\n\r\n");
+        await client.SendAsync($"GET /{new string('x', 201_000)} HTTP/1.1\r\nHost: localhost\r\n\r\n");
 
         (await client.ReadLineAsync()).ShouldStartWith("HTTP/1.1 414");
         await cluster.ShouldAnswerAsync();
@@ -84,7 +84,7 @@ public sealed class HttpRequestTests
         await using LocalCluster cluster = await LocalCluster.StartAsync(
             1, "--groups", $"users={origin.Address}u/{{key}}", "--request-timeout", "30s");
         using RawClient waiting = await RawClient.ConnectAsync(cluster.Nodes[0]);
-        await waiting.SendAsync("GET /_geecache/users/Ann HTTP/1.1\r\nHost: a\r\n\r\n");
+        await waiting.SendAsync("GET /_geecache/users/Ann HTTP/1.1\r\nHost: localhost\r\n\r\n");
         waiting.EndSending();
         await origin.FirstRequest.WaitAsync(TimeSpan.FromSeconds(20), Cancellation);
 
@@ -92,7 +92,8 @@ public sealed class HttpRequestTests
         {
             using RawClient client = await RawClient.ConnectAsync(cluster.Nodes[0]);
             string body = $"{{\"{key}\": 1}}";
-            await client.SendAsync($"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: {body.Length}\r\n\r\n{body}");
+            await client.SendAsync(
+                $"POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: {body.Length}\r\n\r\n{body}");
             client.EndSending();
             (await client.ReadToEndAsync()).ShouldStartWith("HTTP/1.1 200");
         }
@@ -108,7 +109,7 @@ public sealed class HttpRequestTests
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1);
         using RawClient client = await RawClient.ConnectAsync(cluster.Nodes[0]);
-        await client.SendAsync("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 100\r\n\r\n{\"a\"");
+        await client.SendAsync("POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n{\"a\"");
         client.EndSending();
 
         (await client.ReadToEndAsync()).ShouldNotStartWith("HTTP/1.1 200");

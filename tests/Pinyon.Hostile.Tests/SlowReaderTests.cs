@@ -33,7 +33,7 @@ public sealed class SlowReaderTests
                 await StoreAsync(cluster, $"slow-{i}");
                 RawClient client = await RawClient.ConnectAsync(cluster.Nodes[asked]);
                 slow.Add(client);
-                await client.SendAsync($"GET /slow-{i} HTTP/1.1\r\nHost: a\r\n\r\n");
+                await client.SendAsync($"GET /slow-{i} HTTP/1.1\r\nHost: localhost\r\n\r\n");
                 (await client.ReadLineAsync()).ShouldBe("HTTP/1.1 200 OK");
             }
 

@@ -8,7 +8,7 @@ namespace Pinyon.Hostile.Tests;
 /// </summary>
 public sealed class SmugglingTests
 {
-    private const string Hidden = "GET /api/set?key=smuggled&value=1&expire=1 HTTP/1.1\r\nHost: a\r\n\r\n";
+    private const string Hidden = "GET /api/set?key=smuggled&value=1&expire=1 HTTP/1.1\r\nHost: localhost\r\n\r\n";
     private const string Chunked = "Transfer-Encoding: chunked";
 
     private static readonly string[] Writes = ["POST /", "POST /documents", "POST /api/set", "POST /setpeer"];
@@ -38,7 +38,7 @@ public sealed class SmugglingTests
         {
             foreach (string shape in Shapes)
             {
-                string answer = await RequestAsync(node, $"{line} HTTP/1.1\r\nHost: a\r\n{shape}{Hidden}");
+                string answer = await RequestAsync(node, $"{line} HTTP/1.1\r\nHost: localhost\r\n{shape}{Hidden}");
 
                 (await cluster.GetAsync(node, "smuggled")).StatusCode.ShouldBe(HttpStatusCode.NotFound, line + shape);
                 answer.ShouldNotContain("HTTP/1.1 5", Case.Sensitive, line + shape);
@@ -46,7 +46,7 @@ public sealed class SmugglingTests
         }
 
         node.Process.Output.ShouldNotContain(" fail: ");
-        await RequestAsync(node, $"GET /a HTTP/1.1\r\nHost: a\r\n\r\n{Hidden}"); // as a pipelined request, it does run
+        await RequestAsync(node, $"GET /a HTTP/1.1\r\nHost: localhost\r\n\r\n{Hidden}"); // runs when pipelined
         (await cluster.GetAsync(node, "smuggled")).StatusCode.ShouldBe(HttpStatusCode.OK);
     }
 
@@ -68,14 +68,14 @@ public sealed class SmugglingTests
         (await cluster.ClientCountsAsync(cluster.Nodes[0])).BodyBytes.ShouldBe(0);
 
         async Task ShouldRefuseAsync(string line, int status, string rest) =>
-            (await RequestAsync(cluster.Nodes[0], $"{line} HTTP/1.1\r\nHost: a\r\n{rest}"))
+            (await RequestAsync(cluster.Nodes[0], $"{line} HTTP/1.1\r\nHost: localhost\r\n{rest}"))
                 .ShouldStartWith($"HTTP/1.1 {status}", Case.Sensitive, line + rest);
     }
 
     private static async Task<string> RequestAsync(ServerNode node, string request)
     {
         using RawClient client = await RawClient.ConnectAsync(node);
-        await client.SendAsync($"{request}GET /a HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n");
+        await client.SendAsync($"{request}GET /a HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n");
         return await client.ReadToEndAsync();
     }
 }

@@ -7,7 +7,7 @@ namespace Pinyon.Hostile.Tests;
 /// <summary>Tests clients that pipeline many small requests and read no response.</summary>
 public sealed class UnreadResponsesTests : IDisposable
 {
-    private const string Get = "GET /api?key=a HTTP/1.1\r\nHost: a\r\n";
+    private const string Get = "GET /api?key=a HTTP/1.1\r\nHost: localhost\r\n";
 
     private readonly List<Socket> _clients = [];
 

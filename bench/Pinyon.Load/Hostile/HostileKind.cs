@@ -27,12 +27,14 @@ internal sealed record HostileKind(string Name, bool UsesPeerPort, byte[] Bytes,
 
     public static HostileKind[] All { get; } =
     [
-        Client("idle", "GET /a HTTP/1.1\r\nHost: a\r\n\r\n", "sends one request, then stays idle"),
-        Client("head", "GET /a HTTP/1.1\r\nHost: a\r\nX: ", "sends half of a request's headers"),
+        Client("idle", "GET /a HTTP/1.1\r\nHost: localhost\r\n\r\n", "sends one request, then stays idle"),
+        Client("head", "GET /a HTTP/1.1\r\nHost: localhost\r\nX: ", "sends half of a request's headers"),
         Client("body",
-            $"POST / HTTP/1.1\r\nHost: a\r\nContent-Length: {AnnouncedBytes}\r\n\r\n{{\"a\": \"{new('x', 1000)}",
+            $"POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: {AnnouncedBytes}\r\n\r\n"
+                + $"{{\"a\": \"{new('x', 1000)}",
             "announces a body of 60 MB and sends 1 KB"),
-        Client("reader", $"GET /{LargeValueKey} HTTP/1.1\r\nHost: a\r\n\r\n", "requests 8 MB and reads nothing"),
+        Client("reader", $"GET /{LargeValueKey} HTTP/1.1\r\nHost: localhost\r\n\r\n",
+            "requests 8 MB and reads nothing"),
         Member("silent", "sends nothing"),
         Member("byte", "sends the first byte of the peer protocol's preface", (byte)'p'),
         Member("preface", "sends the preface of HTTP/2", Http2Bytes.Preface),

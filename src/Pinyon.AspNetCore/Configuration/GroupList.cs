@@ -1,5 +1,6 @@
 using System.Text.Json;
 using System.Text.RegularExpressions;
+using Pinyon.Text;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.AspNetCore.Configuration;
@@ -47,8 +48,9 @@ internal static partial class GroupList
     /// <param name="subject">The name of the setting, for use in error messages.</param>
     public static Parsed<SettingNode[]> Parse(string text, string subject)
     {
-        string GetSubject(params string[] path) =>
-            path is [var group, .. var keys] ? $"{subject} (group '{group}') {string.Join(':', keys)}".Trim() : subject;
+        string GetSubject(params string[] path) => path is [var group, .. var keys]
+            ? $"{subject} (group '{group}') {SecretRedactor.Redact(string.Join(':', keys))}".Trim()
+            : subject;
 
         if (text.TrimStart().StartsWith('{'))
         {
@@ -63,13 +65,17 @@ internal static partial class GroupList
             return new([], ["cannot contain a connection string; use connection-file, connection-env or JSON"]);
         }
 
+        if (UrlWithUser().IsMatch(text)) return new([], ["cannot contain a URL with a user or password"]);
+
         var groups = ListOf<SettingNode>(text, entry =>
         {
             string[][] pairs = [.. entry.Split(';', StringSplitOptions.TrimEntries).Select(pair => pair.Split('=', 2))];
             string name = pairs[0][0];
-            if (Array.Exists(pairs, pair => pair[0] is ""))
+
+            // Reject a URL in place of the name. Group names appear in logs and statistics, and a URL may be secret.
+            if (name.Contains("://", StringComparison.Ordinal) || Array.Exists(pairs, pair => pair[0] is ""))
             {
-                return new(null!, [$"takes groups of the form {Form}, not '{Redact(entry)}'"]);
+                return new(null!, [$"takes groups of the form {Form}, not '{SecretRedactor.Redact(entry)}'"]);
             }
 
             var group = new SettingNode(name, GetSubject(name)) { IsListEntry = true };
@@ -88,4 +94,8 @@ internal static partial class GroupList
     [GeneratedRegex(
         @";\s*(?:connection|password|pwd)\s*=|(?:postgres|postgresql|mysql|mariadb)://", RegexOptions.IgnoreCase, 1000)]
     private static partial Regex ConnectionString();
+
+    /// <summary>Matches a URL with user information, even if the password contains a slash.</summary>
+    [GeneratedRegex(@"://(?:[^/]*|[^/\[:]*:\d*[^\d/][^{]*)@", RegexOptions.None, 1000)]
+    private static partial Regex UrlWithUser();
 }

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Pinyon.Text;
 
 namespace Pinyon.AspNetCore.Configuration;
 
@@ -12,9 +13,9 @@ internal static class MemberAddresses
 
     /// <summary>Parses <c>HOST:PORT</c>, and passes the result to <paramref name="assign"/>.</summary>
     /// <returns>An error message, or null if the text is valid.</returns>
-    public static string? Read(string? text, Action<HostPort> assign)
+    public static string? Read(string text, Action<HostPort> assign)
     {
-        if (!HostPort.TryParse(text, out HostPort address)) return $"'{text}' is not an address of the form HOST:PORT";
+        if (!HostPort.TryParse(text, out HostPort address)) return DescribeInvalid(text);
         assign(address);
         return null;
     }
@@ -26,10 +27,18 @@ internal static class MemberAddresses
     public static string? ReadMember(string name, string text, Action<Member> assign)
     {
         string[] parts = text.Split('@', 2, StringSplitOptions.TrimEntries);
+
+        // Redact the whole text, because the part before the @ may be a user and a password.
+        if (!HostPort.TryParse(parts[0], out _)) return DescribeInvalid(text);
+
         string? zone = parts.ElementAtOrDefault(1);
-        return zone is not null && !Member.IsValidName(zone)
-            ? $"the zone of '{name}' must have 1 to {Member.MaxNameLength} characters"
-            : Read(parts[0], _ => assign(new Member(name, parts[0]) { Zone = zone ?? "" }));
+        if (zone is not null && !Member.IsValidName(zone))
+        {
+            return $"the zone of '{name}' must have 1 to {Member.MaxNameLength} characters";
+        }
+
+        assign(new Member(name, parts[0]) { Zone = zone ?? "" });
+        return null;
     }
 
     /// <summary>Parses an IPv4 address, a bracketed IPv6 address or <c>localhost</c>. Returns null otherwise.</summary>
@@ -92,6 +101,9 @@ internal static class MemberAddresses
             }
         }
     }
+
+    private static string DescribeInvalid(string text) =>
+        $"'{SecretRedactor.Redact(text)}' is not an address of the form HOST:PORT";
 
     private static bool IsWildcard(HostPort address) => IPAddress.TryParse(address.Host, out var ip) && IsWildcard(ip);
 

@@ -2,6 +2,7 @@ using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using Pinyon.Peering;
+using Pinyon.Text;
 using static Pinyon.Text.Quantity;
 
 namespace Pinyon.AspNetCore.Configuration;
@@ -198,6 +199,13 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
             if (hasSecret) return [$"{secret} and {certificate} both authenticate members; use one."];
         }
 
+        string subject = hasSecret ? secret : certificate;
+        string?[] paths = [options.PeerSecretFile, options.PeerCertificate?.Certificate, options.PeerCertificate?.Key];
+        if (paths.OfType<string>().Any(SecretRedactor.IsFileContent))
+        {
+            return [$"{subject} takes the name of a file, not its contents or a URL."];
+        }
+
         if (!HasValidName(options)) return [];
         try
         {
@@ -206,7 +214,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         }
         catch (Exception exception) when (exception is InvalidDataException or ArgumentException)
         {
-            return [$"{(hasSecret ? secret : certificate)} cannot be used: {exception.Message.TrimEnd('.')}."];
+            return [$"{subject} cannot be used: {exception.Message.TrimEnd('.')}."];
         }
     }
 

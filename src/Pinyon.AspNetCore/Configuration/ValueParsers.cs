@@ -53,9 +53,13 @@ internal static class ValueParsers
         return new(name.IsValid ? Enum.Parse<T>(text, ignoreCase: true) : default, name.Errors);
     }
 
-    public static Parsed<string> FileName(string text) => text.Contains('\0', StringComparison.Ordinal)
-        ? Parsed<string>.Invalid("takes a file name, which cannot contain U+0000")
-        : Check(text, text.Length > 0, text, "a file name");
+    public static Parsed<string> FileName(string text)
+    {
+        if (text.Contains('\0')) return Parsed<string>.Invalid("takes a file name, which cannot contain U+0000");
+        return SecretRedactor.IsFileContent(text)
+            ? Parsed<string>.Invalid("takes the name of a file, not its contents or a URL")
+            : Check(text, text.Length > 0, text, "a file name");
+    }
 
     public static Parsed<HostPort> Address(string text) => Check(
         text, HostPort.TryParse(text, out HostPort value), value, "HOST:PORT, such as cache1:7946 or [::1]:7946");
@@ -75,9 +79,17 @@ internal static class ValueParsers
     public static Parsed<Uri> ServerUrl(string text)
     {
         string absolute = text.Contains("://", StringComparison.Ordinal) ? text : $"http://{text}";
-        bool isValid = Uri.TryCreate(absolute, UriKind.Absolute, out Uri? url) && url.Scheme is "http" or "https";
-        return Check(Redact(text), isValid, url!, "addresses such as http://10.0.0.5:2379");
+        bool isValid = Uri.TryCreate(absolute, UriKind.Absolute, out Uri? url) && IsServerUrl(url);
+        string restriction = text.AsSpan().ContainsAny('@', '?') ? " without a user, password or query" : "";
+        return Check(text, isValid, url!, $"addresses such as http://10.0.0.5:2379{restriction}");
     }
+
+    /// <summary>
+    /// Returns true for an HTTP or HTTPS URL that has only a host and a port. Such a URL has no credentials, and is
+    /// safe to log.
+    /// </summary>
+    public static bool IsServerUrl(Uri url) =>
+        url is { IsAbsoluteUri: true, Scheme: "http" or "https", UserInfo: "", PathAndQuery: "/", Fragment: "" };
 
     /// <summary>
     /// Parses a member list of comma-separated <c>NAME=HOST:PORT</c> entries, each optionally followed by
@@ -96,10 +108,15 @@ internal static class ValueParsers
     {
         if (entry.Split('=') is not [var name, var location] || !HostPort.TryParse(location.Split('@')[0], out _))
         {
-            return Parsed<Member>.Invalid($"takes entries of the form NAME=HOST:PORT, not '{entry}'");
+            return Parsed<Member>.Invalid(
+                $"takes entries of the form NAME=HOST:PORT, not '{SecretRedactor.RedactMember(entry)}'");
         }
 
-        if (!isName(name)) return Parsed<Member>.Invalid($"takes for each member {nameForm}, not '{name}'");
+        if (!isName(name))
+        {
+            return Parsed<Member>.Invalid($"takes for each member {nameForm}, not '{SecretRedactor.Redact(name)}'");
+        }
+
         Member? member = null;
         string? error = MemberAddresses.ReadMember(name, location, parsed => member = parsed);
         return error is null ? Parsed<Member>.Valid(member!) : Parsed<Member>.Invalid($"cannot be used: {error}");
@@ -109,9 +126,13 @@ internal static class ValueParsers
     public static Parsed<ImmutableArray<T>> ListOf<T>(string text, Func<string, Parsed<T>> parseItem)
     {
         Parsed<T>[] items = [.. text.Split(',', StringSplitOptions.TrimEntries).Select(parseItem)];
-        return new(
-            [.. items.Where(item => item.IsValid).Select(item => item.Value)],
-            [.. items.SelectMany(item => item.Errors)]);
+        ImmutableArray<string> errors = [.. items.SelectMany(item => item.Errors)];
+
+        // If the list may contain a password with a comma, report the errors of the whole text instead. The items would
+        // be fragments of the password, which cannot be recognized and redacted.
+        bool mayQuoteFragment = !errors.IsEmpty && SecretRedactor.MayHaveCommaInCredentials(text);
+        if (mayQuoteFragment && parseItem(text) is { IsValid: false } whole) errors = whole.Errors;
+        return new([.. items.Where(item => item.IsValid).Select(item => item.Value)], errors);
     }
 
     /// <summary>Parses one of the given lower-case <paramref name="names"/>, ignoring case.</summary>
@@ -135,17 +156,14 @@ internal static class ValueParsers
         return isTooLow || isTooHigh ? Parsed<T>.Invalid($"must be {range}, not {text}") : parsed;
     }
 
-    /// <summary>Truncates text for an error message if the text may contain credentials.</summary>
-    public static string Redact(string text) =>
-        text.AsSpan().ContainsAny('=', '@') ? $"{text[..(text.AsSpan().IndexOfAny(":=@") + 1)]}..." : text;
-
     /// <summary>
     /// Returns <paramref name="value"/> if <paramref name="isValid"/> is true. Otherwise returns an error that quotes
-    /// <paramref name="text"/> and describes the expected <paramref name="form"/>.
+    /// <paramref name="text"/>, without any credentials, and describes the expected <paramref name="form"/>.
     /// </summary>
     public static Parsed<T> Check<T>(string text, bool isValid, T value, string form)
     {
         if (isValid) return Parsed<T>.Valid(value);
-        return Parsed<T>.Invalid(text.Length == 0 ? $"takes {form}, but is empty" : $"takes {form}, not '{text}'");
+        return Parsed<T>.Invalid(
+            text.Length == 0 ? $"takes {form}, but is empty" : $"takes {form}, not '{SecretRedactor.Redact(text)}'");
     }
 }

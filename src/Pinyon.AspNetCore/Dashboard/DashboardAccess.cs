@@ -16,15 +16,27 @@ internal static class DashboardAccess
         "The dashboard shows cache keys. Except on localhost in Development, call "
         + "RequireAuthorization() or AllowAnonymous() on the result of MapPinyonDashboard().";
 
+    /// <summary>Headers that show that a request from a loopback address was relayed for another client.</summary>
+    private static readonly string[] ProxyHeaders = ["Forwarded", "X-Forwarded-For", "X-Real-IP", "Via"];
+
     /// <summary>
     /// Wraps a request handler so that it responds with 403 unless the application has configured authorization or
-    /// anonymous access for the endpoint. Requests from the local machine in the Development environment are always
-    /// allowed.
+    /// anonymous access for the endpoint. Direct requests from the local machine in the Development environment are
+    /// always allowed.
     /// </summary>
     public static RequestDelegate RequireAccess(RequestDelegate handler) => context =>
         HasAccessRule(context) || IsLocalDevelopmentRequest(context)
             ? handler(context)
             : DashboardApi.WriteErrorAsync(context, StatusCodes.Status403Forbidden, AccessNotConfiguredMessage);
+
+    /// <summary>
+    /// Wraps a request handler like <see cref="RequireAccess"/>, and also responds with 403 to requests from the pages
+    /// of other web sites. A browser can attach the user's cookies to such requests.
+    /// </summary>
+    public static RequestDelegate RequireSameOriginAccess(RequestDelegate handler) => RequireAccess(context =>
+        CrossSiteDetector.IsCrossSite(context.Request.Headers)
+            ? DashboardApi.WriteErrorAsync(context, StatusCodes.Status403Forbidden, CrossSiteDetector.RefusalMessage)
+            : handler(context));
 
     /// <summary>
     /// Returns true if the request's user satisfies the authorization policy. Returns false if
@@ -43,6 +55,7 @@ internal static class DashboardAccess
     private static bool IsLocalDevelopmentRequest(HttpContext context)
     {
         if (!context.RequestServices.GetRequiredService<IHostEnvironment>().IsDevelopment()) return false;
+        if (Array.Exists(ProxyHeaders, context.Request.Headers.ContainsKey)) return false;
         bool isLoopback = context.Connection.RemoteIpAddress is { } client && IPAddress.IsLoopback(client);
         return isLoopback && IsIpAddressOrLocalhost(context.Request.Host.Host);
     }

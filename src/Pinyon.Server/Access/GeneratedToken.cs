@@ -1,5 +1,6 @@
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration.Values;
+using Pinyon.Text;
 
 namespace Pinyon.Server.Access;
 
@@ -23,7 +24,7 @@ internal sealed record GeneratedToken(string Line, string Note)
         if (parts is not [{ } name, { } permissions]
             || !StaticList.IsName(name) || TokenList.ParsePermissions(permissions) is null)
         {
-            return Parsed<GeneratedToken>.Invalid($"takes {ExpectedFormat}, not '{argument}'");
+            return Parsed<GeneratedToken>.Invalid($"takes {ExpectedFormat}, not '{SecretRedactor.Redact(argument)}'");
         }
 
         (string token, string line) = TokenList.Generate(name, permissions);

@@ -1,5 +1,3 @@
-using System.Net;
-using Pinyon.Server.Access;
 using Pinyon.Server.Http.Requests;
 using Pinyon.Server.Http.Responses;
 
@@ -8,16 +6,15 @@ namespace Pinyon.Server.Admin;
 /// <summary>
 /// Handles <c>POST /leavez</c>, which makes the node migrate its entries to other members and exit, as SIGTERM does.
 /// </summary>
-/// <remarks>
-/// If no tokens are configured, the request is accepted only from the node's own machine, and only without an
-/// <c>Origin</c> header. That prevents a web page in a local browser from stopping the node.
-/// </remarks>
-/// <param name="access">Determines whether clients authenticate with tokens.</param>
+/// <param name="isAllowed">
+/// Whether the route is protected by tokens, or was opened with <c>--allow-leave</c>. The client's address is not
+/// considered, because behind a proxy or sidecar every client appears to be local.
+/// </param>
 /// <param name="lifetime">The host's lifetime, used to stop the server.</param>
-internal sealed class LeaveApi(TokenAuthenticator access, IHostApplicationLifetime lifetime)
+internal sealed class LeaveApi(bool isAllowed, IHostApplicationLifetime lifetime)
 {
-    private const string LocalOnlyMessage =
-        "Without tokens (--tokens), only a program on the node's own machine may ask it to leave.";
+    private const string NotAllowedMessage =
+        "/leavez needs a node that was started with --tokens or --allow-leave. SIGTERM stops the node in the same way.";
 
     public Task HandleAsync(HttpContext context)
     {
@@ -26,12 +23,10 @@ internal sealed class LeaveApi(TokenAuthenticator access, IHostApplicationLifeti
             return HttpResponses.WriteMethodNotAllowedAsync(context, "POST");
         }
 
-        bool isLocalProgram = context.Connection.RemoteIpAddress is { } client && IPAddress.IsLoopback(client)
-            && context.Request.Headers.Origin.Count == 0;
-        return access.IsEnabled || isLocalProgram
+        return isAllowed
             ? LeaveAsync(context)
             : HttpResponses.WriteErrorAsync(
-                context, new RequestError(StatusCodes.Status403Forbidden, LocalOnlyMessage));
+                context, new RequestError(StatusCodes.Status403Forbidden, NotAllowedMessage));
     }
 
     private async Task LeaveAsync(HttpContext context)

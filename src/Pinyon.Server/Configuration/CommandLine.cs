@@ -1,4 +1,5 @@
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.Text;
 
 namespace Pinyon.Server.Configuration;
 
@@ -37,7 +38,8 @@ internal static class CommandLine
             if (argument is "--") continue;
             if (!argument.StartsWith('-'))
             {
-                errors.Add($"'{argument}' belongs to no flag; a value follows its flag, as in --memory 256MB.");
+                errors.Add($"'{SecretRedactor.Redact(argument)}' belongs to no flag; a value follows its flag, as in "
+                    + "--memory 256MB.");
                 continue;
             }
 
@@ -51,7 +53,8 @@ internal static class CommandLine
             if (!Flags.Contains(flag))
             {
                 string? nearest = Spelling.FindNearest(flag, Flags, name => name);
-                errors.Add($"{flag} is not a flag; {(nearest is null ? HelpText.Hint : $"did you mean {nearest}?")}");
+                string hint = nearest is null ? HelpText.Hint : $"did you mean {nearest}?";
+                errors.Add($"{SecretRedactor.Redact(flag)} is not a flag; {hint}");
             }
             else if (hasEnded)
             {

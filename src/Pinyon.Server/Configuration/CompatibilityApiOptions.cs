@@ -1,6 +1,7 @@
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Loaders;
+using Pinyon.Text;
 
 namespace Pinyon.Server.Configuration;
 
@@ -30,7 +31,8 @@ internal sealed record CompatibilityApiOptions(RootApi Root, string ApiGroup, st
         if (!groups.Contains(group))
         {
             string known = string.Join(", ", groups);
-            errors.Add($"{settings.Describe("--api-group")} is '{group}', but the groups are {known}.");
+            errors.Add(
+                $"{settings.Describe("--api-group")} is '{SecretRedactor.Redact(group)}', but the groups are {known}.");
         }
 
         List<string> used = [.. ReservedPrefixes];

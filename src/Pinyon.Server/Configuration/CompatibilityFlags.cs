@@ -2,6 +2,7 @@ using System.Net;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Loaders;
+using Pinyon.Text;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.Server.Configuration;
@@ -127,7 +128,7 @@ internal sealed class CompatibilityFlags(
         else
         {
             errors.Add($"please set env {AddressVariable} to the address at which the other members reach this node"
-                + (host.Length > 0 ? $", not '{host}'." : "."));
+                + (host.Length > 0 ? $", not '{SecretRedactor.Redact(host)}'." : "."));
         }
 
         if (!HasMembershipProvider) Imply("--etcd", "127.0.0.1:2379");

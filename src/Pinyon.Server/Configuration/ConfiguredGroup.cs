@@ -4,6 +4,7 @@ using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Loaders;
 using Pinyon.Server.Loaders.Sql;
 using Pinyon.Store;
+using Pinyon.Text;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.Server.Configuration;
@@ -100,7 +101,11 @@ internal sealed partial class ConfiguredGroup
         switch (parts[0].ToLowerInvariant(), parts.ElementAtOrDefault(1))
         {
             case ("file", { } path):
-                if (!System.IO.Directory.Exists(path)) return Invalid($"names {text}, a directory that does not exist");
+                if (!System.IO.Directory.Exists(path))
+                {
+                    return Invalid($"names {parts[0]}:{SecretRedactor.Redact(path)}, a directory that does not exist");
+                }
+
                 Directory = path;
                 break;
             case ("sqlite", { Length: > 0 } path):
@@ -115,7 +120,7 @@ internal sealed partial class ConfiguredGroup
                 break;
             default:
                 Origin = OriginUrlTemplate.TryParse(text);
-                if (Origin is null) return Invalid($"takes {OriginForm}, not '{Redact(text)}'");
+                if (Origin is null) return Invalid($"takes {OriginForm}, not '{SecretRedactor.Redact(text)}'");
                 break;
         }
 
@@ -149,16 +154,18 @@ internal sealed partial class ConfiguredGroup
     private static Parsed<string> ReadConnectionFile(string path)
     {
         Parsed<string> file = SmallFile.Decode(SmallFile.Read(path));
-        return file.IsValid ? ParseConnection(file.Value) : Invalid($"names '{Redact(path)}', which {file.Errors[0]}");
+        return file.IsValid
+            ? ParseConnection(file.Value)
+            : Invalid($"names '{SecretRedactor.Redact(path)}', which {file.Errors[0]}");
     }
 
     private static Parsed<string> ReadConnectionVariable(string name) =>
         Environment.GetEnvironmentVariable(name) is { } text
             ? ParseConnection(text)
-            : Invalid($"names '{Redact(name)}', which is not in the environment");
+            : Invalid($"names '{SecretRedactor.Redact(name)}', which is not in the environment");
 
     private static Parsed<long> ParseMaxValueSize(string text) =>
-        InRange(text, Size, "1B", Text.Quantity.FormatSize(StoreOptions.MaxValueBytesLimit));
+        InRange(text, Size, "1B", Quantity.FormatSize(StoreOptions.MaxValueBytesLimit));
 
     private static Parsed<string> Invalid(string error) => Parsed<string>.Invalid(error);
 

@@ -111,7 +111,7 @@ internal sealed class ServerOptionsReader
             DrainTimeout = _settings.Read("--drain-timeout", Duration),
             LogsJson = _settings.Read("--log-format", text => OneOf(text, "text", "json")) is "json",
             LogLevel = _settings.Read("--log-level", EnumName<LogLevel>),
-            Otlp = OtlpOptions.Read(_settings, _input.Environment),
+            Otlp = OtlpOptions.Read(_settings, _input.Environment, _errors),
             Warnings = _warnings,
             Translation = _compatibility.Translation,
         };
@@ -263,7 +263,9 @@ internal sealed class ServerOptionsReader
         else if (certificate is not null) _errors.Add($"{_settings.Describe("--http-cert")} needs --http-key too.");
         else if (key is not null) _errors.Add($"{_settings.Describe("--http-key")} needs --http-cert too.");
         TryLoad("--tokens", () => new TokenAuthenticator(tokens, logger, time));
-        return new HttpSecurity(files, tokens);
+        bool allowsAnonymousLeave = _settings.Read("--allow-leave", Switch);
+        if (tokens is not null) WarnAboutTokenSettings(allowsAnonymousLeave);
+        return new HttpSecurity(files, tokens, ReadAllowedHosts(), tokens is not null || allowsAnonymousLeave);
 
         void TryLoad(string flag, Func<IDisposable> load)
         {
@@ -276,6 +278,29 @@ internal sealed class ServerOptionsReader
                 _errors.Add($"{_settings.Describe(flag)} cannot be used: {exception.Message.TrimEnd('.')}.");
             }
         }
+    }
+
+    private void WarnAboutTokenSettings(bool allowsAnonymousLeave)
+    {
+        if (_node is { PeerSecretFile: null, PeerCertificate: null })
+        {
+            _warnings.Add("--tokens does not protect the peer port: any process that can reach it can join the cluster "
+                + "and read and write all entries. Give all members --peer-secret-file or --peer-cert.");
+        }
+
+        if (allowsAnonymousLeave)
+        {
+            _warnings.Add("--allow-leave has no effect with --tokens: /leavez needs a token with admin permission.");
+        }
+    }
+
+    private ImmutableArray<string> ReadAllowedHosts()
+    {
+        _settings.Reader.FlattenList(Settings.Get("--allowed-hosts").Key);
+        return _settings.Read("--allowed-hosts", text => ListOf(text, ParsePattern), ImmutableArray<string>.Empty);
+
+        static Parsed<string> ParsePattern(string text) =>
+            Check(text, HostFilter.IsValidPattern(text), text, HostFilter.PatternForm);
     }
 
     /// <summary>

@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
+using Pinyon.AspNetCore.Dashboard;
 using Pinyon.Server.Access;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Requests;
@@ -8,8 +9,8 @@ using Pinyon.Server.Http.Responses;
 namespace Pinyon.Server.Http;
 
 /// <summary>
-/// The entry point for all HTTP requests to the server. Finds the route for the request's raw path, checks the client's
-/// permissions, calls the route's handler, and converts exceptions to error responses.
+/// The entry point for all HTTP requests to the server. Finds the route for the request's raw path, checks its
+/// source and permissions, calls the route's handler, and converts exceptions to error responses.
 /// </summary>
 /// <remarks>
 /// Routing uses the path exactly as the client sent it, because keys are part of the path. Routing on a normalized path
@@ -17,13 +18,18 @@ namespace Pinyon.Server.Http;
 /// </remarks>
 /// <param name="logger">Receives the details of failures. Clients are told only the kind of failure.</param>
 /// <param name="access">Determines the permissions of each request.</param>
+/// <param name="hosts">Determines which <c>Host</c> headers are accepted.</param>
 /// <param name="routes">
 /// The routes in matching order. The first match handles the request, and the last route must match every path.
 /// </param>
 internal sealed partial class HttpFrontEnd(
-    ILogger logger, TokenAuthenticator access, params HttpRoute[] routes)
+    ILogger logger, TokenAuthenticator access, HostFilter hosts, params HttpRoute[] routes)
 {
     private const string ReadMethods = "GET, HEAD";
+
+    private const string UnknownPageMessage =
+        "This request changes data, and another web site may have caused it. Send it with a program such as curl, "
+        + "without a Referer header, or from a browser over HTTPS or to localhost.";
 
     /// <summary>Handles one HTTP request, including any exception that its handler throws.</summary>
     public async Task HandleAsync(HttpContext context)
@@ -57,6 +63,11 @@ internal sealed partial class HttpFrontEnd(
         HttpRoute route = routes[i];
         bool isRead = HttpMethods.IsGet(context.Request.Method) || HttpMethods.IsHead(context.Request.Method);
         ClientPermissions requiredPermissions = route.GetRequiredPermission(isRead);
+        if (FindSourceError(context.Request.Headers, requiredPermissions, isRead) is { } reason)
+        {
+            return HttpResponses.WriteErrorAsync(context, new RequestError(StatusCodes.Status403Forbidden, reason));
+        }
+
         ClientPermissions? granted = requiredPermissions is ClientPermissions.None
             ? ClientPermissions.None
             : access.GetPermissions(context.Request.Headers.Authorization);
@@ -68,6 +79,19 @@ internal sealed partial class HttpFrontEnd(
         return route.IsReadOnly && !isRead
             ? HttpResponses.WriteMethodNotAllowedAsync(context, ReadMethods)
             : route.Handler(context, path[route.Path.Length..]);
+    }
+
+    /// <summary>Returns the reason for refusing a request that a foreign web page may have caused, or null.</summary>
+    private string? FindSourceError(IHeaderDictionary headers, ClientPermissions requiredPermissions, bool isRead)
+    {
+        if (!hosts.Allows(headers.Host.ToString())) return HostFilter.RefusalMessage;
+
+        // Allow other sites to link to the pages that need no permission, such as the dashboard.
+        if (requiredPermissions is ClientPermissions.None && CrossSiteDetector.IsNavigation(headers)) return null;
+        if (CrossSiteDetector.IsCrossSite(headers)) return CrossSiteDetector.RefusalMessage;
+
+        bool changesData = !isRead || requiredPermissions is ClientPermissions.Write;
+        return changesData && CrossSiteDetector.IsFromUnknownPage(headers) ? UnknownPageMessage : null;
     }
 
     private Task HandleExceptionAsync(HttpContext context, Exception exception)

@@ -43,8 +43,10 @@ internal sealed partial class OtlpExportService(OtlpOptions otlp, string nodeNam
 
     public Task StartAsync(CancellationToken cancellationToken)
     {
+        // Log the collector without its path, in which some services expect an API key.
+        string collector = $"{otlp.Collector.GetLeftPart(UriPartial.Authority)}/";
         var exporter = new FailureReportingExporter(
-            CreateExporterOptions(otlp, "metrics"), () => LogFailed(logger, otlp.Collector));
+            CreateExporterOptions(otlp, "metrics"), () => LogFailed(logger, collector));
         int interval = ReadEnvironmentMilliseconds("OTEL_METRIC_EXPORT_INTERVAL") ?? MetricsIntervalMilliseconds;
         _metrics = Sdk.CreateMeterProviderBuilder()
             .SetResourceBuilder(CreateResource(nodeName))
@@ -93,7 +95,7 @@ internal sealed partial class OtlpExportService(OtlpOptions otlp, string nodeNam
     [LoggerMessage(1, LogLevel.Warning,
         "Failed to export metrics to the collector {Collector}. Check that the collector is running, and that --otlp "
         + "and --otlp-protocol match its address and protocol.")]
-    private static partial void LogFailed(ILogger logger, Uri collector);
+    private static partial void LogFailed(ILogger logger, string collector);
 
     /// <summary>
     /// Starts new traces only for client requests. Traces of background work, such as pings and lease renewals, would

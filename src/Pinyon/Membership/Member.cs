@@ -60,7 +60,8 @@ public sealed record Member
 
         if (!HostPort.TryParse(address, out HostPort parsed))
         {
-            throw new ArgumentException($"'{address}' is not an address of the form HOST:PORT.", nameof(address));
+            throw new ArgumentException(
+                $"'{SecretRedactor.Redact($"{address}")}' is not an address of the form HOST:PORT.", nameof(address));
         }
 
         Name = name;

@@ -112,6 +112,50 @@ public sealed class DashboardTests(Chromium chromium)
     }
 
     [Theory]
+    [InlineData("Sec-Fetch-Site", "same-origin", HttpStatusCode.OK)]
+    [InlineData("Sec-Fetch-Site", "cross-site", HttpStatusCode.Forbidden)]
+    [InlineData("Origin", "http://evil.example", HttpStatusCode.Forbidden)]
+    [InlineData("X-Forwarded-For", "192.0.2.7", HttpStatusCode.Forbidden)]
+    public async Task Application_InDevelopment_RefusesOtherSitesAndProxiedClients(
+        string header, string value, HttpStatusCode expected)
+    {
+        await using var web = new WebNode(pinyon => pinyon.UseStatic($"web1=127.0.0.1:{Ports.Next()}"), "Development");
+        web.App.MapPinyonDashboard();
+        web.Client.DefaultRequestHeaders.Add(header, value);
+        await web.StartAsync();
+
+        (await web.RequestAsync("ui/api/state")).Status.ShouldBe(expected);
+        (await web.RequestAsync(Pine)).Status.ShouldBe(expected);
+    }
+
+    [Fact]
+    [Trait("Tier", "full")]
+    public async Task Page_OfAnotherSite_CannotWriteToALocalServer()
+    {
+        await using var node = ServerNode.WithFreePorts("node1");
+        await node.StartAsync("--memory", "64MB");
+        await using var site = new WebNode();
+        site.App.MapGet("/", () => Results.Content("<title>Another site</title>", "text/html"));
+        await site.StartAsync();
+        IPage page = await chromium.OpenAsync($"{site.Client.BaseAddress}");
+
+        // The browser sends no Sec-Fetch-Site header to the second address, although it reaches the same listener.
+        foreach (string host in (string[])["127.0.0.1", "[::ffff:127.0.0.1]"])
+        {
+            await page.EvaluateAsync(
+                """
+                url => Promise.allSettled([
+                    fetch(url, { method: "POST", mode: "no-cors", body: '{"pine": 1}' }),
+                    fetch(`${url}api/set?key=pine&value=1&expire=1`, { mode: "no-cors", referrer: "" })])
+                """,
+                $"http://{host}:{node.HttpPort}/");
+        }
+
+        using var client = new HttpClient { BaseAddress = node.Http };
+        (await client.GetAsync("pine", Cancellation)).StatusCode.ShouldBe(HttpStatusCode.NotFound);
+    }
+
+    [Theory]
     [InlineData("stranger", false, false)]
     [InlineData("viewer", true, false)]
     [InlineData("viewer remover", true, true)]

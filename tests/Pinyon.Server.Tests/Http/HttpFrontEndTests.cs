@@ -21,6 +21,7 @@ public sealed class HttpFrontEndTests : IDisposable
     public HttpFrontEndTests() => _frontEnd = new(
         _log,
         _access,
+        HostFilter.AllowAll,
         new HttpRoute("healthz", Echo("health")) { IsReadOnly = true },
         new HttpRoute("explainz/", Echo("explain")) { IsReadOnly = true },
         new HttpRoute("sdcs/", Echo("keys")),

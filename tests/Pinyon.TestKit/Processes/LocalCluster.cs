@@ -96,7 +96,7 @@ internal sealed class LocalCluster : IAsyncDisposable
     public Task<HttpResponseMessage> PostAsync(ServerNode node, byte[] body) =>
         _client.PostAsync(node.Http, new ByteArrayContent(body), TestContext.Current.CancellationToken);
 
-    /// <summary>Requests that a node migrates its entries and exits.</summary>
+    /// <summary>Requests that a node migrates its entries and exits. It needs <c>--allow-leave</c>.</summary>
     public Task<HttpResponseMessage> LeaveAsync(ServerNode node) =>
         _client.PostAsync(new Uri(node.Http, "leavez"), content: null, TestContext.Current.CancellationToken);
 

@@ -9,7 +9,10 @@ export const hasToken = () => sessionStorage.getItem(TOKEN) !== null;
 export async function request(path, query, method = "GET") {
     const response = await fetch(`api/${path}?${new URLSearchParams(query)}`, {
         method,
-        headers: hasToken() ? { Authorization: `Bearer ${sessionStorage.getItem(TOKEN)}` } : {},
+        headers: {
+            "Pinyon-Dashboard": "1", // Proves to the node that the request does not come from another web site.
+            ...(hasToken() && { Authorization: `Bearer ${sessionStorage.getItem(TOKEN)}` }),
+        },
         redirect: "manual",
         signal: AbortSignal.timeout(15_000),
     }).catch(() => { throw new Error("The node is not responding."); });

@@ -1,6 +1,11 @@
+using System.Collections.Immutable;
+
 namespace Pinyon.Server.Configuration.Values;
 
-/// <summary>The files for TLS and client authentication on the HTTP endpoints.</summary>
+/// <summary>The settings for TLS and access control on the HTTP endpoints.</summary>
 /// <param name="Certificate">The node's TLS certificate, or null if connections are not encrypted.</param>
-/// <param name="TokensFile">The full path of the token file, or null if every client has all permissions.</param>
-internal sealed record HttpSecurity(HttpCertificateFiles? Certificate, string? TokensFile);
+/// <param name="TokensFile">The full path of the token file, or null if clients do not authenticate.</param>
+/// <param name="AllowedHosts">The host name patterns of <c>--allowed-hosts</c>; empty if the flag is not set.</param>
+/// <param name="AllowsLeave">Whether clients may stop the node with <c>POST /leavez</c>.</param>
+internal sealed record HttpSecurity(
+    HttpCertificateFiles? Certificate, string? TokensFile, ImmutableArray<string> AllowedHosts, bool AllowsLeave);

@@ -22,7 +22,7 @@ public sealed class StaticListTests
     [InlineData("h:1", "takes entries of the form NAME=HOST:PORT, not 'h:1'")]
     [InlineData("n1=h", "takes entries of the form NAME=HOST:PORT, not 'n1=h'")]
     [InlineData("n1=h:0", "takes entries of the form NAME=HOST:PORT, not 'n1=h:0'")]
-    [InlineData("a=b=h:1", "takes entries of the form NAME=HOST:PORT, not 'a=b=h:1'")]
+    [InlineData("a=b=h:1", "takes entries of the form NAME=HOST:PORT, not 'a=b=...'")]
     [InlineData("a b=h:1", "takes for each member " + StaticList.NameForm + ", not 'a b'")]
     [InlineData("n1=0.0.0.0:1", "puts 'n1' at 0.0.0.0:1, an address that no other member can connect to")]
     [InlineData("n1=[::]:1", "puts 'n1' at [::]:1, an address that no other member can connect to")]

@@ -1,0 +1,128 @@
+using System.Net;
+using Microsoft.AspNetCore.Builder;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.Extensions.DependencyInjection;
+using Pinyon.Server.Access;
+using Pinyon.Server.Tests.Configuration;
+using Pinyon.TestKit.Processes;
+
+namespace Pinyon.Server.Tests.Access;
+
+/// <summary>Tests which web pages, host names and local clients the server's HTTP port accepts.</summary>
+public sealed class RequestSourceTests
+{
+    private const string Set = "GET /api/set?key=pine&value=nut&expire=1";
+    private const string Browser = "User-Agent: Mozilla/5.0|Accept-Language: en";
+
+    [Theory]
+    [InlineData(Set, "", 200)]
+    [InlineData(Set, "User-Agent: Mozilla/5.0 PowerShell/7.5", 200)]
+    [InlineData(Set, "Sec-Fetch-Mode: cors|Accept-Language: *|User-Agent: node", 200)]
+    [InlineData(Set, $"Sec-Fetch-Site: none|{Browser}", 200)]
+    [InlineData(Set, "Sec-Fetch-Site: cross-site", 403)]
+    [InlineData(Set, "Sec-Fetch-Site: same-site", 403)]
+    [InlineData(Set, "Sec-Fetch-Site: cross-site|Sec-Fetch-Mode: navigate", 403)]
+    [InlineData(Set, "Referer: http://evil.example/page", 403)]
+    [InlineData(Set, $"Host: 0.0.0.0:8080|{Browser}", 403)]
+    [InlineData("GET /pine", Browser, 404)]
+    [InlineData("GET /pine", "Sec-Fetch-Site: cross-site", 403)]
+    [InlineData("GET /statz", "Origin: http://evil.example", 403)]
+    [InlineData("DELETE /pine", "Origin: http://localhost:8080", 200)]
+    [InlineData("DELETE /pine", "Origin: http://localhost:3000", 403)]
+    [InlineData("DELETE /pine", "Origin: null", 403)]
+    [InlineData("OPTIONS /pine", "Origin: http://evil.example", 403)]
+    [InlineData("GET /ui/", "Sec-Fetch-Site: cross-site|Sec-Fetch-Mode: navigate", 200)]
+    [InlineData("GET /ui/api/state", "Sec-Fetch-Site: cross-site|Sec-Fetch-Mode: navigate", 403)]
+    [InlineData("GET /ui/api/state", "Sec-Fetch-Site: same-origin|Origin: https://proxy.example", 200)]
+    [InlineData("GET /ui/api/state", "Origin: http://proxy.example|Pinyon-Dashboard: 1", 200)]
+    [InlineData("GET /ui/api/state", "Origin: http://proxy.example|X-Forwarded-Host: proxy.example", 200)]
+    [InlineData("GET /ui/api/state", $"Referer: http://proxy.example/ui/|{Browser}", 200)]
+    public async Task Request_ThatAnotherSiteMayHaveCaused_IsRefused(string request, string headers, int status) =>
+        (await SendAsync("", request, headers)).Status.ShouldBe(status);
+
+    [Theory]
+    [InlineData("", "", 200)]
+    [InlineData("", "LOCALHOST.:1", 200)]
+    [InlineData("", "10.1.2.3", 200)]
+    [InlineData("", "[::1]", 200)]
+    [InlineData("", "[::1]:8080", 200)]
+    [InlineData("", "evil.example:8080", 403)]
+    [InlineData("", "localhost.evil.example", 403)]
+    [InlineData("", "127.0.0.1.evil.example", 403)]
+    [InlineData("--http [::1]:8080", "evil.example", 403)]
+    [InlineData("--tokens tokens", "cache.example", 200)]
+    [InlineData("--http 0.0.0.0:8080", "cache.example", 200)]
+    [InlineData("--allowed-hosts a.example,cache.example", "Cache.Example:443", 200)]
+    [InlineData("--allowed-hosts cache.example", "evilcache.example", 403)]
+    [InlineData("--allowed-hosts *.example", "cache.example", 200)]
+    [InlineData("--allowed-hosts *.example", "evilexample", 403)]
+    [InlineData("--allowed-hosts *", "cache.example", 200)]
+    [InlineData("--http 0.0.0.0:8080 --allowed-hosts a.example", "10.1.2.3", 200)]
+    [InlineData("--http 0.0.0.0:8080 --allowed-hosts a.example", "cache.example", 403)]
+    [InlineData("--tokens tokens --allowed-hosts a.example", "cache.example", 403)]
+    public async Task Host_OfEachListener_IsCheckedAsConfigured(string flags, string host, int status) =>
+        (await SendAsync(flags, "GET /healthz", $"Host: {host}")).Status.ShouldBe(status);
+
+    [Fact]
+    public async Task Host_OnALoopbackApiPort_IsCheckedAlthoughTheMainPortIsOpen() =>
+        (await SendAsync("--http 0.0.0.0:1 --api-port 8080", "GET /api?key=a", "Host: evil.example"))
+            .Status.ShouldBe(403);
+
+    [Theory]
+    [InlineData("cache.example:8080")]
+    [InlineData("cache.*")]
+    [InlineData("*example")]
+    public void AllowedHosts_ThatIsNoHostName_IsAnError(string pattern) =>
+        new TestMachine().ErrorsOf("--allowed-hosts", pattern)
+            .ShouldBe([$"--allowed-hosts takes {HostFilter.PatternForm}, not '{pattern}'."]);
+
+    [Theory]
+    [InlineData("", "POST", "", 403)]
+    [InlineData("--allow-leave", "POST", "", 202)]
+    [InlineData("--allow-leave", "GET", "", 405)]
+    [InlineData("--allow-leave", "POST", "Origin: http://evil.example", 403)]
+    [InlineData("--tokens tokens --allow-leave", "POST", "", 401)]
+    [InlineData("--tokens tokens", "POST", "Authorization: Bearer ADMIN", 202)]
+    public async Task Leave_FromLoopback_NeedsATokenOrTheFlag(
+        string flags, string method, string headers, int status) =>
+        (await SendAsync(flags, $"{method} /leavez", headers)).ShouldBe((status, status == 202));
+
+    [Fact]
+    public void Tokens_WithoutPeerAuthentication_AreAWarning()
+    {
+        using TestMachine machine = new TestMachine().WithFile("tokens", "").WithFile("secret", new string('a', 64));
+
+        machine.OptionsOf("--tokens", "tokens").Warnings.ShouldHaveSingleItem().ShouldContain("--peer-secret-file");
+        machine.OptionsOf("--tokens", "tokens", "--peer-secret-file", "secret").Warnings.ShouldBeEmpty();
+    }
+
+    /// <summary>Passes a request from a loopback client to port 8080 of a server that opens no HTTP port.</summary>
+    private static async Task<(int Status, bool IsStopping)> SendAsync(string flags, string request, string headers)
+    {
+        (string token, string line) = TokenList.Generate("operator", "admin");
+        using TestMachine machine = new TestMachine().WithFile("tokens", line);
+        int peerPort = Ports.Next();
+        string membership = $"--name me --static me=127.0.0.1:{peerPort} --peer-listen {peerPort}";
+        string[] arguments = $"{membership} --memory 16MB --log-level none {flags}".TrimEnd().Split(' ');
+        await using WebApplication app = ServerHost.Build(machine.OptionsOf(arguments));
+        await app.Services.GetRequiredService<PinyonNode>().JoinAsync(TestContext.Current.CancellationToken);
+        var context = new DefaultHttpContext { RequestServices = app.Services };
+        context.Connection.RemoteIpAddress = IPAddress.Loopback;
+        context.Connection.LocalIpAddress = IPAddress.Loopback;
+        context.Connection.LocalPort = 8080;
+        var feature = context.Features.GetRequiredFeature<IHttpRequestFeature>();
+        feature.Method = request.Split(' ')[0];
+        feature.RawTarget = request.Split(' ')[1];
+        feature.QueryString = new Uri($"http://localhost{feature.RawTarget}").Query;
+        feature.Headers.Host = "localhost:8080";
+        foreach (string header in headers.Split('|', StringSplitOptions.RemoveEmptyEntries))
+        {
+            string[] parts = header.Split(": ");
+            feature.Headers[parts[0]] = parts[1].Replace("ADMIN", token, StringComparison.Ordinal);
+        }
+
+        await ((IApplicationBuilder)app).Build()(context);
+        return (context.Response.StatusCode, app.Lifetime.ApplicationStopping.IsCancellationRequested);
+    }
+}
