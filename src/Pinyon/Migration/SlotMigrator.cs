@@ -199,7 +199,7 @@ internal sealed class SlotMigrator(
     public async ValueTask<PeerResult> HandleImportRequestAsync(PeerRequest request)
     {
         var import = ImportRequest.FromRequest(request);
-        if (import.IsStarting) (views.Membership as IPollingMembershipProvider)?.RequestPoll();
+        if (import.IsStarting) (views.Membership as IPollingMembershipProvider)?.RequestPoll(import.Sender);
         resurrectionGuard.OnOutageReport(import.Sender, import.PartitionRank);
         MemberLink? link = views.Current.FindLink(import.Sender);
         if (link is not null)

@@ -24,6 +24,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
     private readonly Dictionary<string, string> _living = [];
     private readonly DnsMembership _source;
     private string[]? _answer = ["10.0.0.1"];
+    private string _zone = "";
     private int _asked;
     private bool _isBroken;
 
@@ -42,7 +43,11 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
         _asked++;
         if (_isBroken) throw new InvalidOperationException("A probe of the application's own.");
         return new(_living.TryGetValue(address.Host, out string? name)
-            ? new Member(name, $"{address}") { RunId = address.Host == Older ? 1 : ulong.MaxValue - (ulong)_asked }
+            ? new Member(name, $"{address}")
+            {
+                RunId = address.Host == Older ? 1 : ulong.MaxValue - (ulong)_asked,
+                Zone = _zone,
+            }
             : null);
     }
 
@@ -203,6 +208,21 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
 
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
         await _source.WatchAsync(limit.Token).FirstAsync(snapshot => snapshot.Members.Length == 2, limit.Token);
+    }
+
+    [Fact]
+    public void Member_ThatRestartsAtItsAddressInAnotherZone_IsProbedAgainOnce()
+    {
+        Answer("10.0.0.1", "10.0.0.2");
+        int asked = _asked;
+        _zone = "east";
+
+        ((IPollingMembershipProvider)_source).RequestPoll("b");
+        Answer("10.0.0.1", "10.0.0.2");
+        Answer("10.0.0.1", "10.0.0.2");
+
+        _source.Current.Members[1].Zone.ShouldBe("east");
+        _asked.ShouldBe(asked + 1);
     }
 
     [Fact]

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -51,6 +52,10 @@ internal sealed class DnsMembership
     private readonly ILogger _logger;
     private readonly DiscoveredMemberList _members;
     private readonly Dictionary<IPAddress, Member> _membersByAddress = [];
+
+    /// <summary>The names of the members that have restarted since the last poll, and may have another zone.</summary>
+    private readonly ConcurrentDictionary<string, bool> _restarted = new(StringComparer.Ordinal);
+
     private readonly TaskCompletionSource _joined = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _disposed = new();
     private readonly CancellationTokenSource _nameConflict = new();
@@ -142,7 +147,11 @@ internal sealed class DnsMembership
         return Task.CompletedTask;
     }
 
-    void IPollingMembershipProvider.RequestPoll() => _pollRequested.TrySetResult();
+    void IPollingMembershipProvider.RequestPoll(string startingMember)
+    {
+        if (Current.IndexOf(startingMember) >= 0) _restarted[startingMember] = true;
+        _pollRequested.TrySetResult();
+    }
 
     /// <summary>Stops the DNS lookups and the probing of members.</summary>
     public async ValueTask DisposeAsync()
@@ -189,8 +198,8 @@ internal sealed class DnsMembership
     }
 
     /// <summary>
-    /// Resolves the DNS name, probes the new addresses (or all addresses if <paramref name="probeAll"/> is set), and
-    /// updates the member list.
+    /// Resolves the DNS name, probes the new addresses and those of restarted members (or all addresses if
+    /// <paramref name="probeAll"/> is set), and updates the member list.
     /// </summary>
     /// <returns>True if a member has been identified at every resolved address.</returns>
     private async Task<bool> PollAsync(bool probeAll)
@@ -199,8 +208,10 @@ internal sealed class DnsMembership
 
         // Forget the addresses that DNS no longer lists, because they may belong to another member when they reappear.
         foreach (IPAddress gone in _membersByAddress.Keys.Except(addresses)) _membersByAddress.Remove(gone);
-        IPAddress[] toProbe =
-            [.. addresses.Where(address => probeAll || !_membersByAddress.ContainsKey(address)).Distinct()];
+        string[] restarted = [.. _restarted.Keys.Where(name => _restarted.TryRemove(name, out _))];
+        IPAddress[] toProbe = [.. addresses.Distinct().Where(address => probeAll
+            || !_membersByAddress.TryGetValue(address, out Member? known)
+            || restarted.Contains(known.Name))];
         Member?[] found = await Task.WhenAll(toProbe.Select(ProbeAsync));
         for (int i = 0; i < toProbe.Length; i++)
         {
