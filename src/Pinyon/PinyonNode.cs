@@ -219,6 +219,13 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// <summary>The record of contacts with nodes of other clusters, or null while the node has no peer port.</summary>
     internal ForeignNodeLog? ForeignNodes { get; set; }
 
+    /// <summary>
+    /// A health message about a foreign node that has recently answered where this node expects a member, or null.
+    /// </summary>
+    internal string? ForeignNodeProblem => ForeignNodes?.Problem is { } problem
+        ? $"{problem} No data is exchanged with it. Check the cluster name and the configured addresses."
+        : null;
+
     /// <summary>The membership provider that supplies the member list.</summary>
     internal IMembershipProvider Membership => _views.Membership;
 

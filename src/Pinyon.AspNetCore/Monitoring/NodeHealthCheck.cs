@@ -32,11 +32,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
     /// <summary>
     /// A message that describes a degraded state that an operator should investigate, or null if there is none.
     /// </summary>
-    public string? Problem => ForeignNodeProblem ?? MemberProblem;
-
-    private string? ForeignNodeProblem => node.ForeignNodes?.Problem is { } problem
-        ? $"{problem} No data is exchanged with it. Check the cluster name and the configured addresses."
-        : null;
+    public string? Problem => node.ForeignNodeProblem ?? MemberProblem;
 
     private string? MemberProblem => node.HasRingMismatch
         ? "Other nodes use a different member list, so reads can be stale. Give every node the same list."

@@ -27,7 +27,7 @@ public sealed class ClusterIdentityTests
         await ownGroup.SetAsync(key, new CacheValue(new byte[200_000]), Token);
 
         (await foreignGroup.GetAsync(key, Token)).ShouldNotBeNull().Value.ToArray().ShouldBe("foreign"u8.ToArray());
-        own.Node.ForeignNodes!.Problem.ShouldNotBeNull().ShouldContain(reason);
+        own.Node.ForeignNodeProblem.ShouldNotBeNull().ShouldContain(reason);
     }
 
     [Theory]

@@ -5,11 +5,13 @@ namespace Pinyon.Membership.Gossip;
 /// <summary>
 /// Keeps the gossip of other clusters with the same name away from this node, and decides when two clusters merge.
 /// </summary>
+/// <param name="self">This node.</param>
 /// <param name="identity">The ID of this node's cluster.</param>
 /// <param name="seeds">This node's seeds.</param>
 /// <param name="table">This node's member table.</param>
 /// <param name="outbox">Collects the messages to send.</param>
-internal sealed class ClusterJoiner(ClusterIdentity identity, SeedList seeds, MemberTable table, GossipOutbox outbox)
+internal sealed class ClusterJoiner(
+    Member self, ClusterIdentity identity, SeedList seeds, MemberTable table, GossipOutbox outbox)
 {
     // A message belongs to this cluster if it has the cluster's ID, or if the member table has its sender's run ID. A
     // network partition therefore heals without any decision. A ping or pull from any other node leads to an exchange
@@ -18,7 +20,8 @@ internal sealed class ClusterJoiner(ClusterIdentity identity, SeedList seeds, Me
     // 1. Each node has the other as a seed.
     // 2. This node has not joined yet, and the other node is one of its seeds. This is the ordinary join. A seed
     //    address may have passed to another cluster, so the node prefers a cluster that has the same seeds or
-    //    remembers it, and otherwise gives its other seeds a moment to answer.
+    //    remembers it, and otherwise gives its other seeds a moment to answer. Once it serves clients, it does not
+    //    join any other cluster that has one of its members' names, because a serving node would have to exit.
     // 3. This node is a seed that has restarted. The other node has it as a seed, remembers its name, and knows all of
     //    its seeds. A founder (a node without seeds) that is still alone also qualifies if it has merely started late.
     // 4. This node has restarted while its seeds are down. The other node remembers it, and knows all of its seeds.
@@ -96,7 +99,7 @@ internal sealed class ClusterJoiner(ClusterIdentity identity, SeedList seeds, Me
         else if (now >= _candidateDeadline)
         {
             _candidate = null;
-            if (Decide(candidate) is not MergeDecision.Decline) Merge(candidate, now);
+            if (Decide(candidate, now) is MergeDecision.Merge or MergeDecision.Wait) Merge(candidate, now);
         }
     }
 
@@ -127,10 +130,16 @@ internal sealed class ClusterJoiner(ClusterIdentity identity, SeedList seeds, Me
             return;
         }
 
-        MergeDecision decision = Decide(other);
+        MergeDecision decision = Decide(other, now);
         if (decision is MergeDecision.Merge)
         {
             Merge(other, now);
+            return;
+        }
+
+        if (decision is MergeDecision.Refuse)
+        {
+            Refuse(other.From);
             return;
         }
 
@@ -141,9 +150,14 @@ internal sealed class ClusterJoiner(ClusterIdentity identity, SeedList seeds, Me
         }
         else if (IsEstablished(identity.Facts) && IsEstablished(other.Facts) && _candidate is null)
         {
-            _foreignNode = other.From;
-            outbox.SendWithoutGossip(other.From, new GossipMessage(GossipMessageType.Refusal));
+            Refuse(other.From);
         }
+    }
+
+    private void Refuse(GossipPeer node)
+    {
+        _foreignNode = node;
+        outbox.SendWithoutGossip(node, new GossipMessage(GossipMessageType.Refusal));
     }
 
     private void Reply(GossipMessage other)
@@ -162,7 +176,7 @@ internal sealed class ClusterJoiner(ClusterIdentity identity, SeedList seeds, Me
         Introduce(other.From, new(GossipMessageType.IntroductionReply) { Facts = facts });
     }
 
-    private MergeDecision Decide(GossipMessage other)
+    private MergeDecision Decide(GossipMessage other, long now)
     {
         JoinFacts own = GetFactsAbout(other.From);
         if ((own & other.Facts).HasFlag(JoinFacts.HasReceiverAsSeed)) return MergeDecision.Merge;
@@ -172,8 +186,10 @@ internal sealed class ClusterJoiner(ClusterIdentity identity, SeedList seeds, Me
         bool isNewSeed = own.HasFlag(JoinFacts.HasReceiverAsSeed) && !own.HasFlag(JoinFacts.KnowsReceiverAddress);
         if (isNewSeed && !identity.HasJoined)
         {
-            bool isFamiliar = isRemembered || other.SeedHashes.SequenceEqual(seeds.Hashes);
-            return isFamiliar || seeds.AllBelongTo(other.ClusterId) ? MergeDecision.Merge : MergeDecision.Wait;
+            if (isRemembered || other.SeedHashes.SequenceEqual(seeds.Hashes)) return MergeDecision.Merge;
+            bool isServing = now >= GossipParameters.JoinTimeout;
+            if (isServing && other.Rumors.Any(HasNameOfAnotherMember)) return MergeDecision.Refuse;
+            return seeds.AllBelongTo(other.ClusterId) ? MergeDecision.Merge : MergeDecision.Wait;
         }
 
         if (identity.IsFounder && !identity.HasJoined)
@@ -204,8 +220,11 @@ internal sealed class ClusterJoiner(ClusterIdentity identity, SeedList seeds, Me
         return known.IsSupersetOf(other.SeedHashes);
     }
 
-    private bool HasNameOfAnotherMember(Rumor rumor) =>
-        table.Find(rumor.Name)?.Member is { IsLive: true } member && member.Address != rumor.Member.Address;
+    private bool HasNameOfAnotherMember(Rumor rumor)
+    {
+        Member? member = rumor.Name == self.Name ? self : table.Find(rumor.Name)?.Member;
+        return member is { IsLive: true } && member.Address != rumor.Member.Address;
+    }
 
     /// <summary>
     /// Remembers a cluster that this node joins unless it finds a better one. A seed takes precedence over other nodes.
@@ -227,13 +246,13 @@ internal sealed class ClusterJoiner(ClusterIdentity identity, SeedList seeds, Me
 
     private void Introduce(GossipPeer to, GossipMessage introduction)
     {
-        JoinFacts facts = introduction.Facts | GetFactsAbout(to);
-        IEnumerable<Rumor> members = facts.HasFlag(JoinFacts.HasReceiverAsSeed)
-            ? table.All.Where(rumor => rumor.Member.IsLive).OrderBy(rumor => rumor.Name, StringComparer.Ordinal)
-            : [];
+        IEnumerable<Rumor> members = table.All
+            .Where(rumor => rumor.Member.IsLive)
+            .OrderByDescending(rumor => rumor.Name == to.Name)
+            .ThenBy(rumor => rumor.Name, StringComparer.Ordinal);
         outbox.SendWithoutGossip(to, introduction with
         {
-            Facts = facts,
+            Facts = introduction.Facts | GetFactsAbout(to),
             SeedHashes = seeds.Hashes,
             Rumors = [.. members.Take(MaxIntroducedMembers)],
         });

@@ -75,7 +75,7 @@ internal sealed class GossipNode
         _lastCallAt = now;
         _rumors = new RumorQueue(_table);
         _outbox = new GossipOutbox(GossipPeer.FromMember(self), _identity, _table, _rumors);
-        _joiner = new ClusterJoiner(_identity, _seeds, _table, _outbox);
+        _joiner = new ClusterJoiner(self, _identity, _seeds, _table, _outbox);
         _prober = new FailureDetector(self.Name, _table, _outbox, random);
         _local = new LocalMemberRecord(new Rumor(self, incarnation), _table, _rumors, _outbox);
         if (_seeds.Addresses.Count == 0) StartAlone();

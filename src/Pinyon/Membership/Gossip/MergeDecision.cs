@@ -6,6 +6,9 @@ internal enum MergeDecision
     /// <summary>This node has no reason to merge. The other node may still have one.</summary>
     Decline,
 
+    /// <summary>The clusters must not merge, because they have members with the same name.</summary>
+    Refuse,
+
     /// <summary>This node merges unless it finds a better cluster soon.</summary>
     Wait,
 

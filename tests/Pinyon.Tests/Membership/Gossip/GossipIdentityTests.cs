@@ -123,6 +123,25 @@ public sealed class GossipIdentityTests
             isSeed.ShouldBeTrue();
         });
 
+    [Fact]
+    public void ServingNodes_WhoseSeedTurnsUpInAClusterWithTheirNames_KeepRunning() => ForEachSeed(world =>
+    {
+        var a = new TestCluster(world, SeedStyle.Chain, "n");
+        var b = new TestCluster(world, SeedStyle.Founder, "n", size: 4);
+        b.Addresses[3] = a.Addresses[0];
+        a.Start(1, 2);
+        b.Start(0, 1, 2);
+        world.Run(10_000);
+        world.Passes = (from, to) => a.Running.Contains(from) == a.Running.Contains(to);
+        b.Start(3);
+        world.Run(1_000);
+
+        world.Passes = static (_, _) => true;
+        world.Run(60_000);
+
+        ShouldStayApart(world, a, b);
+    });
+
     [Theory]
     [MemberData(nameof(Styles))]
     public void Start_InAnyOrderAndWithAnyPauses_FormsOneCluster(SeedStyle style) => ForEachSeed(world =>
