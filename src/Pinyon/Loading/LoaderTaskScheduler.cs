@@ -68,8 +68,21 @@ internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskSchedule
     private int _quickStreak;
     private bool _isWakePending;
     private bool _isCheckScheduled;
+    private bool _keepsIdleThreads = true;
 
     public override int MaximumConcurrencyLevel => _maxThreads;
+
+    /// <summary>
+    /// Makes every thread exit as soon as it is idle, because the group is being disposed. Later tasks still run.
+    /// </summary>
+    public void ReleaseIdleThreads()
+    {
+        lock (_lock)
+        {
+            _keepsIdleThreads = false;
+            Monitor.PulseAll(_lock);
+        }
+    }
 
     protected override void QueueTask(Task task)
     {
@@ -237,7 +250,7 @@ internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskSchedule
             if (_tasks.Count > 0) return true;
             if (_lastWorker == Thread.CurrentThread) _lastWorker = null;
             _idleCount++;
-            bool wasWoken = Monitor.Wait(_lock, IdleTimeout);
+            bool wasWoken = _keepsIdleThreads && Monitor.Wait(_lock, IdleTimeout);
             _idleCount--;
             if (wasWoken || _tasks.Count > 0) return true;
             _threadCount--;

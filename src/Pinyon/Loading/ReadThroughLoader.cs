@@ -105,6 +105,7 @@ internal sealed class ReadThroughLoader(
         foreach (LoaderInvocation invocation in _invocations.Keys) invocation.Abort();
         if (_invocations.IsEmpty) _drained.TrySetResult();
         await _drained.Task;
+        (Scheduler as LoaderTaskScheduler)?.ReleaseIdleThreads();
     }
 
     private Flight? JoinOrStart(in CacheKey key, List<Flight> started, out LoadOutcome? cached)

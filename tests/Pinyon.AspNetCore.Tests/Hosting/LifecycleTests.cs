@@ -143,6 +143,24 @@ public sealed class LifecycleTests
     }
 
     [Fact]
+    public async Task LoaderThread_WhenTheServicesAreDisposed_Exits()
+    {
+        Thread? thread = null;
+        using (var app = new Application(pinyon => pinyon.AddGroup("default", group => group.Loader = Load)))
+        {
+            await GroupOf(app).GetAsync("k", Token);
+        }
+
+        thread!.Join(TimeSpan.FromSeconds(8)).ShouldBeTrue("otherwise an idle loader thread lives for 10 seconds");
+
+        ValueTask<LoadResult> Load(CacheKey key, LoadContext context, CancellationToken cancellationToken)
+        {
+            thread = Thread.CurrentThread;
+            return new(LoadResult.NotFound);
+        }
+    }
+
+    [Fact]
     public async Task ValueStream_ClosedEarly_LogsNoExceptionAtTheOwner()
     {
         using Application owner = Member(0, "static", settings: "Pinyon:MemoryBytes=128MB");
