@@ -33,7 +33,7 @@ public sealed class DashboardTests(Chromium chromium)
         IPage page = await chromium.OpenAsync($"{web.Client.BaseAddress}admin/cache");
         await Expect(page.Locator("#name")).ToHaveTextAsync(hostile);
         await Expect(page.Locator("#ratio-ever")).ToHaveTextAsync("75%");
-        await Expect(page.Locator("#groups")).ToContainTextAsync("of 32 MB");
+        await Expect(page.Locator("#groups")).ToContainTextAsync("32 MB guaranteed");
         foreach (string key in (string[])["Tab", "Tab", "Tab", "Enter"]) await page.Keyboard.PressAsync(key);
 
         await Expect(page.Locator("#verdict")).ToContainTextAsync($"{hostile}\\u{{202e}}\\u{{a}} is cached");
