@@ -9,13 +9,14 @@ public sealed class GroupMemoryTests
     private readonly FakeTimeProvider _time = new();
 
     [Theory]
-    [InlineData(2)]
-    [InlineData(16)]
-    public async Task OneBusyGroup_OtherGroupsAreUnused_ReachesNinetyPercentOfTheBudget(int groups)
+    [InlineData(2, 10_000)]
+    [InlineData(2, 3300)]
+    [InlineData(16, 10_000)]
+    public async Task OneBusyGroup_OtherGroupsAreUnused_ReachesNinetyPercentOfTheBudget(int groups, int valueBytes)
     {
         await using PinyonNode node = CreateNode(groups);
 
-        await WriteAsync(node.GetGroup("g1"), Budget);
+        await WriteAsync(node.GetGroup("g1"), Budget, valueBytes: valueBytes);
 
         node.GetGroup("g1").Statistics.UsedBytes.ShouldBeInRange(Budget * 90 / 100, Budget);
         node.GetGroup("g1").Statistics.BudgetBytes.ShouldBe(Budget / groups);
@@ -49,10 +50,11 @@ public sealed class GroupMemoryTests
         node.GetGroup("g1").Statistics.UsedBytes.ShouldBeGreaterThan(Budget * 90 / 100);
     }
 
-    private static async Task WriteAsync(CacheGroup group, long bytes, TimeSpan? timeToLive = null)
+    private static async Task WriteAsync(
+        CacheGroup group, long bytes, TimeSpan? timeToLive = null, int valueBytes = 10_000)
     {
-        var value = new CacheValue(new byte[10_000]) { TimeToLive = timeToLive };
-        for (int i = 0; i < bytes / 10_000; i++)
+        var value = new CacheValue(new byte[valueBytes]) { TimeToLive = timeToLive };
+        for (int i = 0; i < bytes / valueBytes; i++)
         {
             await group.SetAsync($"key-{i}", value, TestContext.Current.CancellationToken);
         }

@@ -5,8 +5,8 @@ using Pinyon.Store.Pages;
 namespace Pinyon.Store.Budget;
 
 /// <summary>
-/// Computes an entry's charge against the memory budget: the size of its blocks plus its share of the index. Also
-/// caches the key hash of the current eviction victim.
+/// Computes an entry's charge against the memory budget: the size of its blocks, plus its share of the index and of its
+/// page's unusable tail. Also caches the key hash of the current eviction victim.
 /// </summary>
 /// <param name="entries">The accessor for the entries in the shard's memory.</param>
 /// <param name="countsEntries">Whether the eviction policy's capacity is a number of entries instead of bytes.</param>
@@ -21,7 +21,8 @@ internal sealed class ChargeCalculator(EntryMemory entries, bool countsEntries) 
     private uint _cachedEntry;
     private ulong _cachedHash;
 
-    public static long Compute(in BlockPlan plan, SizeClasses classes) => plan.GetTotalBytes(classes) + IndexBytes;
+    public static long Compute(in BlockPlan plan, SizeClasses classes) =>
+        plan.GetTotalBytes(classes) + classes.GetTailBytes(plan.SizeClass) + IndexBytes;
 
     /// <summary>
     /// Returns the entry's charge in bytes, even if the eviction policy counts entries instead of bytes.

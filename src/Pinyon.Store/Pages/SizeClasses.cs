@@ -27,6 +27,7 @@ internal sealed class SizeClasses
     public const int BucketBytes = 64;
 
     private readonly int[] _blockBytes;
+    private readonly int[] _tailBytes;
     private readonly int _stepShift;
     private readonly int _stepsPerDoublingBits;
     private readonly int _firstCoarse;
@@ -60,6 +61,7 @@ internal sealed class SizeClasses
         sizes.Add(pageBytes);
         for (int buckets = 1; buckets <= MaxGroupBuckets; buckets++) sizes.Add(buckets * BucketBytes);
         _blockBytes = [.. sizes];
+        _tailBytes = [.. sizes.Select(size => pageBytes % size / (pageBytes / size))];
     }
 
     public int PageBytes { get; }
@@ -83,6 +85,12 @@ internal sealed class SizeClasses
     public int GetBlockBytes(int sizeClass) => _blockBytes[sizeClass];
 
     public int GetBlocksPerPage(int sizeClass) => PageBytes / _blockBytes[sizeClass];
+
+    /// <summary>
+    /// Returns one block's part of the bytes at the end of its page that are too few for another block. That part can
+    /// reach a quarter of the block's size.
+    /// </summary>
+    public int GetTailBytes(int sizeClass) => _tailBytes[sizeClass];
 
     /// <summary>Returns the size class for an index bucket group with the given number of buckets.</summary>
     public int GetGroupClass(int buckets) => FullSegmentClass + buckets;

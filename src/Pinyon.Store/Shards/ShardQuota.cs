@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Pinyon.Store.Budget;
 
 namespace Pinyon.Store.Shards;
@@ -15,8 +16,8 @@ internal sealed class ShardQuota : PoolMember
     // group of the index.
     private const int WritePages = 6;
 
-    // Doubling the directory of the index needs less than 1/128 of the shard's pages. The headers of a large value's
-    // segments need less than 1/128 of the value.
+    // Doubling the directory of the index needs less than 1/128 of the shard's pages. So do the headers of a large
+    // value's segments, once the shard has grown to hold the value.
     private const int MarginDivisor = 128;
 
     // A shard asks for 1/64 more pages than it has, so that it rarely takes the pool's lock. The step is limited,
@@ -66,11 +67,12 @@ internal sealed class ShardQuota : PoolMember
     public void Leave() => Account.Pool.Leave(this);
 
     /// <inheritdoc cref="ShardWriter.RequestPages"/>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public void RequestPages(long bytes)
     {
-        if (GetMissingBytes(bytes) <= 0) return;
-        _wasShort = true;
-        if (!IsDenied) Grow(bytes);
+        // Skip the calculation in the two steady states: overwrites in a shard with space, and writes to a full shard.
+        if (bytes < _reclaimer.KnownUnusedBytes || (_wasShort && IsDenied)) return;
+        GrowIfShort(bytes);
     }
 
     public override void AddPages(int pages, int expectedPages)
@@ -137,10 +139,22 @@ internal sealed class ShardQuota : PoolMember
     private bool HasUnusedPages() =>
         _reclaimer.UnusedPages > HeadroomPages || _registry.Allocator.FindMostFragmentedClass() >= 0;
 
-    private long GetMissingBytes(long bytes) =>
-        bytes + bytes / MarginDivisor + (long)HeadroomPages * _pageBytes - _reclaimer.UnusedBytes;
+    private long GetMissingBytes(long bytes) => bytes + (long)HeadroomPages * _pageBytes - _reclaimer.UnusedBytes;
 
     private int ToPages(long bytes) => (int)((bytes + _pageBytes - 1) / _pageBytes);
+
+    private void GrowIfShort(long bytes)
+    {
+        long missingBytes = GetMissingBytes(bytes);
+        if (missingBytes <= 0)
+        {
+            _reclaimer.KnownUnusedBytes = bytes - missingBytes;
+            return;
+        }
+
+        _wasShort = true;
+        if (!IsDenied) Grow(bytes);
+    }
 
     private void Grow(long bytes)
     {
@@ -175,6 +189,7 @@ internal sealed class ShardQuota : PoolMember
     {
         if (pages <= 0) return 0;
         _registry.ChangePageLimit(-pages);
+        _reclaimer.KnownUnusedBytes = 0;
         return pages;
     }
 

@@ -36,6 +36,11 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
         (long)(_allocator.AvailablePages + _policyPages) * _pageBytes - registry.PolicyGrowthBytes,
         registry.CapacityBytes - registry.Bytes);
 
+    /// <summary>
+    /// A lower bound on <see cref="UnusedBytes"/> that a caller has cached, or 0. Every write that allocates resets it.
+    /// </summary>
+    public long KnownUnusedBytes { get; set; }
+
     /// <summary>The number of pages by which the shard's page limit can be lowered right now.</summary>
     public int UnusedPages => Math.Min((int)(UnusedBytes / _pageBytes), _allocator.AvailablePages);
 
@@ -52,6 +57,7 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
     /// <returns>False if there is still not enough space and nothing is left to evict.</returns>
     public bool TryMakeSpace(in BlockPlan plan, scoped EntryKey key, EntryWeight added, bool replaces, long now)
     {
+        KnownUnusedBytes = 0;
         if (_allocator.IsFragmented && GetPagesNeeded(in plan, key.Hash) > 0)
         {
             TryCompactPage(_allocator.FindMostFragmentedClass());
