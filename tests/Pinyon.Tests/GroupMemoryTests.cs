@@ -1,4 +1,4 @@
-using Microsoft.Extensions.Time.Testing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests;
 
@@ -6,7 +6,7 @@ public sealed class GroupMemoryTests
 {
     private const long Budget = 64 << 20;
 
-    private readonly FakeTimeProvider _time = new();
+    private readonly ManualTimeProvider _time = new();
 
     [Theory]
     [InlineData(2, 10_000)]
