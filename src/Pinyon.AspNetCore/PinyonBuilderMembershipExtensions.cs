@@ -51,7 +51,7 @@ public static class PinyonBuilderMembershipExtensions
     /// </param>
     /// <returns>The same builder, for chaining.</returns>
     /// <remarks>
-    /// The cluster must use gossip, and its members must have all cache groups that this application uses.
+    /// The cluster must use gossip. Its members store this application's cache groups even if they do not declare them.
     /// </remarks>
     public static PinyonBuilder JoinAsLiteMember(this PinyonBuilder builder, params IEnumerable<string> seeds) =>
         ConfigureAddresses(builder, nameof(JoinAsLiteMember), seeds, AddSeed)

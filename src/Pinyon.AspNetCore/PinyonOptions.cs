@@ -143,8 +143,8 @@ public sealed class PinyonOptions
     public long MigrationBytesPerSecond { get; set; }
 
     /// <summary>
-    /// The cache groups. Every member must have groups with the same names. If the list is empty, the node has one
-    /// group, named <c>default</c>.
+    /// The cache groups. Members may have different groups. If the list is empty, the node has one group,
+    /// named <c>default</c>.
     /// </summary>
     public IList<GroupOptions> Groups { get; } = [];
 
@@ -189,12 +189,6 @@ public sealed class PinyonOptions
     /// entries to other members when the host stops.
     /// </summary>
     internal bool MigratesSlots { get; set; } = true;
-
-    /// <summary>
-    /// Whether a lite member (a node that owns no keys) fails to start if the other members lack one of its cache
-    /// groups.
-    /// </summary>
-    internal bool VerifiesClusterGroups { get; set; } = true;
 
     /// <summary>The etcd settings, or null if the application has not called <c>UseEtcd</c>.</summary>
     internal IServiceDiscoveryOptions? Etcd { get; set; }

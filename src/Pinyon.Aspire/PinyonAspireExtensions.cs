@@ -22,8 +22,7 @@ public static class PinyonAspireExtensions
     /// A project that calls <c>AddPinyon()</c> and does not configure its own member discovery.
     /// </param>
     /// <param name="cluster">
-    /// The cluster name, or null for the project's name. Projects with the same cluster name join one cluster and must
-    /// define the same groups.
+    /// The cluster name, or null for the project's name. Projects with the same cluster name join one cluster.
     /// </param>
     /// <example>
     /// <code>

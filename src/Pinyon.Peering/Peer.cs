@@ -68,7 +68,7 @@ internal sealed class Peer : IPeer
     public ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
         IsSmall(request.Items, _maxSmallRequestBytes)
             ? Connection.SendAsync(request, timeout, cancellationToken)
-            : SendBulkAsync(request, timeout, cancellationToken);
+            : SendLargeAsync(request, timeout, cancellationToken);
 
     /// <summary>
     /// Returns whether this client sends to the member that <paramref name="receiver"/> identifies. The name, the
@@ -121,6 +121,22 @@ internal sealed class Peer : IPeer
         }
 
         return bytes <= maxBytes;
+    }
+
+    // Sends a request over the bulk connection. Group definitions travel only on the peer connection, so the member may
+    // not know the group yet. A ping then delivers the definitions, and the request is repeated. A streamed value can
+    // be read only once, so its sender has to repeat the request.
+    private async ValueTask<PeerReply> SendLargeAsync(
+        PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        var deadline = Deadline.After(timeout, _options.Time);
+        PeerReply reply = await SendBulkAsync(request, timeout, cancellationToken);
+        bool isGroupUnknown = Array.Exists(reply.Results, static result => result.Status is PeerStatus.NoSuchGroup);
+        if (!isGroupUnknown || _observer?.Groups is null) return reply;
+
+        await Connection.SendAsync(PeerRequest.CreatePing(request.Header.Clock), deadline.Remaining, cancellationToken);
+        if (request.Items is [{ Stream: not null }]) return reply;
+        return await SendBulkAsync(request, deadline.Remaining, cancellationToken);
     }
 
     private async ValueTask<PeerReply> SendBulkAsync(

@@ -29,7 +29,10 @@ public enum CacheFailure
     /// </summary>
     OwnershipConflict,
 
-    /// <summary>The key's owner has no group with the requested name.</summary>
+    /// <summary>
+    /// The key's owner cannot store the group: it stores too many groups that it does not declare, or the members
+    /// disagree on <see cref="GroupOptions.UseHashTags"/>.
+    /// </summary>
     NoSuchGroup,
 
     /// <summary>The key's owner sent a reply that is malformed or does not match the request.</summary>

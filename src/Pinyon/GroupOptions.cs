@@ -4,8 +4,9 @@ namespace Pinyon;
 
 /// <summary>The options of a cache group: its loader, expiration, memory share, replication and eviction.</summary>
 /// <remarks>
-/// A node copies the options when it is created, so later changes have no effect. If members have different options
-/// for the same group, each entry follows the options of its owner.
+/// A node copies the options when it is created, so later changes have no effect. Members may declare different groups,
+/// and every member that owns slots stores its share of all of them. If members have different options for the same
+/// group, each entry follows the options of its owner, and the log and the health check report the difference.
 /// </remarks>
 /// <example>
 /// <code>
@@ -18,12 +19,12 @@ namespace Pinyon;
 /// </example>
 public sealed class GroupOptions
 {
-    private const int MaxNameLength = 255;
+    internal const int MaxNameLength = 255;
     private const double MaxJitterRatio = 0.1;
-    private const int MaxReplicaCount = 3;
+    internal const int MaxReplicaCount = 3;
     private const int ConcurrentLoadsLimit = 10_000;
 
-    /// <summary>The name of the group, 1 to 255 characters. Every member must use the same name.</summary>
+    /// <summary>The name of the group, 1 to 255 characters. It identifies the group on all members.</summary>
     public required string Name { get; set; }
 
     /// <summary>

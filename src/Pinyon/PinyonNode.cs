@@ -5,6 +5,7 @@ using Pinyon.Blocking;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Entries;
+using Pinyon.Groups;
 using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
@@ -48,7 +49,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     private readonly ActiveMigrations _migrations = new();
     private readonly SlotImporter _importer;
     private readonly SlotMigrator _migrator;
-    private readonly FrozenDictionary<string, LocalGroup> _localGroups;
+    private readonly GroupRegistry _localGroups;
     private readonly FrozenDictionary<string, CacheGroup> _groups;
     private readonly NodeHealthLogger _monitor;
     private readonly IMemberProbe? _probe;
@@ -101,15 +102,16 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             _renewals = _components.Add(new ReadLeaseRenewer(_views, _node));
             _probe = options.Transport as IMemberProbe;
             Budgets = options.Transport.Budgets;
-            _localGroups = options.Groups.ToFrozenDictionary(
-                group => group.Name,
-                group => _components.Add(CreateLocalGroup(group, options)),
-                StringComparer.Ordinal);
-            _groups = _localGroups.Values.ToFrozenDictionary(
+            LocalGroup[] declared =
+                [.. options.Groups.Select(group => _components.Add(CreateLocalGroup(group, options)))];
+            _localGroups = _components.Add(new GroupRegistry(
+                declared, group => CreateLocalGroup(group, options), hasJoined: !options.WaitForJoin, _views, _node));
+            _node.Groups = _localGroups;
+            _groups = declared.ToFrozenDictionary(
                 localGroup => localGroup.Name,
                 localGroup => CreateCacheGroup(localGroup, options.RequestTimeout),
                 StringComparer.Ordinal);
-            IMigrationSource[] sources = [.. _localGroups.Values.Select(localGroup => localGroup.SlotStreamer)];
+            IEnumerable<IMigrationSource> sources = _localGroups.MigrationSources;
             var resync = new ReplicaResync(_views, sources, _migrations, _node);
             ResurrectionGuard = new ResurrectionGuard(_views, sources, ExpirationPolicy.TombstoneLifetime, _node);
             _importer = new SlotImporter(_views, resync, ResurrectionGuard, _node, options.WaitForJoin);
@@ -130,7 +132,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                 NodeLog.GroupMemory(logger, group.Name, GetLocalGroup(group.Name).Statistics.BudgetBytes);
             }
 
-            _monitor = new NodeHealthLogger(logger, _node.Counters, this, options.DescribeOption);
+            _monitor = new NodeHealthLogger(logger, this, options.DescribeOption);
             _components.Add(_node.Meter.CreateInstruments(this));
             IViewObserver[] migrationObservers =
                 [
@@ -141,8 +143,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                     resync,
                     new SpareReplicaRetainer(_views, sources, _node),
                 ];
-            _views.Start(
-                [.. _localGroups.Values.Select(localGroup => localGroup.Invalidator), log, .. migrationObservers]);
+            _views.Start([_localGroups, log, .. migrationObservers]);
             _components.Add(Ticker.Start(options.TimeProvider, TickInterval, Tick));
         }
         catch
@@ -199,7 +200,10 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
 
     /// <inheritdoc/>
     IEnumerable<KeyValuePair<string, GroupStatistics>> INodeStatisticsSource.Groups =>
-        _localGroups.Select(localGroup => KeyValuePair.Create(localGroup.Key, localGroup.Value.Statistics));
+        _localGroups.All.Select(localGroup => KeyValuePair.Create(localGroup.Name, localGroup.Statistics));
+
+    /// <inheritdoc cref="GroupRegistry.Problem"/>
+    internal string? GroupProblem => _localGroups.Problem;
 
     internal ClusterView View => _views.Current;
 
@@ -268,11 +272,18 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// <exception cref="NameConflictException">
     /// Another node with this node's name is already running at the address in the member list.
     /// </exception>
+    /// <exception cref="InvalidOperationException">
+    /// A running member has one of this node's groups with a different <see cref="GroupOptions.UseHashTags"/>.
+    /// </exception>
     public async Task JoinAsync(CancellationToken cancellationToken = default)
     {
         if (Membership is not IJoinableMembershipProvider) await ThrowIfNameIsTakenAsync(cancellationToken);
         await _views.RefreshAsync();
         await _importer.JoinAsync(cancellationToken);
+
+        // A node without slots sends no import requests, so it has not seen the other members' groups yet.
+        if (View.AssignedSlots.IsEmpty) await _localGroups.ExchangeWithAllAsync().WaitAsync(cancellationToken);
+        _localGroups.CompleteJoin();
         _node.StartGate.Open();
     }
 
@@ -293,7 +304,11 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     public void Dispose() => BlockingCall.Dispose(this);
 
     /// <summary>Returns the local storage and request handling of the group named <paramref name="group"/>.</summary>
-    internal LocalGroup GetLocalGroup(string group) => _localGroups[group];
+    internal LocalGroup GetLocalGroup(string group) =>
+        _localGroups.Find(group) ?? throw new ArgumentException($"There is no group '{group}'.", nameof(group));
+
+    /// <summary>Returns whether this node's own options have a group named <paramref name="group"/>.</summary>
+    internal bool DeclaresGroup(string group) => _groups.ContainsKey(group);
 
     private static List<string> Validate(PinyonNodeOptions options)
     {
@@ -337,6 +352,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
 
     private void CheckHealth()
     {
+        _localGroups.Maintain();
         NodeStatistics now = Statistics;
         _monitor.Check(now, RingChecksum, View.TakeRingMismatch(), _node.Time.Now);
         if (!IsLeaving) _monitor.LogImportProgress(now.Migration.SlotsImporting);
@@ -347,7 +363,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         try
         {
             _renewals.Tick();
-            foreach (LocalGroup localGroup in _localGroups.Values) localGroup.Tick(MaxWorkPerTick);
+            foreach (LocalGroup localGroup in _localGroups.All) localGroup.Tick(MaxWorkPerTick);
             _memory.Tick(_node.EntryTime.Now);
             if (Interlocked.Increment(ref _tickCount) % TicksPerHealthCheck == 0) CheckHealth();
             _isMaintenanceFailing = false;

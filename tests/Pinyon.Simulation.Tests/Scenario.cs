@@ -14,6 +14,9 @@ internal sealed record Scenario(string Name)
     /// <summary>Whether the nodes are in two zones. A node that restarts may change its zone.</summary>
     public bool HasZones { get; init; }
 
+    /// <summary>Whether each process chooses its own replica count, and whether it has a near cache.</summary>
+    public bool HasMixedSettings { get; init; }
+
     public int Clients { get; init; } = 6;
 
     public int Keys { get; init; } = 2;

@@ -12,7 +12,8 @@ internal static class SeedsCommand
         those seeds alone whose world has it in its name. A seed that fails is
         printed with what it takes to understand it. Exit code 0 if none did.
         From seed 1000000 on, clients use HybridCache. From 2000000 on, every change
-        of members meets another fault. From 3000000 on, members have zones.
+        of members meets another fault. From 3000000 on, members have zones, and from
+        4000000 on, they have different group settings instead.
         PINYON_TRACE=KEY prints all calls between members, with what they say of KEY.
         """;
 

@@ -42,6 +42,8 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
 
     public IEnumerable<GroupWatermarks> Watermarks => Handler!.Watermarks;
 
+    public IGroupExchange? Groups => Handler!.Groups;
+
     public void Stop() => Stopping.Cancel();
 
     public void OnWatermarksReceived(GroupWatermarks watermarks) => Handler!.OnWatermarksReceived(watermarks);
@@ -73,6 +75,8 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
         public PeerHello Hello => process.WithVersions(link?.Hello ?? PeerHello.Unknown);
 
         public IEnumerable<GroupWatermarks> Watermarks => link?.Watermarks ?? [];
+
+        public IGroupExchange? Groups => link?.Groups;
 
         public void OnWatermarksReceived(GroupWatermarks watermarks) => link?.OnWatermarksReceived(watermarks);
 

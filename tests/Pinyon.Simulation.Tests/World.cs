@@ -219,6 +219,12 @@ internal sealed class World : IAsyncDisposable
             WaitForJoin = joins,
         };
         Scenario.Configure(options);
+        foreach (GroupOptions group in options.Groups.Where(_ => Scenario.HasMixedSettings))
+        {
+            group.ReplicaCount = Random.Next(3);
+            group.EnableNearCache = Random.Next(4) > 0;
+        }
+
         if (Scenario.Origin is { } origin)
         {
             var loader = new SimulatedLoader(member.Name, this, origin, _history, time);

@@ -17,6 +17,9 @@ internal static class Worlds
     /// <summary>From this seed on, the kinds in which members change are repeated with zones.</summary>
     public const int FirstWithZones = 3_000_000;
 
+    /// <summary>From this seed on, members differ in their group settings, as in a rolling deployment.</summary>
+    public const int FirstWithMixedSettings = 4_000_000;
+
     private const int Rounds = 6;
 
     private static readonly Origin Origin = new()
@@ -91,6 +94,11 @@ internal static class Worlds
         kind.Name.StartsWith("members", StringComparison.Ordinal)
         || kind.Name.StartsWith("gossip", StringComparison.Ordinal))];
 
+    // These kinds do not expect a replica to have the entries of a lost owner.
+    private static readonly (string Name, Func<Scenario, Scenario> Make)[] WithMixedSettings = [.. All.Where(kind =>
+        kind.Name is "copies" or "members" or "members and copies" or "members and a guest"
+            or "gossip and a rolling upgrade")];
+
     /// <summary>The names of the kinds.</summary>
     public static IEnumerable<string> Names => All.Concat(Hybrid).Concat(Storms).Select(kind => kind.Name);
 
@@ -105,14 +113,16 @@ internal static class Worlds
             < FirstHybrid => All,
             < FirstStorm => Hybrid,
             < FirstWithZones => Storms,
-            _ => WithZones,
+            < FirstWithMixedSettings => WithZones,
+            _ => WithMixedSettings,
         };
         (string name, Func<Scenario, Scenario> make) =
             kind is null ? kinds[seed / 2 % kinds.Length] : kinds.Single(each => each.Name == kind);
         var random = new Random(seed);
         var basis = new Scenario(name)
         {
-            HasZones = seed >= FirstWithZones,
+            HasZones = seed is >= FirstWithZones and < FirstWithMixedSettings,
+            HasMixedSettings = seed >= FirstWithMixedSettings,
             Rounds = Rounds,
             RoundDuration = TimeSpan.FromSeconds(10),
             Operations = 15,
@@ -122,6 +132,7 @@ internal static class Worlds
             LargeValueShare = 0.05,
             Faults = random.Next(2) == 0 ? [Faults.AnyAsync] : [Faults.AnyAsync, Faults.AnyAsync],
         };
-        return make(basis) with { Name = name };
+        Scenario scenario = make(basis) with { Name = name };
+        return scenario.HasMixedSettings ? scenario with { HasOneVersion = false } : scenario;
     }
 }

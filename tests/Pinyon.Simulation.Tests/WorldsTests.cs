@@ -9,6 +9,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
     private static readonly int Usual = Tier.Size(usual: 50, full: 1000);
     private static readonly int Storms = Tier.Size(usual: 10, full: 100);
     private static readonly int WithZones = Tier.Size(usual: 8, full: 100);
+    private static readonly int WithMixedSettings = Tier.Size(usual: 10, full: 100);
 
     [Fact]
     public void Worlds_OfManySeeds_SatisfyTheGuarantees()
@@ -20,6 +21,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
                 .. Enumerable.Range(1, Usual),
                 .. Enumerable.Range(Worlds.FirstStorm, Storms),
                 .. Enumerable.Range(Worlds.FirstWithZones, WithZones),
+                .. Enumerable.Range(Worlds.FirstWithMixedSettings, WithMixedSettings),
             ];
         var run = new SeedRun(seeds, seeds.Length);
 

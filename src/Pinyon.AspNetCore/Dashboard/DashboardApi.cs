@@ -78,10 +78,7 @@ internal sealed class DashboardApi(
     private (int Status, string Reason)? ValidateKeyRequest(string group, string key, bool isForbidden)
     {
         if (isForbidden) return (403, "The dashboard is read-only for you.");
-        if (!((INodeStatisticsSource)node).Groups.Any(each => each.Key == group))
-        {
-            return (404, "There is no such group.");
-        }
+        if (!node.DeclaresGroup(group)) return (404, "There is no such group.");
 
         return Encoding.UTF8.GetByteCount(key) is 0 or > CacheKey.MaxLength
             ? (400, $"A key must be 1 to {CacheKey.MaxLength} bytes long.")

@@ -32,6 +32,7 @@ internal static class DashboardReports
                 .Where(member => member.State is not MemberState.Left).Select(member => ToJson(member, view))),
             ["groups"] = ToJsonArray(groups.Select(group => ToJson(group.Key, group.Value))),
             ["hotKeys"] = ToJsonArray(groups
+                .Where(group => node.DeclaresGroup(group.Key))
                 .SelectMany(
                     group => node.GetLocalGroup(group.Key).GetHottestKeys(MaxHotKeys), (group, hot) => (group.Key, hot))
                 .OrderByDescending(each => each.hot.ReadsPerSecond).Take(MaxHotKeys)

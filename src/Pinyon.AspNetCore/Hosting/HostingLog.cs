@@ -24,11 +24,6 @@ internal static partial class HostingLog
         + "instances by address. The error was: {Reason}")]
     public static partial void LocalRegistrationFailed(ILogger logger, string reason);
 
-    [LoggerMessage(4, LogLevel.Warning,
-        "This node is a lite member and owns no keys, so it does not run the loader of group {Group}. To have missing "
-        + "keys loaded, configure the loader on the members that own keys.")]
-    public static partial void LoaderIgnoredOnLiteMember(ILogger logger, string group);
-
     [LoggerMessage(5, LogLevel.Warning,
         "The group '{Group}' is defined in the configuration but not in code, and takes a share of the memory budget. "
         + "If the name is misspelled, change it to one of the groups in code: {Others}. If the group is intended, call "

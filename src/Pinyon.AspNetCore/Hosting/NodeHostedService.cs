@@ -150,11 +150,6 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
         {
             throw new StartupException(exception.Message, exception);
         }
-
-        if (Node is { Self.Weight: 0 } && setup.Options.VerifiesClusterGroups)
-        {
-            await ClusterGroupValidator.ValidateAsync(Node, setup.Options.Groups, setup.Logger, cancellationToken);
-        }
     }
 
     private async Task ListenAsync(PeerServer peerPort, CancellationToken cancellationToken)

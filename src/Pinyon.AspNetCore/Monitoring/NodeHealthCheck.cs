@@ -38,7 +38,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         ? "Other nodes use a different member list, so reads can be stale. Give every node the same list."
         : node.Statistics.LinksDown switch
         {
-            0 => null,
+            0 => node.GroupProblem,
             1 => "One member cannot be reached. Fallback nodes serve its keys.",
             var count => $"{count} members cannot be reached. Fallback nodes serve their keys.",
         };

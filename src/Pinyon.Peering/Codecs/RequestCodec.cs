@@ -27,6 +27,7 @@ internal static class RequestCodec
     /// <summary>The maximum length of a group name or member name, in characters.</summary>
     private const int MaxNameLength = 255;
 
+    private const int ReplicaCountShift = 2;
     private const int RingChecksumOffset = 2;
     private const int ClockOffset = RingChecksumOffset + sizeof(ulong);
     private const int NotAfterOffset = ClockOffset + sizeof(ulong);
@@ -40,7 +41,10 @@ internal static class RequestCodec
         None = 0,
         Final = 1,
         RequestsLease = 2,
-        All = Final | RequestsLease,
+
+        /// <summary>The two bits that hold <see cref="PeerHeader.ReplicaCount"/>.</summary>
+        ReplicaCount = 3 << ReplicaCountShift,
+        All = Final | RequestsLease | ReplicaCount,
     }
 
     /// <summary>
@@ -140,7 +144,8 @@ internal static class RequestCodec
 
     private static HeaderFlags FlagsOf(in PeerHeader header) =>
         (header.IsFinal ? HeaderFlags.Final : HeaderFlags.None)
-        | (header.RequestsLease ? HeaderFlags.RequestsLease : HeaderFlags.None);
+        | (header.RequestsLease ? HeaderFlags.RequestsLease : HeaderFlags.None)
+        | ((HeaderFlags)(header.ReplicaCount << ReplicaCountShift) & HeaderFlags.ReplicaCount);
 
     private static PeerHeader ReadHeader(ReadOnlySpan<byte> fields)
     {
@@ -154,6 +159,7 @@ internal static class RequestCodec
         {
             RequestsLease = flags.HasFlag(HeaderFlags.RequestsLease),
             FallbackRank = fields[FallbackRankOffset],
+            ReplicaCount = (int)(flags & HeaderFlags.ReplicaCount) >> ReplicaCountShift,
         };
     }
 

@@ -17,6 +17,7 @@ internal static class ResultCodec
     //   entry metadata  length i64 | old version u64 | time to idle ms i64
     //   scan page       next cursor u64 | count i64 | number of keys u32 | for each key: length u16 | key
     //   expired         no data
+    //   not loaded      no data
 
     /// <summary>The encoded size in bytes of a result that has only a status.</summary>
     public const int MinSize = 1 + sizeof(ushort);
@@ -38,8 +39,9 @@ internal static class ResultCodec
         Metadata = 1 << 7,
         Page = 1 << 8,
         Expired = 1 << 9,
+        NotLoaded = 1 << 10,
         Details = Metadata | Page,
-        All = (Expired << 1) - 1,
+        All = (NotLoaded << 1) - 1,
     }
 
     /// <summary>Returns the encoded size of a result in bytes, excluding its value.</summary>
@@ -116,6 +118,7 @@ internal static class ResultCodec
         {
             Stream = stream,
             IsExpired = fields.HasFlag(Fields.Expired),
+            IsNotLoaded = fields.HasFlag(Fields.NotLoaded),
             IsHot = fields.HasFlag(Fields.Hot),
             NearCacheMilliseconds = fields.HasFlag(Fields.NearCacheTime) ? message.ReadInt64() : 0,
         };
@@ -139,6 +142,7 @@ internal static class ResultCodec
         | (result.Owner is null ? Fields.None : Fields.Owner)
         | (result.IsHot ? Fields.Hot : Fields.None)
         | (result.IsExpired ? Fields.Expired : Fields.None)
+        | (result.IsNotLoaded ? Fields.NotLoaded : Fields.None)
         | (result.NearCacheMilliseconds == 0 ? Fields.None : Fields.NearCacheTime)
         | (result.Metadata is null ? Fields.None : Fields.Metadata)
         | (result.Page is null ? Fields.None : Fields.Page);

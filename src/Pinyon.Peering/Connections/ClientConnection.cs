@@ -39,6 +39,7 @@ internal sealed class ClientConnection
     private readonly Member _member;
     private readonly PeerConnectionOptions _options;
     private readonly IPeerObserver? _observer;
+    private readonly IGroupExchange? _groups;
     private readonly DeferredReplyFetcher _fetchDeferredReply;
     private readonly PendingRequests _pendingRequests;
     private readonly FrameReader _reader = new();
@@ -46,6 +47,7 @@ internal sealed class ClientConnection
     private Stream? _stream;
     private HelloMessage? _localHello;
     private PeerException? _closeException;
+    private volatile GroupAnnouncement? _sentAnnouncement;
     private volatile int _version;
 
     /// <summary>Creates the protocol state for a connection that is not open yet.</summary>
@@ -59,6 +61,7 @@ internal sealed class ClientConnection
         _member = member;
         _options = options;
         _observer = observer;
+        _groups = observer?.Groups;
         _fetchDeferredReply = fetchDeferredReply;
         Writer = new FrameWriter(Close, options.Time);
         _pendingRequests = new PendingRequests(CreateTimeoutException, observer, options.Time)
@@ -119,6 +122,7 @@ internal sealed class ClientConnection
         pending.CallerToken = cancellationToken;
         bool isBlocking = pending.IsBlocking = SynchronizationContext.Current is BlockingCall;
         ValueTask<PeerReply> replyTask = pending.ReplyTask;
+        AnnounceGroups();
         if (request.Operation is PeerOperation.MigrateSlots) Writer.Add(_observer?.Watermarks ?? []);
         if (!Writer.TryAdd(pending.Id, FrameType.Request, request, RequestCodec.Write))
         {
@@ -183,6 +187,10 @@ internal sealed class ClientConnection
             if (frame.Type is FrameType.Watermarks)
             {
                 ReceiveWatermarks(message);
+            }
+            else if (frame.Type is FrameType.Groups)
+            {
+                ReceiveGroups(message);
             }
             else if (_pendingRequests.Remove(frame.RequestId) is { } pending
                 && ProcessResponse(pending, frame, message))
@@ -268,6 +276,23 @@ internal sealed class ClientConnection
         }
 
         return Version > 0;
+    }
+
+    // Queues this node's group definitions unless this connection has already carried them. The announcement is marked
+    // as sent only afterwards, so that a concurrent request cannot be queued ahead of it.
+    private void AnnounceGroups()
+    {
+        GroupAnnouncement? announcement = _groups?.Announcement;
+        if (announcement is null || ReferenceEquals(announcement, _sentAnnouncement)) return;
+        Writer.TryAdd(0, FrameType.Groups, announcement, AnnouncementCodec.Write);
+        _sentAnnouncement = announcement;
+    }
+
+    private void ReceiveGroups(ReadOnlyMemory<byte> message)
+    {
+        ProtocolError error = AnnouncementCodec.Read(message, out GroupAnnouncement? announcement);
+        if (error is ProtocolError.None) _groups?.Receive(announcement!);
+        else Close(PeerFailure.InvalidMessage, $"its groups cannot be read: {ProtocolErrorMessages.Describe(error)}");
     }
 
     private void ReceiveWatermarks(ReadOnlyMemory<byte> message)

@@ -2,7 +2,7 @@ namespace Pinyon.Peering.Connections;
 
 /// <summary>
 /// The type of a frame on a peer connection. Types with the highest bit set are the server's responses. The others are
-/// sent by the client, except that both sides send <see cref="Watermarks"/>.
+/// sent by the client, except that both sides send <see cref="Watermarks"/> and <see cref="Groups"/>.
 /// </summary>
 internal enum FrameType : byte
 {
@@ -23,6 +23,12 @@ internal enum FrameType : byte
 
     /// <summary>A membership gossip message. Its request ID is zero, and there is no response.</summary>
     Gossip = 5,
+
+    /// <summary>
+    /// An encoded <see cref="Messages.GroupAnnouncement"/>, with a request ID of zero. The server responds to the
+    /// client's announcement with its own.
+    /// </summary>
+    Groups = 6,
 
     /// <summary>The response to a <see cref="Ping"/>.</summary>
     Pong = 0x81,

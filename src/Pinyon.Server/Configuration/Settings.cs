@@ -194,7 +194,7 @@ internal static class Settings
         new("--groups NAME[=FROM],...", "The cache groups, which are named caches with their own options. For example, "
             + "users=file:/srv/users;ttl=60s defines the group users, which loads missing keys from a directory and "
             + "keeps them for 60 s. FROM can also be a URL with {key} or a database. The same group in JSON is "
-            + """{"users": {"From": "file:/srv/users", "TimeToLive": "60s"}}. Every member needs the same groups.""")
+            + """{"users": {"From": "file:/srv/users", "TimeToLive": "60s"}}. Members may have different groups.""")
             { DefaultText = "one group, named default", Summary = "Cache groups, their origins and options" },
         new("--demo on|off", "Adds a sample cache group named scores, whose built-in loader has values for the keys "
             + "Tom, Jack and Sam.")

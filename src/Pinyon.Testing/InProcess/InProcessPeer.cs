@@ -26,6 +26,7 @@ internal sealed class InProcessPeer(
 
     private long _lastReplyTimestamp = time.GetTimestamp();
     private bool _isOpen;
+    private (IPeerHandler? Receiver, GroupAnnouncement? Announcement) _announced;
 
     public async ValueTask<PeerReply> SendAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
@@ -132,6 +133,7 @@ internal sealed class InProcessPeer(
             await hook(member, request);
         }
 
+        ExchangeGroups(handler);
         if (!_isOpen) Open(handler);
         else if (request.Operation is PeerOperation.MigrateSlots) SendWatermarks(handler);
         PeerReply reply = await handler.HandleAsync(request, cancellationToken);
@@ -158,6 +160,26 @@ internal sealed class InProcessPeer(
         GroupWatermarks[] remoteWatermarks = [.. handler.Watermarks.Select(PassThroughCodec)];
         SendWatermarks(handler);
         foreach (GroupWatermarks watermarks in remoteWatermarks) observer?.OnWatermarksReceived(watermarks);
+    }
+
+    // Exchanges group definitions, as a peer connection does when it opens and when the sender's definitions change.
+    private void ExchangeGroups(IPeerHandler handler)
+    {
+        if (observer?.Groups is not { } local || handler.Groups is not { } remote) return;
+        GroupAnnouncement announcement = local.Announcement;
+        bool isKnown = _announced.Receiver == handler && ReferenceEquals(_announced.Announcement, announcement);
+        if (_isOpen && isKnown) return;
+
+        remote.Receive(PassThroughCodec(announcement));
+        local.Receive(PassThroughCodec(remote.Announcement));
+        _announced = (handler, announcement);
+    }
+
+    private GroupAnnouncement PassThroughCodec(GroupAnnouncement announcement)
+    {
+        ReadOnlyMemory<byte> message = PassThroughCodec(announcement, AnnouncementCodec.Write);
+        ThrowIfProtocolError(AnnouncementCodec.Read(message, out GroupAnnouncement? read));
+        return read!;
     }
 
     private void SendWatermarks(IPeerHandler handler)

@@ -157,6 +157,13 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
         replica.NotifyResyncNeeded();
     }
 
+    /// <summary>Records that the member lacks entries that it should store as a replica, and needs a resync.</summary>
+    public void RequireResync()
+    {
+        lock (_lock) _resyncGeneration++;
+        replica.NotifyResyncNeeded();
+    }
+
     /// <summary>
     /// Returns the lowest version that the pending resync must send for a group, or <see cref="ulong.MaxValue"/> if the
     /// group needs no resync.

@@ -14,7 +14,7 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
     // exponentially: a brief outage is detected quickly, and a member that never returns costs one ping per second.
 
     /// <summary>How long to wait for the reply to a ping before the member is marked as down.</summary>
-    private static readonly TimeSpan PingTimeout = TimeSpan.FromSeconds(1);
+    public static readonly TimeSpan PingTimeout = TimeSpan.FromSeconds(1);
 
     /// <summary>
     /// How long a member must stay reachable after an outage before fallback nodes discard the entries that they stored

@@ -184,6 +184,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
 
     IEnumerable<GroupWatermarks> IPeerObserver.Watermarks => _node.Watermarks.All;
 
+    IGroupExchange? IPeerObserver.Groups => _node.Groups;
+
     void IPeerObserver.OnWatermarksReceived(GroupWatermarks watermarks) => _node.Watermarks.Raise(watermarks);
 
     void IPeerObserver.OnConnected(PeerHello hello)
@@ -222,8 +224,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     {
         for (int attempt = 1; ; attempt++)
         {
-            var header = new PeerHeader(RingChecksum: 0, _node.Clock.Now, IsFinal: false, NotAfter: 0);
-            var ping = new PeerRequest(PeerOperation.RenewReadLease, PinyonNodeOptions.DefaultGroup, header, []);
+            var ping = PeerRequest.CreatePing(_node.Clock.Now);
             long sentAt = _node.TimeProvider.GetTimestamp();
             try
             {

@@ -48,6 +48,9 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     /// </summary>
     public WatermarkRegistry Watermarks { get; } = new();
 
+    /// <summary>Exchanges group definitions with other members. Null until the groups have been created.</summary>
+    public IGroupExchange? Groups { get; set; }
+
     /// <summary>
     /// This node's own entry in the member list, or null until the first cluster view has been created.
     /// </summary>

@@ -62,7 +62,6 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     private readonly Lock _retiredLinksLock = new();
     private readonly SemaphoreSlim _changeLock = new(1);
     private readonly SlotState _initialSlotState;
-    private readonly int _maxReplicaCount;
     private IReadOnlyList<IViewObserver> _observers = [];
     private ClusterView _current;
     private Task _watchTask = Task.CompletedTask;
@@ -96,7 +95,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         }
 
         Snapshot = snapshot;
-        _maxReplicaCount = options.Groups.Max(group => group.ReplicaCount);
+        MaxReplicaCount = options.Groups.Max(group => group.ReplicaCount);
         _initialSlotState = options.WaitForJoin ? SlotState.Importing : SlotState.Serving;
         _current = PrepareView(snapshot, snapshot.Members[self], before: null);
     }
@@ -109,6 +108,9 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// down. Comparing two readings shows whether routing may have changed in between.
     /// </summary>
     public long ChangeCount => Volatile.Read(ref _changeCount);
+
+    /// <summary>The highest replica count among the groups that this node stores.</summary>
+    public int MaxReplicaCount { get; set; }
 
     /// <summary>The membership provider that this publisher watches.</summary>
     public IMembershipProvider Membership => _membership;
@@ -210,7 +212,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// <summary>
     /// Opens a temporary connection to a member that is not in the current view. The caller must dispose it.
     /// </summary>
-    public IPeer Connect(Member unknownMember) => _transport.Connect(unknownMember);
+    public IPeer Connect(Member unknownMember) => _transport.Connect(unknownMember, new TemporaryPeerObserver(_node));
 
     public ValueTask DisposeAsync()
     {
@@ -278,7 +280,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         // that the previous change applied.
         MembershipSnapshot snapshot = _membership.Current ?? Snapshot;
         Snapshot = snapshot;
-        if (_maxReplicaCount > 0) PingSuspects(snapshot);
+        if (MaxReplicaCount > 0) PingSuspects(snapshot);
         if (snapshot.SlotOwners is not { } owners) return;
         bool isUnchanged = owners.Members.SequenceEqual(before.Members) && HasSameLiteMembers(before, snapshot);
         if (isUnchanged) return;
@@ -358,7 +360,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
             ImmutableArray<MemberLink> liteMembers =
                 [.. GetLiteMembers(snapshot, self).Select(member => GetOrCreateLink(member, before, createdLinks))];
             int selfIndex = owners.IndexOf(self.Name);
-            SlotStates states = before?.ComputeNextStates(slots, selfIndex, _maxReplicaCount)
+            SlotStates states = before?.ComputeNextStates(slots, selfIndex, MaxReplicaCount)
                 ?? new SlotStates(slots, selfIndex, _initialSlotState);
             var after = new ClusterView(self, slots, links, liteMembers, states)
             {

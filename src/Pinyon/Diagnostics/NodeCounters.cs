@@ -21,15 +21,4 @@ internal sealed class NodeCounters
     public StripedCounter LeaseWaits { get; } = new();
 
     public StripedCounter MembershipErrors { get; } = new();
-
-    /// <summary>
-    /// The number of requests from other members for groups that this node does not have. It is reported only in the
-    /// log.
-    /// </summary>
-    public StripedCounter MissingGroups { get; } = new();
-
-    /// <summary>
-    /// The name of the most recently requested group that this node does not have, truncated and escaped for logging.
-    /// </summary>
-    public string LastMissingGroup { get; set; } = "";
 }

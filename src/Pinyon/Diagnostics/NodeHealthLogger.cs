@@ -7,7 +7,7 @@ namespace Pinyon.Diagnostics;
 /// progress while the node is importing slots.
 /// </summary>
 internal sealed class NodeHealthLogger(
-    ILogger logger, NodeCounters counters, INodeStatisticsSource statistics, Func<string, string> describeOption)
+    ILogger logger, INodeStatisticsSource statistics, Func<string, string> describeOption)
 {
     private const int ChecksPerProgressLine = 5;
 
@@ -24,8 +24,6 @@ internal sealed class NodeHealthLogger(
     private readonly ThrottledCounterLog _budgetTimeouts =
         new(count => NodeLog.MessageBudgetTimeouts(logger, count, describeOption("MaxInFlightBytes")));
     private readonly ThrottledCounterLog _ringMismatches = new(_ => NodeLog.RingMismatch(logger));
-    private readonly ThrottledCounterLog _missingGroups =
-        new(count => NodeLog.GroupMissing(logger, count, counters.LastMissingGroup));
     private readonly RingMismatchDetector _mismatchDetector = new();
     private long _lastMismatchCount;
     private long _checksWithMismatch;
@@ -57,7 +55,6 @@ internal sealed class NodeHealthLogger(
         _leasesLost.LogIfDue(node.LeasesLost, now);
         _clocksAhead.LogIfDue(node.ClocksAhead, now);
         _budgetTimeouts.LogIfDue(node.Messages.Rejected, now);
-        _missingGroups.LogIfDue(counters.MissingGroups.Value, now);
     }
 
     /// <summary>

@@ -98,11 +98,19 @@ internal static partial class NodeLog
     [LoggerMessage(26, LogLevel.Information, "Finished importing slots. This node stores {Entries:N0} entries.")]
     public static partial void ImportCompleted(ILogger logger, long entries);
 
-    [LoggerMessage(24, LogLevel.Warning,
-        "Rejected {Count} requests for groups that are not configured on this node, most recently for '{Group}'. Give "
-        + "the same groups (--groups) to every member that owns slots, so that each can serve its share of every "
-        + "group's keys.")]
-    public static partial void GroupMissing(ILogger logger, long count, string group);
+    [LoggerMessage(40, LogLevel.Information,
+        "Another member declares the group {Group}, so this node now stores its share of that group.")]
+    public static partial void UndeclaredGroupCreated(ILogger logger, string group);
+
+    [LoggerMessage(41, LogLevel.Information,
+        "No member has declared the group {Group} for a minute, so this node has dropped the group's entries.")]
+    public static partial void UndeclaredGroupDropped(ILogger logger, string group);
+
+    [LoggerMessage(42, LogLevel.Warning, "The members' groups do not match. {Problem}")]
+    public static partial void GroupsDiffer(ILogger logger, string problem);
+
+    [LoggerMessage(43, LogLevel.Information, "The group settings of all reachable members match again.")]
+    public static partial void GroupsAgree(ILogger logger);
 
     [LoggerMessage(35, LogLevel.Warning,
         "Slot {Slot} holds about {Percent}% of this node's entries of group {Group}, and a slot cannot be spread over "

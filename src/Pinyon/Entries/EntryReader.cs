@@ -176,7 +176,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// </remarks>
     /// <param name="entry">The entry that the scan is visiting.</param>
     /// <param name="slot">The slot of the entry's key.</param>
-    /// <param name="hasNoLoader">Whether the group has no loader, so that it has no stale or negative entries.</param>
+    /// <param name="hasNoLoader">Whether the store has never had a stale or negative entry from a loader.</param>
     public bool IsVisible(scoped in ScannedEntry entry, int slot, bool hasNoLoader)
     {
         EntryInfo info = entry.Info;

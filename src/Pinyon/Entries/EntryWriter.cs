@@ -14,6 +14,12 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
     /// </summary>
     public int MaxValueBytes { get; init; } = StoreOptions.MaxValueBytesLimit;
 
+    /// <summary>
+    /// Whether the store has ever received an entry that only a loader produces: a negative cache entry, a provisional
+    /// entry, or an entry with a refresh time. The loader may have run on another member.
+    /// </summary>
+    public bool HasLoadedEntries { get; private set; }
+
     /// <summary>Stores a value together with its prefix.</summary>
     /// <param name="key">The key to write.</param>
     /// <param name="prefix">The additional metadata. It is stored in front of the value unless it is empty.</param>
@@ -27,6 +33,11 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
         in WriteOptions options,
         UncommittedEntry? received = null)
     {
+        if (!HasLoadedEntries && (prefix.IsNegative || prefix.IsProvisional || prefix.RefreshAt != 0))
+        {
+            HasLoadedEntries = true;
+        }
+
         WriteOptions marked = options with { IsMarked = prefix.IsNeeded };
         return received is not null
             ? store.Write(received, marked, time.Now)

@@ -17,12 +17,19 @@ internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
     public const long TombstoneLifetime = 600_000;
 
     private readonly Jitter _jitter = new(options.JitterRatio, seed);
-    private readonly long _timeToLive = ToMilliseconds(options.TimeToLive);
-    private readonly long _timeToIdle = ToMilliseconds(options.TimeToIdle);
     private readonly long _refreshAfter = ToMilliseconds(options.RefreshAfter);
     private readonly long _notFoundTimeToLive = ToMilliseconds(options.NotFoundTimeToLive);
+    private long _timeToLive = ToMilliseconds(options.TimeToLive);
+    private long _timeToIdle = ToMilliseconds(options.TimeToIdle);
 
     public long StaleIfError { get; } = ToMilliseconds(options.StaleIfError);
+
+    /// <summary>Adopts a new default time to live and time to idle, for the entries that are written next.</summary>
+    public void SetDefaults(GroupOptions changed)
+    {
+        Volatile.Write(ref _timeToLive, ToMilliseconds(changed.TimeToLive));
+        Volatile.Write(ref _timeToIdle, ToMilliseconds(changed.TimeToIdle));
+    }
 
     /// <summary>
     /// Converts a duration to milliseconds, or null to 0. Rounds up, so that a positive duration never becomes 0, which

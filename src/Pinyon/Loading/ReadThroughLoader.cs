@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Pinyon.Diagnostics;
+using Pinyon.Timing;
 
 namespace Pinyon.Loading;
 
@@ -98,6 +99,29 @@ internal sealed class ReadThroughLoader(
         Start([flight], isRefresh: true);
     }
 
+    /// <summary>
+    /// Calls the loader for a key that another member owns, and returns the result without storing it. The call counts
+    /// against the limit on concurrent loads, and the load timeout includes the wait for that limit.
+    /// </summary>
+    public async Task<LoadResult> InvokeAsync(CacheKey key)
+    {
+        var completion = new TaskCompletionSource<LoadResult>();
+        counters.Loads.Add(1);
+        counters.LoadsDeduplicated.Add(1);
+        LoaderInvocation invocation = StartInvocation([new Flight(key, version: 0)], isRefresh: false, OnCompleted);
+        if (!await completion.Task.CompletesWithinAsync(_loader.Timeout, time, default)) invocation.Abort();
+        await Task.Yield(); // Leave the loader's thread, which has completed the call.
+        return await completion.Task;
+
+        void OnCompleted(LoaderInvocation completed, LoadResult[] results)
+        {
+            bool hasFailed = results[0].Status is LoadStatus.Failed or LoadStatus.TimedOut;
+            (hasFailed ? counters.LocalLoadErrors : counters.LocalLoads).Add(1);
+            completion.SetResult(results[0]);
+            Forget(completed);
+        }
+    }
+
     /// <summary>Aborts all loads. Their waiting callers get <see cref="LoadStatus.TimedOut"/>.</summary>
     public async ValueTask DisposeAsync()
     {
@@ -139,18 +163,26 @@ internal sealed class ReadThroughLoader(
         }
 
         counters.LoadsDeduplicated.Add(started.Count);
-        if (_loader.SupportsBatches) StartInvocation(started, isRefresh);
-        else started.ForEach(flight => StartInvocation([flight], isRefresh));
+        if (_loader.SupportsBatches) StartInvocation(started, isRefresh, Complete);
+        else started.ForEach(flight => StartInvocation([flight], isRefresh, Complete));
     }
 
-    private void StartInvocation(IReadOnlyList<Flight> flights, bool isRefresh)
+    private LoaderInvocation StartInvocation(
+        IReadOnlyList<Flight> flights, bool isRefresh, Action<LoaderInvocation, LoadResult[]> onCompleted)
     {
-        var invocation = new LoaderInvocation(_loader, _limiter, time, flights, isRefresh, Complete);
+        var invocation = new LoaderInvocation(_loader, _limiter, time, flights, isRefresh, onCompleted);
         // Add the loader call to the set of running calls before starting it, because it can complete synchronously and
         // then removes itself from that set.
         _invocations[invocation] = true;
         invocation.Start();
         if (Volatile.Read(ref _isStopped) != 0) invocation.Abort();
+        return invocation;
+    }
+
+    private void Forget(LoaderInvocation invocation)
+    {
+        _invocations.TryRemove(invocation, out _);
+        if (Volatile.Read(ref _isStopped) != 0 && _invocations.IsEmpty) _drained.TrySetResult();
     }
 
     private void Complete(LoaderInvocation invocation, LoadResult[] results)
@@ -162,8 +194,7 @@ internal sealed class ReadThroughLoader(
         }
         finally
         {
-            _invocations.TryRemove(invocation, out _);
-            if (Volatile.Read(ref _isStopped) != 0 && _invocations.IsEmpty) _drained.TrySetResult();
+            Forget(invocation);
         }
     }
 

@@ -15,6 +15,9 @@ internal interface IPeerHandler
     /// </summary>
     IEnumerable<GroupWatermarks> Watermarks => [];
 
+    /// <summary>Exchanges group definitions with the members that connect, or is null to ignore them.</summary>
+    IGroupExchange? Groups => null;
+
     /// <summary>
     /// Applies the invalidation watermarks that a connecting member sends before its first request. Entries with
     /// versions at or below a watermark then count as removed on this node too.

@@ -19,6 +19,9 @@ internal interface IPeerObserver
     /// </summary>
     IEnumerable<GroupWatermarks> Watermarks => [];
 
+    /// <summary>Exchanges group definitions with the member, or is null if the connection needs none.</summary>
+    IGroupExchange? Groups => null;
+
     /// <summary>
     /// Called when a connection has opened and the member's hello message has arrived, before any reply on that
     /// connection.

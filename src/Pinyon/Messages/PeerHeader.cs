@@ -31,6 +31,12 @@ internal readonly record struct PeerHeader(
     public int FallbackRank { get; init; }
 
     /// <summary>
+    /// In <see cref="PeerOperation.Replicate"/>, the replica count that the sender assumes the receiver to have for the
+    /// group. Zero for other operations.
+    /// </summary>
+    public int ReplicaCount { get; init; }
+
+    /// <summary>
     /// The sender's name if the sender wants to store the results in its near cache; otherwise empty.
     /// </summary>
     public string LeaseHolder { get; init; } = "";

@@ -82,6 +82,10 @@ internal static class PeerOperations
     /// <inheritdoc cref="Traits.WaitsForLoads"/>
     public static bool WaitsForLoads(this PeerOperation operation) => operation.HasTrait(Traits.WaitsForLoads);
 
+    /// <summary>Returns whether the operation reads or changes the receiver's storage of the request's group.</summary>
+    public static bool NeedsStorage(this PeerOperation operation) =>
+        operation.IsForOwner() || operation.IsWrite() || operation is PeerOperation.Scan;
+
     /// <summary>Returns whether the operation acquires, renews or releases a load lease.</summary>
     public static bool IsLoadLeaseOperation(this PeerOperation operation) =>
         operation is PeerOperation.AcquireLoadLease or PeerOperation.RenewLoadLease or PeerOperation.ReleaseLoadLease;

@@ -23,4 +23,12 @@ internal sealed record PeerRequest(
     /// transport that received the request.
     /// </summary>
     public TimeSpan BudgetTimeout { get; set; }
+
+    /// <summary>Creates a ping: a request to renew a read lease that asks for no lease.</summary>
+    /// <param name="clock">The sender's hybrid logical clock.</param>
+    public static PeerRequest CreatePing(ulong clock) => new(
+        PeerOperation.RenewReadLease,
+        PinyonNodeOptions.DefaultGroup,
+        new PeerHeader(RingChecksum: 0, clock, IsFinal: false, NotAfter: 0),
+        []);
 }

@@ -54,6 +54,12 @@ internal readonly record struct PeerResult(
     public bool IsExpired { get; init; }
 
     /// <summary>
+    /// Whether a <see cref="PeerOperation.Load"/> found nothing only because the owner has no loader. A caller that has
+    /// a loader can then load the key itself.
+    /// </summary>
+    public bool IsNotLoaded { get; init; }
+
+    /// <summary>
     /// How many milliseconds the caller may serve this entry from its near cache under the read lease, counted from
     /// when the request was sent. Zero means that the entry must not be stored in the near cache.
     /// </summary>

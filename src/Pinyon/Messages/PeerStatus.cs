@@ -31,7 +31,7 @@ internal enum PeerStatus : byte
     /// <summary>The entry is too large for the owner's store.</summary>
     TooLarge,
 
-    /// <summary>The receiver has no group with the requested name.</summary>
+    /// <summary>The receiver has no storage for the requested group, and cannot create it.</summary>
     NoSuchGroup,
 
     /// <summary>

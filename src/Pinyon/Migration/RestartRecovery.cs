@@ -16,7 +16,7 @@ namespace Pinyon.Migration;
 /// <param name="migratedSlots">Tracks the slots that this node has migrated away.</param>
 /// <param name="node">The shared services of this node.</param>
 internal sealed class RestartRecovery(
-    ViewPublisher views, IReadOnlyList<IMigrationSource> sources, MigratedSlotTracker migratedSlots, NodeContext node)
+    ViewPublisher views, IEnumerable<IMigrationSource> sources, MigratedSlotTracker migratedSlots, NodeContext node)
 {
     // A starting member asks every other member for its slots twice (import requests). The first request finds out
     // which members currently serve those slots, and the second lists the slots that no member serves. If this node has
@@ -115,7 +115,7 @@ internal sealed class RestartRecovery(
         {
             if (view.FindLink(import.Sender) is not { } link) return view.States;
             SlotSet requested = GetRequestedSlots(view, import);
-            SlotSet replicas = requested & view.GetStoredSlots(sources.Max(source => source.ReplicaCount));
+            SlotSet replicas = requested & view.GetStoredSlots(views.MaxReplicaCount);
             SlotSet toRestore = SelectSlotsToRestore(view, requested, link, restart.DownSince);
             if (restart.WasKilled) toRestore |= replicas;
             if (!restart.IsFresh) toRestore &= ownerless;

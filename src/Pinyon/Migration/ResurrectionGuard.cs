@@ -16,7 +16,7 @@ namespace Pinyon.Migration;
 /// <param name="tombstoneLifetime">The lifetime of a tombstone, in milliseconds.</param>
 /// <param name="node">The shared services of this node.</param>
 internal sealed class ResurrectionGuard(
-    ViewPublisher views, IReadOnlyList<IMigrationSource> sources, long tombstoneLifetime, NodeContext node)
+    ViewPublisher views, IEnumerable<IMigrationSource> sources, long tombstoneLifetime, NodeContext node)
     : IViewObserver
 {
     // A member that returns after a long outage must drop its entries that are older than the tombstone lifetime.
@@ -55,8 +55,7 @@ internal sealed class ResurrectionGuard(
     /// <summary>
     /// For each group, the slots whose entries were dropped after a warning, and the time of the latest drop.
     /// </summary>
-    private readonly Dictionary<string, (SlotSet Slots, long At)> _dropped =
-        sources.ToDictionary(source => source.Name, _ => (SlotSet.Empty, 0L));
+    private readonly Dictionary<string, (SlotSet Slots, long At)> _dropped = [];
 
     private uint _partitionRank;
 
@@ -144,13 +143,16 @@ internal sealed class ResurrectionGuard(
         lock (_lock)
         {
             bool startedBeforeOutage = now - _startedAt > warning.OutageMilliseconds;
-            if (!isSmaller || !startedBeforeOutage || !_dropped.TryGetValue(warning.Group, out var last))
+            string group = warning.Group;
+            if (!isSmaller || !startedBeforeOutage || FindSource(group) is null) return SlotSet.Empty;
+
+            foreach (string expired in _dropped.Keys.Where(name => now - _dropped[name].At > ReportWindow).ToArray())
             {
-                return SlotSet.Empty;
+                _dropped.Remove(expired);
             }
 
-            SlotSet before = now - last.At > ReportWindow ? SlotSet.Empty : last.Slots;
-            _dropped[warning.Group] = (before | slots, now);
+            SlotSet before = _dropped.TryGetValue(group, out var last) ? last.Slots : SlotSet.Empty;
+            _dropped[group] = (before | slots, now);
             return slots - before;
         }
     }
@@ -160,8 +162,7 @@ internal sealed class ResurrectionGuard(
     /// <paramref name="warning"/> reports.
     /// </summary>
     public void DropOutdatedEntries(MigrationRequest warning, SlotSet slots) =>
-        sources.First(source => source.Name == warning.Group)
-            .DropUpTo(slots, GetVersionAgo(warning.OutageMilliseconds));
+        FindSource(warning.Group)?.DropUpTo(slots, GetVersionAgo(warning.OutageMilliseconds));
 
     void IViewObserver.OnViewChanging(ClusterView before, ClusterView after)
     {
@@ -197,6 +198,8 @@ internal sealed class ResurrectionGuard(
             _partitionRank = partitionRank;
         }
     }
+
+    private IMigrationSource? FindSource(string group) => sources.FirstOrDefault(source => source.Name == group);
 
     private Outage? FindRecentOutage(string member)
     {

@@ -24,7 +24,7 @@ namespace Pinyon.Migration;
 /// <param name="node">The shared services of this node.</param>
 internal sealed class SlotMigrator(
     ViewPublisher views,
-    IReadOnlyList<IMigrationSource> sources,
+    IEnumerable<IMigrationSource> sources,
     ActiveMigrations activeMigrations,
     ReplicaResync resync,
     ResurrectionGuard resurrectionGuard,

@@ -43,10 +43,15 @@ internal sealed class EntryMutator(
         };
 
     /// <summary>
-    /// Returns the metadata that is stored in front of a value that a caller writes. It contains only the item's tags.
+    /// Returns the metadata that is stored in front of a value that a caller writes. It contains the item's tags, and
+    /// marks a negative cache entry that the caller has loaded.
     /// </summary>
     public static EntryPrefix CreatePrefix(in PeerItem item) =>
-        new() { Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags) };
+        new()
+        {
+            IsNegative = item.State is { IsNegative: true },
+            Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags),
+        };
 
     private PeerResult Set(in PeerItem item, ulong notAfter, UncommittedEntry? received)
     {

@@ -53,6 +53,7 @@ internal sealed class GroupInvalidator(
     private SlotSet _fullyMigratedSlots = SlotSet.Empty;
 
     private readonly Lock _invalidationLock = new();
+    private volatile int _replicaCount = replicaCount;
 
     /// <summary>
     /// The slots whose entries must still be invalidated, and the version up to which. The invalidation is postponed
@@ -150,14 +151,14 @@ internal sealed class GroupInvalidator(
     //   preference list is down.
     void IViewObserver.OnViewChanging(ClusterView before, ClusterView after)
     {
-        SlotSet storedSlots = after.GetStoredSlots(replicaCount);
+        SlotSet storedSlots = after.GetStoredSlots(_replicaCount);
         SlotSet needed = after.ServedSlots | (GetSpareSlots(before) & storedSlots)
             .Where(slot =>
                 before.AnyPrecedingLink(slot, static link => link is { State: LinkState.Down, IsLeaving: false }));
         SlotSet returning = before.States.GetSlots(SlotState.Migrated) & after.States.GetSlots(SlotState.Importing);
-        SlotSet reimported = returning - before.GetReplicaSlots(replicaCount);
+        SlotSet reimported = returning - before.GetReplicaSlots(_replicaCount);
         SlotSet newlyStored = before.ExceptImportsFromLeavingMembers(
-            storedSlots - before.GetStoredSlots(replicaCount) - after.AssignedSlots - needed);
+            storedSlots - before.GetStoredSlots(_replicaCount) - after.AssignedSlots - needed);
         SlotSet formerSpares = GetSpareSlots(before) - GetSpareSlots(after) - needed;
         InvalidateLeftovers(before, reimported | newlyStored | formerSpares);
         DetachLoads((after.AssignedSlots - before.AssignedSlots - before.ServedSlots)
@@ -173,16 +174,29 @@ internal sealed class GroupInvalidator(
         _fullyMigratedSlots = (_fullyMigratedSlots - migrated) | (migrated & before.ServedSlots);
         // Forget the migration of slots for which this node is now a replica. The record only protects newer entries
         // that the owner may not have yet, and a replica's newer entries come from the owner.
-        ForgetMigrated(after.GetReplicaSlots(replicaCount));
+        ForgetMigrated(after.GetReplicaSlots(_replicaCount));
         DetachLoads(before.ServedSlots - after.ServedSlots);
         InvalidateLeftovers(
-            before, before.GetStoredSlots(replicaCount) - after.GetStoredSlots(replicaCount) - GetSpareSlots(after));
+            before, before.GetStoredSlots(_replicaCount) - after.GetStoredSlots(_replicaCount) - GetSpareSlots(after));
+    }
+
+    /// <summary>
+    /// Changes the group's replica count on this node. Invalidates the slots that this node starts or stops storing,
+    /// because their owners did not, or will not, keep this node's entries up to date.
+    /// </summary>
+    public void SetReplicaCount(int count, ClusterView view)
+    {
+        SlotSet before = view.GetStoredSlots(_replicaCount) | GetSpareSlots(view);
+        _replicaCount = count;
+        SlotSet after = view.GetStoredSlots(count) | GetSpareSlots(view);
+        SlotSet changed = ((before - after) | (after - before)).Where(slot => !view.IsFirstReachable(slot));
+        InvalidateSlots(view, view.ExceptImportsFromLeavingMembers(changed), node.Clock.Next());
     }
 
     private SlotSet GetSpareSlots(ClusterView view) =>
-        replicaCount == 0 || view.States.SpareSlots.IsEmpty
+        _replicaCount == 0 || view.States.SpareSlots.IsEmpty
             ? SlotSet.Empty
-            : view.States.SpareSlots - view.GetStoredSlots(replicaCount);
+            : view.States.SpareSlots - view.GetStoredSlots(_replicaCount);
 
     // Invalidates the entries that this node stored on behalf of a member while that member was unreachable. Entries
     // from the last few seconds are retained: they may still be on their way to the member, or be needed again if the
@@ -192,7 +206,7 @@ internal sealed class GroupInvalidator(
         // Keep the entries in two cases. A leaving member has migrated its data to this node, so the entries are not
         // stale. A member that has not received all missed writes (hints) yet may fail again before it gets them.
         if (link.IsLeaving || !link.Hints.IsCaughtUp) return;
-        SlotSet slots = view.GetSlotsAssignedTo(link) - view.GetStoredSlots(replicaCount) - GetSpareSlots(view);
+        SlotSet slots = view.GetSlotsAssignedTo(link) - view.GetStoredSlots(_replicaCount) - GetSpareSlots(view);
         InvalidateSlots(view, slots, HybridClock.Subtract(node.Clock.Now, LinkProber.RecoveryDelay));
     }
 
@@ -246,7 +260,7 @@ internal sealed class GroupInvalidator(
             SlotSet hintedSlots =
                 GetPendingHints(view).Aggregate(SlotSet.Empty, static (all, each) => all | each.Slots);
             SlotSet remaining = view.ExceptImportsFromLeavingMembers(
-                _postponed.Slots - view.GetStoredSlots(replicaCount) - GetSpareSlots(view));
+                _postponed.Slots - view.GetStoredSlots(_replicaCount) - GetSpareSlots(view));
             watermarks.RaiseSlots(remaining - hintedSlots, _postponed.Version);
             _postponed.Slots = remaining & hintedSlots;
         }

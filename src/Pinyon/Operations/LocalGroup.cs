@@ -73,6 +73,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         NodeContext node)
     {
         Name = options.Name;
+        Options = options;
         UsesHashTags = options.UseHashTags;
         _node = node;
         _views = views;
@@ -90,13 +91,14 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             new LargeValueWriter(_store, node.EntryTime, node.TimeProvider));
         _sweeper = new InvalidationSweeper(_store, _reader, _watermarks, node.Clock, node.EntryTime);
         _hotKeys = new HotKeyTracker(_store, options.NearCacheMinReadsPerSecond);
-        KeyScanner = new LocalKeyScanner(_store, _reader, node.EntryTime, hasNoLoader: !options.HasLoader);
         var writer = new EntryWriter(_store, node.EntryTime)
         {
             MaxValueBytes = GroupStoreFactory.GetMaxValueBytes(entryBytes),
         };
         var times =
             new ExpirationPolicy(options, GroupStoreFactory.GetJitterSeed(views.Current.Self.Name, options.Name));
+        Expiration = times;
+        KeyScanner = new LocalKeyScanner(_store, _reader, writer, node.EntryTime);
         FlightTable? flights = options.HasLoader ? new FlightTable() : null;
         if (flights is not null)
         {
@@ -130,6 +132,18 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     }
 
     public string Name { get; }
+
+    /// <summary>
+    /// The group's options. They change only in a group that this node does not declare; see
+    /// <see cref="ApplyChangedOptions"/>.
+    /// </summary>
+    public GroupOptions Options { get; }
+
+    /// <summary>The group's default expiration times.</summary>
+    public ExpirationPolicy Expiration { get; }
+
+    /// <summary>The reason why callers on this node cannot use the group, or null if they can.</summary>
+    public string? DisabledReason { get; private set; }
 
     /// <inheritdoc cref="GroupOptions.UseHashTags"/>
     public bool UsesHashTags { get; }
@@ -256,6 +270,9 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         IReadOnlyList<CacheKey> keys, TimeSpan timeout, CancellationToken cancellationToken) =>
         _readThrough!.LoadAsync(keys, timeout < MaxLoadWait ? timeout : MaxLoadWait, cancellationToken);
 
+    /// <inheritdoc cref="ReadThroughLoader.InvokeAsync"/>
+    public Task<LoadResult> InvokeLoaderAsync(CacheKey key) => _readThrough!.InvokeAsync(key);
+
     /// <summary>Looks up a large value and returns it as a stream that reads directly from the store.</summary>
     public EntryLookupResult Open(in CacheKey key)
     {
@@ -302,6 +319,27 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         if (lookup.State is not (EntryState.Found or EntryState.NegativeHit)) return;
         Counters.Hits.Add(1);
         if (lookup.IsRefreshDue) _readThrough?.Refresh(key);
+    }
+
+    /// <summary>Applies a change of the expiration times or the replica count in <see cref="Options"/>.</summary>
+    public void ApplyChangedOptions()
+    {
+        Expiration.SetDefaults(Options);
+        Invalidator.SetReplicaCount(Options.ReplicaCount, _views.Current);
+    }
+
+    /// <summary>Discards the group's entries and cached copies on this node, and makes further requests fail.</summary>
+    public void Disable(string reason)
+    {
+        DisabledReason = reason;
+        _watermarks.RaiseGroup(_node.Clock.Next());
+        NearCache?.Cache.InvalidateAll();
+    }
+
+    /// <exception cref="CacheException"><see cref="Disable"/> has been called.</exception>
+    public void ThrowIfDisabled()
+    {
+        if (DisabledReason is { } reason) throw new CacheException(CacheFailure.NoSuchGroup, reason);
     }
 
     // The following methods handle completed loads and periodic maintenance.

@@ -11,7 +11,7 @@ namespace Pinyon.Operations;
 /// An entry that exists during the whole scan is visited at least once. The scan skips invalidated and stale entries,
 /// cached "not found" results, and entries that this node stores for other owners.
 /// </remarks>
-internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, MonotonicTime time, bool hasNoLoader)
+internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, EntryWriter writer, MonotonicTime time)
 {
     /// <summary>The maximum number of entries to examine per page when listing keys.</summary>
     public const int MaxListedPerPage = 10_000;
@@ -37,7 +37,7 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Mono
     {
         int maxEntries = Math.Min(scan.Count, scan.CountOnly ? MaxCountedPerPage : MaxListedPerPage);
         bool isBounded = !scan.CountOnly || !scan.Pattern.IsEmpty;
-        var collector = new PageCollector(reader, view, scan, hasNoLoader);
+        var collector = new PageCollector(reader, view, scan, hasNoLoader: !writer.HasLoadedEntries);
         ulong position = scan.Cursor;
         do
         {

@@ -58,9 +58,6 @@ internal sealed class GroupReplicator(
     /// </summary>
     public int ReplicaCount => options.ReplicaCount;
 
-    /// <summary>Whether the group has a loader, in which case a fallback node loads missing keys.</summary>
-    public bool HasLoader => options.HasLoader;
-
     /// <summary>The number of keys read from a fallback node because their owner was unreachable.</summary>
     public StripedCounter FallbackReads { get; } = new();
 
@@ -76,7 +73,7 @@ internal sealed class GroupReplicator(
     /// is a fallback write, or a migration is running.
     /// </summary>
     public bool NeedsReplication(PeerRequest request) =>
-        ReplicaCount > 0 || request.Header.FallbackRank > 0 || activeMigrations.Plan is not null;
+        Sender.Counts.Highest > 0 || request.Header.FallbackRank > 0 || activeMigrations.Plan is not null;
 
     /// <summary>
     /// Replicates the writes that a request has applied on this node. Completes when every replica has stored them or
@@ -97,7 +94,7 @@ internal sealed class GroupReplicator(
 
         List<ReplicaWrite> pending = GetAppliedWrites(request, results);
         foreach (ReplicaWrite write in pending) SendToMigrationTarget(write);
-        if (ReplicaCount == 0 && request.Header.FallbackRank == 0) return;
+        if (Sender.Counts.Highest == 0 && request.Header.FallbackRank == 0) return;
         if (!options.WaitForReplicas) pending.RemoveAll(TryReplicateInBackground);
         var deadline = Deadline.After(timeout, node.TimeProvider);
         var viewMismatchDeadline =
@@ -135,7 +132,7 @@ internal sealed class GroupReplicator(
     /// <summary>Queues the entries of completed loads for replication in the background.</summary>
     public void ReplicateLoads(IReadOnlyList<Flight> completedLoads)
     {
-        if (ReplicaCount == 0 && activeMigrations.Plan is null) return;
+        if (Sender.Counts.Highest == 0 && activeMigrations.Plan is null) return;
         ClusterView view = views.Current;
         Dictionary<MemberLink, List<ReplicaWrite>> writes = [];
         foreach (Flight flight in completedLoads)
@@ -146,7 +143,7 @@ internal sealed class GroupReplicator(
             SendToMigrationTarget(new ReplicaWrite(key, flight.Version));
             if (!view.IsServing(key.Slot)) continue;
 
-            foreach (MemberLink replica in view.GetReplicaLinks(key.Slot, ReplicaCount))
+            foreach (MemberLink replica in Sender.Counts.GetReplicaLinks(view, key.Slot))
             {
                 writes.TryAdd(replica, []);
                 writes[replica].Add(new ReplicaWrite(key, flight.Version));
@@ -166,7 +163,7 @@ internal sealed class GroupReplicator(
     public void ForwardToReplicas(in ReplicaWrite write)
     {
         SendToMigrationTarget(write);
-        foreach (MemberLink replica in views.Current.GetReplicaLinks(write.Key.Slot, ReplicaCount))
+        foreach (MemberLink replica in Sender.Counts.GetReplicaLinks(views.Current, write.Key.Slot))
         {
             replica.Hints.Add(Sender, [write]);
         }
@@ -180,7 +177,7 @@ internal sealed class GroupReplicator(
     // which can finish only when the hint queue is empty.
     private bool TryReplicateInBackground(ReplicaWrite write)
     {
-        List<MemberLink> replicas = views.Current.GetReplicaLinks(write.Key.Slot, ReplicaCount);
+        List<MemberLink> replicas = Sender.Counts.GetReplicaLinks(views.Current, write.Key.Slot);
         bool isMigrating = activeMigrations.Plan is not (null or { Throttle.IsActive: true });
         if (write.IsFallbackWrite || isMigrating || replicas.Exists(each => each.Hints.IsBackedUp)) return false;
         foreach (MemberLink replica in replicas) replica.Hints.Add(Sender, [write]);

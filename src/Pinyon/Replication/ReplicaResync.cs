@@ -14,7 +14,7 @@ namespace Pinyon.Replication;
 /// <param name="activeMigrations">The running slot migrations, which take priority over a resync.</param>
 /// <param name="node">The shared services of this node.</param>
 internal sealed class ReplicaResync(
-    ViewPublisher views, IReadOnlyList<IMigrationSource> sources, ActiveMigrations activeMigrations, NodeContext node)
+    ViewPublisher views, IEnumerable<IMigrationSource> sources, ActiveMigrations activeMigrations, NodeContext node)
     : IViewObserver
 {
     // A write is replicated to the members that are its slot's replicas at that moment. A member that becomes a replica
@@ -33,7 +33,6 @@ internal sealed class ReplicaResync(
     private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromSeconds(5);
 
     private readonly BackgroundWorkLoop _loop = new(views, node.Logger, MaxRetryDelay);
-    private readonly int _maxReplicaCount = sources.Max(source => source.ReplicaCount);
     private readonly Lock _lock = new();
     private readonly Dictionary<MemberLink, ReplicaState> _replicaStates = [];
 
@@ -42,7 +41,6 @@ internal sealed class ReplicaResync(
     /// </summary>
     public void RecordRunId(MemberLink link, ulong runId)
     {
-        if (_maxReplicaCount == 0) return;
         lock (_lock)
         {
             if (runId == 0 || (_replicaStates.TryGetValue(link, out ReplicaState? known) && known.RunId == runId))
@@ -79,7 +77,6 @@ internal sealed class ReplicaResync(
 
     void IViewObserver.OnViewChanged(ClusterView before, ClusterView after)
     {
-        if (_maxReplicaCount == 0) return;
         lock (_lock)
         {
             foreach ((MemberLink link, ReplicaState known) in _replicaStates.ToArray())
@@ -99,7 +96,8 @@ internal sealed class ReplicaResync(
 
     private void Wake()
     {
-        if (_maxReplicaCount > 0 || FindScheduledResync() is not null) _loop.Wake(ResyncNextAsync);
+        bool hasReplicas = views.Current.Links.Any(link => GetMaxReplicaCount(link) > 0);
+        if (hasReplicas || FindScheduledResync() is not null) _loop.Wake(ResyncNextAsync);
     }
 
     private async Task<WorkRoundResult> ResyncNextAsync()
@@ -114,7 +112,7 @@ internal sealed class ReplicaResync(
     {
         var plan = new MigrationPlan([resync]);
         await Task.WhenAll(
-            sources.Where(source => resync.IsReturnToOwner || source.ReplicaCount > 0)
+            sources.Where(source => resync.IsReturnToOwner || source.GetReplicaCount(resync.Target) > 0)
                 .Select(source => source.SendSlotsAsync(plan)));
         if (!resync.IsIntact) return false;
         if (resync.IsReturnToOwner)
@@ -181,7 +179,10 @@ internal sealed class ReplicaResync(
     /// Returns the slots that this node serves and for which the member behind <paramref name="link"/> is a replica.
     /// </summary>
     private SlotSet GetReplicatedSlots(ClusterView view, MemberLink link) =>
-        view.ServedSlots & view.GetSlotsReplicatedTo(link, _maxReplicaCount);
+        view.ServedSlots & view.GetSlotsReplicatedTo(link, GetMaxReplicaCount(link));
+
+    private int GetMaxReplicaCount(MemberLink link) =>
+        sources.Select(source => source.GetReplicaCount(link)).DefaultIfEmpty().Max();
 
     /// <summary>The synchronization state of one replica.</summary>
     /// <param name="RunId">The run ID of the replica's process.</param>

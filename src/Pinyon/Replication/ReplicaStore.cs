@@ -180,8 +180,9 @@ internal sealed class ReplicaStore(
     /// <returns>True if the item should be applied.</returns>
     public bool ResolveProvisional(in PeerItem item)
     {
+        if (!item.State!.IsProvisional && !writer.HasLoadedEntries) return true;
         ulong version = reader.Peek(item.Key, out EntryMetadata entry).Version;
-        if (item.State!.IsProvisional) return entry.IsProvisional || writer.HasNoEntryOrTombstone(item.Key);
+        if (item.State.IsProvisional) return entry.IsProvisional || writer.HasNoEntryOrTombstone(item.Key);
         if (entry.IsProvisional) RemoveIfUnchanged(new ReplicaWrite(item.Key, version));
         return true;
     }

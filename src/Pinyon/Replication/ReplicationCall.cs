@@ -42,6 +42,9 @@ internal sealed class ReplicationCall(string group, MemberLink replica, ViewPubl
     /// <summary>Whether the receiver may accept the entries only if it serves or is importing their slots.</summary>
     public bool IsForCurrentOwner { get; init; }
 
+    /// <summary>The replica count that this node assumes the receiver to have.</summary>
+    public int ReplicaCount { get; init; }
+
     /// <summary>The total size of the keys and values sent so far, in bytes.</summary>
     public long BytesSent { get; private set; }
 
@@ -98,7 +101,10 @@ internal sealed class ReplicationCall(string group, MemberLink replica, ViewPubl
 
             bool hasNoSpace = result is { Status: PeerStatus.Busy, Version: 0 };
             bool isExhausted = ReplyDeadline.Remaining == TimeSpan.Zero || attempt >= PeerRequest.MaxDeadlineRejections;
-            if (hasNoSpace ? ReplyDeadline.Remaining == TimeSpan.Zero : isExhausted || !ShouldRetry(result))
+
+            // A replica that did not know the group has been sent its definition by now, but needs the value again.
+            bool mayRetry = ShouldRetry(result) || (result.Status is PeerStatus.NoSuchGroup && attempt == 1);
+            if (hasNoSpace ? ReplyDeadline.Remaining == TimeSpan.Zero : isExhausted || !mayRetry)
             {
                 return result;
             }
@@ -133,7 +139,10 @@ internal sealed class ReplicationCall(string group, MemberLink replica, ViewPubl
         // removed keys.
         ulong now = node.Clock.Now;
         _notAfter = HybridClock.Add(Math.Max(now, _replicaClock), TombstoneLifetime);
-        var header = new PeerHeader(views.Current.RingChecksum, now, IsFinal: IsForCurrentOwner, _notAfter);
+        var header = new PeerHeader(views.Current.RingChecksum, now, IsFinal: IsForCurrentOwner, _notAfter)
+        {
+            ReplicaCount = ReplicaCount,
+        };
         foreach (ref readonly PeerItem item in items.AsSpan()) BytesSent += item.Key.Bytes.Length + item.Length;
         var request = new PeerRequest(PeerOperation.Replicate, group, header, items);
         return replica.SendAsync(request, deadline.Remaining, cancellationToken);

@@ -56,7 +56,7 @@ internal sealed class ReplicationReceiver(
         if (watermarks.HasSlotWatermark(slot)) return new PeerResult(PeerStatus.Busy);
 
         uint flags = view.States[slot] is SlotState.Importing ? SlotImportingFlag : 0;
-        if (replicator.HasLoader && !entries.ResolveProvisional(item)) return new(PeerStatus.Stored, Flags: flags);
+        if (!entries.ResolveProvisional(item)) return new(PeerStatus.Stored, Flags: flags);
 
         // If this node serves the slot, it may have made removals that the sender does not know of, so the entry must
         // not bypass the tombstone watermark.
@@ -102,8 +102,12 @@ internal sealed class ReplicationReceiver(
         : view.StoresSlot(slot, replicator.ReplicaCount)
             || view.MayImportFromLeavingMember(slot)
             || view.IsFirstReachable(slot)
-            || (request.Header.RingChecksum == view.RingChecksum
-                && view.StoresSlot(slot, ClusterView.MaxFallbackNodes));
+            || (HasSameAssumptions(request.Header, view) && view.StoresSlot(slot, ClusterView.MaxFallbackNodes));
+
+    // Returns true if the sender has this node's member list, and does not overestimate this node's replica count. A
+    // sender that does would stop updating its entries here as soon as it learned the real count.
+    private bool HasSameAssumptions(in PeerHeader header, ClusterView view) =>
+        header.RingChecksum == view.RingChecksum && header.ReplicaCount <= replicator.ReplicaCount;
 
     private static bool IsForCurrentOwner(PeerRequest request) => request.Header.IsFinal;
 }

@@ -46,11 +46,18 @@ internal sealed class ReplicationSender(
     private const int InitialBatchCapacity = 512;
 
     private readonly CancellationTokenSource _disposed = new();
+    private volatile ReplicaCounts _counts = new(options.ReplicaCount);
 
     public string Group => options.Name;
 
     /// <summary>The number of members, besides the owner, that store each entry of the group.</summary>
     public int ReplicaCount => options.ReplicaCount;
+
+    /// <summary>The replica count of each member, which determines the members that receive a write.</summary>
+    public ReplicaCounts Counts => _counts;
+
+    /// <summary>Whether the group has been dropped, or the node is shutting down.</summary>
+    public bool IsDisposed => _disposed.IsCancellationRequested;
 
     /// <summary>The number of entries that replicas have accepted, counted once per replica.</summary>
     public StripedCounter Replicated { get; } = new();
@@ -72,9 +79,33 @@ internal sealed class ReplicationSender(
     public List<MemberLink> GetRecipients(ClusterView view, in ReplicaWrite write)
     {
         int slot = write.Key.Slot;
-        bool ranksAfterAllReplicas = write.IsFallbackWrite && view.GetPrecedingLinks(slot).Count() > ReplicaCount
-            && (ReplicaCount == 0 || view.GetOwnerLink(slot) is { State: LinkState.Down });
-        return view.GetReplicaLinks(slot, ranksAfterAllReplicas ? ReplicaCount + 1 : ReplicaCount);
+        ReplicaCounts counts = Counts;
+        return write.IsFallbackWrite ? GetFallbackRecipients(view, slot, counts) : counts.GetReplicaLinks(view, slot);
+    }
+
+    private static List<MemberLink> GetFallbackRecipients(ClusterView view, int slot, ReplicaCounts counts)
+    {
+        int ownRank = view.GetPrecedingLinks(slot).Count();
+        bool isOwnerDown = view.GetOwnerLink(slot) is { State: LinkState.Down };
+        return [.. view.GetReplicaLinks(slot, counts.Highest + 1).Where(IsRecipient)];
+
+        bool IsRecipient(MemberLink link, int position)
+        {
+            int count = counts.GetCount(link);
+            bool ranksAfterAllReplicas = ownRank > count && (count == 0 || isOwnerDown);
+            return position < (ranksAfterAllReplicas ? count + 1 : count);
+        }
+    }
+
+    /// <summary>Adopts new replica counts, and resyncs each member whose count has risen.</summary>
+    public void UpdateCounts(ReplicaCounts counts)
+    {
+        ReplicaCounts before = _counts;
+        _counts = counts;
+        foreach (MemberLink link in views.Current.Links)
+        {
+            if (counts.GetCount(link) > before.GetCount(link)) link.Hints.RequireResync();
+        }
     }
 
     /// <summary>Sends writes to a replica while the writer waits.</summary>
@@ -132,6 +163,7 @@ internal sealed class ReplicationSender(
     private async Task<IReadOnlyList<ReplicaWrite>> CatchUpAsync(
         MemberLink replica, IReadOnlyList<ReplicaWrite> writes, TimeSpan timeout, ByteRateLimiter? rateLimiter = null)
     {
+        if (IsDisposed) return [];
         try
         {
             return [.. await SendPartAsync(isForCurrentOwner: false), .. await SendPartAsync(isForCurrentOwner: true)];
@@ -139,7 +171,7 @@ internal sealed class ReplicationSender(
         catch (Exception exception) when (exception is OperationCanceledException or ObjectDisposedException)
         {
             // Either the node is shutting down, so nothing is retried, or only the link was closed.
-            return _disposed.IsCancellationRequested ? [] : writes;
+            return IsDisposed ? [] : writes;
         }
 
         async Task<ReplicaWrite[]> SendPartAsync(bool isForCurrentOwner)
@@ -211,7 +243,7 @@ internal sealed class ReplicationSender(
     public void QueueForCurrentOwner(MemberLink? currentOwner, in ReplicaWrite write)
     {
         List<MemberLink> members = currentOwner is null
-            ? views.Current.GetReplicaLinks(write.Key.Slot, ReplicaCount)
+            ? Counts.GetReplicaLinks(views.Current, write.Key.Slot)
             : [currentOwner];
         ReplicaWrite[] next = [write with { IsForCurrentOwner = currentOwner is not null }];
         foreach (MemberLink member in members) member.Hints.Add(this, next);
@@ -252,6 +284,7 @@ internal sealed class ReplicationSender(
         var call = new ReplicationCall(options.Name, replica, views, node)
         {
             IsBackground = isBackground,
+            ReplicaCount = Counts.GetCount(replica),
             IsForCurrentOwner = writes is [{ IsForCurrentOwner: true }, ..],
             ReplyDeadline = Deadline.After(timeout, node.TimeProvider),
         };

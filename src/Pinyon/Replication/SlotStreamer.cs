@@ -40,6 +40,8 @@ internal sealed class SlotStreamer(
 
     public int ReplicaCount => sender.ReplicaCount;
 
+    public int GetReplicaCount(MemberLink member) => sender.Counts.GetCount(member);
+
     public bool IsEmpty => store.Statistics is { Entries: 0, Tombstones: 0 } && watermarks is { Group: 0, TagCount: 0 };
 
     public void DropUpTo(SlotSet slots, ulong version) => watermarks.RaiseSlots(slots, version);
@@ -73,7 +75,7 @@ internal sealed class SlotStreamer(
             position = store.Scan(position, KeysPerStep, node.EntryTime.Now, ref collector, ref collector);
             await Task.WhenAll(windows.Values.Select(static window => window.SendFullBatchesAsync()));
         }
-        while (position != 0 && plan.Migrations.Any(migration => migration.IsIntact));
+        while (position != 0 && !sender.IsDisposed && plan.Migrations.Any(migration => migration.IsIntact));
 
         // Mark an incomplete scan as aborted, because the target may become reachable again before the other groups
         // finish.

@@ -13,7 +13,7 @@ namespace Pinyon.Replication;
 /// <param name="sources">The groups whose entries are retained.</param>
 /// <param name="node">The shared services of this node.</param>
 internal sealed class SpareReplicaRetainer(
-    ViewPublisher views, IReadOnlyList<IMigrationSource> sources, NodeContext node)
+    ViewPublisher views, IEnumerable<IMigrationSource> sources, NodeContext node)
     : IViewObserver
 {
     // Suppose that member b owns a slot and member a is its replica. When member c joins, the slot's preference list

@@ -73,7 +73,8 @@ internal static class FailureMapper
             PeerStatus.TooLarge =>
                 Fail(CacheFailure.TooLarge, "The value is too large for the store of the key's owner."),
             PeerStatus.NotSent => Fail(CacheFailure.InvalidReply, "The key's owner sent a reply without a result."),
-            PeerStatus.NoSuchGroup => Fail(CacheFailure.NoSuchGroup, "The key's owner has no group of that name."),
+            PeerStatus.NoSuchGroup => Fail(
+                CacheFailure.NoSuchGroup, "The key's owner cannot store this group. See the owner's log."),
             PeerStatus.LoadFailed => Fail(CacheFailure.LoadFailed, Encoding.UTF8.GetString(outcome.Result.Value.Span)),
             PeerStatus.Busy => Fail(
                 CacheFailure.Busy,

@@ -151,6 +151,7 @@ internal sealed class RequestRouter(
     private async ValueTask<ItemOutcome[]> RouteBatchAsync(RoutedRequest call, CancellationToken cancellationToken)
     {
         if (!node.StartGate.IsOpen) await WaitForStartAsync(call, cancellationToken);
+        LocalGroup.ThrowIfDisabled();
 
         // 1. Serve the keys that are in the near cache, and send all other items to their owners in parallel.
         await SendBatchesAsync(call, PlanFirstAttempt(call), cancellationToken);
@@ -169,6 +170,7 @@ internal sealed class RequestRouter(
         RoutedRequest call, Func<PeerResult, T> convertResult, CancellationToken cancellationToken)
     {
         if (!node.StartGate.IsOpen) await WaitForStartAsync(call, cancellationToken);
+        LocalGroup.ThrowIfDisabled();
         RequestTarget target = call.GetTarget(0);
         if (target.Link is { } link)
         {
@@ -234,6 +236,13 @@ internal sealed class RequestRouter(
             ItemOutcome outcome = FailureMapper.ResolveStatus(call.Outcomes[i]);
             CacheException? error = outcome.Error is null ? null : call.FirstErrors?[i] ?? outcome.Error;
             call.Outcomes[i] = outcome with { Error = error };
+        }
+
+        // 2d. Run this node's loader for the missing keys whose owners have no loader.
+        bool mayLoad = LocalGroup.HasLoader && !call.LoadsOnlyAtOwner;
+        if (mayLoad && Array.Exists(call.Outcomes, static outcome => outcome.Result.IsNotLoaded))
+        {
+            await new LeasedLoader(this, views, node).LoadMissingAsync(call, cancellationToken);
         }
     }
 

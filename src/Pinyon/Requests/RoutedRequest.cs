@@ -66,6 +66,9 @@ internal sealed record RoutedRequest(
     /// </summary>
     public bool StreamsLargeValue { get; init; }
 
+    /// <summary>Whether a key stays missing if its owner has no loader, even if this node has one.</summary>
+    public bool LoadsOnlyAtOwner { get; init; }
+
     /// <summary>
     /// Whether the request has only unconditional items with at most 64 KB of values in total, so that a write can be
     /// retried safely.

@@ -8,6 +8,7 @@ internal static class LimitTable
         ("HTTP clients", ClientRows.Clients),
         ("The peer port", PeerPort),
         ("Requests between members", PeerRequests),
+        ("Groups of other members", GroupRows.All),
         ("Gossip", Gossip),
         ("Large messages and values", LargeMessages),
         ("HybridCache", HybridRows.All),

@@ -51,13 +51,22 @@ public sealed class LiteMemberTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Start_ClusterLacksGroups_NamesThemAndTheFlag()
+    public async Task Group_ThatOnlyTheApplicationDeclares_IsStoredByTheServers()
     {
-        using IHost host = Build("users", "orders", "pages");
+        using IHost host = Build("orders", "pages");
+        await host.StartAsync(Token);
 
-        (await Should.ThrowAsync<InvalidOperationException>(host.StartAsync(Token))).Message.ShouldBe(
-            "The cluster lacks groups that this application uses: 'orders' at node1, node2; 'pages' at node1, node2. "
-            + "Add them to every member that owns keys; pinyon-server takes --groups orders,pages.");
+        // Large values use the bulk connection, which carries no group definitions.
+        foreach ((string group, int length) in new[] { ("orders", 10), ("pages", 200_000) })
+        {
+            for (int i = 0; i < 10; i++)
+            {
+                await GroupOf(host, group).SetAsync($"key-{i}", new CacheValue(new byte[length]), Token);
+                (await GroupOf(host, group).GetAsync($"key-{i}", Token))!.Value.Value.Length.ShouldBe(length);
+            }
+
+            (await GroupOf(host, group).CountAsync(Token)).ShouldBe(10);
+        }
     }
 
     private static ValueTask<string> CachedAsync(IHost host, string made) => host.Services

@@ -80,7 +80,7 @@ public sealed class ReplyCodecTests
         Validate(found with { Status = PeerStatus.Moved }).ShouldBe(ProtocolError.BadOwner);
         Validate(found with { Owner = new Member("node2", "node2:1") }).ShouldBe(ProtocolError.BadOwner);
         byte[] bytes = Messages.BytesOf(new PeerReply(1, 2, [found]));
-        ReplyCodec.Read(Damage.Put(bytes, bytes.Length - 1, 4), out _).ShouldBe(ProtocolError.Unsupported);
+        ReplyCodec.Read(Damage.Put(bytes, bytes.Length - 1, 128), out _).ShouldBe(ProtocolError.Unsupported);
     }
 
     [Theory]

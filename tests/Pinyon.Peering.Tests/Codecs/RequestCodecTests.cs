@@ -123,7 +123,7 @@ public sealed class RequestCodecTests
 
         foreach ((int place, byte value) in new (int, byte)[]
         {
-            (2, (byte)Messages.Operations.Length), (2, 255), (3, 4), (3, 128), (fields + 1, 8), (fields + 1, 128),
+            (2, (byte)Messages.Operations.Length), (2, 255), (3, 64), (3, 128), (fields + 1, 8), (fields + 1, 128),
         })
         {
             RequestCodec.Read(Damage.Put(bytes, place, value), out PeerRequest? read)

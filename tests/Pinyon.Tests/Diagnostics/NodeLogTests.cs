@@ -85,27 +85,6 @@ public sealed class NodeLogTests
     }
 
     [Fact]
-    public async Task Group_ThatTheOwnerLacks_IsLoggedOnceAMinute()
-    {
-        var log = new RecordedLog();
-        List<GroupOptions> groups = [new() { Name = "users" }];
-        await using var cluster = new TestCluster { LoggerFactory = log, Groups = groups };
-        Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
-        CacheGroup users = cluster.Start("a", members).GetGroup("users");
-        groups[0] = new GroupOptions { Name = "default" };
-        cluster.Start("b", members);
-        CacheKey key = TestCluster.KeysOf(cluster["a"], "b").First();
-
-        for (int second = 0; second < 62; second++)
-        {
-            await Should.ThrowAsync<CacheException>(async () => await users.GetAsync(key, Token));
-            PassASecond(cluster);
-        }
-
-        log.Texts.Count(text => text.Contains("not configured on this node, most recently for 'users'.")).ShouldBe(2);
-    }
-
-    [Fact]
     public async Task Problems_WithinOneSecond_AreLoggedInTheNext()
     {
         var log = new RecordedLog();

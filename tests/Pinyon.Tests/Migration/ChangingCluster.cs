@@ -20,13 +20,12 @@ internal sealed class ChangingCluster : IAsyncDisposable
     private readonly Dictionary<char, ulong> _runIds = [];
     private readonly Dictionary<char, string> _zones = [];
     private readonly HashSet<char> _moved = [];
-    private readonly GroupOptions _group;
 
     private readonly Func<string, TimeSpan> _ahead;
 
     private ChangingCluster(ManualTimeProvider time, GroupOptions group, string names, Func<string, TimeSpan>? ahead)
     {
-        _group = group;
+        Groups = [group];
         _ahead = ahead ?? (_ => TimeSpan.Zero);
         Time = time;
         Transport = new InProcessTransport(time);
@@ -42,6 +41,9 @@ internal sealed class ChangingCluster : IAsyncDisposable
 
     /// <summary>The migration rate limit of the nodes that start from now on.</summary>
     public long MigrationBytesPerSecond { get; set; }
+
+    /// <summary>The groups of the nodes that start from now on.</summary>
+    public IList<GroupOptions> Groups { get; set; }
 
     public PinyonNode this[char name] => _nodes[$"{name}"];
 
@@ -115,7 +117,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
             MemoryBytes = 16 << 20,
             TimeProvider = time,
             LoggerFactory = Log,
-            Groups = [_group],
+            Groups = Groups,
             WaitForJoin = joins,
             MigrationBytesPerSecond = MigrationBytesPerSecond,
         });
@@ -202,7 +204,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// Returns the value that a node stores locally for a key, whether or not it owns the key, or null.
     /// </summary>
     public string? StoredAt(char name, CacheKey key) =>
-        this[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup).Lookup(key.WithHashTags(_group.UseHashTags))
+        this[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup).Lookup(key.WithHashTags(Groups[0].UseHashTags))
             is { State: EntryState.Found } found
             ? Encoding.ASCII.GetString(found.Value.Span)
             : null;

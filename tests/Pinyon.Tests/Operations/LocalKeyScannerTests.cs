@@ -32,7 +32,7 @@ public sealed class LocalKeyScannerTests : IDisposable
 
         time.Advance(TimeSpan.FromSeconds(1));
         var reader = new EntryReader(_store, new InvalidationWatermarks(bytes: 1 << 16), monotonic);
-        var scan = new LocalKeyScanner(_store, reader, monotonic, hasNoLoader: true);
+        var scan = new LocalKeyScanner(_store, reader, new EntryWriter(_store, monotonic), monotonic);
         var table = new SlotTable(new([TestCluster.MemberNamed("a")]));
         var states = new SlotStates(table, self: 0, SlotState.Serving);
         var view = new ClusterView(TestCluster.MemberNamed("a"), table, [null], [], states);

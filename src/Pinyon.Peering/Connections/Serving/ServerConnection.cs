@@ -191,6 +191,10 @@ internal sealed class ServerConnection : IDisposable
                 when WatermarksCodec.Read(message, out GroupWatermarks? watermarks) is ProtocolError.None:
                 _context.Handler.OnWatermarksReceived(watermarks!);
                 break;
+            case FrameType.Groups
+                when AnnouncementCodec.Read(message, out GroupAnnouncement? announcement) is ProtocolError.None:
+                ExchangeGroups(announcement!);
+                break;
             case FrameType.Gossip:
                 _context.Gossip?.Invoke(message);
                 break;
@@ -201,6 +205,13 @@ internal sealed class ServerConnection : IDisposable
         }
 
         if (_writer.QueuedBytes > 2 * MaxUnreadBytes) Close("The client does not read its replies.");
+    }
+
+    private void ExchangeGroups(GroupAnnouncement announcement)
+    {
+        if (_context.Handler.Groups is not { } groups) return;
+        groups.Receive(announcement);
+        _writer.TryAdd(0, FrameType.Groups, groups.Announcement, AnnouncementCodec.Write);
     }
 
     private void ProcessRequest(uint requestId, ReadOnlyMemory<byte> message)

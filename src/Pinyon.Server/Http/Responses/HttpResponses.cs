@@ -112,7 +112,7 @@ internal static class HttpResponses
         CacheFailure.TooLarge => "The value is too large for the key's owner to store.",
         CacheFailure.DeadlineExceeded => "The write reached the key's owner after its deadline, and was not applied.",
         CacheFailure.OwnershipConflict => "The nodes do not agree on who owns the key. Try again.",
-        CacheFailure.NoSuchGroup => "The key's owner does not have this group.",
+        CacheFailure.NoSuchGroup => "The key's owner cannot store this group.",
         CacheFailure.LoadFailed => "The value could not be loaded.",
         CacheFailure.Busy => "Too many requests are waiting. Try again.",
         CacheFailure.OutcomeUnknown => "The write may or may not have been applied. Read the key before you retry.",

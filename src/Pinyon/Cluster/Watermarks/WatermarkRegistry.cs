@@ -28,6 +28,8 @@ internal sealed class WatermarkRegistry
 
     public void Add(IWatermarkSource group) => _groups[group.Name] = group;
 
+    public void Remove(string group) => _groups.TryRemove(group, out _);
+
     /// <summary>
     /// Applies a group's invalidation watermarks from another member, so that entries with versions at or below them
     /// count as removed on this node too. Does nothing if this node does not have the group.

@@ -1,7 +1,8 @@
 namespace Pinyon.Loading.Leases;
 
 /// <summary>
-/// The flags that are sent when a load lease (one caller's permission to load a key) is granted or released.
+/// The flags that are sent when a load lease (one caller's permission to load a key) is requested, granted or
+/// released.
 /// </summary>
 [Flags]
 internal enum LoadLeaseFlags
@@ -22,4 +23,9 @@ internal enum LoadLeaseFlags
     /// callers then load the key at once instead of in turn. Otherwise the last of n callers would wait for n loads.
     /// </summary>
     ReleaseAllWaiters = 4,
+
+    /// <summary>
+    /// Sent when the lease is requested: a negative cache entry answers the caller's read, so no load is needed.
+    /// </summary>
+    AcceptsNegativeEntry = 8,
 }

@@ -165,9 +165,9 @@ internal sealed class LoadLeaseTable(
             // Storing takes the same lock, so the previous lease holder either has stored its value or still holds the
             // lease.
             EntryLookupResult lookup = reader.Peek(item.Key, out _);
-            if (lookup.VisibleVersion != 0
-                && lookup.Version != item.ExpectedVersion
-                && item.ExpectedVersion != AnyVersion)
+            bool acceptsNegativeEntry = ((LoadLeaseFlags)item.Flags).HasFlag(LoadLeaseFlags.AcceptsNegativeEntry);
+            bool isCached = lookup.VisibleVersion != 0 || (acceptsNegativeEntry && !lookup.IsMissing);
+            if (isCached && lookup.Version != item.ExpectedVersion && item.ExpectedVersion != AnyVersion)
             {
                 if (lease.ExpiresAt == 0) RevokeLocked(item.Key, lease);
                 return new PeerResult(PeerStatus.Found);

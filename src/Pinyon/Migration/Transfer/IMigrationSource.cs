@@ -34,6 +34,9 @@ internal interface IMigrationSource
     /// <summary>The number of members, besides the owner, that store each entry of the group.</summary>
     int ReplicaCount { get; }
 
+    /// <summary>Returns the group's replica count on another member, which may differ from this node's.</summary>
+    int GetReplicaCount(MemberLink member);
+
     /// <summary>
     /// Schedules a resync of all of the group's entries in <paramref name="slots"/> to the member behind
     /// <paramref name="owner"/>.

@@ -97,9 +97,7 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
             {
                 bool isGranted = request.Items[0].IsHot && TryGrant(group, readLease, request.Items[0]);
                 EntryLookupResult lookup = group.Open(request.Items[0].Key);
-                reply.SetFirst(NeedsLoad(group, request, lookup)
-                    ? null
-                    : WithNearCacheGrant(PeerResultMapper.ToResult(lookup), isGranted));
+                reply.SetFirst(ToResult(group, request, lookup, isGranted));
             }
 
             // 3. Load the missing keys. Count the loaded values against the memory budget for replies until this reply
@@ -173,10 +171,7 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
         // to find the record and invalidate the requester's copy (see TrackingTable).
         bool isGranted = TryGrant(group, readLease, item);
         if (group.CheckUnchanged(item) is { } unchanged) return WithNearCacheGrant(unchanged, isGranted);
-        EntryLookupResult lookup = group.Lookup(key, maxValueBytes);
-        return NeedsLoad(group, request, lookup)
-            ? null
-            : WithNearCacheGrant(PeerResultMapper.ToResult(lookup), isGranted);
+        return ToResult(group, request, group.Lookup(key, maxValueBytes), isGranted);
     }
 
     private static bool TryGrant(LocalGroup group, GrantedLease? readLease, in PeerItem item) =>
@@ -186,8 +181,14 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
     private static PeerResult WithNearCacheGrant(in PeerResult result, bool isGranted) =>
         isGranted ? result : result with { NearCacheMilliseconds = 0 };
 
-    private static bool NeedsLoad(LocalGroup group, PeerRequest request, in EntryLookupResult lookup) =>
-        lookup.IsMissing && request.Operation is PeerOperation.Load && group.HasLoader;
+    /// <summary>Returns the result of a lookup, or null if this node must load the key.</summary>
+    private static PeerResult? ToResult(
+        LocalGroup group, PeerRequest request, in EntryLookupResult lookup, bool isGranted)
+    {
+        bool needsLoad = lookup.IsMissing && request.Operation is PeerOperation.Load;
+        if (!needsLoad) return WithNearCacheGrant(PeerResultMapper.ToResult(lookup), isGranted);
+        return group.HasLoader ? null : new PeerResult(PeerStatus.NotFound) { IsNotLoaded = true };
+    }
 
     /// <summary>
     /// Collects the results for one read request, and tracks their size and the keys that must be loaded.

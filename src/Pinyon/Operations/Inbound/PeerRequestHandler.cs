@@ -1,6 +1,6 @@
-using System.Collections.Frozen;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
+using Pinyon.Groups;
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
 using Pinyon.Migration;
@@ -13,14 +13,14 @@ namespace Pinyon.Operations.Inbound;
 /// Dispatches requests from other members to the same read and write paths that local callers use. A request for a key
 /// is served or redirected, but never forwarded.
 /// </summary>
-/// <param name="groups">This node's groups, by name.</param>
+/// <param name="groups">The groups that this node stores.</param>
 /// <param name="views">The source of the current cluster view.</param>
 /// <param name="migrator">Migrates slots from this node to their new owners.</param>
 /// <param name="importer">Imports the slots that are assigned to this node.</param>
 /// <param name="budget">The message budget from which a reply's bytes are reserved before values are copied.</param>
 /// <param name="node">The node's shared clocks, counters and logger.</param>
 internal sealed class PeerRequestHandler(
-    FrozenDictionary<string, LocalGroup> groups,
+    GroupRegistry groups,
     ViewPublisher views,
     SlotMigrator migrator,
     SlotImporter importer,
@@ -34,8 +34,6 @@ internal sealed class PeerRequestHandler(
     /// </summary>
     private const string UnknownGroup = "unknown";
 
-    private const int MaxLoggedNameLength = 100;
-
     private readonly PeerReadHandler _readHandler = new(budget, node);
 
     public required PubSubService Channels { get; init; }
@@ -44,13 +42,20 @@ internal sealed class PeerRequestHandler(
 
     public IEnumerable<GroupWatermarks> Watermarks => node.Watermarks.All;
 
-    public void OnWatermarksReceived(GroupWatermarks watermarks) => node.Watermarks.Raise(watermarks);
+    public IGroupExchange Groups => groups;
+
+    public void OnWatermarksReceived(GroupWatermarks watermarks)
+    {
+        // Create the group if necessary, because the watermarks may precede the entries of a migration.
+        if (groups.FindOrCreate(watermarks.Group) is not null) node.Watermarks.Raise(watermarks);
+    }
 
     public async ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
     {
         // Resolve the view and the group once for the whole request.
         ClusterView view = views.Current;
-        LocalGroup? group = groups.GetValueOrDefault(request.Group);
+        LocalGroup? group = groups.Find(request.Group)
+            ?? (request.Operation.NeedsStorage() ? groups.FindOrCreate(request.Group) : null);
         group?.AssignSlots(request.Items);
         node.Counters.PeerRequests.Add(1);
         using RequestMeasurement? watch = node.Meter.StartPeerRequest(
@@ -97,22 +102,13 @@ internal sealed class PeerRequestHandler(
         };
     }
 
-    // Builds the results for a request that names a group that this node does not have. A key that another member owns
+    // Builds the results for a request that names a group that this node cannot store. A key that another member owns
     // gets a redirect instead of "no such group", because that member may have the group.
-    private PeerResult[] HandleUnknownGroup(ClusterView view, PeerRequest request)
-    {
-        if (view.Self.Weight > 0)
-        {
-            string name = request.Group[..Math.Min(request.Group.Length, MaxLoggedNameLength)];
-            node.Counters.LastMissingGroup = Uri.EscapeDataString(name);
-            node.Counters.MissingGroups.Add(1);
-        }
-
-        return [.. request.Items.Select(item =>
+    private PeerResult[] HandleUnknownGroup(ClusterView view, PeerRequest request) =>
+        [.. request.Items.Select(item =>
             request.Operation.IsForOwner() && IsMoved(view, request, item.Key, out PeerResult moved)
                 ? moved
                 : new PeerResult(PeerStatus.NoSuchGroup))];
-    }
 
     private static PeerResult[] InvalidateNearCache(LocalGroup group, PeerRequest request)
     {

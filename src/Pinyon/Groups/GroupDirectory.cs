@@ -1,0 +1,98 @@
+using Pinyon.Cluster;
+using Pinyon.Messages;
+using Pinyon.Replication;
+
+namespace Pinyon.Groups;
+
+/// <summary>
+/// Records the latest group announcement of each other member, and looks up a group's definitions in them. This class
+/// is not thread-safe.
+/// </summary>
+internal sealed class GroupDirectory
+{
+    /// <summary>
+    /// The maximum number of announcements from nodes that are not in this node's view. A node that has just joined can
+    /// send requests before it appears in the view.
+    /// </summary>
+    public const int MaxUnlistedSenders = 64;
+
+    /// <summary>
+    /// How long an announcement from a node that is not in the view stays valid after its arrival, in milliseconds.
+    /// </summary>
+    public const long UnlistedLifetime = 30_000;
+
+    private readonly SortedDictionary<string, Entry> _entries = new(StringComparer.Ordinal);
+
+    /// <summary>Records an announcement, and returns true unless the same or a later one is already known.</summary>
+    public bool Add(GroupAnnouncement announcement, ClusterView view, long now)
+    {
+        GroupAnnouncement? known = _entries.GetValueOrDefault(announcement.Member)?.Announcement;
+        bool isNew = known is null || known.RunId != announcement.RunId || known.Sequence < announcement.Sequence;
+        _entries[announcement.Member] = new Entry(isNew ? announcement : known!, now);
+        if (known is not null) return isNew;
+
+        Entry[] unlisted = GetUnlisted(view);
+        if (unlisted.Length > MaxUnlistedSenders)
+        {
+            _entries.Remove(unlisted.MinBy(entry => entry.ReceivedAt)!.Announcement.Member);
+        }
+
+        return true;
+    }
+
+    /// <summary>Removes the expired announcements of nodes that are not in <paramref name="view"/>.</summary>
+    /// <returns>True if any announcement was removed.</returns>
+    public bool RemoveExpired(ClusterView view, long now)
+    {
+        Entry[] expired = Array.FindAll(GetUnlisted(view), entry => now - entry.ReceivedAt > UnlistedLifetime);
+        foreach (Entry entry in expired) _entries.Remove(entry.Announcement.Member);
+        return expired.Length > 0;
+    }
+
+    /// <summary>Returns every other member's definition of a group, ordered by member name.</summary>
+    public IEnumerable<AnnouncedGroup> GetDefinitions(string group) => _entries.Values
+        .Where(entry => entry.Announcement.Groups.ContainsKey(group))
+        .Select(entry => new AnnouncedGroup(entry.Announcement, entry.Announcement.Groups[group]));
+
+    /// <summary>
+    /// Returns the definition from which this node creates storage for a group that it does not declare, or null if no
+    /// member has the group. The member that joined first determines whether the group uses hash tags.
+    /// </summary>
+    public GroupDefinition? ChooseDefinition(string group)
+    {
+        AnnouncedGroup? first = null;
+        foreach (AnnouncedGroup other in GetDefinitions(group))
+        {
+            if (first is null || other.Sender.JoinedBefore(first.Sender)) first = other;
+        }
+
+        return first is null ? null : (FindDeclaration(group, first.UsesHashTags) ?? first).Definition;
+    }
+
+    /// <summary>
+    /// Returns the declaration of a group by the member that joined last, and thus runs the latest deployment. Returns
+    /// null if no member declares the group with the given use of hash tags.
+    /// </summary>
+    public AnnouncedGroup? FindDeclaration(string group, bool usesHashTags) => GetDefinitions(group)
+        .Where(other => other.Definition.IsDeclared && other.UsesHashTags == usesHashTags)
+        .MaxBy(other => other.Sender.JoinedAt);
+
+    /// <summary>Returns the replica counts of the group that has <paramref name="options"/> on this node.</summary>
+    public ReplicaCounts GetReplicaCounts(GroupOptions options)
+    {
+        Dictionary<string, int> differing = new(StringComparer.Ordinal);
+        foreach (AnnouncedGroup other in GetDefinitions(options.Name).Where(other => !other.Sender.IsLiteMember))
+        {
+            long announced = other.Definition.GetValue(GroupSettings.ReplicaCount);
+            int count = (int)Math.Clamp(announced, 0, GroupOptions.MaxReplicaCount);
+            if (count != options.ReplicaCount) differing[other.Sender.Member] = count;
+        }
+
+        return new ReplicaCounts(options.ReplicaCount, differing);
+    }
+
+    private Entry[] GetUnlisted(ClusterView view) =>
+        [.. _entries.Values.Where(entry => view.FindLink(entry.Announcement.Member) is null)];
+
+    private sealed record Entry(GroupAnnouncement Announcement, long ReceivedAt);
+}

@@ -1,0 +1,347 @@
+using System.Collections.Frozen;
+using Pinyon.Cluster;
+using Pinyon.Diagnostics;
+using Pinyon.Messages;
+using Pinyon.Migration.Transfer;
+using Pinyon.Operations;
+
+namespace Pinyon.Groups;
+
+/// <summary>
+/// Holds the groups that this node stores: those that its configuration declares, and those that only other members
+/// declare. Announces them to other members, and adapts them to the announcements that it receives.
+/// </summary>
+internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDisposable
+{
+    // Every slot owner stores its share of every group, so members may declare different groups:
+    //
+    //   A declares the group g                    B does not declare g
+    //   announcement: g and its options ────────► records the definition
+    //   request for g ──────────────────────────► creates storage for g, and serves the request
+    //                                             migrates and replicates g like any other group
+    //   restarts without g ─────────────────────► drops g a minute later, unless another member declares it
+    //
+    // Members may also have different options for one group. Most options affect only the member that has them. Two
+    // concern other members as well. Owners must follow the replica count of each receiver (see ReplicaCounts). And
+    // members that disagree on hash tags would assign one key to two owners, so the member that joined later gives up
+    // the group.
+
+    /// <summary>The maximum number of groups that this node stores without declaring them.</summary>
+    public const int MaxUndeclaredGroups = 64;
+
+    /// <summary>
+    /// How long a group is retained after the last member has stopped declaring it, in milliseconds. The entries of an
+    /// application with a single instance therefore survive its restart.
+    /// </summary>
+    public const long RetentionTime = 60_000;
+
+    /// <summary>
+    /// The interval in milliseconds at which connections in use repeat the announcement, so that it does not expire on
+    /// a member whose view lacks this node.
+    /// </summary>
+    private const long RepeatInterval = GroupDirectory.UnlistedLifetime / 3;
+
+    private readonly FrozenDictionary<string, LocalGroup> _declared;
+    private readonly Func<GroupOptions, LocalGroup> _createGroup;
+    private readonly ViewPublisher _views;
+    private readonly NodeContext _node;
+    private readonly Lock _lock = new();
+    private readonly GroupDirectory _directory = new();
+
+    /// <summary>For each undeclared group, the latest time at which some member declared it.</summary>
+    private readonly Dictionary<LocalGroup, long> _lastDeclaredAt = [];
+
+    /// <summary>The dropped groups, which are disposed once no request can still be using them.</summary>
+    private readonly Queue<(LocalGroup Group, long DroppedAt)> _dropped = [];
+
+    private volatile FrozenDictionary<string, LocalGroup> _groups;
+    private volatile GroupAnnouncement _announcement;
+    private volatile string[] _problems = [];
+    private ulong _joinedAt;
+    private long _repeatedAt;
+    private long? _limitExceededAt;
+    private bool _mustNotifyMembers;
+    private bool _isDisposed;
+
+    /// <summary>Creates the registry with the declared groups, which the caller disposes.</summary>
+    /// <param name="declared">The groups of this node's configuration.</param>
+    /// <param name="createGroup">Creates the storage for a group that only other members declare.</param>
+    /// <param name="hasJoined">False if the node is starting, and will call <see cref="CompleteJoin"/>.</param>
+    /// <param name="views">The source of the current cluster view.</param>
+    /// <param name="node">The shared services of this node.</param>
+    public GroupRegistry(
+        IEnumerable<LocalGroup> declared,
+        Func<GroupOptions, LocalGroup> createGroup,
+        bool hasJoined,
+        ViewPublisher views,
+        NodeContext node)
+    {
+        _declared = ToFrozen(declared);
+        _groups = _declared;
+        _createGroup = createGroup;
+        _views = views;
+        _node = node;
+        _joinedAt = hasJoined ? node.Clock.Now : 0;
+        _repeatedAt = node.Time.Now;
+        _announcement = CreateAnnouncement(sequence: 1, All);
+    }
+
+    /// <inheritdoc/>
+    public GroupAnnouncement Announcement => _announcement;
+
+    /// <summary>A snapshot of the groups that this node stores.</summary>
+    public IEnumerable<LocalGroup> All => _groups.Values;
+
+    /// <summary>The migration sources of all groups. Each enumeration reflects the groups at that time.</summary>
+    public IEnumerable<IMigrationSource> MigrationSources
+    {
+        get
+        {
+            foreach (LocalGroup group in _groups.Values) yield return group.SlotStreamer;
+        }
+    }
+
+    /// <summary>Describes a difference between the members' groups that needs attention, or is null.</summary>
+    public string? Problem => _problems.FirstOrDefault();
+
+    private IEnumerable<IViewObserver> Observers => All.Select(group => group.Invalidator);
+
+    /// <summary>Returns the group with the given name, or null if this node does not store it.</summary>
+    public LocalGroup? Find(string name) => _groups.GetValueOrDefault(name);
+
+    /// <summary>Returns the group with the given name, and creates it if only other members have it so far.</summary>
+    /// <returns>
+    /// Null if no member has announced the group, if this node is a lite member, or if it stores too many groups.
+    /// </returns>
+    public LocalGroup? FindOrCreate(string name) => Find(name) ?? Create(name);
+
+    /// <inheritdoc/>
+    public void Receive(GroupAnnouncement announcement)
+    {
+        lock (_lock)
+        {
+            if (_isDisposed || announcement.Member == _announcement.Member) return;
+            if (!_directory.Add(announcement, _views.Current, _node.Time.Now)) return;
+            if (announcement.JoinedBefore(_announcement)) GiveUpConflictingGroupsLocked(announcement);
+            ApplyDefinitionsLocked();
+        }
+    }
+
+    /// <summary>Records that this node has joined, so that its groups take precedence over later members'.</summary>
+    /// <exception cref="InvalidOperationException">A group conflicts with an earlier member's.</exception>
+    public void CompleteJoin()
+    {
+        lock (_lock)
+        {
+            if (GetConflicts().FirstOrDefault() is { } conflict) throw new InvalidOperationException(conflict);
+            if (_joinedAt != 0) return;
+            _joinedAt = _node.Clock.Now;
+            _announcement = CreateAnnouncement(_announcement.Sequence + 1, All);
+        }
+    }
+
+    /// <summary>
+    /// Runs the maintenance that is due every second: drops the groups that no member declares any more, reports
+    /// differing settings, and notifies other members of changes.
+    /// </summary>
+    public void Maintain()
+    {
+        bool mustNotifyMembers;
+        lock (_lock)
+        {
+            if (_isDisposed) return;
+            long now = _node.Time.Now;
+            if (_directory.RemoveExpired(_views.Current, now)) ApplyDefinitionsLocked();
+            DropUnusedGroupsLocked(now);
+            ReportProblemsLocked(now);
+            if (now - _repeatedAt >= RepeatInterval)
+            {
+                _repeatedAt = now;
+                _announcement = _announcement with { };
+            }
+
+            mustNotifyMembers = _mustNotifyMembers;
+            _mustNotifyMembers = false;
+        }
+
+        if (mustNotifyMembers) _ = ExchangeWithAllAsync();
+    }
+
+    /// <summary>Exchanges announcements with every member that replies within a second. Does not throw.</summary>
+    public Task ExchangeWithAllAsync() => Task.WhenAll(_views.Current.Links.Select(
+        link => link.TrySendAsync(PeerRequest.CreatePing(_node.Clock.Now), LinkProber.PingTimeout)));
+
+    public async ValueTask DisposeAsync()
+    {
+        LocalGroup[] created;
+        lock (_lock)
+        {
+            _isDisposed = true;
+            created = [.. _lastDeclaredAt.Keys, .. _dropped.Select(each => each.Group)];
+        }
+
+        foreach (LocalGroup group in created) await group.DisposeAsync();
+    }
+
+    void IViewObserver.OnViewChanging(ClusterView before, ClusterView after)
+    {
+        foreach (IViewObserver group in Observers) group.OnViewChanging(before, after);
+    }
+
+    void IViewObserver.OnViewChanged(ClusterView before, ClusterView after)
+    {
+        foreach (IViewObserver group in Observers) group.OnViewChanged(before, after);
+    }
+
+    void IViewObserver.OnFallbackEntriesStale(ClusterView view, MemberLink link)
+    {
+        foreach (IViewObserver group in Observers) group.OnFallbackEntriesStale(view, link);
+    }
+
+    private static FrozenDictionary<string, LocalGroup> ToFrozen(IEnumerable<LocalGroup> groups) =>
+        groups.ToFrozenDictionary(group => group.Name, StringComparer.Ordinal);
+
+    private LocalGroup? Create(string name)
+    {
+        if (_views.Current.Self.Weight == 0 || _declared.ContainsKey(name)) return null;
+        lock (_lock)
+        {
+            if (Find(name) is { } existing) return existing;
+            if (_isDisposed || _directory.ChooseDefinition(name) is not { } definition) return null;
+            if (_lastDeclaredAt.Count >= MaxUndeclaredGroups)
+            {
+                _limitExceededAt = _node.Time.Now;
+                return null;
+            }
+
+            LocalGroup group = _createGroup(GroupSettings.ToOptions(name, definition));
+            UpdateReplicaCountsLocked(group);
+            _lastDeclaredAt[group] = _node.Time.Now;
+            PublishLocked([.. All, group]);
+            NodeLog.UndeclaredGroupCreated(_node.Logger, name);
+            return group;
+        }
+    }
+
+    // Applies the latest declaration to each undeclared group, and the members' replica counts to every group.
+    private void ApplyDefinitionsLocked()
+    {
+        foreach (LocalGroup group in _lastDeclaredAt.Keys)
+        {
+            if (_directory.FindDeclaration(group.Name, group.Options.UseHashTags) is not { } latest) continue;
+            GroupOptions next = GroupSettings.ToOptions(group.Name, latest.Definition);
+            GroupSetting[] changed =
+                [.. GroupSettings.All.Where(each => !each.IsFixed && each.Get(next) != each.Get(group.Options))];
+            if (changed.Length == 0) continue;
+
+            foreach (GroupSetting setting in changed) setting.Set(group.Options, setting.Get(next));
+            group.ApplyChangedOptions();
+            PublishLocked(All);
+        }
+
+        foreach (LocalGroup group in All) UpdateReplicaCountsLocked(group);
+    }
+
+    private void UpdateReplicaCountsLocked(LocalGroup group) =>
+        group.Replicas.Sender.UpdateCounts(_directory.GetReplicaCounts(group.Options));
+
+    // Stops using the groups whose keys a member that joined earlier assigns to other slots than this node does.
+    private void GiveUpConflictingGroupsLocked(GroupAnnouncement earlier)
+    {
+        foreach (LocalGroup group in All)
+        {
+            if (!earlier.Groups.TryGetValue(group.Name, out GroupDefinition? definition)) continue;
+            if (new AnnouncedGroup(earlier, definition).UsesHashTags == group.Options.UseHashTags) continue;
+
+            RemoveLocked(group);
+            if (!_declared.ContainsKey(group.Name)) continue;
+            group.Disable(
+                $"The group '{group.Name}' has {nameof(GroupOptions.UseHashTags)} "
+                + $"{(group.Options.UseHashTags ? "on here but off" : "off here but on")} at {earlier.Member}, which "
+                + "would give a key two owners: use the same setting, or give the changed group a new name.");
+
+            // A starting node will be refused, so it must not accept slots from other members in the meantime.
+            if (_joinedAt == 0) _node.IsLeaving = true;
+        }
+    }
+
+    private void DropUnusedGroupsLocked(long now)
+    {
+        foreach ((LocalGroup group, long declaredAt) in _lastDeclaredAt.ToArray())
+        {
+            if (_directory.FindDeclaration(group.Name, group.Options.UseHashTags) is not null)
+            {
+                _lastDeclaredAt[group] = now;
+            }
+            else if (now - declaredAt >= RetentionTime)
+            {
+                RemoveLocked(group);
+                NodeLog.UndeclaredGroupDropped(_node.Logger, group.Name);
+            }
+        }
+
+        while (_dropped.TryPeek(out var oldest) && now - oldest.DroppedAt > _views.OldViewTimeout.TotalMilliseconds)
+        {
+            // The disposal completes synchronously, because a group without a loader has no background work.
+            _ = _dropped.Dequeue().Group.DisposeAsync().AsTask();
+        }
+    }
+
+    private void RemoveLocked(LocalGroup group)
+    {
+        PublishLocked(All.Where(other => other != group));
+        _node.Watermarks.Remove(group.Name);
+        group.Replicas.Dispose();
+        if (_lastDeclaredAt.Remove(group)) _dropped.Enqueue((group, _node.Time.Now));
+    }
+
+    // Makes a new set of groups, or changed options, visible to requests and to other members. The announcement comes
+    // first, because a request that finds a new group may replicate it at once.
+    private void PublishLocked(IEnumerable<LocalGroup> groups)
+    {
+        FrozenDictionary<string, LocalGroup> next = ToFrozen(groups);
+        _views.MaxReplicaCount = next.Values.Select(group => group.Options.ReplicaCount).DefaultIfEmpty().Max();
+        _announcement = CreateAnnouncement(_announcement.Sequence + 1, next.Values);
+        _groups = next;
+        _mustNotifyMembers = true;
+    }
+
+    private GroupAnnouncement CreateAnnouncement(ulong sequence, IEnumerable<LocalGroup> groups)
+    {
+        var definitions = groups.Take(GroupAnnouncement.MaxGroups).ToDictionary(
+            group => group.Name,
+            group => GroupSettings.ToDefinition(group.Options, _declared.ContainsKey(group.Name)),
+            StringComparer.Ordinal);
+        Member self = _views.Current.Self;
+        return new GroupAnnouncement(self.Name, _node.RunId, sequence, definitions)
+        {
+            JoinedAt = _joinedAt,
+            IsLiteMember = self.Weight == 0,
+        };
+    }
+
+    private IEnumerable<string> GetConflicts() =>
+        _declared.Values.Select(group => group.DisabledReason).OfType<string>();
+
+    private void ReportProblemsLocked(long now)
+    {
+        ClusterView view = _views.Current;
+        IEnumerable<string?> differences = All.Select(group => _declared.ContainsKey(group.Name)
+            ? SettingsComparer.CompareDeclared(group.Options, _directory, view)
+            : SettingsComparer.CompareUndeclared(group.Options, _directory));
+        List<string> problems = [.. GetConflicts(), .. differences.OfType<string>()];
+        if (now - _limitExceededAt < RetentionTime)
+        {
+            problems.Add($"This node rejects requests for new groups, because it stores {MaxUndeclaredGroups} groups "
+                + "that only other members declare. Declare some of them on this node, or use fewer groups.");
+        }
+
+        foreach (string problem in problems.Except(_problems, StringComparer.Ordinal))
+        {
+            NodeLog.GroupsDiffer(_node.Logger, problem);
+        }
+
+        if (problems.Count == 0 && _problems.Length > 0) NodeLog.GroupsAgree(_node.Logger);
+        _problems = [.. problems];
+    }
+}

@@ -1,0 +1,64 @@
+using Pinyon.Cluster;
+using Pinyon.Messages;
+
+namespace Pinyon.Groups;
+
+/// <summary>Describes, for logs and health reports, how this node's group options differ from other members'.</summary>
+internal static class SettingsComparer
+{
+    /// <summary>
+    /// Compares a group that this node declares with the declarations of the reachable members, and describes the
+    /// differences from the first member that has any. Returns null if there are none.
+    /// </summary>
+    public static string? CompareDeclared(GroupOptions options, GroupDirectory directory, ClusterView view)
+    {
+        AnnouncedGroup[] declarations = [.. directory.GetDefinitions(options.Name).Where(other =>
+            other.Definition.IsDeclared && view.FindLink(other.Sender.Member) is { State: not LinkState.Down })];
+
+        // The options of lite members take effect only if no member that owns slots declares the group.
+        bool isLiteMember = view.Self.Weight == 0;
+        bool isDeclaredByOwner = !isLiteMember || Array.Exists(declarations, other => !other.Sender.IsLiteMember);
+        IEnumerable<GroupSetting> settings = isLiteMember && isDeclaredByOwner
+            ? GroupSettings.All.Where(setting => IsConfigured(setting, options))
+            : GroupSettings.All;
+        foreach (AnnouncedGroup other in declarations.Where(other => !isDeclaredByOwner || !other.Sender.IsLiteMember))
+        {
+            if (Describe(options, other.Definition, settings) is not { } differences) continue;
+            return $"The group '{options.Name}' has different settings on {other.Sender.Member}: {differences}. "
+                + "This is expected during a rolling deployment. Otherwise give all members the same settings.";
+        }
+
+        return null;
+    }
+
+    /// <summary>
+    /// Compares a group that this node stores for other members with its latest declaration, and describes the changes
+    /// that cannot be applied to existing storage. Returns null if there are none.
+    /// </summary>
+    public static string? CompareUndeclared(GroupOptions options, GroupDirectory directory)
+    {
+        if (directory.FindDeclaration(options.Name, options.UseHashTags) is not { } latest) return null;
+        IEnumerable<GroupSetting> settings = GroupSettings.All.Where(setting => setting.IsFixed);
+        if (Describe(options, latest.Definition, settings) is not { } differences) return null;
+        return $"The group '{options.Name}' has different settings on {latest.Sender.Member}: {differences}. "
+            + "This node stores the group without declaring it. Restart this node to apply the new settings.";
+    }
+
+    // Returns whether a lite member has asked for a setting. Its loader is never a difference, because the lite member
+    // runs that loader itself if the key's owner has none.
+    private static bool IsConfigured(GroupSetting setting, GroupOptions options) =>
+        setting != GroupSettings.Loader && setting.Get(options) != GroupSettings.GetDefault(setting);
+
+    private static string? Describe(GroupOptions options, GroupDefinition other, IEnumerable<GroupSetting> settings)
+    {
+        string[] differences =
+        [
+            .. from setting in settings
+            let here = setting.Get(options)
+            let there = other.GetValue(setting)
+            where here != there
+            select $"{setting.Name} is {setting.Format(here)} here and {setting.Format(there)} there",
+        ];
+        return differences.Length == 0 ? null : string.Join("; ", differences);
+    }
+}

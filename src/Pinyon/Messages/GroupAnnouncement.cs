@@ -1,0 +1,29 @@
+namespace Pinyon.Messages;
+
+/// <summary>The message with which a member tells other members which groups it has, and with which options.</summary>
+/// <param name="Member">The name of the sender.</param>
+/// <param name="RunId">The run ID of the sender's process.</param>
+/// <param name="Sequence">A number that the sender increments whenever its announcement changes.</param>
+/// <param name="Groups">The sender's groups, by name.</param>
+internal sealed record GroupAnnouncement(
+    string Member, ulong RunId, ulong Sequence, IReadOnlyDictionary<string, GroupDefinition> Groups)
+{
+    /// <summary>The maximum number of groups in an announcement, which must fit into one frame.</summary>
+    public const int MaxGroups = 1_000;
+
+    /// <summary>The sender's hybrid logical clock when it joined the cluster, or 0 while it is starting.</summary>
+    public ulong JoinedAt { get; init; }
+
+    /// <summary>Whether the sender is a lite member, which owns no slots.</summary>
+    public bool IsLiteMember { get; init; }
+
+    /// <summary>
+    /// Returns whether the sender joined the cluster before the sender of <paramref name="other"/>. A member that is
+    /// still starting counts as the last to join, and the members' names break a tie.
+    /// </summary>
+    public bool JoinedBefore(GroupAnnouncement other)
+    {
+        if (JoinedAt == other.JoinedAt) return string.CompareOrdinal(Member, other.Member) < 0;
+        return JoinedAt != 0 && (other.JoinedAt == 0 || JoinedAt < other.JoinedAt);
+    }
+}

@@ -1,0 +1,155 @@
+using Pinyon.Cluster;
+using Pinyon.Entries;
+using Pinyon.Loading;
+using Pinyon.Loading.Leases;
+using Pinyon.Messages;
+using Pinyon.Operations;
+using Pinyon.Timing;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// Runs this node's loader for missing keys whose owner has no loader. The owner grants a load lease to one caller in
+/// the cluster (see <see cref="LoadLeaseTable"/>), so each key is still loaded once.
+/// </summary>
+internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, NodeContext node)
+{
+    /// <summary>The maximum number of keys of one batch that are loaded concurrently.</summary>
+    private const int MaxConcurrentKeys = 256;
+
+    /// <summary>How often a caller asks for a lease, if the values that other callers load keep disappearing.</summary>
+    private const int MaxAttempts = 8;
+
+    private static readonly TimeSpan RenewalInterval = TimeSpan.FromMilliseconds(LoadLease.RenewalTimeout / 4);
+
+    private LocalGroup Group => router.LocalGroup;
+
+    /// <summary>Loads the items that their owners could not load, and replaces the outcomes of those items.</summary>
+    public Task LoadMissingAsync(RoutedRequest call, CancellationToken cancellationToken)
+    {
+        int[] missing = [.. Enumerable.Range(0, call.Items.Length).Where(i => call.Outcomes[i].Result.IsNotLoaded)];
+        int started = -1;
+        return Task.WhenAll(missing.Take(MaxConcurrentKeys).Select(_ => LoadNextKeysAsync()));
+
+        async Task LoadNextKeysAsync()
+        {
+            while (Interlocked.Increment(ref started) is var next && next < missing.Length)
+            {
+                int index = missing[next];
+                try
+                {
+                    PeerResult result = await LoadAsync(call, call.Items[index].Key, cancellationToken);
+                    call.Outcomes[index] = FailureMapper.ResolveStatus(new ItemOutcome(result));
+                }
+                catch (CacheException exception)
+                {
+                    call.Outcomes[index] = new ItemOutcome(default, exception);
+                }
+            }
+        }
+    }
+
+    private async Task<PeerResult> LoadAsync(RoutedRequest call, CacheKey key, CancellationToken cancellationToken)
+    {
+        for (int attempt = 0; attempt < MaxAttempts; attempt++)
+        {
+            // 1. Acquire the load lease. The owner delays its reply while another caller is loading the key.
+            var item = new PeerItem(key, Flags: (uint)LoadLeaseFlags.AcceptsNegativeEntry);
+            var acquire = new RoutedRequest(views.Current, PeerOperation.AcquireLoadLease, [item], call.Deadline);
+            PeerResult grant = await router.ExecuteAsync(acquire, cancellationToken);
+            if (grant.Status is PeerStatus.NotFound) break;
+
+            // 2. Load the key. The load continues if this caller stops waiting, because others may be waiting for it.
+            if (grant.Status is PeerStatus.LoadLeaseGranted)
+            {
+                Task<PeerResult> load = LoadAndStoreAsync(key, grant);
+                TimeSpan timeout = call.Deadline.Remaining;
+                if (!await load.CompletesWithinAsync(timeout, node.TimeProvider, cancellationToken)) break;
+                return await load;
+            }
+
+            // 3. Another caller has loaded the key, so read its result.
+            var read = new RoutedRequest(views.Current, PeerOperation.Load, [new PeerItem(key)], call.Deadline)
+            {
+                StreamsLargeValue = call.StreamsLargeValue,
+                LoadsOnlyAtOwner = true,
+            };
+            PeerResult result = await router.ExecuteAsync(read, cancellationToken);
+            if (!result.IsNotLoaded) return result;
+        }
+
+        return new PeerResult(PeerStatus.TimedOut);
+    }
+
+    // Runs the loader, renews the lease meanwhile, and delivers the result to the owner. A lease token of 0 means that
+    // the owner has released all waiting callers at once, and will not store their results.
+    private async Task<PeerResult> LoadAndStoreAsync(CacheKey key, PeerResult grant)
+    {
+        var lease = new PeerItem(key, ExpectedVersion: grant.Version);
+        Task<LoadResult> load = Group.InvokeLoaderAsync(key);
+        while (!await load.CompletesWithinAsync(RenewalInterval, node.TimeProvider, CancellationToken.None))
+        {
+            await TrySendAsync(PeerOperation.RenewLoadLease, lease);
+        }
+
+        LoadResult result = await load;
+        if (result.Status is not (LoadStatus.Found or LoadStatus.NotFound))
+        {
+            bool hasFailedBefore = ((LoadLeaseFlags)grant.Flags).HasFlag(LoadLeaseFlags.Failed);
+            await ReleaseAsync(lease, LoadLeaseFlags.Failed | (hasFailedBefore ? LoadLeaseFlags.ReleaseAllWaiters : 0));
+            return PeerResultMapper.ToResult(
+                result.Status is LoadStatus.TimedOut ? LoadOutcome.TimedOut : LoadOutcome.Failed(result.Message));
+        }
+
+        bool isFound = result.Status is LoadStatus.Found;
+        PeerItem entry = CreateEntry(lease, result);
+        if (result.IsCacheable && (isFound || entry.TimeToLive != 0))
+        {
+            await TrySendAsync(PeerOperation.SetWithLoadLease, entry);
+        }
+        else
+        {
+            await ReleaseAsync(lease, LoadLeaseFlags.ReleaseAllWaiters);
+        }
+
+        return isFound
+            ? new PeerResult(PeerStatus.Found, result.Bytes, result.Flags, grant.Version, entry.TimeToLive)
+            : new PeerResult(PeerStatus.NotFound);
+    }
+
+    // Returns the item that stores a loader's result: a value, or a negative cache entry if the origin has no value.
+    private PeerItem CreateEntry(in PeerItem lease, LoadResult result)
+    {
+        ExpirationPolicy expiration = Group.Expiration;
+        long timeToLive = ExpirationPolicy.ToMilliseconds(result.TimeToLive);
+        var value = new CacheValue(result.Bytes) { Flags = result.Flags, Tags = result.Tags };
+        PeerItem entry = ItemMapper.ToItem(lease.Key, value) with { ExpectedVersion = lease.ExpectedVersion };
+        return result.Status is LoadStatus.Found
+            ? entry with
+            {
+                TimeToLive = expiration.GetTimeToLive(timeToLive),
+                TimeToIdle = expiration.GetTimeToIdle(ExpirationPolicy.ToMilliseconds(result.TimeToIdle)),
+            }
+            : entry with
+            {
+                TimeToLive = expiration.GetNotFoundTimeToLive(timeToLive),
+                State = new PeerEntryState(lease.ExpectedVersion) { IsNegative = true },
+            };
+    }
+
+    private Task ReleaseAsync(in PeerItem lease, LoadLeaseFlags flags) =>
+        TrySendAsync(PeerOperation.ReleaseLoadLease, lease with { Flags = (uint)flags });
+
+    private async Task TrySendAsync(PeerOperation operation, PeerItem lease)
+    {
+        if (lease.ExpectedVersion == 0) return;
+        try
+        {
+            await router.ExecuteAsync(operation, lease, CancellationToken.None);
+        }
+        catch (Exception exception) when (exception is CacheException or ObjectDisposedException)
+        {
+            // The caller still gets the loader's result. The lease expires, and the next caller loads the key again.
+        }
+    }
+}

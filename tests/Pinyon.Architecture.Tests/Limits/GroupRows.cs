@@ -1,0 +1,32 @@
+namespace Pinyon.Architecture.Tests.Limits;
+
+/// <summary>The rows of <see cref="LimitTable"/> for the groups that other members declare.</summary>
+internal static class GroupRows
+{
+    public static Limit[] All =>
+    [
+        new()
+        {
+            Resource = "Groups that a node stores without declaring them",
+            Bound = "{GroupRegistry.MaxUndeclaredGroups}",
+            Time = "{GroupRegistry.RetentionTime:ms} after the last declaration has gone",
+            WhenFull = "Requests for further groups fail with `NoSuchGroup`, and the health check reports it",
+            Test = "UndeclaredGroupTests.Groups_BeyondTheLimit_AreRefusedAndReported",
+        },
+        new()
+        {
+            Resource = "Groups that a member announces",
+            Bound = "{GroupAnnouncement.MaxGroups}",
+            WhenFull = "Further groups work only if every member declares them with the same settings",
+            Test = "AnnouncementCodecTests.Read_TooManyGroups_IsRefused",
+        },
+        new()
+        {
+            Resource = "Group announcements of nodes that are not in the member list",
+            Bound = "{GroupDirectory.MaxUnlistedSenders}",
+            Time = "{GroupDirectory.UnlistedLifetime:ms}",
+            WhenFull = "The oldest announcement is dropped",
+            Test = "UndeclaredGroupTests.Announcements_OfUnlistedNodes_AreLimitedAndExpire",
+        },
+    ];
+}

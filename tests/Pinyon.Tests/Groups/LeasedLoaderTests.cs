@@ -1,0 +1,96 @@
+using Pinyon.Tests.Migration;
+using static Pinyon.Tests.Groups.Deployment;
+
+namespace Pinyon.Tests.Groups;
+
+/// <summary>Tests loads by the callers b and c, for keys that a owns. Only b and c have a loader.</summary>
+public sealed class LeasedLoaderTests
+{
+    private static readonly CacheKey[] Keys = [.. ChangingCluster.KeysOf(("abc", 'a')).Take(20)];
+
+    private LoadResult _result = LoadResult.Found("loaded"u8.ToArray());
+    private int _loadMilliseconds = 100;
+    private int _loads;
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Key_RequestedByManyCallers_IsLoadedOnce(bool exists) => Run(async cluster =>
+    {
+        if (!exists) _result = LoadResult.NotFound;
+
+        string?[] values = await Task.WhenAll("bcbcbc".Select(name => GetAsync(cluster, name)));
+
+        values.Append(await GetAsync(cluster, 'b')).ShouldAllBe(value => value == (exists ? "loaded" : null));
+        _loads.ShouldBe(1);
+        (await cluster.UsersOn('b').CountAsync()).ShouldBe(exists ? 1 : 0);
+    });
+
+    [Fact]
+    public void Batches_ThatOverlap_LoadEachKeyOnce() => Run(async cluster =>
+    {
+        _result = LoadResult.Found(new byte[100_000]);
+
+        IReadOnlyList<BatchGetResult>[] batches = await Task.WhenAll(
+            cluster.UsersOn('b').GetManyAsync(Keys).AsTask(),
+            cluster.UsersOn('c').GetManyAsync([.. Enumerable.Reverse(Keys)]).AsTask());
+
+        batches.SelectMany(batch => batch).ShouldAllBe(result => result.Entry!.Value.Value.Length == 100_000);
+        _loads.ShouldBe(Keys.Length);
+    });
+
+    [Fact]
+    public void Write_DuringTheLoad_Wins() => Run(async cluster =>
+    {
+        Task<string?> load = GetAsync(cluster, 'b');
+        await cluster.PassAsync(10);
+
+        await cluster.UsersOn('c').SetAsync(Keys[0], new CacheValue("written"u8.ToArray()));
+
+        await load;
+        (await GetAsync(cluster, 'b')).ShouldBe("written");
+    });
+
+    [Fact]
+    public void Load_SlowerThanItsCallers_IsStoredWithoutASecondLoad() => Run(async cluster =>
+    {
+        _loadMilliseconds = 5_000;
+
+        (await FailAsync(cluster, 'b')).Failure.ShouldBe(CacheFailure.TimedOut);
+
+        (await GetAsync(cluster, 'c')).ShouldBe("loaded");
+        _loads.ShouldBe(1);
+    });
+
+    [Fact]
+    public void Load_ThatFails_IsReportedAndNotCached() => Run(async cluster =>
+    {
+        _result = LoadResult.Failed("The database is offline.");
+        (await FailAsync(cluster, 'b')).Message.ShouldBe("The database is offline.");
+
+        _result = LoadResult.Found("loaded"u8.ToArray()) with { IsCacheable = false };
+        (await GetAsync(cluster, 'c')).ShouldBe("loaded");
+        (await cluster.UsersOn('c').GetIfPresentAsync(Keys[0])).ShouldBeNull();
+    });
+
+    private static async Task<string?> GetAsync(ChangingCluster cluster, char name) =>
+        ChangingCluster.TextOf(await cluster.UsersOn(name).GetAsync(Keys[0]));
+
+    private static Task<CacheException> FailAsync(ChangingCluster cluster, char name) =>
+        Assert.ThrowsAsync<CacheException>(() => GetAsync(cluster, name));
+
+    private void Run(Func<ChangingCluster, Task> test) => ChangingCluster.Run(
+        "abc",
+        ChangingCluster.Group(),
+        async cluster =>
+        {
+            GroupOptions users = UsersWith(group => group.Loader = async (_, _, _) =>
+            {
+                _loads++;
+                await cluster.PassAsync(_loadMilliseconds);
+                return _result;
+            });
+            foreach (char name in "bc") await cluster.RestartAsync(name, "abc", users);
+            await test(cluster);
+        });
+}

@@ -1,0 +1,127 @@
+using Pinyon.Tests.Migration;
+using static Pinyon.Tests.Groups.Deployment;
+
+namespace Pinyon.Tests.Groups;
+
+/// <summary>Deploys changes of groups one node at a time, while a client checks every request.</summary>
+public sealed class RollingChangeTests
+{
+    private const string Members = "abcd";
+
+    // A null version does not declare the group.
+    private static readonly Dictionary<string, GroupOptions?> Versions = new(StringComparer.Ordinal)
+    {
+        ["none"] = null,
+        ["plain"] = UsersWith(group => group.NearCacheMinReadsPerSecond = 0),
+        ["one replica"] = UsersWith(group => group.ReplicaCount = 1),
+        ["two replicas"] = UsersWith(group => group.ReplicaCount = 2),
+        ["loader"] = UsersWith(group => group.Loader = (_, _, _) => ValueTask.FromResult(LoadResult.NotFound)),
+        ["tuned"] = UsersWith(group =>
+        {
+            group.TimeToLive = TimeSpan.FromHours(2);
+            group.TimeToIdle = TimeSpan.FromHours(1);
+            group.EnableNearCache = false;
+            group.Eviction = EvictionPolicyKind.Lru;
+        }),
+    };
+
+    [Theory]
+    [InlineData("none", "plain")]
+    [InlineData("none", "one replica")]
+    [InlineData("none", "loader")]
+    [InlineData("plain", "loader")]
+    [InlineData("plain", "tuned")]
+    [InlineData("plain", "one replica")]
+    [InlineData("two replicas", "one replica")]
+    [InlineData("two replicas", "plain")]
+    public void Change_DeployedAndRolledBack_FailsNoRequestAndLosesNoWrite(string before, string after) =>
+        Run(Versions[before], async (cluster, client) =>
+        {
+            foreach (char name in Members) await DeployAsync(cluster, client, name, Versions[after]);
+            foreach (char name in Members) await DeployAsync(cluster, client, name, Versions[before]);
+        });
+
+    [Theory]
+    [InlineData("one replica", "plain", 'a')]
+    [InlineData("one replica", "plain", 'b')]
+    [InlineData("plain", "one replica", 'a')]
+    [InlineData("plain", "two replicas", 'b')]
+    [InlineData("two replicas", "one replica", 'a')]
+    [InlineData("two replicas", "none", 'a')]
+    [InlineData("none", "one replica", 'b')]
+    public void Kill_WhileOneNodeHasOtherSettings_ReturnsNoOldValue(string others, string onlyA, char killed) =>
+        Run(Versions[others], async (cluster, client) =>
+        {
+            await DeployAsync(cluster, client, 'a', Versions[onlyA]);
+            for (int i = 0; i < 600; i++) await client.StepAsync(Declaring(cluster, Members));
+            string survivors = Members.Replace($"{killed}", "", StringComparison.Ordinal);
+
+            await cluster.StopAsync(killed);
+
+            foreach (CacheGroup group in Declaring(cluster, survivors)) await client.CountMissingAsync(group);
+            await cluster.ChangeAsync(survivors);
+            await cluster.PassAsync(2_000);
+            foreach (CacheGroup group in Declaring(cluster, survivors)) await client.CountMissingAsync(group);
+        });
+
+    [Fact]
+    public void Kill_OfANodeWithoutReplicas_LosesNothing() => Run(Versions["one replica"], async (cluster, client) =>
+    {
+        await DeployAsync(cluster, client, 'a', Versions["plain"]);
+        for (int i = 0; i < 600; i++) await client.StepAsync(Declaring(cluster, Members));
+
+        await cluster.StopAsync('a');
+
+        (await client.CountMissingAsync(cluster.UsersOn('b'))).ShouldBe(0);
+    });
+
+    [Fact]
+    public void Settings_ThatDiffer_AreReportedUntilTheyMatch() => Run(Versions["one replica"], async (cluster, _) =>
+    {
+        cluster['b'].GroupProblem.ShouldBeNull();
+
+        await cluster.RestartAsync('a', Members, UsersWith(group => group.TimeToLive = TimeSpan.FromMinutes(5)));
+
+        string problem = cluster['b'].GroupProblem.ShouldNotBeNull();
+        problem.ShouldContain("'users' has different settings on a: ReplicaCount is 1 here and 0 there; TimeToLive");
+        cluster['a'].GroupProblem.ShouldNotBeNull().ShouldContain("TimeToLive is 5m here and not set there");
+        cluster.Log.Texts.ShouldContain(text => text.Contains(problem));
+
+        await cluster.RestartAsync('a', Members, Versions["one replica"]!);
+
+        Members.ShouldAllBe(name => cluster[name].GroupProblem == null);
+    });
+
+    private static void Run(GroupOptions? first, Func<ChangingCluster, CheckedClient, Task> test) =>
+        ChangingCluster.Run(Members, first ?? ChangingCluster.Group(), async cluster =>
+        {
+            var client = new CheckedClient(seed: 1);
+            if (first is not null)
+            {
+                foreach (CacheKey key in CheckedClient.Keys) await client.SetAsync(cluster.UsersOn('a'), key);
+            }
+
+            await test(cluster, client);
+        });
+
+    private static CacheGroup[] Declaring(ChangingCluster cluster, IEnumerable<char> names) =>
+        [.. names.Where(name => cluster[name].DeclaresGroup(Users)).Select(name => cluster.UsersOn(name))];
+
+    // Restarts one node while the client uses the others, and then checks the requests that involve every member.
+    private static async Task DeployAsync(ChangingCluster cluster, CheckedClient client, char name, GroupOptions? group)
+    {
+        CacheGroup[] others = Declaring(cluster, Members.Where(other => other != name));
+        Task restart = cluster.RestartAsync(name, Members, group is null ? [] : [group]);
+        while (!restart.IsCompleted && others.Length > 0)
+        {
+            await client.StepAsync(others);
+            await cluster.PassAsync(20);
+        }
+
+        await restart;
+        if (Declaring(cluster, Members) is not [var any, ..] all) return;
+        await client.VerifyAsync(any);
+        await client.InvalidateAsync(any);
+        for (int i = 0; i < 100; i++) await client.StepAsync(all);
+    }
+}

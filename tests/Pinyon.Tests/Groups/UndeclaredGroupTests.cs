@@ -1,0 +1,178 @@
+using Pinyon.Groups;
+using Pinyon.Messages;
+using Pinyon.Tests.Migration;
+using static Pinyon.Tests.Groups.Deployment;
+
+namespace Pinyon.Tests.Groups;
+
+/// <summary>Tests the groups that the servers a, b and c store for the lite members X and Y.</summary>
+public sealed class UndeclaredGroupTests
+{
+    [Fact]
+    public void Group_ThatNoMemberDeclaresAnyMore_SurvivesARestartAndIsThenDropped() => Run(async cluster =>
+    {
+        var client = new CheckedClient(seed: 1);
+        await cluster.StartAsync('X', "abcX", UsersWith());
+        await FillAsync(cluster, client, 'X');
+
+        await StopAsync(cluster, 'X', milliseconds: 20_000);
+        await cluster.StartAsync('Y', "abcY", UsersWith());
+        await client.VerifyAsync(cluster.UsersOn('Y'));
+
+        await StopAsync(cluster, 'Y', GroupDirectory.UnlistedLifetime + GroupRegistry.RetentionTime + 10_000);
+        "abc".ShouldAllBe(name => !cluster.StoredGroups(name).Contains(Users));
+        await cluster.StartAsync('X', "abcX", UsersWith());
+        (await cluster.UsersOn('X').CountAsync()).ShouldBe(0);
+    });
+
+    [Fact]
+    public void Group_ThatAnIdleMemberDeclares_IsRetainedAndMigratesBetweenServers() => Run(async cluster =>
+    {
+        var client = new CheckedClient(seed: 1);
+        await cluster.StartAsync('X', "abcX", UsersWith());
+        await FillAsync(cluster, client, 'X');
+
+        await cluster.StartAsync('d', "abcdX");
+        foreach (char name in "abc") await cluster.RestartAsync(name, "abcdX");
+        await cluster.PassAsync(3 * GroupRegistry.RetentionTime);
+
+        await client.VerifyAsync(cluster.UsersOn('X'));
+    });
+
+    [Theory]
+    [InlineData(0, 1)]
+    [InlineData(1, 0)]
+    [InlineData(2, 1)]
+    public void ReplicaCount_OfTheLatestDeployment_IsAppliedByTheServers(int before, int after) => Run(async cluster =>
+    {
+        var client = new CheckedClient(seed: 1);
+        await cluster.StartAsync('X', "abcX", UsersWith(group => group.ReplicaCount = before));
+        await FillAsync(cluster, client, 'X');
+        await cluster.StartAsync('Y', "abcXY", UsersWith(group => group.ReplicaCount = after));
+        for (int i = 0; i < 200; i++) await client.StepAsync([cluster.UsersOn('X'), cluster.UsersOn('Y')]);
+        await cluster.PassAsync(3_000);
+        for (int i = 0; i < 200; i++) await client.StepAsync([cluster.UsersOn('X'), cluster.UsersOn('Y')]);
+
+        await cluster.StopAsync('a');
+        cluster.Set("bcXY");
+        await cluster.PassAsync(2_000);
+
+        int missing = await client.CountMissingAsync(cluster.UsersOn('Y'));
+        (missing == 0).ShouldBe(after > 0, $"{missing} keys are missing");
+    });
+
+    [Fact]
+    public void Options_OfTheLatestDeployment_AreAppliedOrReported() => Run(async cluster =>
+    {
+        await cluster.StartAsync('X', "abcX", UsersWith(group => group.TimeToLive = TimeSpan.FromHours(1)));
+        await FillAsync(cluster, new CheckedClient(seed: 1), 'X');
+        await StopAsync(cluster, 'X', milliseconds: 0);
+        await cluster.StartAsync('Y', "abcY", UsersWith(group =>
+        {
+            group.TimeToLive = TimeSpan.FromMinutes(1);
+            group.MaxEntries = 1_000;
+        }));
+
+        await FillAsync(cluster, new CheckedClient(seed: 1), 'Y');
+        await cluster.PassAsync(2_000);
+
+        (await cluster.UsersOn('Y').GetAsync("key-1"))!.Value.TimeToLive.ShouldBe(TimeSpan.FromSeconds(58));
+        cluster['a'].GroupProblem.ShouldNotBeNull().ShouldContain("MaxEntries is 0 here and 1000 there");
+    });
+
+    [Fact]
+    public void Groups_BeyondTheLimit_AreRefusedAndReported() => Run(async cluster =>
+    {
+        GroupOptions[] groups = [.. Enumerable.Range(0, GroupRegistry.MaxUndeclaredGroups + 1)
+            .Select(i => new GroupOptions { Name = $"group-{i}", EnableNearCache = false })];
+        await cluster.StartAsync('X', "abcX", groups);
+        foreach (GroupOptions group in groups[..^1]) await cluster['X'].GetGroup(group.Name).GetAsync("key");
+
+        CacheException refusal = await Assert.ThrowsAsync<CacheException>(
+            () => cluster['X'].GetGroup(groups[^1].Name).GetAsync("key").AsTask());
+        await cluster.PassAsync(2_000);
+
+        refusal.Failure.ShouldBe(CacheFailure.NoSuchGroup);
+        cluster[cluster['X'].GetOwner("key").Name[0]].GroupProblem.ShouldNotBeNull().ShouldContain("stores 64 groups");
+    });
+
+    [Fact]
+    public void Announcements_OfUnlistedNodes_AreLimitedAndExpire() => Run(async cluster =>
+    {
+        var directory = new GroupDirectory();
+        var groups = new Dictionary<string, GroupDefinition> { [Users] = new(IsDeclared: true, []) };
+        foreach (string name in Enumerable.Range(0, 200).Select(i => $"unlisted-{i}").Prepend("b"))
+        {
+            directory.Add(new GroupAnnouncement(name, 1, 1, groups), cluster['a'].View, now: 0);
+        }
+
+        directory.GetDefinitions(Users).Count().ShouldBe(GroupDirectory.MaxUnlistedSenders + 1);
+        directory.RemoveExpired(cluster['a'].View, now: GroupDirectory.UnlistedLifetime + 1);
+        directory.GetDefinitions(Users).ShouldHaveSingleItem().Sender.Member.ShouldBe("b");
+        await Task.CompletedTask;
+    });
+
+    [Theory]
+    [InlineData('d')]
+    [InlineData('X')]
+    public void Join_WithOtherHashTags_IsRefusedAndHarmsNobody(char newcomer) =>
+        ChangingCluster.Run("abc", UsersWith(), async cluster =>
+        {
+            var client = new CheckedClient(seed: 1);
+            await FillAsync(cluster, client, 'a');
+
+            InvalidOperationException refusal = await Assert.ThrowsAsync<InvalidOperationException>(
+                () => cluster.StartAsync(newcomer, $"abc{newcomer}", UsersWith(group => group.UseHashTags = true)));
+
+            refusal.Message.ShouldContain("give the changed group a new name");
+            await cluster.PassAsync(2_000);
+            (await client.CountMissingAsync(cluster.UsersOn('b'))).ShouldBe(0);
+            await StopAsync(cluster, newcomer, milliseconds: 2_000);
+            await client.VerifyAsync(cluster.UsersOn('b'));
+        });
+
+    [Fact]
+    public void HashTags_ThatDifferBetweenRunningMembers_DisableTheGroupOnTheLaterOne() =>
+        ChangingCluster.Run("a", UsersWith(), async cluster =>
+        {
+            await cluster.PassAsync(1_000);
+            cluster.Groups = [UsersWith(group => group.UseHashTags = true)];
+            cluster.Start("b", "b", joins: false);
+
+            await cluster.ChangeAsync("ab");
+            await cluster.PassAsync(2_000);
+
+            await Assert.ThrowsAsync<CacheException>(
+                () => cluster.UsersOn('b').RemoveAsync("{shop}:1").AsTask());
+            cluster['b'].GroupProblem.ShouldNotBeNull().ShouldContain("UseHashTags on here but off at a");
+        });
+
+    [Fact]
+    public void Settings_OfEveryOption_AreExchangedAndSurviveInvalidValues()
+    {
+        string[] local = [nameof(GroupOptions.Name), nameof(GroupOptions.BatchLoader)];
+        GroupSettings.All.Select(setting => setting.Name).Concat(local)
+            .ShouldBe(typeof(GroupOptions).GetProperties().Select(property => property.Name), ignoreOrder: true);
+
+        foreach (long value in new[] { long.MinValue, -1, 0, 1, long.MaxValue })
+        {
+            var definition = new GroupDefinition(IsDeclared: true, [.. GroupSettings.All.Select(_ => value)]);
+            GroupSettings.ToOptions(Users, definition).Validate().ShouldBeEmpty();
+        }
+    }
+
+    private static void Run(Func<ChangingCluster, Task> test) =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), test);
+
+    private static async Task FillAsync(ChangingCluster cluster, CheckedClient client, char name)
+    {
+        foreach (CacheKey key in CheckedClient.Keys) await client.SetAsync(cluster.UsersOn(name), key);
+    }
+
+    private static async Task StopAsync(ChangingCluster cluster, char name, long milliseconds)
+    {
+        await cluster.StopAsync(name);
+        cluster.Set("abc");
+        await cluster.PassAsync(milliseconds);
+    }
+}
