@@ -54,7 +54,7 @@ internal sealed class AdminRoutes(
         node.Self.Name,
         node.Members.Length,
         $"{node.RingChecksum:x16}",
-        node.ForeignNodeProblem ?? (node.HasRingMismatch ? RingMismatchMessage : null));
+        node.ForeignNodeProblem ?? (node.HasRingMismatch ? RingMismatchMessage : node.GroupProblem));
 
     private StatisticsReport CreateStatisticsReport() => new(
         node.Statistics,
