@@ -131,6 +131,66 @@ internal sealed class EntryStore : IDisposable
         return status;
     }
 
+    /// <summary>
+    /// Looks up a key like <see cref="Read"/>, but does not count as an access, a hit or a miss. Use this method for
+    /// reads that no client has asked for.
+    /// </summary>
+    /// <inheritdoc cref="Read"/>
+    public ReadStatus Peek<TSink>(scoped EntryKey key, long now, ref TSink sink)
+        where TSink : IEntrySink, allows ref struct
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(now);
+        if (IsUnused) return ReadStatus.NotFound;
+        ShardReader reader = GetShard(key).Reader;
+        ReadStatus status = reader.Peek(key, now, ref sink);
+        GC.KeepAlive(reader); // Stop the GC from unmapping the shard's native memory before the read has finished.
+        return status;
+    }
+
+    /// <summary>
+    /// Returns an entry's access frequency and remaining idle time, or null if the key has no entry. The call does not
+    /// count as an access.
+    /// </summary>
+    public EntryUsage? GetUsage(scoped EntryKey key, long now) => IsUnused ? null : GetShard(key).Usage.Get(key, now);
+
+    /// <summary>
+    /// Applies the usage of an entry's copy in another store to the local entry, if both have the same version. The
+    /// local access frequency and remaining idle time can only increase. The call does not count as a hit, and is not
+    /// logged as a read.
+    /// </summary>
+    /// <returns>False if the key has no entry with a version of at least <paramref name="version"/>.</returns>
+    public bool MergeUsage(scoped EntryKey key, ulong version, EntryUsage usage, long now) =>
+        !IsUnused && GetShard(key).Usage.Merge(key, version, usage, now);
+
+    /// <summary>
+    /// Starts or stops logging which entries are read, for <see cref="TakeLoggedReads"/>. Call periodically, because
+    /// the call has no effect on a store that has not created its shards yet.
+    /// </summary>
+    public void SetReadLogging(bool isEnabled)
+    {
+        foreach (Shard shard in ExistingShards) shard.Usage.SetLogging(isEnabled);
+    }
+
+    /// <summary>
+    /// Removes a bounded batch of reads from the log (see <see cref="SetReadLogging"/>), and returns their entries.
+    /// </summary>
+    /// <remarks>
+    /// A frequently read entry is logged once per period (see <see cref="StartReadLogPeriod"/>). An entry with a time
+    /// to idle is also logged whenever reads have postponed its expiration by an eighth of that time, or sooner.
+    /// </remarks>
+    public List<LoggedRead> TakeLoggedReads(long now)
+    {
+        List<LoggedRead> reads = [];
+        foreach (Shard shard in ExistingShards) shard.Usage.TakeLoggedReads(now, reads);
+        return reads;
+    }
+
+    /// <summary>Starts a new period of the read log, in which the next read of every entry is logged again.</summary>
+    public void StartReadLogPeriod()
+    {
+        foreach (Shard shard in ExistingShards) shard.Usage.StartLogPeriod();
+    }
+
     /// <summary>Stores a value, evicting other entries as needed to make it fit.</summary>
     /// <remarks>
     /// A stored value can be read immediately: no eviction policy evicts the entry that is being written.
@@ -215,8 +275,7 @@ internal sealed class EntryStore : IDisposable
     }
 
     /// <summary>
-    /// Pins a key's value so that the caller can read it directly from store memory, without a copy. The call counts as
-    /// an access for eviction and for the time to idle.
+    /// Pins a key's value so that the caller can read it directly from store memory, without a copy.
     /// </summary>
     /// <remarks>
     /// All pinned values together may use one eighth of the budget. A pinned value may exceed that limit if it is the
@@ -225,16 +284,17 @@ internal sealed class EntryStore : IDisposable
     /// <param name="key">The key to look up.</param>
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     /// <param name="pin">On success, the pinned value, which the caller must dispose.</param>
+    /// <param name="isAccess">Whether the call counts as an access for eviction and for the time to idle.</param>
     /// <returns>
     /// False if the key has no entry or the limit for pinned memory is reached. Call <see cref="Read"/> to distinguish
     /// the two cases.
     /// </returns>
-    public bool TryPin(scoped EntryKey key, long now, [NotNullWhen(true)] out EntryPin? pin)
+    public bool TryPin(scoped EntryKey key, long now, [NotNullWhen(true)] out EntryPin? pin, bool isAccess = true)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(now);
-        if (!IsUnused) return GetShard(key).LargeValues.TryPin(key, now, out pin);
+        if (!IsUnused) return GetShard(key).LargeValues.TryPin(key, now, isAccess, out pin);
         ThrowIfDefault(key);
-        _ = CountMissWithoutShards();
+        if (isAccess) _ = CountMissWithoutShards();
         pin = null;
         return false;
     }

@@ -37,4 +37,19 @@ internal readonly record struct WriteOptions(
     /// existing bit.
     /// </summary>
     public bool IsMarked { get; init; }
+
+    /// <summary>
+    /// For a copy of another store's entry, the milliseconds that remain of its time to idle. With 0, the whole
+    /// <see cref="TimeToIdle"/> remains.
+    /// </summary>
+    public long IdleRemaining { get; init; }
+
+    /// <summary>
+    /// For a copy of another store's entry, how often the entry was accessed there. A copy that was never accessed is
+    /// the next to be evicted, so such copies displace each other instead of the entries that are in use.
+    /// </summary>
+    public AccessFrequency Frequency { get; init; }
+
+    /// <summary>How long the written entry lives without an access, in milliseconds, or 0 for no limit.</summary>
+    public long InitialIdleTime => IdleRemaining == 0 ? TimeToIdle : Math.Min(IdleRemaining, TimeToIdle);
 }

@@ -18,7 +18,8 @@ internal static class ItemCodec
     //   time to idle      ms i64
     //   tags              count u8 | for each tag: length u8 | tag
     //   hot               no data
-    //   entry state       version u64 | flags u8 | refresh ms i64 | stale-if-error ms i64
+    //   entry state       version u64 | flags u8 | refresh ms i64 | stale-if-error ms i64 | idle ms i64
+    //                     (bits 3 and 4 of the flags are the access frequency)
     //   update            kind u8 | amount i64
     //   scan              cursor u64 | count u32 | count only u8 | pattern length u16 | pattern
 
@@ -27,7 +28,9 @@ internal static class ItemCodec
     /// </summary>
     public const int MinSize = sizeof(ushort) + sizeof(ushort);
 
-    private const int StateSize = 3 * sizeof(ulong) + 1;
+    private const int StateSize = 4 * sizeof(ulong) + 1;
+    private const int FrequencyShift = 3;
+    private const int FrequencyMask = 3;
     private const int UpdateSize = 1 + sizeof(long);
     private const int ScanSize = sizeof(ulong) + sizeof(uint) + 1 + sizeof(ushort);
 
@@ -187,9 +190,10 @@ internal static class ItemCodec
             | (state.IsNegative ? StateFlags.Negative : StateFlags.None)
             | (state.IsProvisional ? StateFlags.Provisional : StateFlags.None);
         message.Write(state.Version);
-        message.Write((byte)flags);
+        message.Write((byte)((int)flags | ((int)state.Frequency << FrequencyShift)));
         message.Write(state.RefreshIn);
         message.Write(state.StaleIfError);
+        message.Write(state.IdleRemaining);
     }
 
     private static void Write(PeerScan scan, ref MessageWriter message)
@@ -227,7 +231,8 @@ internal static class ItemCodec
                 PeerEntryState state = ReadState(ref message);
                 item = item with { State = state };
                 if (state.Version == 0) return ProtocolError.NoState;
-                return (state.RefreshIn | state.StaleIfError) < 0 ? ProtocolError.BadDuration : ProtocolError.None;
+                bool hasNegativeDuration = (state.RefreshIn | state.StaleIfError | state.IdleRemaining) < 0;
+                return hasNegativeDuration ? ProtocolError.BadDuration : ProtocolError.None;
             case Fields.Update:
                 var update = new PeerUpdate((PeerUpdateKind)message.ReadByte(), message.ReadInt64());
                 item = item with { Update = update };
@@ -256,6 +261,8 @@ internal static class ItemCodec
             IsProvisional = flags.HasFlag(StateFlags.Provisional),
             RefreshIn = message.ReadInt64(),
             StaleIfError = message.ReadInt64(),
+            IdleRemaining = message.ReadInt64(),
+            Frequency = (AccessFrequency)(((int)flags >> FrequencyShift) & FrequencyMask),
         };
     }
 
@@ -278,8 +285,8 @@ internal static class ItemCodec
     };
 
     // Validates the operation-specific data of an item. Update parameters are required for Update and forbidden
-    // otherwise, and likewise scan parameters for Scan. An entry state is required for Replicate and optional
-    // otherwise.
+    // otherwise, and likewise scan parameters for Scan. An entry state is required for Replicate and
+    // ReportReads, and optional otherwise.
     private static ProtocolError ValidateDetail(PeerOperation operation, in PeerItem item)
     {
         bool hasUpdate = item.Update is not null;
@@ -288,6 +295,7 @@ internal static class ItemCodec
         bool hasScan = item.Scan is not null;
         if (hasScan != (operation is PeerOperation.Scan)) return ProtocolError.BadScan;
 
-        return operation is PeerOperation.Replicate && item.State is null ? ProtocolError.NoState : ProtocolError.None;
+        bool needsState = operation is PeerOperation.Replicate or PeerOperation.ReportReads;
+        return needsState && item.State is null ? ProtocolError.NoState : ProtocolError.None;
     }
 }

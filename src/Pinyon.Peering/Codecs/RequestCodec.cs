@@ -176,6 +176,7 @@ internal static class RequestCodec
             PeerOperation.AcquireLoadLease or PeerOperation.RenewLoadLease
                 or PeerOperation.ReleaseLoadLease or PeerOperation.SetWithLoadLease => 1,
             PeerOperation.RenewReadLease => 0,
+            PeerOperation.ReportReads => PeerRequest.MaxReportedReads,
             PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.ImportSlots
                 or PeerOperation.MigrateSlots or PeerOperation.Publish => 1,
             _ => MaxItems,

@@ -48,6 +48,26 @@ internal interface IEvictionPolicy
     /// <summary>Records a read of a key that has no entry.</summary>
     void RecordMiss(ulong hash);
 
+    /// <summary>
+    /// Returns how often an entry was accessed after it was added. Never <see cref="AccessFrequency.Unspecified"/>.
+    /// </summary>
+    AccessFrequency GetAccessFrequency(uint entry);
+
+    /// <summary>
+    /// Treats an entry as recently used, because its copy in another store was accessed. Afterwards,
+    /// <see cref="GetAccessFrequency"/> returns at least <paramref name="frequency"/>.
+    /// </summary>
+    /// <param name="entry">The local entry.</param>
+    /// <param name="frequency"><see cref="AccessFrequency.Once"/> or <see cref="AccessFrequency.Repeatedly"/>.</param>
+    void Promote(uint entry, AccessFrequency frequency);
+
+    /// <summary>
+    /// Starts tracking a copy of another store's entry, as the next candidate for eviction. Unlike <see cref="Add"/>,
+    /// the call does not count as a request. If the entry was accessed in the other store, <see cref="Promote"/> is
+    /// called next.
+    /// </summary>
+    void AddCopy(uint entry, ulong hash);
+
     /// <summary>Stops tracking an entry that was removed or has expired. Not called for evicted entries.</summary>
     void Remove(uint entry, ulong hash);
 

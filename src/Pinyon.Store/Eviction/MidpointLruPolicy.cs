@@ -25,9 +25,12 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
     // rebalancing waits until the victim is evicted. Insertion times and eviction counts do not fit in an entry's
     // policy bits, so they are stored in MidpointStampTable.
     //
+    //     policy bits    [ 2 bits: hits, only for GetAccessFrequency │ 1 bit: in the old sublist ]
+    //
     // Sources: mysql/mysql-server storage/innobase/buf/buf0lru.cc and buf0buf.cc; "Making the Buffer Pool Scan
     // Resistant" in the MySQL manual.
     private const int OldBit = 1;
+    private const int HitsShift = 1;
     private const int MaxTolerance = 20;
 
     private readonly PolicyEntryAccessor _entries;
@@ -101,18 +104,16 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
 
     public void RecordHit(uint entry, ulong hash, long now)
     {
+        RaiseHits(entry, Math.Min(GetHits(entry) + 1, HitCounts.Max));
         if (_evictions == 0 && !_settings.MovesWhileFilling) return;
-        if (_entries.GetBits(entry) != OldBit)
+        if (GetSublist(entry) == _young)
         {
             if (_stamps.EvictionsSince(entry, _evictions) <= _young.Count / 4) return;
             _young.MoveToFront(entry);
         }
         else if (_stamps.CanPromote(entry, now))
         {
-            int charge = _entries.GetCharge(entry);
-            _old.Remove(entry, charge);
-            _young.PushFront(entry, charge);
-            _entries.SetBits(entry, 0);
+            MoveToYoungFront(entry);
             MadeYoung++;
         }
         else
@@ -129,6 +130,29 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
     public void RecordMiss(ulong hash)
     {
         // Misses do not affect the LRU order.
+    }
+
+    public AccessFrequency GetAccessFrequency(uint entry) => HitCounts.ToFrequency(GetHits(entry));
+
+    public void Promote(uint entry, AccessFrequency frequency)
+    {
+        RaiseHits(entry, HitCounts.FromFrequency(frequency));
+        if (frequency is AccessFrequency.Once)
+        {
+            // A single access may belong to a scan, so the entry stays in its sublist.
+            GetSublist(entry).MoveToFront(entry);
+            return;
+        }
+
+        MoveToYoungFront(entry);
+        Rebalance();
+    }
+
+    public void AddCopy(uint entry, ulong hash)
+    {
+        _old.PushBack(entry, _entries.GetCharge(entry));
+        _entries.SetBits(entry, OldBit);
+        Rebalance();
     }
 
     public void Remove(uint entry, ulong hash) => Remove(entry);
@@ -177,7 +201,22 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
         return seen;
     }
 
-    private LinkedQueue GetSublist(uint entry) => _entries.GetBits(entry) == OldBit ? _old : _young;
+    private LinkedQueue GetSublist(uint entry) => (_entries.GetBits(entry) & OldBit) != 0 ? _old : _young;
+
+    private int GetHits(uint entry) => _entries.GetBits(entry) >> HitsShift;
+
+    private void RaiseHits(uint entry, int hits)
+    {
+        if (hits > GetHits(entry)) _entries.SetBits(entry, (hits << HitsShift) | (_entries.GetBits(entry) & OldBit));
+    }
+
+    private void MoveToYoungFront(uint entry)
+    {
+        int charge = _entries.GetCharge(entry);
+        GetSublist(entry).Remove(entry, charge);
+        _young.PushFront(entry, charge);
+        _entries.SetBits(entry, _entries.GetBits(entry) & ~OldBit);
+    }
 
     /// <summary>
     /// Moves entries between the young and old sublists until the old sublist's length is within the tolerance of its
@@ -192,7 +231,7 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
             int charge = _entries.GetCharge(entry);
             _old.Remove(entry, charge);
             _young.PushBack(entry, charge);
-            _entries.SetBits(entry, 0);
+            _entries.SetBits(entry, _entries.GetBits(entry) & ~OldBit);
         }
 
         while (_old.Count + _tolerance < targetOldCount)
@@ -201,7 +240,7 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
             int charge = _entries.GetCharge(entry);
             _young.Remove(entry, charge);
             _old.PushFront(entry, charge);
-            _entries.SetBits(entry, OldBit);
+            _entries.SetBits(entry, _entries.GetBits(entry) | OldBit);
         }
     }
 }

@@ -81,6 +81,25 @@ internal sealed class S3FifoPolicy : IEvictionPolicy
         // that.
     }
 
+    // An entry in the main queue has had repeated requests, although its counter was reset when it moved there.
+    public AccessFrequency GetAccessFrequency(uint entry) =>
+        GetQueue(entry) == _main ? AccessFrequency.Repeatedly : HitCounts.ToFrequency(_entries.GetBits(entry));
+
+    public void Promote(uint entry, AccessFrequency frequency)
+    {
+        EnqueuePending();
+        int bits = _entries.GetBits(entry);
+        int hits = Math.Max(bits & MaxHits, HitCounts.FromFrequency(frequency));
+        _entries.SetBits(entry, (bits & MainBit) | hits);
+        GetQueue(entry).MoveToFront(entry);
+    }
+
+    public void AddCopy(uint entry, ulong hash)
+    {
+        EnqueuePending();
+        _small.PushBack(entry, _entries.GetCharge(entry));
+    }
+
     public void Remove(uint entry, ulong hash)
     {
         EnqueuePending();

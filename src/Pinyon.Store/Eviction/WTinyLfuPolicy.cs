@@ -164,6 +164,29 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         // here would count it twice.
     }
 
+    // The request that added the entry is not a hit.
+    public AccessFrequency GetAccessFrequency(uint entry) => HitCounts.ToFrequency(GetFrequency(entry) - 1);
+
+    public void Promote(uint entry, AccessFrequency frequency)
+    {
+        // An entry that was accessed repeatedly in another store skips the window and the admission check.
+        int target = frequency is AccessFrequency.Repeatedly ? ProtectedQueue : _entries.GetBits(entry) >> QueueShift;
+        int requests = Math.Max(GetFrequency(entry), HitCounts.FromFrequency(frequency) + 1);
+        MoveToQueue(entry, GetQueue(entry), target);
+        _entries.SetBits(entry, EncodeBits(target, requests));
+        Rebalance();
+    }
+
+    public void AddCopy(uint entry, ulong hash)
+    {
+        // Keep copies from the shadow caches. To them, slots that move away and back would look like a loop of reads.
+        _tuner.OnAdded(FrequencySketch.GetFingerprint(hash));
+        _sketch.EnsureCapacity(Count + 1);
+        _entries.SetBits(entry, EncodeBits(WindowQueue, frequency: 1));
+        _window.PushBack(entry, _entries.GetCharge(entry));
+        Rebalance();
+    }
+
     public void Remove(uint entry, ulong hash)
     {
         _tuner.OnRemoved(FrequencySketch.GetFingerprint(hash));

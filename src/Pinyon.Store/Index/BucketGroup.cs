@@ -106,6 +106,28 @@ internal readonly unsafe struct BucketGroup(byte* start, int buckets)
     }
 
     /// <summary>
+    /// Returns the entry whose key has the given hash, or 0 if the group has none. Requires the shard's lock.
+    /// </summary>
+    public uint FindByHash(ulong hash, EntryMemory entries)
+    {
+        int home = GetHomeBucket(hash);
+        for (int i = 0; i < buckets; i++)
+        {
+            byte* bucket = start + home * BucketBytes;
+            for (uint matches = MatchTags(bucket, hash); matches != 0; matches &= matches - 1)
+            {
+                uint entry = ((uint*)bucket)[BitOperations.TrailingZeroCount(matches)];
+                if (entry != 0 && entries.ComputeHash(entry) == hash) return entry;
+            }
+
+            if (bucket[OverflowOffset] == 0) return 0;
+            if (++home == buckets) home = 0;
+        }
+
+        return 0;
+    }
+
+    /// <summary>
     /// Returns whether the group contains the reference <paramref name="entry"/>, searching from the home bucket of
     /// <paramref name="hash"/>.
     /// </summary>

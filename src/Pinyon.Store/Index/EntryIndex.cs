@@ -106,6 +106,9 @@ internal sealed unsafe class EntryIndex
     /// </summary>
     public bool Contains(uint entry, ulong hash) => GetGroup(hash).Contains(entry, hash);
 
+    /// <inheritdoc cref="BucketGroup.FindByHash"/>
+    public uint FindByHash(ulong hash) => GetGroup(hash).FindByHash(hash, _entries);
+
     /// <summary>
     /// Returns whether the index contains the reference <paramref name="entry"/> in the bucket group for
     /// <paramref name="hash"/>, and the entry is not a tombstone.

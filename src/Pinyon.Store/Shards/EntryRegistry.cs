@@ -47,6 +47,7 @@ internal sealed unsafe class EntryRegistry : IDisposable
         Blocks = new EntryBlocks(Memory, Allocator);
         Index = new EntryIndex(limits.ShardBits, Memory, Allocator, new VirtualMemoryRange(limits.DirectoryBytes));
         Wheel = new TimerWheel(Memory);
+        ReadLog = new ReadLog(limits.ShardBits);
         Watermarks = shared.Watermarks;
         Tombstones = new TombstoneQueue(Memory, Watermarks, limits.MaxTombstoneBytes);
         Held = new HeldEntryTracker(Blocks, _charge, shared, plannedBytes / 2);
@@ -73,6 +74,8 @@ internal sealed unsafe class EntryRegistry : IDisposable
     public HeldEntryTracker Held { get; }
 
     public HotKeySketch HotKeys { get; } = new();
+
+    public ReadLog ReadLog { get; }
 
     public ref ShardCounters Counters => ref _counters;
 
@@ -170,13 +173,15 @@ internal sealed unsafe class EntryRegistry : IDisposable
 
     /// <summary>
     /// Adds a fully written entry to the index, the timer wheel and the eviction policy, which makes it visible to
-    /// readers. The key must not be in the index already.
+    /// readers. The key must not be in the index already. <paramref name="isCopy"/> marks a copy of another store's
+    /// entry.
     /// </summary>
-    public void Add(uint entry, ulong hash, long now)
+    public void Add(uint entry, ulong hash, bool isCopy, long now)
     {
         Insert(entry, hash);
         _counters.Entries++;
-        Policy.Add(entry, hash, now);
+        if (isCopy) Policy.AddCopy(entry, hash);
+        else Policy.Add(entry, hash, now);
     }
 
     public void AddTombstone(uint entry, ulong hash)
@@ -280,17 +285,35 @@ internal sealed unsafe class EntryRegistry : IDisposable
     }
 
     /// <summary>
-    /// Restarts an entry's time to idle at <paramref name="now"/>. Does nothing if the entry has no time to idle.
+    /// Restarts an entry's time to idle because of a read at <paramref name="now"/>. Does nothing if the entry has no
+    /// time to idle.
     /// </summary>
-    public void RestartTimeToIdle(uint entry, long now)
+    public void RestartTimeToIdle(uint entry, ulong hash, long now)
     {
         EntryInfo info = Memory.ReadInfo(entry, Memory.ReadShape(entry));
         if (info.TimeToIdle == 0) return;
 
+        long before = Memory.ExpirationTime(entry);
+        PostponeExpiration(entry, Expiry.Compute(info.ExpiresAt, info.TimeToIdle, now));
+        ReadLog.RecordIdleRestart(hash, info.TimeToIdle, before, Memory.ExpirationTime(entry));
+    }
+
+    /// <summary>
+    /// Lets an entry stay idle for at least <paramref name="remaining"/> more milliseconds, within its time to idle and
+    /// time to live. Does nothing if the entry has no time to idle.
+    /// </summary>
+    public void ExtendIdleTime(uint entry, long remaining, long now)
+    {
+        EntryInfo info = Memory.ReadInfo(entry, Memory.ReadShape(entry));
+        if (info.TimeToIdle == 0) return;
+        PostponeExpiration(entry, Expiry.Compute(info.ExpiresAt, Math.Min(remaining, info.TimeToIdle), now));
+    }
+
+    private void PostponeExpiration(uint entry, long expirationTime)
+    {
         // Update the expiration time only if the new time is later, which it may not be if the caller read the clock
         // before another thread did. A later time needs no timer wheel update, because the wheel rechecks each entry
         // when it is due.
-        long expirationTime = Expiry.Compute(info.ExpiresAt, info.TimeToIdle, now);
         if (expirationTime <= Memory.ExpirationTime(entry)) return;
         _sequence.BeginWrite();
         Memory.ExpirationTime(entry) = expirationTime;

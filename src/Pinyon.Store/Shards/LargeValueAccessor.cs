@@ -55,7 +55,7 @@ internal sealed class LargeValueAccessor(
             if (_preconditions.GetRejection(in options, key, existing, winsTie) is { } rejection) return rejection;
 
             // 2. If the new entry has already expired, discard it and remove the key's current entry.
-            long expirationTime = Expiry.Compute(options.ExpiresAt, options.TimeToIdle, now);
+            long expirationTime = Expiry.Compute(options.ExpiresAt, options.InitialIdleTime, now);
             if (expirationTime <= now)
             {
                 uncommitted.Close();
@@ -82,21 +82,20 @@ internal sealed class LargeValueAccessor(
     }
 
     /// <summary>
-    /// Pins a key's value for zero-copy reading, and records a cache hit or miss. Returns false if the key has no
-    /// entry. Also returns false, without recording a hit or miss, if the limit for pinned memory is reached.
+    /// Pins a key's value for zero-copy reading and, if <paramref name="isAccess"/> is true, records a cache hit or
+    /// miss. Returns false if the key has no entry. Also returns false, without recording a hit or miss, if the limit
+    /// for pinned memory is reached.
     /// </summary>
-    public bool TryPin(scoped EntryKey key, long now, [NotNullWhen(true)] out EntryPin? pin)
+    public bool TryPin(scoped EntryKey key, long now, bool isAccess, [NotNullWhen(true)] out EntryPin? pin)
     {
         pin = null;
         lock (shardLock)
         {
             uint entry = registry.FindLive(key, now);
             if (entry != 0 && !registry.Held.TryPin(entry)) return false;
-            bool isFull = entry == 0 ? readBuffer.RecordMiss(key.Hash) : readBuffer.RecordHit(entry, key.Hash);
-            if (isFull) readBuffer.DrainCurrentStripe(registry.Policy, registry.HotKeys, registry.Index, now);
+            if (isAccess) RecordAccessLocked(entry, key.Hash, now);
             if (entry == 0) return false;
 
-            registry.RestartTimeToIdle(entry, now);
             EntryInfo info = registry.Memory.ReadInfo(entry, registry.Memory.ReadShape(entry));
             pin = new EntryPin(this, entry, SegmentMemory.GetSegments(registry.Memory, entry), in info);
             return true;
@@ -121,6 +120,13 @@ internal sealed class LargeValueAccessor(
     public void Unpin(uint entry)
     {
         lock (shardLock) registry.Held.Unpin(entry);
+    }
+
+    private void RecordAccessLocked(uint entry, ulong hash, long now)
+    {
+        bool isFull = entry == 0 ? readBuffer.RecordMiss(hash) : readBuffer.RecordHit(entry, hash);
+        if (isFull) readBuffer.DrainCurrentStripe(registry.Policy, registry.HotKeys, registry.Index, now);
+        if (entry != 0) registry.RestartTimeToIdle(entry, hash, now);
     }
 
     private bool IsValueGreater(uint uncommitted, uint entry)

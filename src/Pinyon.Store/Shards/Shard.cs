@@ -27,7 +27,7 @@ internal sealed class Shard : IDisposable
     //       │                                                  ├─ TimerWheel        finds expired entries
     //       └── recorded reads ──► ReadBuffer ── in batches ─► └─ IEvictionPolicy   selects victims
     private readonly Lock _lock = new();
-    private readonly ReadBuffer _readBuffer = new();
+    private readonly ReadBuffer _readBuffer;
     private readonly EntryIndex _index;
     private readonly EntryMemory _memory;
     private readonly EntryRegistry _registry;
@@ -46,9 +46,11 @@ internal sealed class Shard : IDisposable
         _limits = limits;
         var sequence = new SequenceLock();
         _registry = new EntryRegistry(in limits, new PageSource(region, ownerId), sequence, shared);
+        _readBuffer = new ReadBuffer(_registry.ReadLog);
         var reclaimer = new SpaceReclaimer(_registry, sequence, _readBuffer);
         _quota = limits.Pool is null ? null : new ShardQuota(in limits, ownerId, _lock, _registry, reclaimer);
         _writer = new ShardWriter(_registry, sequence, reclaimer, _quota);
+        Usage = new UsageAccessor(_lock, _readBuffer, _registry, limits.ShardBits);
         _preconditions = new WritePreconditionChecker(_registry);
         _index = _registry.Index;
         _memory = _registry.Memory;
@@ -62,6 +64,9 @@ internal sealed class Shard : IDisposable
 
     /// <summary>The component that writes large values incrementally and pins values for zero-copy reads.</summary>
     public LargeValueAccessor LargeValues { get; }
+
+    /// <summary>The component that exports and imports access frequencies and remaining idle times.</summary>
+    public UsageAccessor Usage { get; }
 
     /// <summary>Whether any uncommitted entry or pinned value still uses the shard's memory.</summary>
     public bool HasHeldEntries
@@ -93,7 +98,7 @@ internal sealed class Shard : IDisposable
 
             bool winsTie = _preconditions.IsTie(in options, entry) && IsValueGreater(value, entry);
             if (_preconditions.GetRejection(in options, key, existing, winsTie) is { } rejection) return rejection;
-            long expirationTime = Expiry.Compute(options.ExpiresAt, options.TimeToIdle, now);
+            long expirationTime = Expiry.Compute(options.ExpiresAt, options.InitialIdleTime, now);
             if (expirationTime <= now) return _writer.ApplyExpiredWrite(entry, key, in options);
 
             StoreOutcome outcome = _writer.Store(existing, key, value, in options, expirationTime, now);

@@ -53,6 +53,14 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
         return ReadStatus.Found;
     }
 
+    /// <summary>Reads like <see cref="Read"/>, but does not count as an access, a hit or a miss.</summary>
+    public ReadStatus Peek<TSink>(scoped EntryKey key, long now, ref TSink sink)
+        where TSink : IEntrySink, allows ref struct
+    {
+        EntryInfo noInfo = default;
+        return ReadSlow(key, now, ref sink, [], in noInfo, hasReserved: false, isAccess: false);
+    }
+
     private bool IsReadValid(uint startSequence) => (startSequence & 1) == 0 && sequence.IsUnchanged(startSequence);
 
     // Trims the buffer that the sink supplied to the length of the value. Throws if the buffer is too short, unless it
@@ -67,7 +75,7 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
         where TSink : IEntrySink, allows ref struct
     {
         EntryInfo noInfo = default;
-        return ReadSlow(new(key, hash), now, ref sink, [], in noInfo, hasReserved: false);
+        return ReadSlow(new(key, hash), now, ref sink, [], in noInfo, hasReserved: false, isAccess: true);
     }
 
     // Retries a read whose fast path conflicted with a write. The EntryInfo is passed by value, because taking its
@@ -81,7 +89,7 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
         scoped Span<byte> target,
         EntryInfo previousInfo)
         where TSink : IEntrySink, allows ref struct =>
-        ReadSlow(new(key, hash), now, ref sink, target, in previousInfo, hasReserved: true);
+        ReadSlow(new(key, hash), now, ref sink, target, in previousInfo, hasReserved: true, isAccess: true);
 
     /// <summary>
     /// Reads any kind of entry, retrying after conflicts with writers, and finally falls back to reading under the
@@ -98,6 +106,7 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
     /// Whether an earlier attempt has called <see cref="IEntrySink.Reserve"/>, so that <paramref name="target"/> and
     /// <paramref name="previousInfo"/> are valid.
     /// </param>
+    /// <param name="isAccess">Whether the read counts for eviction, for the time to idle and in the statistics.</param>
     [MethodImpl(MethodImplOptions.NoInlining)]
     private ReadStatus ReadSlow<TSink>(
         scoped EntryKey key,
@@ -105,7 +114,8 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
         ref TSink sink,
         scoped Span<byte> target,
         in EntryInfo previousInfo,
-        bool hasReserved)
+        bool hasReserved,
+        bool isAccess)
         where TSink : IEntrySink, allows ref struct
     {
         EntryInfo reservedInfo = previousInfo;
@@ -117,7 +127,7 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
             if (entry == 0 || _memory.IsTombstone(entry))
             {
                 if (!IsReadValid(startSequence)) continue;
-                if (readBuffer.RecordMiss(key.Hash)) TryDrainReadBuffer(now);
+                if (isAccess && readBuffer.RecordMiss(key.Hash)) TryDrainReadBuffer(now);
                 return ReadStatus.NotFound;
             }
 
@@ -128,8 +138,9 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
 
             // 2. If the entry has expired or its time to idle must restart, take the lock to remove or update the
             //    entry, and then retry.
+            bool restartsIdle = isAccess && info.TimeToIdle != 0;
             if (expirationTime <= now
-                || (info.TimeToIdle != 0 && Expiry.Compute(info.ExpiresAt, info.TimeToIdle, now) > expirationTime))
+                || (restartsIdle && Expiry.Compute(info.ExpiresAt, info.TimeToIdle, now) > expirationTime))
             {
                 RefreshOrExpire(key, now);
                 continue;
@@ -148,11 +159,11 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
             //    corrupt.
             if (!_memory.TryCopyValue(entry, in shape, target) || !IsReadValid(startSequence)) continue;
             sink.Commit(in info);
-            if (readBuffer.RecordHit(entry, key.Hash)) TryDrainReadBuffer(now);
+            if (isAccess && readBuffer.RecordHit(entry, key.Hash)) TryDrainReadBuffer(now);
             return ReadStatus.Found;
         }
 
-        return ReadLocked(key, now, ref sink);
+        return ReadLocked(key, now, ref sink, isAccess);
     }
 
     /// <summary>
@@ -178,7 +189,7 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
         lock (shardLock)
         {
             uint entry = registry.FindLive(key, now);
-            if (entry != 0) registry.RestartTimeToIdle(entry, now);
+            if (entry != 0) registry.RestartTimeToIdle(entry, key.Hash, now);
         }
     }
 
@@ -187,7 +198,7 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
     /// value is copied to a temporary buffer, so that the sink runs after the lock is released.
     /// </summary>
     [SuppressMessage("Reliability", "CA2000", Justification = "The array is returned to the pool below.")]
-    private ReadStatus ReadLocked<TSink>(scoped EntryKey key, long now, ref TSink sink)
+    private ReadStatus ReadLocked<TSink>(scoped EntryKey key, long now, ref TSink sink, bool isAccess)
         where TSink : IEntrySink, allows ref struct
     {
         byte[] copy;
@@ -197,12 +208,16 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
             uint entry = registry.FindLive(key, now);
             if (entry == 0)
             {
-                readBuffer.RecordMiss(key.Hash);
+                if (isAccess) readBuffer.RecordMiss(key.Hash);
                 return ReadStatus.NotFound;
             }
 
-            registry.RestartTimeToIdle(entry, now);
-            readBuffer.RecordHit(entry, key.Hash);
+            if (isAccess)
+            {
+                registry.RestartTimeToIdle(entry, key.Hash, now);
+                readBuffer.RecordHit(entry, key.Hash);
+            }
+
             EntryShape shape = _memory.ReadShape(entry);
             info = _memory.ReadInfo(entry, shape);
             copy = ArrayPool<byte>.Shared.Rent(shape.ValueLength);

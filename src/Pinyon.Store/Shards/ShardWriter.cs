@@ -85,7 +85,7 @@ internal sealed class ShardWriter(
         uint target = _blocks.Allocate(in shape, in plan);
         _memory.WriteHeader(target, in shape, in options, expirationTime);
         _blocks.Fill(target, in shape, key.Bytes, value);
-        return Publish(target, key, replaces, now);
+        return Publish(target, key, replaces, in options, now);
     }
 
     /// <summary>
@@ -186,7 +186,7 @@ internal sealed class ShardWriter(
         shape = shape with { State = shape.State | (options.IsMarked ? EntryLayout.MarkedBit : 0) };
         _memory.WriteHeader(uncommitted, in shape, in options, expirationTime);
         _registry.Held.RemoveUncommitted(uncommitted);
-        return Publish(uncommitted, key, replaces, now);
+        return Publish(uncommitted, key, replaces, in options, now);
     }
 
     /// <summary>Frees the memory of an uncommitted entry that will not be committed.</summary>
@@ -217,8 +217,8 @@ internal sealed class ShardWriter(
     }
 
     /// <summary>
-    /// Updates the shard's statistics for the outcome of a write, and converts the outcome to the caller's
-    /// <see cref="WriteResult"/>.
+    /// Updates the shard's statistics for the outcome of a write, promotes a copy that was accessed in another store,
+    /// and converts the outcome to the caller's <see cref="WriteResult"/>.
     /// </summary>
     public WriteResult RecordOutcome(StoreOutcome outcome, scoped EntryKey key, scoped in WriteOptions options)
     {
@@ -232,6 +232,11 @@ internal sealed class ShardWriter(
 
         _registry.Counters.Writes++;
         if (outcome == StoreOutcome.Replaced) _registry.Counters.Replaced++;
+        if (options.Frequency > AccessFrequency.Never)
+        {
+            _registry.Policy.Promote(_registry.Index.Find(key.Bytes, key.Hash), options.Frequency);
+        }
+
         return new(WriteStatus.Stored, options.Version);
     }
 
@@ -286,7 +291,8 @@ internal sealed class ShardWriter(
         }
     }
 
-    private StoreOutcome Publish(uint written, scoped EntryKey key, bool replaces, long now)
+    private StoreOutcome Publish(
+        uint written, scoped EntryKey key, bool replaces, scoped in WriteOptions options, long now)
     {
         // Look up the key again, because freeing space may have moved or evicted its current entry.
         uint existing = replaces ? _registry.Index.Find(key.Bytes, key.Hash) : 0;
@@ -297,7 +303,7 @@ internal sealed class ShardWriter(
         }
 
         if (existing != 0) _registry.Remove(existing, key.Hash, RemovalReason.Replaced);
-        _registry.Add(written, key.Hash, now);
+        _registry.Add(written, key.Hash, isCopy: options.Frequency is not AccessFrequency.Unspecified, now);
         return StoreOutcome.Added;
     }
 }

@@ -9,7 +9,8 @@ namespace Pinyon.Store.Tracking;
 /// A lossy, striped buffer that records lock-free reads, so that they can be applied to the eviction policy later in
 /// batches.
 /// </summary>
-internal sealed unsafe class ReadBuffer
+/// <param name="log">Receives the hits while it is enabled.</param>
+internal sealed unsafe class ReadBuffer(ReadLog log)
 {
     // Updating the eviction policy's queues requires the shard's lock, and waiting for the lock would cost more than
     // the read. A reader therefore only records the read in a small ring buffer, called a stripe. When a reader finds
@@ -95,6 +96,7 @@ internal sealed unsafe class ReadBuffer
         ref ReadBufferStripe stripe = ref GetStripe(number);
         long reads = Volatile.Read(ref stripe.Reads);
         if (reads == stripe.Drained) return;
+        bool isLogging = log.IsEnabled;
         long first = Math.Max(stripe.Drained, reads - ReadBufferStripe.Length);
         for (long i = first; i < reads; i++) index.Prefetch(stripe.Entries[i & Mask], stripe.Hashes[i & Mask]);
         for (long i = first; i < reads; i++) index.PrefetchNeighbors(stripe.Entries[i & Mask]);
@@ -109,6 +111,7 @@ internal sealed unsafe class ReadBuffer
             else if (index.ContainsLive(entry, hash))
             {
                 policy.RecordHit(entry, hash, now);
+                if (isLogging) log.RecordHit(hash);
                 if ((i & (HotKeySampleInterval - 1)) == 0) hotKeys.RecordReads(hash, entry, HotKeySampleInterval);
             }
         }

@@ -24,6 +24,12 @@ internal readonly record struct ReplicaWrite(CacheKey Key, ulong Version, bool I
     public bool IsForCurrentOwner { get; init; }
 
     /// <summary>
+    /// Whether the entry is sent with its access frequency, because it is an existing entry that is being copied or
+    /// moved. Otherwise the receiver's eviction policy treats the entry as a new write.
+    /// </summary>
+    public bool CarriesFrequency { get; init; }
+
+    /// <summary>
     /// The size of the key and value in bytes, for migration statistics, or 0 if the entry is not to be counted.
     /// </summary>
     public int Bytes { get; init; }

@@ -9,6 +9,10 @@ namespace Pinyon.Entries;
 /// Reads entries from a group's store. Separates each value from the metadata stored in front of it
 /// (<see cref="EntryPrefix"/>), and hides entries that have been invalidated or have expired.
 /// </summary>
+/// <remarks>
+/// Only the methods that serve a client's read count as an access, which restarts the time to idle and protects the
+/// entry from eviction: <c>Lookup</c>, <see cref="TryPin"/>, <see cref="Locate"/> and <see cref="Touch"/>.
+/// </remarks>
 internal sealed class EntryReader(EntryStore store, InvalidationWatermarks watermarks, MonotonicTime time)
 {
     /// <inheritdoc cref="GroupOptions.UseHashTags"/>
@@ -50,7 +54,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         long now = time.Now;
         lookup = new EntryLookupResult(EntryState.Absent);
         valueOffset = 0;
-        if (!TryPinStored(key, out pin, out byte[] prefix)) return false;
+        if (!TryPinWithPrefix(key, isAccess: true, out pin, out byte[] prefix)) return false;
         if (pin is null) return true;
 
         if (pin.Info.IsMarked) valueOffset = EntryPrefix.Read(prefix).Length;
@@ -72,10 +76,13 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// A copy of the entry's first bytes, which include the whole prefix; empty if the entry has no prefix.
     /// </param>
     /// <returns>False if the store's limit on pinned memory is reached.</returns>
-    public bool TryPinStored(in CacheKey key, out EntryPin? pin, out byte[] prefix)
+    public bool TryPinStored(in CacheKey key, out EntryPin? pin, out byte[] prefix) =>
+        TryPinWithPrefix(key, isAccess: false, out pin, out prefix);
+
+    private bool TryPinWithPrefix(in CacheKey key, bool isAccess, out EntryPin? pin, out byte[] prefix)
     {
         prefix = [];
-        if (!store.TryPin(key.StoreKey, time.Now, out pin)) return GetLength(key) == 0;
+        if (!store.TryPin(key.StoreKey, time.Now, out pin, isAccess)) return GetLength(key) == 0;
         if (pin.Info.IsMarked) prefix = CopyPrefixBytes(pin);
         return true;
     }
@@ -122,18 +129,28 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         return Evaluate(key, sink, now);
     }
 
-    /// <summary>Looks up a key's state and metadata without returning the value.</summary>
+    /// <summary>Looks up a key's state and metadata without returning the value or counting as an access.</summary>
     /// <param name="key">The key to look up.</param>
     /// <param name="metadata">The entry's expiration times and tags, or <c>default</c> if nothing is stored.</param>
-    public EntryLookupResult Peek(in CacheKey key, out EntryMetadata metadata)
+    public EntryLookupResult Peek(in CacheKey key, out EntryMetadata metadata) =>
+        ReadMetadata(key, isAccess: false, out metadata);
+
+    /// <summary>Looks up a key's state and metadata without returning the value, and counts as an access.</summary>
+    /// <inheritdoc cref="Peek"/>
+    public EntryLookupResult Touch(in CacheKey key, out EntryMetadata metadata) =>
+        ReadMetadata(key, isAccess: true, out metadata);
+
+    /// <inheritdoc cref="EntryStore.GetUsage"/>
+    public EntryUsage? GetUsage(in CacheKey key) => store.GetUsage(key.StoreKey, time.Now);
+
+    private EntryLookupResult ReadMetadata(in CacheKey key, bool isAccess, out EntryMetadata metadata)
     {
         long now = time.Now;
         var sink = new PrefixSink();
         metadata = default;
-        if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found)
-        {
-            return new EntryLookupResult(EntryState.Absent);
-        }
+        ReadStatus status =
+            isAccess ? store.Read(key.StoreKey, now, ref sink) : store.Peek(key.StoreKey, now, ref sink);
+        if (status is not ReadStatus.Found) return new EntryLookupResult(EntryState.Absent);
 
         byte[] prefix = sink.Prefix ?? [];
         metadata = EntryMetadata.From(sink.Info, prefix);
@@ -149,7 +166,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public byte[]? ReadStored(in CacheKey key, out EntryInfo info, int maxBytes = int.MaxValue)
     {
         var sink = new CopySink(maxBytes);
-        store.Read(key.StoreKey, time.Now, ref sink);
+        store.Peek(key.StoreKey, time.Now, ref sink);
         info = sink.Info;
         return sink.Value;
     }
@@ -163,17 +180,13 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public long GetLength(in CacheKey key)
     {
         var sink = new CopySink(-1);
-        store.Read(key.StoreKey, time.Now, ref sink);
+        store.Peek(key.StoreKey, time.Now, ref sink);
         return sink.Info.Length;
     }
 
     /// <summary>
     /// Returns whether an entry found by a scan is visible to callers: not invalidated, stale or a cached "not found".
     /// </summary>
-    /// <remarks>
-    /// The check does not reset the entry's idle timer, except for a large entry with an <see cref="EntryPrefix"/>,
-    /// which needs a normal lookup.
-    /// </remarks>
     /// <param name="entry">The entry that the scan is visiting.</param>
     /// <param name="slot">The slot of the entry's key.</param>
     /// <param name="hasNoLoader">Whether the store has never had a stale or negative entry from a loader.</param>
@@ -197,10 +210,6 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <summary>
     /// Returns whether an entry found by a scan has been invalidated, for example by a clear or a tag removal.
     /// </summary>
-    /// <remarks>
-    /// The check does not reset the entry's idle timer, except for a large entry with an <see cref="EntryPrefix"/>,
-    /// which needs a normal lookup.
-    /// </remarks>
     /// <param name="entry">The entry that the scan is visiting.</param>
     /// <param name="slot">The slot of the entry's key.</param>
     /// <param name="version">The version that was checked, for a conditional removal.</param>

@@ -70,6 +70,10 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
     /// </summary>
     public ulong GetTombstoneWatermark(in CacheKey key) => store.GetWatermark(key.Slot % store.WatermarkCount);
 
+    /// <inheritdoc cref="EntryStore.MergeUsage"/>
+    public bool MergeUsage(in CacheKey key, ulong version, EntryUsage usage) =>
+        store.MergeUsage(key.StoreKey, version, usage, time.Now);
+
     /// <summary>Changes an entry's version and expiration without rewriting its value.</summary>
     public WriteResult Expire(in CacheKey key, in WriteOptions options) =>
         store.SetExpiration(key.StoreKey, options, time.Now);

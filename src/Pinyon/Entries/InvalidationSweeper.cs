@@ -11,9 +11,9 @@ namespace Pinyon.Entries;
 internal sealed class InvalidationSweeper(
     EntryStore store, EntryReader reader, InvalidationWatermarks watermarks, HybridClock clock, MonotonicTime time)
 {
-    // The sweep avoids normal lookups, which would count as hits, reset idle timers and copy values. That matters
-    // because every tag removal makes the sweep visit all older entries. It uses only the data that the store's scan
-    // provides, and does a lookup only for entries above 64 KiB that have an EntryPrefix.
+    // The sweep avoids normal lookups, because every tag removal makes the sweep visit all older entries. It uses only
+    // the data that the store's scan provides, and does a lookup only for entries above 64 KiB that have an
+    // EntryPrefix.
 
     private static readonly TimeSpan TombstoneLifetime = TimeSpan.FromMilliseconds(ExpirationPolicy.TombstoneLifetime);
 

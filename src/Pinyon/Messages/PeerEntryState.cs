@@ -1,3 +1,5 @@
+using Pinyon.Store;
+
 namespace Pinyon.Messages;
 
 /// <summary>
@@ -31,4 +33,15 @@ internal sealed record PeerEntryState(ulong Version) : PeerDetail
     /// How many milliseconds after its expiration the entry may still be served if reloading it fails.
     /// </summary>
     public long StaleIfError { get; init; }
+
+    /// <summary>
+    /// The milliseconds that remain of the entry's time to idle, or zero if the entry has no time to idle.
+    /// </summary>
+    public long IdleRemaining { get; init; }
+
+    /// <summary>
+    /// How often the entry was accessed at the sender. Unspecified for a new write, which the receiver's eviction
+    /// policy treats like a local write.
+    /// </summary>
+    public AccessFrequency Frequency { get; init; }
 }

@@ -51,9 +51,9 @@ internal readonly record struct PeerItem(
     public ImmutableArray<ReadOnlyMemory<byte>> Tags { get; init; }
 
     /// <summary>
-    /// The version and metadata that accompany the item. In <see cref="PeerOperation.Replicate"/>, they describe the
-    /// entry as its owner stores it. In a clear or a tag removal, the version is the limit at or below which entries
-    /// are invalidated. Null for other operations.
+    /// The version and metadata that accompany the item. In <see cref="PeerOperation.Replicate"/> and
+    /// <see cref="PeerOperation.ReportReads"/>, they describe the entry as its owner stores it. In a clear or a tag
+    /// removal, the version is the limit at or below which entries are invalidated. Null for other operations.
     /// </summary>
     public PeerEntryState? State
     {

@@ -125,4 +125,11 @@ internal enum PeerOperation : byte
     /// <see cref="PeerItem.ExpectedVersion"/>.
     /// </summary>
     SetWithLoadLease,
+
+    /// <summary>
+    /// Tells a replica or migration target which entries were read recently. Each item's <see cref="PeerItem.State"/>
+    /// has the entry's version, access frequency and remaining idle time. The result <see cref="PeerStatus.NotFound"/>
+    /// means that the receiver lacks the entry or has an older version.
+    /// </summary>
+    ReportReads,
 }

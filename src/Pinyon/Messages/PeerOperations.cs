@@ -23,6 +23,7 @@ internal static class PeerOperations
         (PeerOperation.Explain, Traits.ForOwner),
         (PeerOperation.Invalidate, Traits.Urgent),
         (PeerOperation.Replicate, Traits.Writes | Traits.Urgent),
+        (PeerOperation.ReportReads, Traits.Urgent),
         (PeerOperation.RenewReadLease, Traits.Urgent),
         (PeerOperation.Update, Traits.Writes | Traits.ForOwner | Traits.HasLargeReplies),
         (PeerOperation.Touch, Traits.Reads | Traits.ForOwner),
@@ -47,6 +48,7 @@ internal static class PeerOperations
         (PeerOperation.Explain, MaskOf(Found, NotFound, NotSent, Busy)),
         (PeerOperation.Invalidate, MaskOf(Found)),
         (PeerOperation.Replicate, MaskOf(Stored, ConditionFailed, TooLarge, DeadlineExceeded, Busy, Moved)),
+        (PeerOperation.ReportReads, MaskOf(Found, NotFound)),
         (PeerOperation.RenewReadLease, 0),
         (PeerOperation.Update, MaskOf(
             Found, NotFound, Stored, ConditionFailed, NotANumber, Overflow, TooLarge, DeadlineExceeded, Busy,

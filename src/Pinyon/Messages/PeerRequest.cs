@@ -18,6 +18,9 @@ internal sealed record PeerRequest(
     /// </summary>
     public const int MaxDeadlineRejections = 4;
 
+    /// <summary>The maximum number of items in a <see cref="PeerOperation.ReportReads"/> request.</summary>
+    public const int MaxReportedReads = 512;
+
     /// <summary>
     /// How long the receiver may wait for free memory in the message budget when it builds a large reply. Set by the
     /// transport that received the request.

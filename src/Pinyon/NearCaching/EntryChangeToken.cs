@@ -10,16 +10,19 @@ namespace Pinyon.NearCaching;
 /// <remarks>
 /// Create the token before requesting the entry. The token is invalid until <see cref="Grant"/> is called.
 /// </remarks>
-/// <param name="keyHash">The hash of the entry's key.</param>
+/// <param name="key">The entry's key.</param>
 /// <param name="changeCounters">The group's per-key change counters.</param>
+/// <param name="hits">Receives the key once per report period while the object is being served.</param>
 /// <param name="views">The source of the cluster view. Any view change invalidates the token.</param>
-internal sealed class EntryChangeToken(ulong keyHash, KeyChangeCounters changeCounters, ViewPublisher views)
+internal sealed class EntryChangeToken(
+    CacheKey key, KeyChangeCounters changeCounters, L1HitQueue hits, ViewPublisher views)
 {
     private readonly long _viewChanges = views.ChangeCount;
-    private readonly long _changeCount = changeCounters.GetCount(keyHash);
+    private readonly long _changeCount = changeCounters.GetCount(key.Hash);
     private HeldLease? _lease;
     private long _expiresAt;
     private long _expiresAtEntryTime;
+    private int _reportedPeriod;
 
     /// <summary>Activates the token after the owner has allowed the entry to be cached.</summary>
     /// <param name="lease">The read lease from the key's owner, or null if this node is the owner.</param>
@@ -36,7 +39,7 @@ internal sealed class EntryChangeToken(ulong keyHash, KeyChangeCounters changeCo
 
     /// <summary>
     /// Returns whether the cached object may still be served: the token has not expired, neither the key nor the
-    /// cluster view has changed, and the read lease is still held.
+    /// cluster view has changed, and the read lease is still held. The call counts as a read of the entry.
     /// </summary>
     /// <param name="now">The current time in monotonic milliseconds, read after the request started.</param>
     /// <param name="entryTime">The same moment on the clock by which entries expire.</param>
@@ -44,9 +47,17 @@ internal sealed class EntryChangeToken(ulong keyHash, KeyChangeCounters changeCo
     public bool IsValid(long now, long entryTime)
     {
         if (now >= _expiresAt || entryTime >= _expiresAtEntryTime) return false;
-        if (changeCounters.GetCount(keyHash) != _changeCount || views.ChangeCount != _viewChanges) return false;
+        if (changeCounters.GetCount(key.Hash) != _changeCount || views.ChangeCount != _viewChanges) return false;
 
+        if (_reportedPeriod != hits.Period) ReportHit();
         _lease?.MarkUsed(now);
         return _lease is null || _lease.IsValid(now);
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private void ReportHit()
+    {
+        _reportedPeriod = hits.Period;
+        hits.Add(key);
     }
 }

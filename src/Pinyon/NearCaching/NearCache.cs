@@ -73,6 +73,15 @@ internal sealed class NearCache : IDisposable
         }
     }
 
+    /// <inheritdoc cref="EntryStore.SetReadLogging"/>
+    public void SetReadLogging(bool isEnabled) => _store.SetReadLogging(isEnabled);
+
+    /// <inheritdoc cref="EntryStore.TakeLoggedReads"/>
+    public List<LoggedRead> TakeLoggedReads(long now) => _store.TakeLoggedReads(now);
+
+    /// <inheritdoc cref="EntryStore.StartReadLogPeriod"/>
+    public void StartReadLogPeriod() => _store.StartReadLogPeriod();
+
     /// <summary>
     /// Reads an entry from the near cache, provided that it was cached under the owner's current read lease and has not
     /// been invalidated.

@@ -59,6 +59,9 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// <summary>The local cache of entries that other members own.</summary>
     public NearCache Cache { get; }
 
+    /// <summary>The keys that an L1 cache has served, and that have not been reported to their owners yet.</summary>
+    public L1HitQueue L1Hits { get; } = new();
+
     /// <summary>Invalidates this node's entries in other members' near caches.</summary>
     public NearCacheInvalidator Invalidator { get; }
 
@@ -112,7 +115,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// Creates the change token for an object in an L1 cache. Call this method before reading the cluster view, so that
     /// the token detects any later view change.
     /// </summary>
-    public EntryChangeToken CreateChangeToken(in CacheKey key) => new(key.Hash, _changeCounters, _views);
+    public EntryChangeToken CreateChangeToken(in CacheKey key) => new(key, _changeCounters, L1Hits, _views);
 
     /// <inheritdoc cref="TrackingTable.IsWriteInProgress"/>
     public bool IsWriteInProgress(in CacheKey key) => _table.IsWriteInProgress(key.Hash);

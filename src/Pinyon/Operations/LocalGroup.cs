@@ -54,6 +54,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     private readonly InvalidationSweeper _sweeper;
     private readonly HotKeyTracker _hotKeys;
     private readonly OversizedSlotDetector _oversizedSlots;
+    private readonly ReadReporter _readReporter;
+    private readonly NearCacheHitReporter? _hitReporter;
     private readonly Lock _tickLock = new();
     private readonly ReadThroughLoader? _readThrough;
 
@@ -124,6 +126,10 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             new ReplicaStore(_reader, _largeValues.Reader, writer, _watermarks, node.Clock, node.EntryTime);
         Replicas = new GroupReplicator(options, replicated, views, migrations, node, replicaTimeout);
         SlotStreamer = new SlotStreamer(_store, _watermarks, Replicas.Sender, node) { UsesHashTags = UsesHashTags };
+        _readReporter = new ReadReporter(_store, _reader, Replicas.Sender, views, migrations, node);
+        _hitReporter = NearCache is null
+            ? null
+            : new NearCacheHitReporter(Name, NearCache, _reader, new ReadReportPeriod(_store), views, node);
         var entries = new EntryMutator(_reader, _largeValues, writer, times, node.Clock, node.EntryTime);
         var intake = new ReplicationReceiver(replicated, _watermarks, Replicas, views);
         var keys = new KeyWriter(entries, intake, Invalidator, flights, _hotKeys, views) { LoadLeases = LoadLeases };
@@ -255,7 +261,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     public PeerResult? CheckUnchanged(in PeerItem item)
     {
         if (item.ExpectedVersion == 0) return null;
-        EntryLookupResult lookup = _reader.Peek(item.Key, out _);
+        EntryLookupResult lookup = _reader.Touch(item.Key, out _);
         if (lookup.VisibleVersion != item.ExpectedVersion || lookup.Flags != item.Flags) return null;
         RecordHit(item.Key, lookup);
         return PeerResultMapper.ToResult(lookup) with { Status = PeerStatus.Unchanged };
@@ -284,7 +290,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <summary>Resets the idle timer of a key's entry and returns the entry's metadata without the value.</summary>
     public PeerResult Touch(in CacheKey key)
     {
-        EntryLookupResult lookup = _reader.Peek(key, out EntryMetadata metadata);
+        EntryLookupResult lookup = _reader.Touch(key, out EntryMetadata metadata);
         return lookup.State is EntryState.Found
             ? PeerResultMapper.ToResult(lookup) with
             {
@@ -313,6 +319,9 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             NearCacheMilliseconds = 0,
         };
     }
+
+    /// <inheritdoc cref="ReadReporter.Receive"/>
+    public PeerResult[] ReceiveReadReport(PeerRequest request) => _readReporter.Receive(request);
 
     private void RecordHit(in CacheKey key, in EntryLookupResult lookup)
     {
@@ -351,7 +360,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     void IFlightObserver.OnCompleted(IReadOnlyList<Flight> flights) => Replicas.ReplicateLoads(flights);
 
     /// <summary>
-    /// Runs periodic maintenance: frees the memory of expired and invalidated entries, and drops expired leases.
+    /// Runs periodic maintenance: frees the memory of expired and invalidated entries, reports reads to other members,
+    /// and drops expired leases.
     /// </summary>
     public void Tick(int maxWork)
     {
@@ -364,6 +374,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             _sweeper.RetainWatermarks = _views.Current.CountLinks(LinkState.Down) > 0;
             _sweeper.Step(_watermarks.HasSlotWatermarks ? SlotSweepEntriesPerTick : SweepEntriesPerTick);
             NearCache?.Tick(_node.Time.Now, maxWork);
+            _hitReporter?.Tick(isEnabled: _readReporter.HasReplicas);
+            _readReporter.Tick();
             LoadLeases.Tick();
             _oversizedSlots.Tick(_views.Current);
             Invalidator.Tick(_views);

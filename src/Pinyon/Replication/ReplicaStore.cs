@@ -45,8 +45,8 @@ internal sealed class ReplicaStore(
         byte[]? stored = write.IsRemoval
             ? null
             : reader.ReadStored(write.Key, out info, PeerResult.MaxInlineValueLength);
-        item = stored is not null && IsReplicable(write, info, stored)
-            ? CreateItem(write, stored, info, knownUntil)
+        item = stored is not null && IsReplicable(write, info, stored) && GetUsage(write, info) is { } usage
+            ? CreateItem(write, stored, info, usage, knownUntil)
             : CreateRemovalItem(write);
         return info.Length <= PeerResult.MaxInlineValueLength;
     }
@@ -61,9 +61,9 @@ internal sealed class ReplicaStore(
     {
         ulong knownUntil = GetKnownUntil(write);
         if (await largeValueReader.PinEntryAsync(write.Key, timeout, cancellationToken) is not { } pinned) return null;
-        if (IsReplicable(write, pinned.Info, pinned.Prefix))
+        if (IsReplicable(write, pinned.Info, pinned.Prefix) && GetUsage(write, pinned.Info) is { } usage)
         {
-            return CreateItem(write, pinned.Prefix, pinned.Info, knownUntil) with
+            return CreateItem(write, pinned.Prefix, pinned.Info, usage, knownUntil) with
             {
                 Value = default,
                 Stream = pinned.Stream,
@@ -209,7 +209,17 @@ internal sealed class ReplicaStore(
             && !(prefix.IsProvisional && write.IsFallbackWrite && info.Version != write.Version);
     }
 
-    private PeerItem CreateItem(in ReplicaWrite write, byte[] stored, in EntryInfo info, ulong knownUntil)
+    // Returns the access frequency and remaining idle time to send with an entry, or null if the entry has expired or
+    // was removed since it was read.
+    private EntryUsage? GetUsage(in ReplicaWrite write, in EntryInfo info)
+    {
+        if (write.CarriesFrequency) return reader.GetUsage(write.Key);
+        if (info.TimeToIdle == 0) return default(EntryUsage);
+        return reader.GetUsage(write.Key) is { } usage ? usage with { Frequency = AccessFrequency.Unspecified } : null;
+    }
+
+    private PeerItem CreateItem(
+        in ReplicaWrite write, byte[] stored, in EntryInfo info, EntryUsage usage, ulong knownUntil)
     {
         EntryPrefix prefix = info.IsMarked ? EntryPrefix.Read(stored) : default;
         // Avoid reading the clock for entries that never expire, which are the majority.
@@ -225,6 +235,8 @@ internal sealed class ReplicaStore(
             {
                 IsNegative = prefix.IsNegative,
                 IsProvisional = prefix.IsProvisional,
+                Frequency = usage.Frequency,
+                IdleRemaining = usage.IdleRemaining,
                 RefreshIn = ExpirationPolicy.ToRemaining(prefix.RefreshAt, now),
                 StaleIfError =
                     ExpirationPolicy.ToRemaining(info.ExpiresAt, now) - ExpirationPolicy.ToRemaining(expiresAt, now),
@@ -253,14 +265,24 @@ internal sealed class ReplicaStore(
             return new WriteResult(WriteStatus.ConditionFailed, watermarks.Highest);
         }
 
-        WriteResult result = writer.Write(item.Key, prefix, item.Value.Span, new WriteOptions(
+        var options = new WriteOptions(
             state.Version,
             item.Flags,
             expiresAt == 0 ? 0 : ExpirationPolicy.SaturatingAdd(expiresAt, state.StaleIfError),
             item.TimeToIdle,
             Condition.IfNewer,
-            item.ExpectedVersion), received);
-        if (result.Status is WriteStatus.TooLarge)
+            item.ExpectedVersion)
+        {
+            Frequency = state.Frequency,
+            IdleRemaining = state.IdleRemaining,
+        };
+        WriteResult result = writer.Write(item.Key, prefix, item.Value.Span, options, received);
+        if (result.Status is WriteStatus.ConditionFailed)
+        {
+            // This node may already have the entry, but not know how much the entry has been used.
+            writer.MergeUsage(item.Key, state.Version, new EntryUsage(state.Frequency, state.IdleRemaining));
+        }
+        else if (result.Status is WriteStatus.TooLarge)
         {
             // The new value does not fit, so remove the old value, which is now stale.
             writer.Remove(item.Key, new WriteOptions(state.Version, When: Condition.IfNewer));

@@ -21,7 +21,7 @@ internal sealed class SendWindow(Func<ReplicaWrite[], Task> send, MigrationThrot
     private const int MaxBatchBytes = 60 << 10;
 
     /// <summary>The message overhead of one entry in bytes, in addition to its key and stored value.</summary>
-    private const int ItemOverheadBytes = 56;
+    private const int ItemOverheadBytes = 64;
 
     private const int WindowBytes = 2 * MaxBatchBytes;
     private const int WindowBytesWhileLeaving = 2 << 20;

@@ -20,7 +20,8 @@ internal sealed class SlotStreamer(
     // The scan collects keys for each target member, and a SendWindow sends them in batches. Each entry is read when
     // its batch is sent, so the target receives the latest state.
     //
-    // The most frequently read keys are sent first, so that they survive even if the migration times out.
+    // The most frequently read keys are sent first, so that they survive even if the migration times out. Each
+    // entry carries its access frequency, so that a full target evicts the entries that were never read.
 
     private const int KeysPerStep = 512;
     private const int MaxHotKeys = 4_096;
@@ -88,7 +89,7 @@ internal sealed class SlotStreamer(
         foreach (HotKey hot in store.GetHotKeys(MaxHotKeys, node.EntryTime.Now))
         {
             CacheKey key = new CacheKey(hot.Key).WithHashTags(UsesHashTags);
-            if (!store.TryPin(key.StoreKey, node.EntryTime.Now, out EntryPin? pin)) continue;
+            if (!store.TryPin(key.StoreKey, node.EntryTime.Now, out EntryPin? pin, isAccess: false)) continue;
             using (pin) collector.Add(new ReplicaWrite(key, pin.Info.Version), hasPrefix: pin.Info.IsMarked);
         }
     }
@@ -172,7 +173,8 @@ internal sealed class SlotStreamer(
             // Skip entries that this node loaded as a fallback; only writes go back to the owner as hints. A loaded
             // entry could expire before it is sent, and the owner would then receive a delete for the key.
             if (_isReturnToOwner && hasPrefix && sender.MayBeProvisional(write)) return;
-            if (plan.FindTarget(write.Key.Slot) is { } target) windows[target].Add(write);
+            if (plan.FindTarget(write.Key.Slot) is not { } target) return;
+            windows[target].Add(write with { CarriesFrequency = true });
         }
     }
 }

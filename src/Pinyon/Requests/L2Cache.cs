@@ -50,9 +50,9 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
         // after the check increments the key's change counter before it is applied, which invalidates the token.
         router.LocalGroup.Counters.Gets.Add(1);
         NearCacheCoordinator? nearCache = item.IsHot ? router.LocalGroup.NearCache : null;
-        EntryChangeToken? changeToken = nearCache?.CreateChangeToken(item.Key);
+        CacheKey key = item.Key.WithHashTags(router.LocalGroup.UsesHashTags);
+        EntryChangeToken? changeToken = nearCache?.CreateChangeToken(key);
         RoutedRequest call = router.CreateRequest(PeerOperation.Get, [item]);
-        CacheKey key = call.Items[0].Key;
         bool isStableLocalKey = call.View.IsServing(key.Slot) && nearCache?.IsWriteInProgress(key) == false;
         long sentAt = node.Time.Now;
         long sentAtEntryTime = node.GetEntryTime(sentAt);

@@ -13,7 +13,7 @@ public sealed class FolderAllowListTests
         new("Pinyon.Store.Pages", Store),
         new("Pinyon.Store.Entries", Store, Pages),
         new("Pinyon.Store.Index", Store, Pages, StoredEntries),
-        new("Pinyon.Store.Eviction", Pages, StoredEntries),
+        new("Pinyon.Store.Eviction", Pages, StoredEntries, AccessFrequency),
         new("Pinyon.Store.Expiration", Pages, StoredEntries),
         new("Pinyon.Store.Tracking", Index, Eviction),
         new("Pinyon.Store.Budget", Store, Pages, StoredEntries, Index, Eviction, Expiration, Tracking),
@@ -31,7 +31,8 @@ public sealed class FolderAllowListTests
         new(GossipMessages, Membership),
         new("Pinyon.Routing",
             "Pinyon.Membership.Member", "Pinyon.Membership.MembershipSnapshot", "Pinyon.Membership.HostPort"),
-        new(Messages, Root, Membership, Timing, Budget, "Pinyon.Routing.SlotSet", "Pinyon.Store.Condition"),
+        new(Messages,
+            Root, Membership, Timing, Budget, "Pinyon.Routing.SlotSet", "Pinyon.Store.Condition", AccessFrequency),
         new(Budget, Diagnostics),
         new(Loading, Root, Store, Timing, Diagnostics, Text),
         new(LoadLeases, Root, Store, Cluster, Entries, Routing, Messages, Timing, Diagnostics),
@@ -74,7 +75,7 @@ public sealed class FolderAllowListTests
         new("Pinyon.Peering",
             "Pinyon.Peering.*", Root, Membership, Gossip, GossipMessages, Messages, Budget, Diagnostics,
             "Pinyon.Store.Condition"),
-        new("Pinyon.Peering.Codecs", Root, Membership, Messages, "Pinyon.Store.Condition"),
+        new("Pinyon.Peering.Codecs", Root, Membership, Messages, "Pinyon.Store.Condition", AccessFrequency),
         new("Pinyon.Peering.Connections",
             "Pinyon.Blocking", "Pinyon.Routing.MemberHash",
             "Pinyon.Peering", "Pinyon.Peering.Codecs", Membership, Messages, Budget, Diagnostics),
@@ -186,6 +187,7 @@ public sealed class FolderAllowListTests
     ];
 
     private const string Store = "Pinyon.Store";
+    private const string AccessFrequency = "Pinyon.Store.AccessFrequency";
     private const string Pages = "Pinyon.Store.Pages";
     private const string StoredEntries = "Pinyon.Store.Entries";
     private const string Index = "Pinyon.Store.Index";

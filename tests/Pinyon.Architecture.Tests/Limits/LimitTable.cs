@@ -321,6 +321,30 @@ internal static class LimitTable
         },
         new()
         {
+            Resource = "Reads that are waiting to be reported to replicas or, from the near cache, to owners",
+            Bound = "For each group and each near cache: {ReadLog.MaxHits} hits, {ReadLog.MaxIdleRestarts} restarts of "
+                + "a time to idle, and a filter of {ReadLog.FilterBytes:bytes} for each shard",
+            WhenFull = "Further reads are not reported",
+            Test = "EntryUsageTests.Log_OfMoreReadsThanFit_IsBounded",
+        },
+        new()
+        {
+            Resource = "L1 cache hits that are waiting to be reported to owners",
+            Bound = "{L1HitQueue.MaxQueuedBytes:bytes} for each group",
+            WhenFull = "Further hits are not reported",
+            Test = "L1HitQueueTests.Add_BeyondItsBound_DropsKeys",
+        },
+        new()
+        {
+            Resource = "Reported reads that a member has not acknowledged",
+            Bound = "{ReadReportSender.MaxPendingBytes:bytes} for each group and each near cache, and "
+                + "{PeerRequest.MaxReportedReads} keys in one request",
+            Time = "{ReadReportSender.ReplyTimeout} for each request",
+            WhenFull = "Reporting pauses",
+            Test = "ReadReportTests.Reports_ToASilentReplica_AreBounded",
+        },
+        new()
+        {
             Resource = "Hints: writes that an unreachable replica or owner has missed",
             Bound = "{HintQueue.MaxQueuedKeys} keys, with a total key size of {HintQueue.MaxQueuedBytes:bytes}",
             Time = "Until the member has received the writes or has left the cluster",

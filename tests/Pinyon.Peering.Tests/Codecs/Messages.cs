@@ -105,7 +105,8 @@ internal static class Messages
             PeerOperation.Get or PeerOperation.Load when IsYes(random) => new PeerItem(item.Key),
             PeerOperation.Update => item with { Update = AnyUpdate(random) },
             PeerOperation.Scan => item with { Scan = AnyScan(random) },
-            PeerOperation.Replicate or PeerOperation.Clear => item with { State = AnyState(random) },
+            PeerOperation.Replicate or PeerOperation.ReportReads or PeerOperation.Clear =>
+                item with { State = AnyState(random) },
             _ => item,
         };
     }
@@ -126,6 +127,8 @@ internal static class Messages
         IsProvisional = IsYes(random),
         RefreshIn = AnyTime(random),
         StaleIfError = AnyTime(random),
+        IdleRemaining = AnyTime(random),
+        Frequency = random.GetItems(Enum.GetValues<AccessFrequency>(), 1)[0],
     };
 
     private static PeerResult AnyResult(Random random)

@@ -54,7 +54,7 @@ public sealed class RequestCodecTests
         [
             "Get", "Load", "Set", "Delete", "Clear", "RemoveTag", "Explain", "Invalidate", "Replicate",
             "RenewReadLease", "Update", "Touch", "Scan", "ImportSlots", "MigrateSlots", "Publish", "AcquireLoadLease",
-            "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease",
+            "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease", "ReportReads",
         ]);
         Enum.GetNames<PeerUpdateKind>().ShouldBe(
         [
@@ -218,9 +218,21 @@ public sealed class RequestCodecTests
         JudgeState(new PeerEntryState(0)).ShouldBe(ProtocolError.NoState);
         JudgeState(new PeerEntryState(1) { RefreshIn = -1 }).ShouldBe(ProtocolError.BadDuration);
         JudgeState(new PeerEntryState(1) { StaleIfError = -1 }).ShouldBe(ProtocolError.BadDuration);
+        JudgeState(new PeerEntryState(1) { IdleRemaining = -1 }).ShouldBe(ProtocolError.BadDuration);
+        Validate(Of(PeerOperation.ReportReads, new PeerItem("k"))).ShouldBe(ProtocolError.NoState);
 
         static ProtocolError JudgeState(PeerEntryState? state) =>
             Validate(Of(PeerOperation.Replicate, new PeerItem("k") { State = state }));
+    }
+
+    [Fact]
+    public void Read_ReportOfTooManyReads_IsRejected()
+    {
+        var item = new PeerItem("k") { State = new PeerEntryState(1) };
+        PeerItem[] items = [.. Enumerable.Repeat(item, PeerRequest.MaxReportedReads)];
+
+        Validate(Of(PeerOperation.ReportReads, items)).ShouldBe(ProtocolError.None);
+        Validate(Of(PeerOperation.ReportReads, [.. items, item])).ShouldNotBe(ProtocolError.None);
     }
 
     [Fact]

@@ -40,7 +40,9 @@ internal sealed class PolicyModel(FakeEntries entries, IEvictionPolicy policy, i
         ulong hash = (ulong)random.NextInt64();
         int charge = random.Next(1, mostCharge + 1);
         policy.RecordMiss(hash);
-        policy.Add(entries.Write(number, hash, charge), hash, now);
+        uint entry = entries.Write(number, hash, charge);
+        if (random.Next(10) == 0) policy.AddCopy(entry, hash);
+        else policy.Add(entry, hash, now);
         _charges[number] = charge;
         _hashes[number] = hash;
     }
@@ -66,6 +68,11 @@ internal sealed class PolicyModel(FakeEntries entries, IEvictionPolicy policy, i
             case 3:
                 policy.Capacity += random.Next(-1, 2);
                 policy.Capacity = Math.Max(policy.Capacity, 1);
+                break;
+            case 4:
+                AccessFrequency frequency = random.Next(2) == 0 ? AccessFrequency.Once : AccessFrequency.Repeatedly;
+                policy.Promote(entry, frequency);
+                (policy.GetAccessFrequency(entry) >= frequency).ShouldBeTrue();
                 break;
             default:
                 policy.RecordHit(entry, _hashes[number], now);

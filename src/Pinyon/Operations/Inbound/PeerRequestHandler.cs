@@ -81,6 +81,7 @@ internal sealed class PeerRequestHandler(
             PeerOperation.Get or PeerOperation.Load =>
                 await _readHandler.HandleAsync(group, view, request, readLease, cancellationToken),
             PeerOperation.Invalidate => (InvalidateNearCache(group, request), BudgetReservation.None),
+            PeerOperation.ReportReads => (group.ReceiveReadReport(request), BudgetReservation.None),
             PeerOperation.Explain or PeerOperation.Touch =>
                 await ReadMetadataAsync(group, view, request, cancellationToken),
             PeerOperation.Scan => await ScanAsync(group, view, request, cancellationToken),

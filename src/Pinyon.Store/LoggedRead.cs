@@ -1,0 +1,7 @@
+namespace Pinyon.Store;
+
+/// <summary>An entry that was read recently, as returned by <see cref="EntryStore.TakeLoggedReads"/>.</summary>
+/// <param name="Key">A copy of the entry's key.</param>
+/// <param name="Version">The entry's current version.</param>
+/// <param name="Usage">The entry's current access frequency and remaining idle time.</param>
+internal readonly record struct LoggedRead(ReadOnlyMemory<byte> Key, ulong Version, EntryUsage Usage);

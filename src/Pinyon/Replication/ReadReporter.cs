@@ -1,0 +1,137 @@
+using Pinyon.Cluster;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Migration.Transfer;
+using Pinyon.Store;
+
+namespace Pinyon.Replication;
+
+/// <summary>
+/// Reports the reads of one group's entries to their replicas and migration targets, so that those members neither
+/// evict nor expire the entries that are in use. Also applies the reports that this node receives.
+/// </summary>
+internal sealed class ReadReporter
+{
+    // A read only marks its entry in the store's read log. Each maintenance tick then sends the logged keys in batches:
+    //
+    //   owner                                                   replica
+    //   x and y were read ── version, frequency, idle time ───► promotes x and extends its idle time
+    //                     ◄─ x: found, y: not found ─────────── has evicted y, or y has expired
+    //   queues y          ── Replicate y ─────────────────────► stores y as a frequently used entry
+    //
+    // Reports carry the entry's state, not a number of reads, so they can be lost, repeated or reordered.
+
+    private readonly EntryStore _store;
+    private readonly EntryReader _reader;
+    private readonly ReplicationSender _entrySender;
+    private readonly ViewPublisher _views;
+    private readonly ActiveMigrations _migrations;
+    private readonly NodeContext _node;
+    private readonly ReadReportPeriod _period;
+    private readonly ReadReportSender _reportSender;
+
+    /// <summary>Creates the reporter of a group.</summary>
+    /// <param name="store">The group's store.</param>
+    /// <param name="reader">Assigns the logged keys to their slots.</param>
+    /// <param name="entrySender">Sends the entries that a replica lacks.</param>
+    /// <param name="views">Publishes the cluster view.</param>
+    /// <param name="migrations">The running slot migrations.</param>
+    /// <param name="node">The shared services of this node.</param>
+    public ReadReporter(
+        EntryStore store,
+        EntryReader reader,
+        ReplicationSender entrySender,
+        ViewPublisher views,
+        ActiveMigrations migrations,
+        NodeContext node)
+    {
+        _store = store;
+        _reader = reader;
+        _entrySender = entrySender;
+        _views = views;
+        _migrations = migrations;
+        _node = node;
+        _period = new ReadReportPeriod(store);
+        _reportSender = new ReadReportSender(entrySender.Group, PeerOperation.ReportReads, node)
+        {
+            OnReply = ResendMissing,
+        };
+    }
+
+    /// <summary>Whether other members store replicas of the group's entries.</summary>
+    public bool HasReplicas => _entrySender.Counts.Highest > 0 && !_views.Current.Links.IsEmpty;
+
+    /// <summary>Reports a batch of the reads that the store has logged. Not thread-safe.</summary>
+    public void Tick()
+    {
+        bool hasRecipients = HasReplicas || _migrations.Plan is not null;
+        _store.SetReadLogging(hasRecipients);
+        if (!hasRecipients || _reportSender.IsBackedUp) return;
+
+        if (_period.TryStartNext(_node.Time.Now)) _store.StartReadLogPeriod();
+        List<LoggedRead> reads = _store.TakeLoggedReads(_node.EntryTime.Now);
+        _period.CountReports(reads.Count);
+        ClusterView view = _views.Current;
+        foreach (LoggedRead read in reads) AddReport(view, read);
+        _reportSender.Flush(view.RingChecksum);
+    }
+
+    /// <summary>Applies another member's report to the local copies of the entries.</summary>
+    /// <returns>For each item, <c>Found</c>, or <c>NotFound</c> if the local copy is missing or older.</returns>
+    public PeerResult[] Receive(PeerRequest request)
+    {
+        long now = _node.EntryTime.Now;
+        var results = new PeerResult[request.Items.Length];
+        for (int i = 0; i < results.Length; i++)
+        {
+            PeerEntryState state = request.Items[i].State!;
+            var usage = new EntryUsage(state.Frequency, state.IdleRemaining);
+            bool isFound = _store.MergeUsage(request.Items[i].Key.StoreKey, state.Version, usage, now);
+            results[i] = new PeerResult(isFound ? PeerStatus.Found : PeerStatus.NotFound);
+        }
+
+        return results;
+    }
+
+    // A single read, as in a scan, does not justify sending the value. An entry with a time to idle is the exception,
+    // because every read promises that the entry stays for that time.
+    private static bool IsWorthResending(PeerEntryState state) =>
+        state.Frequency is AccessFrequency.Repeatedly || state.IdleRemaining > 0;
+
+    private void AddReport(ClusterView view, in LoggedRead read)
+    {
+        CacheKey key = _reader.CreateKey(read.Key.Span);
+        var item = new PeerItem(key)
+        {
+            State = new PeerEntryState(read.Version)
+            {
+                Frequency = read.Usage.Frequency,
+                IdleRemaining = read.Usage.IdleRemaining,
+            },
+        };
+        List<MemberLink> members = _entrySender.GetRecipients(view, new ReplicaWrite(key, read.Version));
+        if (_migrations.FindTarget(key.Slot) is { } target && !members.Contains(target)) members.Add(target);
+        foreach (MemberLink member in members) _reportSender.Add(member, item);
+    }
+
+    private void ResendMissing(MemberLink member, PeerRequest request, PeerReply reply)
+    {
+        // A member with a different member list may lack the entries because it does not consider itself their replica.
+        ClusterView view = _views.Current;
+        if (reply.RingChecksum != view.RingChecksum) return;
+
+        List<ReplicaWrite> missing = [];
+        for (int i = 0; i < request.Items.Length; i++)
+        {
+            CacheKey key = request.Items[i].Key;
+            PeerEntryState state = request.Items[i].State!;
+            if (reply.Results[i].Status is not PeerStatus.NotFound || !IsWorthResending(state)) continue;
+
+            // A fallback node's entry may be outdated, and a migration target receives the entry anyway.
+            if (!view.IsServing(key.Slot) || _migrations.FindTarget(key.Slot) == member) continue;
+            missing.Add(new ReplicaWrite(key, state.Version) { CarriesFrequency = true });
+        }
+
+        if (missing.Count > 0) member.ReplicationQueue.Add(_entrySender, missing);
+    }
+}

@@ -1,0 +1,21 @@
+using Pinyon.NearCaching;
+
+namespace Pinyon.Tests.NearCaching;
+
+public sealed class L1HitQueueTests
+{
+    [Fact]
+    public void Add_BeyondItsBound_DropsKeys()
+    {
+        var queue = new L1HitQueue();
+        var key = new CacheKey(new byte[60_000]);
+
+        for (int round = 0; round < 2; round++)
+        {
+            for (int i = 0; i < 1_000; i++) queue.Add(key);
+            int taken = 0;
+            while (queue.TryTake(out _)) taken++;
+            taken.ShouldBeInRange(30, 35);
+        }
+    }
+}

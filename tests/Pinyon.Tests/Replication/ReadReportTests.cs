@@ -1,0 +1,69 @@
+using Pinyon.Cluster;
+using Pinyon.Messages;
+using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Operations;
+
+namespace Pinyon.Tests.Replication;
+
+/// <summary>The cost and the limits of reporting reads to replicas.</summary>
+public sealed class ReadReportTests : IAsyncDisposable
+{
+    private readonly ReplicaCluster _cluster = new();
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [Fact]
+    public void Reads_OfOneKey_AreReportedOncePerSecondAndNotSentOnward() => _cluster.Run(async () =>
+    {
+        await _cluster.SetAsync(_cluster.Owner, "nut");
+
+        for (int i = 0; i < 1_000; i++)
+        {
+            await _cluster.GetAsync(_cluster.Owner);
+            await Task.Delay(TimeSpan.FromMilliseconds(10), _cluster.Time);
+        }
+
+        CountReports(_cluster.Replica).ShouldBeInRange(5, 12);
+        (CountReports(_cluster.Owner) + CountReports(_cluster.Other)).ShouldBe(0);
+        _cluster.Sent(_cluster.Replica).ShouldBe(1);
+    });
+
+    [Fact]
+    public void Entry_ThatTheReplicaLacks_IsResentAfterItsSecondRead() => _cluster.Run(async () =>
+    {
+        await _cluster.SetAsync(_cluster.Owner, "nut");
+        ulong version = (await _cluster.StoredAtAsync(_cluster.Replica)).Version;
+        // A removal without a time to live leaves no tombstone, like an eviction.
+        await _cluster.SendAsync(_cluster.Replica, version, value: null);
+
+        await ReadAsync();
+        (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBeNull();
+        await ReadAsync();
+        (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBe("nut");
+
+        async Task ReadAsync()
+        {
+            await _cluster.GetAsync(_cluster.Owner);
+            await Task.Delay(TimeSpan.FromMilliseconds(300), _cluster.Time);
+        }
+    });
+
+    [Fact]
+    public void Reports_ToASilentReplica_AreBounded() => _cluster.Run(async () =>
+    {
+        PinyonNode owner = _cluster[_cluster.Owner];
+        NodeContext node = owner.GetGroup(PinyonNodeOptions.DefaultGroup).AsL2Cache().Node;
+        var sender = new ReadReportSender(PinyonNodeOptions.DefaultGroup, PeerOperation.Touch, node);
+        _cluster.Set(_cluster.Replica, InProcessLinkState.Silent);
+
+        for (int i = 0; i < 20_000; i++) sender.Add(owner.View.FindLink(_cluster.Replica)!, new PeerItem(_cluster.Key));
+        sender.Flush(owner.RingChecksum);
+
+        sender.IsBackedUp.ShouldBeTrue();
+        await Task.Delay(TimeSpan.FromSeconds(4), _cluster.Time);
+        sender.IsBackedUp.ShouldBeFalse();
+    });
+
+    private int CountReports(string to) =>
+        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed(to), PeerOperation.ReportReads);
+}
