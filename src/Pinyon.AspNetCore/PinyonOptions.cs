@@ -127,10 +127,10 @@ public sealed class PinyonOptions
 
     /// <summary>
     /// The maximum total size, in bytes, of the large messages (above 64 KB) that are in transit between this node and
-    /// other members. The default is 128 MB, and the minimum is 72 MB. If the value is above the default, its sum with
-    /// <see cref="MemoryBytes"/> must fit into the available memory.
+    /// other members. The default is about 1/32 of the container's memory limit, and at most 128 MB. The minimum is
+    /// 1 MB. If the value is above 128 MB, its sum with <see cref="MemoryBytes"/> must fit into the available memory.
     /// </summary>
-    public long MaxInFlightBytes { get; set; } = new PeeringOptions().MaxInFlightBytes;
+    public long MaxInFlightBytes { get; set; } = MemoryPlan.Embedded.MessageBytes;
 
     /// <summary>
     /// How long shutdown may spend migrating this node's entries to other members. Entries that are not migrated in
@@ -147,6 +147,9 @@ public sealed class PinyonOptions
     /// named <c>default</c>.
     /// </summary>
     public IList<GroupOptions> Groups { get; } = [];
+
+    /// <inheritdoc cref="PinyonNodeOptions.MemoryPlan"/>
+    internal MemoryPlan MemoryPlan { get; set; } = MemoryPlan.Embedded;
 
     /// <summary>Replaces the network transport in tests and simulations. Null selects the real one.</summary>
     internal IPeerTransport? Transport { get; set; }
@@ -276,6 +279,7 @@ public sealed class PinyonOptions
         Membership = membership,
         Transport = transport,
         MemoryBytes = MemoryBytes,
+        MemoryPlan = MemoryPlan,
         RequestTimeout = RequestTimeout,
         MigrationBytesPerSecond = MigrationBytesPerSecond,
         Groups = [.. Groups.Count > 0 ? Groups : NodeDefaults.Groups],

@@ -2,6 +2,7 @@ using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Messages;
 using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Connections;
+using Pinyon.Timing;
 
 namespace Pinyon.Peering;
 
@@ -23,6 +24,9 @@ internal sealed class Peer : IPeer
 
     /// <summary>The minimum encoded size of an item in bytes, excluding its key, value and tags.</summary>
     private const int ItemOverheadBytes = 16;
+
+    /// <summary>How often the member is asked about its thread pool while a large transfer waits for it.</summary>
+    private static readonly TimeSpan PoolCheckInterval = TimeSpan.FromMilliseconds(150);
 
     private readonly Member _member;
     private readonly PeerConnectionOptions _options;
@@ -144,7 +148,11 @@ internal sealed class Peer : IPeer
     {
         try
         {
-            PeerReply reply = await _bulk.CallAsync(request, timeout, cancellationToken);
+            // Check the member's thread pool before sending. A request that has been sent cannot fail over, because
+            // the member could still execute it when its pool runs again.
+            Deadline deadline = CreateDeadline(timeout);
+            await WaitForThreadPoolAsync(deadline, cancellationToken);
+            PeerReply reply = await _bulk.CallAsync(request, deadline.Remaining, cancellationToken);
             ThrowIfWrongResultCount(request, reply);
             _observer?.OnReply(reply);
             return reply;
@@ -162,13 +170,78 @@ internal sealed class Peer : IPeer
     {
         try
         {
-            PeerReply reply = await _bulk.FetchAsync(replyId, timeout, cancellationToken);
+            Task<PeerReply> fetch = _bulk.FetchAsync(replyId, timeout, cancellationToken).AsTask();
+            PeerReply reply = await WatchThreadPoolAsync(fetch, CreateDeadline(timeout), cancellationToken);
             ThrowIfWrongResultCount(request, reply);
             return reply;
         }
         catch (PeerException exception)
         {
             throw new PeerException(exception.Failure, exception.Message, exception) { IsReplyFailure = true };
+        }
+    }
+
+    private Deadline CreateDeadline(TimeSpan timeout) =>
+        Deadline.After(timeout == Timeout.InfiniteTimeSpan ? TimeSpan.FromDays(1) : timeout, _options.Time);
+
+    /// <summary>Waits until the member confirms that its thread pool runs.</summary>
+    /// <exception cref="PeerException">The pool is blocked, or the member did not respond.</exception>
+    private async ValueTask WaitForThreadPoolAsync(Deadline deadline, CancellationToken cancellationToken)
+    {
+        ClientConnection connection = Connection;
+        Task<PeerException?> check = connection.CheckThreadPoolAsync();
+        while (!await check.CompletesWithinAsync(GetNextWait(deadline), _options.Time, cancellationToken))
+        {
+            if (deadline.Remaining == TimeSpan.Zero)
+            {
+                throw PeerExceptionFactory.Create(PeerFailure.TimedOut, _member, "", wasNeverSent: true);
+            }
+
+            _ = connection.CheckThreadPoolAsync();
+        }
+
+        if (await check is { } failure)
+        {
+            throw new PeerException(failure.Failure, failure.Message, failure.InnerException) { WasNeverSent = true };
+        }
+    }
+
+    /// <summary>
+    /// Waits for a deferred reply, and checks the member's thread pool only if the reply is late. A fetch has no
+    /// effect, so it can be abandoned at any time.
+    /// </summary>
+    private async ValueTask<PeerReply> WatchThreadPoolAsync(
+        Task<PeerReply> fetch, Deadline deadline, CancellationToken cancellationToken)
+    {
+        try
+        {
+            while (deadline.Remaining > PoolCheckInterval
+                && !await fetch.CompletesWithinAsync(PoolCheckInterval, _options.Time, cancellationToken))
+            {
+                await WaitForThreadPoolAsync(deadline, cancellationToken);
+            }
+        }
+        catch
+        {
+            _ = DiscardAsync(fetch);
+            throw;
+        }
+
+        return await fetch;
+    }
+
+    private static TimeSpan GetNextWait(Deadline deadline) =>
+        TimeSpan.FromTicks(Math.Min(deadline.Remaining.Ticks, PoolCheckInterval.Ticks));
+
+    private static async Task DiscardAsync(Task<PeerReply> fetch)
+    {
+        try
+        {
+            (await fetch).Dispose();
+        }
+        catch (Exception error) when (error is PeerException or OperationCanceledException)
+        {
+            // Ignore the failure, because the caller has already received another error.
         }
     }
 

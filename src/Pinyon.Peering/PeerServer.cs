@@ -81,6 +81,8 @@ internal sealed class PeerServer : IAsyncDisposable
         var logger = new NonThrowingLogger(loggers.CreateLogger<PeerListener>());
         _context = new PeerPortContext(handler, DeferredReplies, logger, options.TimeProvider)
         {
+            Memory = new ConnectionMemoryLimiter(options.MemoryPlan.PeerBufferBytes),
+            MaxWaitingRequestBytes = options.MemoryPlan.WaitingRequestBytes,
             Gossip = gossip is null ? null : message => gossip.Receive(message.Span),
             Verifier = options.Verifier,
         };
@@ -195,7 +197,8 @@ internal sealed class PeerServer : IAsyncDisposable
         };
         options.Limits.Http2.MaxStreamsPerConnection = BulkCallLimiter.MaxCallsPerConnection;
         options.Limits.Http2.InitialConnectionWindowSize = BulkClient.ConnectionWindow;
-        options.Limits.Http2.InitialStreamWindowSize = BulkClient.StreamWindow;
+        options.Limits.Http2.InitialStreamWindowSize =
+            Math.Min(BulkClient.StreamWindow, _options.MemoryPlan.BulkWindowBytes);
         options.Listen(endpoint, listen =>
         {
             listen.Protocols = HttpProtocols.Http2;

@@ -38,8 +38,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
     /// <summary>Creates a transport. Connections are opened on demand.</summary>
     /// <param name="options">The limits, credentials and clock.</param>
     /// <exception cref="ArgumentOutOfRangeException">
-    /// A limit is zero or negative, <see cref="PeeringOptions.ConnectTimeout"/> exceeds one day, or
-    /// <see cref="PeeringOptions.MaxInFlightBytes"/> is less than <see cref="PeeringOptions.MaxMessageBytes"/>.
+    /// A limit is zero or negative, or <see cref="PeeringOptions.ConnectTimeout"/> exceeds one day.
     /// </exception>
     public PeerTransport(PeeringOptions options)
     {
@@ -47,14 +46,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
         ArgumentOutOfRangeException.ThrowIfLessThanOrEqual(options.ConnectTimeout, TimeSpan.Zero, nameof(options));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(options.ConnectTimeout, TimeSpan.FromDays(1), nameof(options));
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(options.MaxMessageBytes, nameof(options));
-        if (options.MaxInFlightBytes < options.MaxMessageBytes)
-        {
-            throw new ArgumentOutOfRangeException(
-                nameof(options),
-                options.MaxInFlightBytes,
-                $"{nameof(options.MaxInFlightBytes)} must be at least "
-                    + $"{nameof(options.MaxMessageBytes)}, {options.MaxMessageBytes} bytes.");
-        }
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(options.MaxInFlightBytes, nameof(options));
 
         Budgets = new MessageBudgets(options.MaxInFlightBytes, options.TimeProvider);
         _options = options;

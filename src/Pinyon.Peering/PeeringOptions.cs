@@ -5,6 +5,9 @@ namespace Pinyon.Peering;
 /// <summary>Timeouts, limits and credentials for the connections between cluster members.</summary>
 internal sealed record PeeringOptions
 {
+    /// <summary>The lowest message budget that can be configured, in bytes.</summary>
+    public const long MinInFlightBytes = 1 << 20;
+
     /// <summary>
     /// The timeout for establishing a TCP connection to another member. The default is 1 second and the maximum is one
     /// day. A higher value tolerates slower networks, but detects a dead host later.
@@ -19,7 +22,7 @@ internal sealed record PeeringOptions
 
     /// <summary>
     /// The message budget: the maximum total size, in bytes, of the messages larger than 64 KB that this process holds
-    /// in memory. The default is 128 MB, and the minimum is <see cref="MaxMessageBytes"/>.
+    /// in memory. The default is 128 MB.
     /// </summary>
     /// <remarks>
     /// Sent requests, received requests, sent replies and received replies each get a quarter of the budget. A message
@@ -28,7 +31,10 @@ internal sealed record PeeringOptions
     /// more concurrent large transfers, but uses more memory in addition to the memory for cache entries. A message
     /// needs up to twice its length while it is encoded or decoded.
     /// </remarks>
-    public long MaxInFlightBytes { get; init; } = 128 << 20;
+    public long MaxInFlightBytes { get; init; } = MemoryPlan.Largest.MessageBytes;
+
+    /// <summary>The limits for the buffers of incoming connections.</summary>
+    public MemoryPlan MemoryPlan { get; init; } = MemoryPlan.Largest;
 
     /// <summary>
     /// The credentials with which members authenticate each other and encrypt their traffic. Set this on all members or

@@ -29,11 +29,12 @@ internal sealed class HttpRouteTable
         MemberList members,
         AdminRoutes adminRoutes,
         RequestBodyReader bodies,
+        BatchLimiter batches,
         StreamingResponse streaming)
     {
         Keyspace defaultKeyspace = keyspaces[PinyonNodeOptions.DefaultGroup];
         Keyspace apiKeyspace = keyspaces[options.ApiGroup];
-        var sdcs = new SdcsApi(defaultKeyspace, bodies, streaming);
+        var sdcs = new SdcsApi(defaultKeyspace, bodies, batches, streaming);
         var gee = new GeecacheApi(apiKeyspace, keyspaces, streaming);
         var python = new PythonCacheApi(keyspaces, streaming);
         var documents = new DocumentsApi(defaultKeyspace, bodies, streaming);

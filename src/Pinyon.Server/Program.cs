@@ -30,6 +30,7 @@ if (options.IsCheckOnly)
     return await LoaderChecker.RunCheckCommandAsync(options, Console.Out, TimeProvider.System);
 }
 
+HeapLimit.Apply(options.Node.MemoryPlan);
 try
 {
     await using WebApplication app = ServerHost.Build(options);

@@ -51,7 +51,8 @@ internal static class ServerHost
         ConfigureServices(builder.Services, options, time);
         builder.WebHost.UseKestrelCore();
         builder.WebHost.ConfigureKestrel(kestrel => ConfigureKestrel(kestrel, options));
-        builder.Services.AddSingleton(connections).AddConnectionLimit(connections);
+        builder.Services.AddSingleton(connections)
+            .AddConnectionLimit(connections, options.Node.MemoryPlan.ClientReadBufferBytes);
 
         WebApplication app = builder.Build();
         app.Lifetime.ApplicationStarted.Register(startupFilter.OnStarted);
@@ -125,6 +126,7 @@ internal static class ServerHost
                 StringComparer.Ordinal));
         services.AddSingleton(options.CompatibilityApis);
         services.AddSingleton(new RequestBodyReader((int)options.MaxBodyBytes, GetRequestBodyBudget(options), time));
+        services.AddSingleton(new BatchLimiter(options.Node.MemoryPlan.BatchBytes, time));
         services.AddSingleton<StreamingResponse>();
         services.AddSingleton<MemberList>();
         services.AddSingleton<AdminRoutes>();
@@ -135,7 +137,7 @@ internal static class ServerHost
     }
 
     private static long GetRequestBodyBudget(ServerOptions options) =>
-        Math.Max(2 * options.MaxBodyBytes, options.Node.MemoryBytes / 4);
+        Math.Max(options.MaxBodyBytes, options.Node.MemoryPlan.BodyBytes);
 
     private static void ConfigureServices(IServiceCollection services, ServerOptions options, TimeProvider time)
     {

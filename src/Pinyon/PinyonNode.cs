@@ -90,6 +90,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             NodeMeter meter = _components.Add(new NodeMeter(options.MeterFactory, options.Name, options.TimeProvider));
             _node = new NodeContext(options.TimeProvider, meter, logger)
             {
+                MemoryPlan = options.MemoryPlan,
                 MigrationRateLimiter = new ByteRateLimiter(options.MigrationBytesPerSecond, options.TimeProvider),
                 EntryTime = applicationClock == options.TimeProvider
                     ? null

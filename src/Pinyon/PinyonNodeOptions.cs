@@ -33,10 +33,13 @@ public sealed class PinyonNodeOptions
     internal IPeerTransport Transport { get; set; } = new NullPeerTransport();
 
     /// <summary>
-    /// The memory budget in bytes for all groups together, including keys, indexes and bookkeeping. The default is
-    /// 256 MB.
+    /// The memory budget in bytes for all groups together, including keys, indexes and bookkeeping. The default is a
+    /// quarter of the memory that the .NET runtime leaves of the container's limit, and at most 256 MB.
     /// </summary>
-    public long MemoryBytes { get; set; } = 256L << 20;
+    public long MemoryBytes { get; set; } = MemoryPlan.Embedded.EntryBytes;
+
+    /// <summary>The limits that follow from the memory limit of the container or machine.</summary>
+    internal MemoryPlan MemoryPlan { get; set; } = MemoryPlan.Embedded;
 
     /// <summary>
     /// The timeout of one cache operation, including the hop to the key's owner. The default is 3 seconds, and the

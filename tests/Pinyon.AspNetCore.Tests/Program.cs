@@ -12,6 +12,9 @@ internal static class Program
     public static int Main(string[] arguments) => arguments switch
     {
         [StarvedProcess.Command, .. string[] options] => StarvedProcess.Run(options),
+        [BlockedOwnerTests.Command, string signalFile, .. string[] ports] =>
+            BlockedOwnerTests.RunOwner(signalFile, ports),
+        [Hosting.MemoryLimitTests.Command, string url] => Hosting.MemoryLimitTests.RunShop(url),
         [StoreSamplesTests.Command, string path, .. string[] options] =>
             AppDomain.CurrentDomain.ExecuteAssembly(path, options),
         _ => ConsoleRunner.Run(arguments).GetAwaiter().GetResult(),

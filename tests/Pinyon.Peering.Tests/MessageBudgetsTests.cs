@@ -307,15 +307,6 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         await ShouldBeEmptyAsync();
     }
 
-    [Fact]
-    public void Options_BudgetSmallerThanOneMessage_IsRejectedWithAMessage()
-    {
-        var options = new PeeringOptions { MaxMessageBytes = 10_000, MaxInFlightBytes = 9_999 };
-
-        Should.Throw<ArgumentOutOfRangeException>(() => new PeerTransport(options))
-            .Message.ShouldStartWith("MaxInFlightBytes must be at least MaxMessageBytes, 10000 ");
-    }
-
     private static IEnumerable<string> Keys(int count) => Enumerable.Range(0, count).Select(i => $"k{i}");
 
     private static PeerRequest Get(string key) => new(

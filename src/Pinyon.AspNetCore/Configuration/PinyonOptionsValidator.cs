@@ -243,11 +243,10 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
     {
         string memory = options.Describe(Memory);
         string inFlight = options.Describe(InFlight);
-        long largestMessage = new PeeringOptions().MaxMessageBytes;
-        if (options.MaxInFlightBytes < largestMessage)
+        if (options.MaxInFlightBytes < PeeringOptions.MinInFlightBytes)
         {
-            yield return $"{inFlight} must be at least {FormatSizeRoundedUp(largestMessage)}, the size of the largest "
-                + $"message, not {FormatSize(options.MaxInFlightBytes)}.";
+            yield return $"{inFlight} must be at least {FormatSize(PeeringOptions.MinInFlightBytes)}, "
+                + $"not {FormatSize(options.MaxInFlightBytes)}.";
         }
 
         long available = options.AvailableMemory ?? MemoryLimit.AvailableBytes;

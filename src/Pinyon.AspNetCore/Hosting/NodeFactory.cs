@@ -54,6 +54,7 @@ internal static class NodeFactory
         {
             Verifier = new ClusterVerifier(options.ClusterName, new ForeignNodeLog(logger, services.GetTimeProvider())),
             MaxInFlightBytes = options.MaxInFlightBytes,
+            MemoryPlan = options.MemoryPlan,
             Identity =
                 options.CreateIdentity(services.GetRequiredService<ILoggerFactory>(), services.GetTimeProvider()),
             InsecurePeers = options.InsecurePeers,

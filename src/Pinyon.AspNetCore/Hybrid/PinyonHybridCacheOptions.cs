@@ -49,10 +49,11 @@ public sealed class PinyonHybridCacheOptions
     public int MaximumLocalEntries { get; set; } = 100_000;
 
     /// <summary>
-    /// The maximum size of the in-process (L1) cache in bytes. The default is 64 MB. The size of an entry is its
+    /// The maximum size of the in-process (L1) cache in bytes. The default is 1/16 of the memory that the .NET runtime
+    /// leaves of the container's limit, and at most 64 MB. The size of an entry is its
     /// <see cref="PinyonEntryOptions.LocalSize"/> or serialized size, plus its key, plus 400 bytes of overhead.
     /// </summary>
-    public long MaximumLocalBytes { get; set; } = 64 << 20;
+    public long MaximumLocalBytes { get; set; } = MemoryPlan.Embedded.L1Bytes;
 
     /// <summary>
     /// The maximum time that a factory may run, up to 9 minutes. The default is 100 seconds. After this time the

@@ -48,6 +48,7 @@ internal sealed class ClientConnection
     private HelloMessage? _localHello;
     private PeerException? _closeException;
     private volatile GroupAnnouncement? _sentAnnouncement;
+    private TaskCompletionSource<PeerException?>? _poolCheck;
     private volatile int _version;
 
     /// <summary>Creates the protocol state for a connection that is not open yet.</summary>
@@ -87,8 +88,8 @@ internal sealed class ClientConnection
     /// <summary>The negotiated protocol version, or zero until the member's hello has arrived.</summary>
     public int Version => _version;
 
-    /// <summary>Whether any request is waiting for a reply.</summary>
-    public bool HasPendingRequests => !_pendingRequests.IsEmpty;
+    /// <summary>Whether any request or thread pool check is waiting for a response.</summary>
+    public bool HasPendingRequests => !_pendingRequests.IsEmpty || Volatile.Read(ref _poolCheck) is not null;
 
     public FrameWriter Writer { get; }
 
@@ -136,6 +137,20 @@ internal sealed class ClientConnection
         if (isBlocking) Writer.Flush();
         pending.RegisterCancellation();
         return replyTask;
+    }
+
+    /// <summary>
+    /// Asks the member whether its thread pool runs. Concurrent calls share one response. Call this method again while
+    /// the response is missing, because the member notices that its pool is blocked only when it is asked.
+    /// </summary>
+    /// <returns>Null if the pool runs; otherwise the reason why a large message must not be sent.</returns>
+    public Task<PeerException?> CheckThreadPoolAsync()
+    {
+        var created = new TaskCompletionSource<PeerException?>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var check = Interlocked.CompareExchange(ref _poolCheck, created, null) ?? created;
+        if (Volatile.Read(ref _closeException) is { } closed) CompletePoolCheck(closed);
+        else Writer.Add(0, FrameType.PoolCheck);
+        return check.Task;
     }
 
     /// <summary>
@@ -192,6 +207,10 @@ internal sealed class ClientConnection
             {
                 ReceiveGroups(message);
             }
+            else if (frame.Type is FrameType.PoolStatus)
+            {
+                CompletePoolCheck(message.Span is [1] ? null : CreatePoolBlockedException());
+            }
             else if (_pendingRequests.Remove(frame.RequestId) is { } pending
                 && ProcessResponse(pending, frame, message))
             {
@@ -222,8 +241,12 @@ internal sealed class ClientConnection
             _keepAlive.Stop();
             Volatile.Read(ref _stream)?.Dispose();
             _pendingRequests.Close(exception);
+            CompletePoolCheck(exception);
         }
     }
+
+    private void CompletePoolCheck(PeerException? failure) =>
+        Interlocked.Exchange(ref _poolCheck, null)?.TrySetResult(failure);
 
     private ValueTask<PeerReply> FailImmediately(PeerException error)
     {
@@ -389,8 +412,13 @@ internal sealed class ClientConnection
     {
         RejectionCode.Busy => CreateException(PeerFailure.Busy, reason),
         RejectionCode.ReplyLost => CreateException(PeerFailure.Busy, reason, isReplyFailure: true),
+        RejectionCode.PoolBlocked => CreatePoolBlockedException(),
         _ => CreateException(PeerFailure.InvalidMessage, reason),
     };
+
+    // The inner exception makes the member count as unresponsive, so that its link is marked as down at once.
+    private PeerException CreatePoolBlockedException() => PeerExceptionFactory.Create(
+        PeerFailure.Unreachable, _member, "its thread pool is blocked", new TimeoutException(), wasNeverSent: true);
 
     private PeerException CreateTimeoutException() => CreateException(PeerFailure.TimedOut, "");
 

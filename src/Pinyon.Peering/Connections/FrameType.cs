@@ -30,6 +30,12 @@ internal enum FrameType : byte
     /// </summary>
     Groups = 6,
 
+    /// <summary>
+    /// Asks whether the server's thread pool runs, which a bulk connection needs. The client repeats the frame until it
+    /// gets a <see cref="PoolStatus"/>.
+    /// </summary>
+    PoolCheck = 7,
+
     /// <summary>The response to a <see cref="Ping"/>.</summary>
     Pong = 0x81,
 
@@ -46,4 +52,7 @@ internal enum FrameType : byte
     /// Contains the reply's ID and length.
     /// </summary>
     DeferredReply = 0x84,
+
+    /// <summary>The response to a <see cref="PoolCheck"/>: the byte 1 if the pool runs, and otherwise 0.</summary>
+    PoolStatus = 0x85,
 }

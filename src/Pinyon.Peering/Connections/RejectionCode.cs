@@ -25,4 +25,7 @@ internal enum RejectionCode : byte
     /// The server's handler threw an exception, which the server has logged. The request may have been executed.
     /// </summary>
     Failed = 5,
+
+    /// <summary>The server's thread pool is blocked. The request was not executed, and must fail over.</summary>
+    PoolBlocked = 6,
 }

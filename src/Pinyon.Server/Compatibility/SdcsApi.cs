@@ -9,7 +9,8 @@ namespace Pinyon.Server.Compatibility;
 /// <c>GET /{key}</c> returns an entry as a JSON object with one field. <c>DELETE /{key}</c> removes an entry and
 /// returns the number of entries removed.
 /// </summary>
-internal sealed class SdcsApi(Keyspace keyspace, RequestBodyReader bodies, StreamingResponse streaming)
+internal sealed class SdcsApi(
+    Keyspace keyspace, RequestBodyReader bodies, BatchLimiter batches, StreamingResponse streaming)
 {
     private const string JsonContentType = "application/json; charset=utf-8";
 
@@ -44,7 +45,10 @@ internal sealed class SdcsApi(Keyspace keyspace, RequestBodyReader bodies, Strea
     private async Task PostAsync(HttpContext context)
     {
         using RequestBody body = await bodies.ReadAsync(context);
-        if (SdcsBodyParser.Parse(body.Bytes, out IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> pairs) is { } error)
+
+        // Each field has a colon, so counting them bounds the number of keys before any key is allocated.
+        using IDisposable keys = await batches.ReserveAsync(body.Bytes.Span.Count((byte)':'), context.RequestAborted);
+        if (SdcsBodyParser.Parse(body.Bytes, batches.MaxKeys, out var pairs) is { } error)
         {
             await HttpResponses.WriteErrorAsync(context, error);
             return;

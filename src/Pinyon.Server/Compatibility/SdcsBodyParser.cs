@@ -11,27 +11,26 @@ namespace Pinyon.Server.Compatibility;
 /// </remarks>
 internal static class SdcsBodyParser
 {
-    /// <summary>
-    /// The maximum number of fields in one JSON object. Each field takes about 200 bytes of memory while the request is
-    /// processed.
-    /// </summary>
-    public const int MaxFields = 100_000;
-
     /// <summary>Parses a JSON object into one key-value pair per field, in document order.</summary>
     /// <returns>The error to send if the body is invalid, or null on success.</returns>
-    public static RequestError? Parse(ReadOnlyMemory<byte> json, out IReadOnlyList<Pair> pairs) =>
-        JsonBodyParser.Read(json, ReadPairs, out pairs);
+    public static RequestError? Parse(ReadOnlyMemory<byte> json, int maxFields, out IReadOnlyList<Pair> pairs)
+    {
+        return JsonBodyParser.Read(json, ReadFields, out pairs);
+
+        RequestError? ReadFields(ref Utf8JsonReader reader, ReadOnlyMemory<byte> body, out IReadOnlyList<Pair> read) =>
+            ReadPairs(ref reader, body, maxFields, out read);
+    }
 
     private static RequestError? ReadPairs(
-        ref Utf8JsonReader reader, ReadOnlyMemory<byte> json, out IReadOnlyList<Pair> pairs)
+        ref Utf8JsonReader reader, ReadOnlyMemory<byte> json, int maxFields, out IReadOnlyList<Pair> pairs)
     {
         List<Pair> parsedPairs = [];
         pairs = parsedPairs;
         while (reader.Read() && reader.TokenType is JsonTokenType.PropertyName)
         {
-            if (parsedPairs.Count == MaxFields)
+            if (parsedPairs.Count == maxFields)
             {
-                return RequestError.TooLarge($"An object has at most {MaxFields} keys; send the rest in another.");
+                return RequestError.TooLarge($"An object has at most {maxFields} keys; send the rest in another.");
             }
 
             bool isValidUnicode = JsonBodyParser.TryGetText(ref reader, json, out ReadOnlyMemory<byte> key);

@@ -29,6 +29,9 @@ internal sealed record ConfigurationInput
     /// </summary>
     public required long TotalMemory { get; init; }
 
+    /// <summary>The memory limit of the container or machine in bytes, from which default limits follow.</summary>
+    public required long MemoryLimitBytes { get; init; }
+
     /// <summary>The limit of open files and sockets for the process (<c>ulimit -n</c>).</summary>
     public required int MaxDescriptors { get; init; }
 
@@ -48,6 +51,7 @@ internal sealed record ConfigurationInput
         HostName = System.Environment.MachineName,
         AvailableMemory = MemoryLimit.AvailableBytes,
         TotalMemory = GC.GetGCMemoryInfo().HighMemoryLoadThresholdBytes,
+        MemoryLimitBytes = MemoryPlan.ReadProcessLimit(),
         MaxDescriptors = FileDescriptorBudget.Limit,
         Probe = address => address.FindBindError(),
         OwnAddresses = OwnAddress.GetMachineAddresses,

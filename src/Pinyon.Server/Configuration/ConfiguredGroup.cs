@@ -85,6 +85,12 @@ internal sealed partial class ConfiguredGroup
         _ => 1,
     };
 
+    /// <summary>Lowers <see cref="MaxValueBytes"/> to <paramref name="bytes"/>, unless the user has set it.</summary>
+    public void LimitDefaultValueSize(long bytes)
+    {
+        if (Reader.Find("MaxValueSize") is null) MaxValueBytes = Math.Min(MaxValueBytes, bytes);
+    }
+
     /// <summary>Returns the options for an SQL loader, or null if the origin is not a database.</summary>
     public SqlLoaderOptions? GetSqlOptions() =>
         Database is { } kind ? new SqlLoaderOptions(kind, _connection, _query, (int)MaxValueBytes, Options) : null;

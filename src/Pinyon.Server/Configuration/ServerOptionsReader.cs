@@ -91,6 +91,7 @@ internal sealed class ServerOptionsReader
         });
         AddBuiltInGroups();
         ValidateMidpointSettings();
+        ApplyMemoryPlan();
 
         // 2. Read the server's own settings.
         var options = new ServerOptions
@@ -107,7 +108,8 @@ internal sealed class ServerOptionsReader
             IsInteractive = _settings.Read("--interactive", Switch),
             IsCheckOnly = isCheckOnly,
             MaxConnections = ReadMaxConnections(),
-            MaxBodyBytes = _settings.Read("--max-body", Size),
+            MaxBodyBytes =
+                _settings.IsGiven("--max-body") ? _settings.Read("--max-body", Size) : _node.MemoryPlan.MaxBodyBytes,
             DrainTimeout = _settings.Read("--drain-timeout", Duration),
             LogsJson = _settings.Read("--log-format", text => OneOf(text, "text", "json")) is "json",
             LogLevel = _settings.Read("--log-level", EnumName<LogLevel>),
@@ -122,18 +124,45 @@ internal sealed class ServerOptionsReader
         _node.DescribeOption = DescribeOption;
         _errors.AddRange(PinyonOptionsValidator.FindErrors(_node));
         ValidateListeners(probe: !isCheckOnly);
+        WarnAboutMemory(options);
         return options;
     }
 
     private void SetMachineDefaults()
     {
         _settings.SetDefault("--name", _input.HostName, "the machine's host name");
-        _settings.SetDefault("--memory", $"{_input.AvailableMemory / 2}", "half of the available memory");
+        long entryBytes = MemoryPlan.GetServerEntryBytes(_input.MemoryLimitBytes, _input.AvailableMemory);
+        _settings.SetDefault("--memory", $"{entryBytes}", "half of the available memory");
         if (_settings.IsGiven("--static", "--members-file")) return;
         if (ReadEndpoint("--peer-listen") is { IsWildcard: true } peer
             && OwnAddress.FindSingle(_input.OwnAddresses(), peer.Address.AddressFamily) is { } only)
         {
             _settings.SetDefault("--advertise", $"{peer with { Address = only }}", "the machine's only address");
+        }
+    }
+
+    /// <summary>Derives the node's default limits from the memory that <c>--memory</c> leaves.</summary>
+    private void ApplyMemoryPlan()
+    {
+        MemoryPlan plan = MemoryPlan.ForServer(_input.MemoryLimitBytes, _node.MemoryBytes);
+        _node.MemoryPlan = plan;
+        if (!_settings.IsGiven("--max-in-flight")) _node.MaxInFlightBytes = plan.MessageBytes;
+        foreach (ConfiguredGroup group in _groups) group.LimitDefaultValueSize(plan.MaxBodyBytes);
+    }
+
+    /// <summary>Adds a warning for each size setting with which the process can run out of memory.</summary>
+    private void WarnAboutMemory(ServerOptions options)
+    {
+        MemoryPlan plan = _node.MemoryPlan;
+        WarnIf(plan.IsOvercommitted, "--memory", plan.EntryBytes);
+        WarnIf(options.MaxBodyBytes > plan.WorkingBytes / 2, "--max-body", options.MaxBodyBytes);
+        WarnIf(_node.MaxInFlightBytes > plan.WorkingBytes / 2, "--max-in-flight", _node.MaxInFlightBytes);
+
+        void WarnIf(bool isTooHigh, string flag, long bytes)
+        {
+            if (!isTooHigh) return;
+            _warnings.Add($"{flag} is {Text.Quantity.FormatSize(bytes)}, which is too much for the memory limit of "
+                + $"{Text.Quantity.FormatSize(plan.LimitBytes)}. Lower it, or give the process more memory.");
         }
     }
 
@@ -313,7 +342,8 @@ internal sealed class ServerOptionsReader
         const string Flag = "--max-connections";
         int loaderFiles = (int)Math.Min(_groups.Sum(group => group.MaxOpenFiles), _input.MaxDescriptors);
         int available = FileDescriptorBudget.GetClientConnections(_input.MaxDescriptors, loaderFiles);
-        int wanted = _settings.Read(Flag, WholeNumber, 1);
+        int wanted =
+            _settings.IsGiven(Flag) ? _settings.Read(Flag, WholeNumber, 1) : _node.MemoryPlan.ClientConnections;
         if (wanted <= available) return wanted;
 
         string limit = $"the limit of open files (ulimit -n) is {_input.MaxDescriptors}";

@@ -223,27 +223,31 @@ internal static class Settings
     private static Setting[] Limits =>
     [
         new("--memory SIZE", "The memory budget for entries, their index and bookkeeping.",
-            "A larger budget evicts less. Leave space in a container's limit for the process itself (up to 128 MB), "
-            + "for --max-in-flight, and for a few copies of the largest value.")
+            "A larger budget evicts less. The defaults of --max-connections, --max-body and --max-in-flight follow "
+            + "from the memory that the budget leaves, so a larger budget lowers them.")
         {
             Key = nameof(PinyonOptions.MemoryBytes), Min = "16MB",
             Summary = "Memory for entries (half of what is free)",
-            DefaultText = "half of the memory available on the machine or container",
+            DefaultText = "half of the memory that the runtime leaves available on the machine or container",
         },
         new("--max-connections COUNT", "The maximum number of client connections. At the limit, a new connection "
             + "closes the longest-idle one. If the limit on open files (ulimit -n) is too low for the default, the "
             + "server lowers the default and logs a warning.",
             "Each connection uses a file descriptor and several KB outside the memory budget. A lower limit bounds the "
-            + "memory that slow or hostile clients can hold.") { Default = "10000", Min = "1", Max = "1000000" },
+            + "memory that slow or hostile clients can hold.")
+            { Default = "10000", DefaultText = "10000, or fewer in a small container", Min = "1", Max = "1000000" },
         new("--max-body SIZE", "The maximum size of a request body. Larger requests fail with 413.",
             "A higher limit allows larger values and batches, which use memory outside the budget while they are read.")
-            { Default = "64MB", Min = "1KB", Max = "64MB" },
+            { Default = "64MB", DefaultText = "64MB, or less in a small container", Min = "1KB", Max = "64MB" },
         new("--max-in-flight SIZE", "The memory budget for large messages (above 64 KB) that are in transit between "
             + "members. When the budget is used up, requests wait, and fail with 503 if they time out. Stored large "
             + "values are streamed in chunks and do not count.",
             "A larger message budget lets members send more batches and loaded values at once, but needs memory in "
             + "addition to --memory. A message uses up to twice its size while it is encoded or decoded.")
-            { Key = nameof(PinyonOptions.MaxInFlightBytes), Default = "128MB", Min = "72MB" },
+        {
+            Key = nameof(PinyonOptions.MaxInFlightBytes), Min = "1MB",
+            Default = "128MB", DefaultText = "128MB, or less in a small container",
+        },
         new("--request-timeout TIME", "The timeout of one request, including the time to forward it to the member that "
             + "owns the key. The default is longer than it takes to detect a failed owner.",
             "A longer timeout tolerates slow loaders and peers, but keeps clients waiting when a node is in trouble.")

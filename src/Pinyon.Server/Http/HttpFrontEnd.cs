@@ -124,6 +124,9 @@ internal sealed partial class HttpFrontEnd(
             case IOException interrupted:
                 LogTransferInterrupted(logger, interrupted.Message);
                 return new RequestError(StatusCodes.Status502BadGateway, "The value's owner did not send all of it.");
+            case OutOfMemoryException:
+                LogOutOfMemory(logger, context.Request.Method);
+                return new RequestError(503, "The node has no memory for the request; send it again.");
             case BatchWriteException batchFailure:
                 return ToRequestError(context, batchFailure.Failed[0].Error!);
             case CacheException cacheException:
@@ -153,6 +156,10 @@ internal sealed partial class HttpFrontEnd(
 
     [LoggerMessage(3, LogLevel.Debug, "The transfer of a value to a client was interrupted: {Reason}")]
     private static partial void LogTransferInterrupted(ILogger logger, string reason);
+
+    [LoggerMessage(9, LogLevel.Warning,
+        "A client's HTTP {Method} request failed because the heap is full. Lower --memory, or add memory.")]
+    private static partial void LogOutOfMemory(ILogger logger, string method);
 
     [LoggerMessage(EventId = 4, Message = "A client's HTTP {Method} request failed: {Reason}")]
     private static partial void LogFailed(ILogger logger, LogLevel level, string method, string reason);

@@ -54,7 +54,7 @@ internal sealed class FileLoader(string directory, long maxBytes)
 
     private static byte[] Read(SafeFileHandle file, int length, CancellationToken cancellationToken)
     {
-        byte[] bytes = new byte[length];
+        byte[] bytes = LoadBufferAllocator.Allocate(length, cancellationToken);
         for (int offset = 0, read; offset < length; offset += read)
         {
             cancellationToken.ThrowIfCancellationRequested();

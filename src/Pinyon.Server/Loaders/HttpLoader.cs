@@ -21,10 +21,10 @@ internal sealed class HttpLoader : IDisposable
     private const int MaxHeaderKilobytes = 32;
 
     /// <summary>
-    /// The maximum initial size of the response buffer, in bytes. A larger Content-Length is not trusted; the buffer
-    /// grows only as data arrives.
+    /// The factor by which the buffer for a body of unknown length grows. It is high, so that loads which wait for a
+    /// larger buffer hold little memory meanwhile.
     /// </summary>
-    private const int MaxInitialBufferSize = 1 << 20;
+    private const int GrowthFactor = 8;
 
     private static readonly TimeSpan ConnectionLifetime = TimeSpan.FromMinutes(2);
     private static readonly TimeSpan ConnectTimeout = TimeSpan.FromSeconds(5);
@@ -157,20 +157,24 @@ internal sealed class HttpLoader : IDisposable
         }
 
         await using Stream body = await response.Content.ReadAsStreamAsync(cancellationToken);
-        using var bytes =
-            new MemoryStream((int)Math.Min(response.Content.Headers.ContentLength ?? 0, MaxInitialBufferSize));
-        byte[] chunk = new byte[16 << 10];
-        for (int read; (read = await body.ReadAsync(chunk, cancellationToken)) > 0;)
-        {
-            if (bytes.Length + read > _maxBytes)
-            {
-                return TooLarge();
-            }
 
-            bytes.Write(chunk, 0, read);
+        // Each buffer has one spare byte, so that a full buffer shows that the body is longer.
+        long expectedLength = response.Content.Headers.ContentLength ?? (LoadBufferAllocator.MaxSmallBytes - 1);
+        byte[] buffer = await LoadBufferAllocator.AllocateAsync((int)expectedLength + 1, cancellationToken);
+        int length = 0;
+        for (int read; (read = await body.ReadAsync(buffer.AsMemory(length), cancellationToken)) > 0;)
+        {
+            length += read;
+            if (length > _maxBytes) return TooLarge();
+            if (length < buffer.Length) continue;
+
+            int size = (int)Math.Min((long)GrowthFactor * length, _maxBytes + 1);
+            byte[] larger = await LoadBufferAllocator.AllocateAsync(size, cancellationToken);
+            buffer.CopyTo(larger, 0);
+            buffer = larger;
         }
 
-        return LoadResult.Found(bytes.GetBuffer().AsMemory(0, (int)bytes.Length));
+        return LoadResult.Found(buffer.AsMemory(0, length));
     }
 
     private LoadResult TooLarge() => LoadResult.Failed($"The origin's response has more than {_maxBytes} bytes.");

@@ -8,8 +8,9 @@ namespace Pinyon.Cluster;
 /// them. This implements hinted handoff.
 /// </summary>
 /// <param name="replica">The link to the member that is to receive the writes.</param>
+/// <param name="memory">Limits the number and the total size of the queued keys.</param>
 /// <param name="time">The time provider for the delay between retries.</param>
-internal sealed class HintQueue(MemberLink replica, TimeProvider time)
+internal sealed class HintQueue(MemberLink replica, MemoryPlan memory, TimeProvider time)
 {
     // A write is acknowledged even if a replica is unreachable or has a different view. That replica is then stale: if
     // it became the owner, it would serve the overwritten value. This queue therefore keeps sending the key's current
@@ -17,15 +18,9 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
     //
     // The queue stores keys, not values, and only the latest write of each key. It holds at most 65,536 keys or 8 MB of
     // keys. Further writes are not queued, and those keys stay stale until ReplicaResync has sent the member all
-    // entries again.
+    // entries again. Each key is copied, because it is usually a slice of a request that also contains the value.
 
-    private const int MaxQueuedKeys = 65_536;
     private const int MaxKeysPerBatch = 512;
-
-    /// <summary>
-    /// The maximum total size of the queued keys, in bytes. A single key can be up to 65,535 bytes long.
-    /// </summary>
-    private const long MaxQueuedBytes = 8 << 20;
 
     private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(200);
 
@@ -98,7 +93,7 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
     {
         get
         {
-            lock (_lock) return _hints.Count >= MaxQueuedKeys / 16 || _queuedBytes >= MaxQueuedBytes / 16;
+            lock (_lock) return _hints.Count >= memory.QueueKeys / 16 || _queuedBytes >= memory.QueueBytes / 16;
         }
     }
 
@@ -288,12 +283,12 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
             // Concurrent writers can add their hints out of order, so keep the higher version.
             ReplicaWrite last = write.Version >= known.Version ? write : known;
             _hints[(source, write.Key)] =
-                last with { IsForCurrentOwner = write.IsForCurrentOwner || known.IsForCurrentOwner };
+                last with { Key = known.Key, IsForCurrentOwner = write.IsForCurrentOwner || known.IsForCurrentOwner };
             return;
         }
 
         long bytes = _queuedBytes + write.Key.Bytes.Length;
-        if (_hints.Count == MaxQueuedKeys || bytes > MaxQueuedBytes)
+        if (_hints.Count == memory.QueueKeys || bytes > memory.QueueBytes)
         {
             _resyncGeneration++;
             if (!write.IsFallbackWrite) return;
@@ -304,7 +299,8 @@ internal sealed class HintQueue(MemberLink replica, TimeProvider time)
         }
 
         _queuedBytes = bytes;
-        _hints.Add((source, write.Key), write);
+        CacheKey key = write.Key.Copy();
+        _hints.Add((source, key), write with { Key = key });
     }
 
     private List<ReplicaWrite> DequeueBatch(out IReplicationSource? source)

@@ -51,8 +51,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         Member = member;
         GrantedLease = granted;
         HeldLeases = new HeldLeaseTracker(leaseCounters);
-        ReplicationQueue = new ReplicationQueue(this);
-        Hints = new HintQueue(this, node.TimeProvider);
+        ReplicationQueue = new ReplicationQueue(this, node.MemoryPlan);
+        Hints = new HintQueue(this, node.MemoryPlan, node.TimeProvider);
         _prober = new LinkProber(this, node.TimeProvider);
         granted.Link = this;
         try

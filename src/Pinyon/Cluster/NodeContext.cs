@@ -43,6 +43,9 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
 
     public NodeCounters Counters { get; } = new();
 
+    /// <inheritdoc cref="PinyonNodeOptions.MemoryPlan"/>
+    public MemoryPlan MemoryPlan { get; init; } = MemoryPlan.Largest;
+
     /// <summary>
     /// The invalidation watermarks of all groups on this node: the versions at or below which entries count as removed.
     /// </summary>

@@ -6,19 +6,14 @@ namespace Pinyon.Cluster;
 /// Queues newly loaded entries, of all groups, and replicates them to one member in batches in the background.
 /// </summary>
 /// <param name="replica">The link to the member that stores the replicas.</param>
-internal sealed class ReplicationQueue(MemberLink replica)
+/// <param name="memory">Limits the number and the total size of the queued keys.</param>
+internal sealed class ReplicationQueue(MemberLink replica, MemoryPlan memory)
 {
     // The queue sends one batch at a time, and each batch has consecutive queued keys of one group. The queue stores
     // only keys, and values are read when they are sent. A slow replica therefore costs at most the memory of one batch
-    // plus 65,536 keys or 8 MB of keys.
+    // plus 65,536 keys or 8 MB of keys. Each key is copied, so that it does not retain the request that it came from.
 
-    private const int MaxQueuedKeys = 65_536;
     private const int MaxKeysPerBatch = 512;
-
-    /// <summary>
-    /// The maximum total size of the queued keys, in bytes. A single key can be up to 65,535 bytes long.
-    /// </summary>
-    private const long MaxQueuedBytes = 8 << 20;
 
     /// <summary>The total key size, in bytes, at which no more keys are added to a batch.</summary>
     private const long MaxKeyBytesPerBatch = 1 << 20;
@@ -65,9 +60,9 @@ internal sealed class ReplicationQueue(MemberLink replica)
     private bool TryEnqueueLocked(IReplicationSource source, in ReplicaWrite write)
     {
         long bytes = _queuedBytes + write.Key.Bytes.Length;
-        if (_closed is not null || _queue.Count == MaxQueuedKeys || bytes > MaxQueuedBytes) return false;
+        if (_closed is not null || _queue.Count == memory.QueueKeys || bytes > memory.QueueBytes) return false;
         _queuedBytes = bytes;
-        _queue.Enqueue((source, write));
+        _queue.Enqueue((source, write with { Key = write.Key.Copy() }));
         return true;
     }
 

@@ -7,6 +7,9 @@ internal sealed class LoadLimiter(int limit)
     private readonly LinkedList<Action> _queue = [];
     private int _activeCount;
 
+    /// <summary>The number of invocations that wait for a permit. It is read without the lock, and may lag.</summary>
+    public int QueueLength => _queue.Count;
+
     /// <summary>
     /// Requests a permit, and invokes the callback in <paramref name="waiter"/> once the permit is granted. That
     /// happens synchronously if a permit is free.

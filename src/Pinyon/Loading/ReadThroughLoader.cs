@@ -36,6 +36,12 @@ internal sealed class ReadThroughLoader(
     //   writer                          version 9, detaches the flight, acknowledges
     //   C                                                        lookup: version 9 (after a delete: a new flight)
 
+    /// <summary>
+    /// The number of queued loads at which no more background refreshes start. No caller waits for a refresh, so a slow
+    /// origin could otherwise queue one for every entry. A later read starts the skipped refresh.
+    /// </summary>
+    public const int MaxQueuedRefreshes = 1_024;
+
     private readonly LoaderInvoker _loader = new(options, failures);
     private readonly LoadLimiter _limiter = new(options.MaxConcurrentLoads);
     private readonly ConcurrentDictionary<LoaderInvocation, bool> _invocations = new();
@@ -84,6 +90,7 @@ internal sealed class ReadThroughLoader(
     /// </summary>
     public void Refresh(in CacheKey key)
     {
+        if (_limiter.QueueLength >= MaxQueuedRefreshes) return;
         FlightStripe stripe = flights[key];
         Flight flight;
         lock (stripe.Lock)

@@ -34,12 +34,6 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     private const int WatermarkMemoryDivisor = 64;
 
     /// <summary>
-    /// The memory limit, in bytes, for tracking the keys that callers are currently loading (load leases). It allows
-    /// about 15,000 leases.
-    /// </summary>
-    private const int MaxLoadLeaseBytes = 8 << 20;
-
-    /// <summary>
     /// The upper bound on the time that a caller waits for a load, which keeps the timeout within the range of timers.
     /// </summary>
     private static readonly TimeSpan MaxLoadWait = TimeSpan.FromDays(1);
@@ -116,7 +110,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         NearCache = hasNearCache
             ? new NearCacheCoordinator(options.Name, _share, _hotKeys, _watermarks, views, node)
             : null;
-        LoadLeases = new LoadLeaseTable(_reader, options.LoadTimeout, MaxLoadLeaseBytes, views, node);
+        LoadLeases = new LoadLeaseTable(_reader, options.LoadTimeout, node.MemoryPlan.QueueBytes, views, node);
         Invalidator = new GroupInvalidator(Name, _watermarks, flights, NearCache, options.ReplicaCount, node)
         {
             LoadLeases = LoadLeases,

@@ -8,7 +8,7 @@ internal static class ClientRows
         new()
         {
             Resource = "Client connections",
-            Bound = "{--max-connections}, or fewer if the open file limit is too low",
+            Bound = "{--max-connections}, or fewer if the memory limit or the open file limit is too low",
             Time = "{ServerHost.IdleTimeout} while idle, {ServerHost.HeadersTimeout} to send the request headers",
             WhenFull = "The connection that has been idle longest is closed; if none is idle, the new connection is "
                 + "closed",
@@ -42,7 +42,7 @@ internal static class ClientRows
         new()
         {
             Resource = "Size of a request body",
-            Bound = "{--max-body}",
+            Bound = "{--max-body}, or less in a small container",
             Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes} "
                 + "received",
             WhenFull = "The request fails with 413, or with 408 if the body arrives too slowly",
@@ -59,7 +59,8 @@ internal static class ClientRows
         new()
         {
             Resource = "Structure of a JSON body",
-            Bound = "{JsonBodyParser.MaxDepth} levels of nesting; {SdcsBodyParser.MaxFields} keys in an SDCS request",
+            Bound = "{JsonBodyParser.MaxDepth} levels of nesting; {BatchLimiter.MaxKeysLimit} keys in an SDCS "
+                + "request, or fewer in a small container",
             WhenFull = "The request fails with 400 (nesting) or 413 (keys)",
             Test = "LrucacheTests.Document_NestedTooDeeply_IsRefusedWithTheLimit",
         },
@@ -96,9 +97,10 @@ internal static class ClientRows
         new()
         {
             Resource = "Total size of all request bodies in flight",
-            Bound = "A quarter of `--memory`, or twice `--max-body` if that is larger; "
+            Bound = "A quarter of the [working memory](memory.md), or `--max-body` if that is larger; "
                 + "{RequestBodyReader.AlwaysAcceptedBytes:bytes} for each connection are always accepted",
-            WhenFull = "The request fails with 503",
+            Time = "{RequestBodyReader.WaitTimeout}",
+            WhenFull = "Further requests wait in a queue and fail with 503 at the timeout",
             Shown = ["clients.bodyBytes"],
             Test = "RequestBodyReaderTests.Read_WhileOthersHoldTheWholeBudget_IsBusyAndThenServed",
         },
@@ -154,6 +156,21 @@ internal static class ClientRows
             WhenFull = "Further loads wait in a queue and fail with 503 at their deadline",
             Shown = ["groups.*.localLoads", "groups.*.localLoadErrors"],
             Test = "HangingLoaderTests.Callers_BeyondTheLoadLimit_QueueOrFailAsBusy",
+        },
+        new()
+        {
+            Resource = "Background refreshes that wait for a free load",
+            Bound = "{ReadThroughLoader.MaxQueuedRefreshes} for each group",
+            WhenFull = "The refresh is skipped, and a later read starts it",
+            Test = "RetainedBufferTests.Refreshes_BeyondTheQueueLimit_AreSkipped",
+        },
+        new()
+        {
+            Resource = "Values that the server has loaded from HTTP or file origins, until their callers have them",
+            Bound = "Two thirds of the heap limit",
+            Time = "The group's `load-timeout`",
+            WhenFull = "Further loads wait",
+            Test = "MemoryLimitTests.LargeLoads_OfManyClients_SucceedWithinTheLimit",
         },
         new()
         {

@@ -23,7 +23,7 @@ internal static class HybridRows
         new()
         {
             Resource = "Load leases at an owner",
-            Bound = "{LocalGroup.MaxLoadLeaseBytes:bytes} for each group",
+            Bound = "{MemoryPlan.MaxQueueBytes:bytes} for each group, or less in a small container",
             Time = "12 s after the lease holder's last renewal",
             WhenFull = "Factories for further keys run without a lease, and their results are not cached",
             Test = "LoadLeaseTests.LoadLeases_BeyondTheirMemoryLimit_AreRefusedAndTheirFactoriesRunUncached",

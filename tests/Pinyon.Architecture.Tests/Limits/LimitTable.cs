@@ -3,6 +3,9 @@ namespace Pinyon.Architecture.Tests.Limits;
 /// <summary>The sections and rows of docs/operations/limits.md, which lists every limited resource.</summary>
 internal static class LimitTable
 {
+    private const string QueueBound =
+        "65,536 keys, with a total key size of {MemoryPlan.MaxQueueBytes:bytes}; less in a small container";
+
     public static readonly (string Section, Limit[] Limits)[] All =
     [
         ("HTTP clients", ClientRows.Clients),
@@ -165,7 +168,8 @@ internal static class LimitTable
         {
             Resource = "Requests from one peer connection that are waiting at the owner",
             Bound = "{PeerRequestLimiter.MaxLoads} loads, {PeerRequestLimiter.MaxUrgent} urgent requests such as "
-                + "invalidations, and {PeerRequestLimiter.MaxOthers} other requests",
+                + "invalidations, and {PeerRequestLimiter.MaxOthers} other requests; each kind also has a size limit "
+                + "that follows from the memory limit",
             Time = "The request's deadline",
             WhenFull = "Further requests of the same kind fail as busy",
             Shown = ["node.peerPort.rejected"],
@@ -193,7 +197,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Partial frames and unread replies on all peer connections",
-            Bound = "{ConnectionMemoryLimiter.MaxBytes:bytes}",
+            Bound = "{MemoryPlan.MaxPeerBufferBytes:bytes}, or less in a small container",
             WhenFull = "The connection that holds the most memory is closed",
             Shown = ["node.peerPort.bufferedBytes", "node.peerPort.closed"],
             Test = "PeerRequestLimiterTests.Clients_WithPartialFrames_AreClosedLargestFirst",
@@ -313,8 +317,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Loaded entries that are queued for a replica",
-            Bound = "{ReplicationQueue.MaxQueuedKeys} keys, with a total key size of "
-                + "{ReplicationQueue.MaxQueuedBytes:bytes}",
+            Bound = QueueBound,
             WhenFull = "Further entries are recorded as missed by the replica",
             Shown = ["groups.*.replicas.skipped"],
             Test = "ReplicationQueueTests.Add_BeyondItsBound_CountsAsMissed",
@@ -346,7 +349,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Hints: writes that an unreachable replica or owner has missed",
-            Bound = "{HintQueue.MaxQueuedKeys} keys, with a total key size of {HintQueue.MaxQueuedBytes:bytes}",
+            Bound = QueueBound,
             Time = "Until the member has received the writes or has left the cluster",
             WhenFull = "The member receives a full resync of the affected slots",
             Shown = ["groups.*.replicas.skipped"],

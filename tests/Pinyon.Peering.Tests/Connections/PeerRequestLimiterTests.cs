@@ -31,6 +31,19 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     }
 
     [Fact]
+    public void Requests_ThatHoldTheByteLimit_RejectOnlyTheirOwnKind()
+    {
+        var limiter = new PeerRequestLimiter(maxBytes: 100_000);
+        limiter.Acquire(PeerOperation.Set, 60_000);
+        limiter.Acquire(PeerOperation.Set, 60_000);
+
+        limiter.HasPermit(PeerOperation.Set).ShouldBeFalse();
+        limiter.HasPermit(PeerOperation.Invalidate).ShouldBeTrue();
+        limiter.Release(PeerOperation.Set, 60_000);
+        limiter.HasPermit(PeerOperation.Set).ShouldBeTrue();
+    }
+
+    [Fact]
     public async Task Loads_ThatHoldAllPermits_RejectTheNextLoadButNoRevocation()
     {
         byte[] loads =
@@ -126,7 +139,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     public async Task Clients_WithPartialFrames_AreClosedLargestFirst()
     {
         byte[] part = RawPeerConnection.Frame(1, FrameType.Request, new byte[FrameHeader.MaxMessageLength])[..^1];
-        const int Count = 3 * (int)(ConnectionMemoryLimiter.MaxBytes / FrameHeader.MaxMessageLength);
+        const int Count = 3 * (int)(MemoryPlan.MaxPeerBufferBytes / FrameHeader.MaxMessageLength);
         List<RawPeerConnection> hoarders = [];
         try
         {

@@ -19,6 +19,8 @@ internal sealed class TestMachine : IDisposable
 
     public int MaxDescriptors { get; init; } = 1 << 20;
 
+    public long MemoryLimit { get; init; } = 8L << 30;
+
     public string Directory => _directory ?? Path.Combine(AppContext.BaseDirectory, "no-such-directory");
 
     /// <summary>Puts a file into the working directory.</summary>
@@ -41,8 +43,9 @@ internal sealed class TestMachine : IDisposable
         Environment = Environment,
         Directory = Directory,
         HostName = HostName,
-        AvailableMemory = 4L << 30,
+        AvailableMemory = Math.Min(4L << 30, MemoryLimit),
         TotalMemory = 8L << 30,
+        MemoryLimitBytes = MemoryLimit,
         MaxDescriptors = MaxDescriptors,
         Probe = address => Probe(address),
         OwnAddresses = () => Addresses.Select(IPAddress.Parse),

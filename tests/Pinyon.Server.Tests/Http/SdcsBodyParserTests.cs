@@ -1,5 +1,6 @@
 using System.Text;
 using Pinyon.Server.Compatibility;
+using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Tests.Http;
@@ -62,17 +63,18 @@ public sealed class SdcsBodyParserTests
     [Fact]
     public void Parse_MoreFieldsThanTheLimit_IsTooLarge()
     {
-        GetError($"{{{Fields(SdcsBodyParser.MaxFields)}}}").ShouldBeNull();
-        GetError($"{{{Fields(SdcsBodyParser.MaxFields + 1)}}}").ShouldNotBeNull().Status.ShouldBe(413);
+        GetError($"{{{Fields(BatchLimiter.MaxKeysLimit)}}}").ShouldBeNull();
+        GetError($"{{{Fields(BatchLimiter.MaxKeysLimit + 1)}}}").ShouldNotBeNull().Status.ShouldBe(413);
     }
 
     private static string Fields(int count) => string.Join(',', Enumerable.Repeat("\"a\":0", count));
 
     private static IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> PairsOf(string json)
     {
-        SdcsBodyParser.Parse(Encoding.UTF8.GetBytes(json), out var pairs).ShouldBeNull();
+        SdcsBodyParser.Parse(Encoding.UTF8.GetBytes(json), BatchLimiter.MaxKeysLimit, out var pairs).ShouldBeNull();
         return pairs;
     }
 
-    private static RequestError? GetError(string json) => SdcsBodyParser.Parse(Encoding.UTF8.GetBytes(json), out _);
+    private static RequestError? GetError(string json) =>
+        SdcsBodyParser.Parse(Encoding.UTF8.GetBytes(json), BatchLimiter.MaxKeysLimit, out _);
 }

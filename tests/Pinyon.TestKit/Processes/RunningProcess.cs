@@ -80,6 +80,12 @@ internal sealed class RunningProcess : IAsyncDisposable
         .Where(words => words[0] is "RssAnon:" or "RssShmem:")
         .Sum(words => long.Parse(words[1])) << 10;
 
+    /// <summary>Returns the highest resident size so far in megabytes, including shared program files.</summary>
+    public long PeakResidentMegabytes() => File.ReadLines($"/proc/{Id}/status")
+        .Select(line => line.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries))
+        .Where(words => words[0] is "VmHWM:")
+        .Sum(words => long.Parse(words[1])) >> 10;
+
     public async ValueTask DisposeAsync()
     {
         if (!_process.HasExited)

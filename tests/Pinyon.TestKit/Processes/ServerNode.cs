@@ -17,6 +17,9 @@ internal sealed class ServerNode(string name, int httpPort, int peerPort, string
     /// <summary>Additional environment variables, as <c>NAME=VALUE</c>.</summary>
     public string[] Variables { get; set; } = [];
 
+    /// <summary>The control group that limits the node's memory, or null.</summary>
+    public MemoryControlGroup? ControlGroup { get; set; }
+
     public string Name => name;
 
     public int HttpPort => httpPort;
@@ -58,7 +61,8 @@ internal sealed class ServerNode(string name, int httpPort, int peerPort, string
         string[] limit = MaxDescriptors is { } most ? ["sh", "-c", $"ulimit -n {most} && exec \"$@\"", "sh"] : [];
         string[] variables = Variables.Length > 0 ? ["env", .. Variables] : [];
         string[] own = ["--name", name, "--http", $"{httpPort}", "--peer-listen", Peer];
-        _process = Run([.. Host?.Prefix ?? [], .. limit, .. variables], [.. own, .. flags]);
+        string[] before = [.. Host?.Prefix ?? [], .. ControlGroup?.Prefix ?? [], .. limit, .. variables];
+        _process = Run(before, [.. own, .. flags]);
         await _process.LineAsync("is ready", TestContext.Current.CancellationToken);
     }
 

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using Pinyon.AspNetCore.Serialization;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
@@ -11,6 +12,9 @@ internal sealed class TypedL1Entry<T>(
     HybridCall call, EntryReloadInfo? reloadInfo, long payloadSize, long now, long timeToLive)
     : L1Entry(call, reloadInfo, payloadSize, now, timeToLive)
 {
+    /// <summary>The most bytes of a message's headers that an entry retains, to avoid copying its value.</summary>
+    private const int MaxUnusedBytes = 128;
+
     private ValueCodec<T>? _codec;
     private ReadOnlyMemory<byte> _serialized;
     private CloneStrategy _cloneStrategy = CloneStrategy.SameInstance;
@@ -31,7 +35,7 @@ internal sealed class TypedL1Entry<T>(
         if (_cloneStrategy is CloneStrategy.Deserialize)
         {
             _codec = codec;
-            _serialized = serialized;
+            _serialized = IsPartOfLargerBuffer(serialized) ? serialized.ToArray() : serialized;
         }
         else
         {
@@ -53,6 +57,14 @@ internal sealed class TypedL1Entry<T>(
         value = _value;
         return _cloneStrategy is CloneStrategy.SameInstance || TryCopy(ref value);
     }
+
+    /// <summary>
+    /// Returns whether retaining <paramref name="bytes"/> would also retain memory that the entry's size does not
+    /// count, such as the other values of a reply to a batch.
+    /// </summary>
+    private static bool IsPartOfLargerBuffer(ReadOnlyMemory<byte> bytes) =>
+        !MemoryMarshal.TryGetArray(bytes, out ArraySegment<byte> part)
+        || part.Array!.Length - part.Count > MaxUnusedBytes;
 
     private bool TryCopy(ref T value)
     {

@@ -7,11 +7,9 @@ namespace Pinyon.Peering.Connections.Serving;
 /// When the limit is exceeded, the connection that uses the most memory is closed. A well-behaved member's connection
 /// uses very little.
 /// </remarks>
-internal sealed class ConnectionMemoryLimiter
+/// <param name="maxBytes">The maximum number of bytes that all incoming peer connections may buffer together.</param>
+internal sealed class ConnectionMemoryLimiter(long maxBytes)
 {
-    /// <summary>The maximum number of bytes that all incoming peer connections may buffer together.</summary>
-    public const long MaxBytes = 64 << 20;
-
     /// <summary>
     /// The number of bytes by which a connection's memory usage must change before the connection reports it. Each
     /// report takes a shared lock, so ignoring small changes avoids locking for most messages.
@@ -43,7 +41,7 @@ internal sealed class ConnectionMemoryLimiter
             _usage.Remove(connection, out long before);
             _total += bytes - before;
             if (bytes > 0) _usage.Add(connection, bytes);
-            return _total > MaxBytes ? _usage.MaxBy(static each => each.Value).Key : null;
+            return _total > maxBytes ? _usage.MaxBy(static each => each.Value).Key : null;
         }
     }
 }

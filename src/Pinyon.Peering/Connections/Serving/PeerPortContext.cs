@@ -24,7 +24,13 @@ internal sealed record PeerPortContext(
     public ClusterVerifier Verifier { get; init; } = new();
 
     /// <summary>Tracks and limits the memory that all incoming peer connections use for buffers.</summary>
-    public ConnectionMemoryLimiter Memory { get; } = new();
+    public ConnectionMemoryLimiter Memory { get; init; } = new(MemoryPlan.Largest.PeerBufferBytes);
+
+    /// <inheritdoc cref="MemoryPlan.WaitingRequestBytes"/>
+    public long MaxWaitingRequestBytes { get; init; } = MemoryPlan.Largest.WaitingRequestBytes;
+
+    /// <summary>Detects that the thread pool is blocked, in which case all requests are rejected.</summary>
+    public ThreadPoolMonitor ThreadPool { get; } = new(Time, Logger);
 
     /// <inheritdoc cref="PeerPortStatistics.Closed"/>
     public StripedCounter Closed { get; } = new();

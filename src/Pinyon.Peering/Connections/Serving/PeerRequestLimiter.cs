@@ -11,7 +11,8 @@ namespace Pinyon.Peering.Connections.Serving;
 /// A request that completes synchronously is not counted. <see cref="HasPermit"/> and <see cref="Acquire"/> need no
 /// lock between them, because only the connection's reading thread calls them.
 /// </remarks>
-internal sealed class PeerRequestLimiter
+/// <param name="maxBytes">The total message size at which a category accepts no more requests.</param>
+internal sealed class PeerRequestLimiter(long maxBytes)
 {
     // The maximum number of in-progress requests in each category:
     //   * Urgent requests (invalidation and replication) have their own limit, because other requests wait for them.
@@ -29,11 +30,13 @@ internal sealed class PeerRequestLimiter
     private static readonly int[] Limits = [MaxUrgent, MaxLoads, MaxOthers];
 
     private readonly int[] _inProgress = new int[Limits.Length];
+    private readonly long[] _bytesInProgress = new long[Limits.Length];
 
     public bool HasPermit(PeerOperation operation)
     {
         int category = CategoryOf(operation);
-        return Volatile.Read(ref _inProgress[category]) < Limits[category];
+        return Volatile.Read(ref _inProgress[category]) < Limits[category]
+            && Volatile.Read(ref _bytesInProgress[category]) < maxBytes;
     }
 
     /// <summary>
@@ -42,9 +45,15 @@ internal sealed class PeerRequestLimiter
     public bool HasMultipleInProgress(PeerOperation operation) =>
         Volatile.Read(ref _inProgress[CategoryOf(operation)]) > 1;
 
-    public void Acquire(PeerOperation operation) => Interlocked.Increment(ref _inProgress[CategoryOf(operation)]);
+    public void Acquire(PeerOperation operation, int messageBytes) => Add(CategoryOf(operation), 1, messageBytes);
 
-    public void Release(PeerOperation operation) => Interlocked.Decrement(ref _inProgress[CategoryOf(operation)]);
+    public void Release(PeerOperation operation, int messageBytes) => Add(CategoryOf(operation), -1, -messageBytes);
+
+    private void Add(int category, int requests, int bytes)
+    {
+        Interlocked.Add(ref _inProgress[category], requests);
+        Interlocked.Add(ref _bytesInProgress[category], bytes);
+    }
 
     private static int CategoryOf(PeerOperation operation)
     {

@@ -49,7 +49,7 @@ internal sealed class ServerConnection : IDisposable
     private readonly FrameReader _reader = new();
     private readonly FrameWriter _writer;
     private readonly WriteCoalescer _coalescer = new();
-    private readonly PeerRequestLimiter _requestLimiter = new();
+    private readonly PeerRequestLimiter _requestLimiter;
     // The key that identifies this connection in the DeferredReplyStore. The connection itself is not the key, because
     // a stored reply can outlive the connection and would keep its buffers in memory.
     private readonly object _connectionKey = new();
@@ -58,6 +58,7 @@ internal sealed class ServerConnection : IDisposable
     private CancellationTokenSource? _spareCancellation;
     private long _reportedBytes;
     private int _isClosed;
+    private int _isCheckingPool;
 
     /// <summary>Creates the protocol state for an accepted connection, and starts the handshake timeout.</summary>
     /// <param name="context">The services that all connections of the peer port share.</param>
@@ -66,6 +67,7 @@ internal sealed class ServerConnection : IDisposable
     {
         _context = context;
         _stream = stream;
+        _requestLimiter = new PeerRequestLimiter(context.MaxWaitingRequestBytes);
         _writer = new FrameWriter(OnWriteFailed, context.Time);
         _handshakeTimer = context.Time.CreateTimer(
             static connection =>
@@ -178,11 +180,18 @@ internal sealed class ServerConnection : IDisposable
     {
         switch (frame.Type)
         {
+            case FrameType.Request when _context.ThreadPool.IsBlocked:
+                _context.Rejected.Add(1);
+                Reject(frame.RequestId, RejectionCode.PoolBlocked, "The thread pool is blocked.");
+                break;
             case FrameType.Request:
                 ProcessRequest(frame.RequestId, message);
                 break;
             case FrameType.Ping:
                 _writer.Add(frame.RequestId, FrameType.Pong);
+                break;
+            case FrameType.PoolCheck:
+                _ = SendPoolStatusAsync();
                 break;
             case FrameType.Cancel:
                 _ = CancelAsync(frame.RequestId);
@@ -251,13 +260,13 @@ internal sealed class ServerConnection : IDisposable
 
         // 4. The handler is still running. Count the request as in progress, and send its reply when it completes,
         //    so that this thread can continue reading.
-        _requestLimiter.Acquire(operation);
+        _requestLimiter.Acquire(operation, message.Length);
         if (loadCancellation is not null && !_pendingLoads.TryAdd(requestId, loadCancellation))
         {
             Close("The peer sent a duplicate request ID.");
         }
 
-        _ = ReplyWhenCompletedAsync(requestId, operation, replyTask, loadCancellation);
+        _ = ReplyWhenCompletedAsync(requestId, operation, message.Length, replyTask, loadCancellation);
     }
 
     /// <summary>
@@ -290,6 +299,7 @@ internal sealed class ServerConnection : IDisposable
     private async Task ReplyWhenCompletedAsync(
         uint requestId,
         PeerOperation operation,
+        int messageBytes,
         ValueTask<PeerReply> replyTask,
         CancellationTokenSource? loadCancellation)
     {
@@ -313,7 +323,7 @@ internal sealed class ServerConnection : IDisposable
         }
         finally
         {
-            _requestLimiter.Release(operation);
+            _requestLimiter.Release(operation, messageBytes);
             if (loadCancellation is not null && _pendingLoads.TryRemove(new(requestId, loadCancellation)))
             {
                 ReturnCancellationSource(loadCancellation);
@@ -337,6 +347,16 @@ internal sealed class ServerConnection : IDisposable
         {
             PeerConnectionLog.HandlerFailed(_context.Logger, PeerOperation.Load, error);
         }
+    }
+
+    /// <summary>Checks the thread pool and sends the result. Repeated checks share one response.</summary>
+    private async Task SendPoolStatusAsync()
+    {
+        Task<bool> check = _context.ThreadPool.CheckAsync();
+        if (Interlocked.Exchange(ref _isCheckingPool, 1) == 1) return;
+        byte status = await check ? (byte)1 : (byte)0;
+        Volatile.Write(ref _isCheckingPool, 0);
+        _writer.TryAdd(0, FrameType.PoolStatus, status, static (value, writer) => writer.Write([value]));
     }
 
     private void SendReply(uint requestId, PeerReply reply)

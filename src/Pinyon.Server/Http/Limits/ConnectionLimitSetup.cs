@@ -19,6 +19,9 @@ internal static class ConnectionLimitSetup
     /// </summary>
     public const int DefaultSendBufferSize = 64 << 10;
 
+    /// <summary>The size of each connection's socket receive buffer when memory is scarce, in bytes.</summary>
+    private const int SmallReceiveBufferSize = 64 << 10;
+
     /// <summary>
     /// The listen backlog: the maximum number of connections that wait to be accepted. It must cover all connections
     /// that arrive while the process is paused, because a client that finds the backlog full retries only after 1, 3, 7
@@ -30,11 +33,16 @@ internal static class ConnectionLimitSetup
     /// Replaces Kestrel's socket transport with one that admits each connection through <paramref name="limiter"/>. The
     /// connection's <see cref="ClientConnectionLimiter.Permit"/> is available to its requests as a feature.
     /// </summary>
-    public static void AddConnectionLimit(this IServiceCollection services, ClientConnectionLimiter limiter)
+    /// <param name="services">The services of the host.</param>
+    /// <param name="limiter">Limits the number of connections.</param>
+    /// <param name="readBufferBytes">The bytes that a connection receives before its request has read them.</param>
+    public static void AddConnectionLimit(
+        this IServiceCollection services, ClientConnectionLimiter limiter, int readBufferBytes = 1 << 20)
     {
-        services.Configure<SocketTransportOptions>(static options =>
+        services.Configure<SocketTransportOptions>(options =>
         {
-            options.CreateBoundListenSocket = CreateListenSocket;
+            options.CreateBoundListenSocket = endpoint => CreateListenSocket(endpoint, readBufferBytes);
+            options.MaxReadBufferSize = readBufferBytes;
             options.Backlog = Backlog;
         });
         services.AddSingleton<SocketTransportFactory>();
@@ -72,10 +80,13 @@ internal static class ConnectionLimitSetup
         }
     }
 
-    private static Socket CreateListenSocket(EndPoint endpoint)
+    private static Socket CreateListenSocket(EndPoint endpoint, int readBufferBytes)
     {
         Socket listener = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
         listener.SendBufferSize = DefaultSendBufferSize; // Accepted connections inherit this setting.
+
+        // The kernel lets a receive buffer grow to several megabytes, which count against a container's limit.
+        if (readBufferBytes < SmallReceiveBufferSize) listener.ReceiveBufferSize = SmallReceiveBufferSize;
         return listener;
     }
 }

@@ -1,3 +1,6 @@
+using System.Buffers;
+using Pinyon.Messages.Budget;
+
 namespace Pinyon.Server.Http.Limits;
 
 /// <summary>
@@ -8,29 +11,47 @@ internal sealed class RequestBody(RequestBodyReader reader) : IDisposable
 {
     private byte[] _buffer = [];
     private int _length;
+    private int _growthBytes;
+    private BudgetReservation? _wholeBody;
 
     public Memory<byte> Bytes => _buffer.AsMemory(0, _length);
 
-    /// <summary>The unused part of the buffer, into which the next received bytes are copied.</summary>
-    public Memory<byte> FreeSpace => _buffer.AsMemory(_length);
+    /// <summary>Whether the buffer must grow before more bytes can be appended.</summary>
+    public bool IsFull => _length == _buffer.Length;
 
-    public void Advance(int count) => _length += count;
+    /// <summary>Copies as many of <paramref name="bytes"/> as fit into the buffer, and returns the others.</summary>
+    public ReadOnlySequence<byte> Append(in ReadOnlySequence<byte> bytes)
+    {
+        ReadOnlySequence<byte> next = bytes.Slice(0, Math.Min(bytes.Length, _buffer.Length - _length));
+        next.CopyTo(_buffer.AsSpan(_length));
+        _length += (int)next.Length;
+        return bytes.Slice(next.End);
+    }
 
     /// <summary>
     /// Enlarges the buffer to <paramref name="size"/> bytes. Returns false if that would exceed the memory budget for
-    /// all request bodies.
+    /// growing bodies, and the whole body has not been reserved.
     /// </summary>
     public bool TryGrow(int size)
     {
-        if (!reader.TryReserve(size - _buffer.Length, _buffer.Length))
+        if (_wholeBody is null)
         {
-            return false;
+            if (!reader.TryReserve(size - _growthBytes, _growthBytes)) return false;
+            _growthBytes = size;
         }
 
-        int oldSize = _buffer.Length;
-        Array.Resize(ref _buffer, size);
-        reader.OnBufferDiscarded(oldSize);
+        Resize(size);
         return true;
+    }
+
+    /// <summary>
+    /// Takes ownership of a reservation for the whole body, and enlarges the buffer to <paramref name="size"/> bytes.
+    /// </summary>
+    public void GrowWithin(BudgetReservation wholeBody, int size)
+    {
+        _wholeBody = wholeBody;
+        Resize(size);
+        ReleaseGrowthBytes();
     }
 
     public void Dispose()
@@ -38,7 +59,21 @@ internal sealed class RequestBody(RequestBodyReader reader) : IDisposable
         int size = _buffer.Length;
         _buffer = [];
         _length = 0;
-        reader.Release(size);
+        ReleaseGrowthBytes();
+        _wholeBody?.Dispose();
         reader.OnBufferDiscarded(size);
+    }
+
+    private void Resize(int size)
+    {
+        int oldSize = _buffer.Length;
+        Array.Resize(ref _buffer, size);
+        reader.OnBufferDiscarded(oldSize);
+    }
+
+    private void ReleaseGrowthBytes()
+    {
+        reader.Release(_growthBytes);
+        _growthBytes = 0;
     }
 }

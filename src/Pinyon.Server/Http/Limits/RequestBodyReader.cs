@@ -2,6 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Primitives;
+using Pinyon.Messages.Budget;
 
 namespace Pinyon.Server.Http.Limits;
 
@@ -17,6 +18,14 @@ namespace Pinyon.Server.Http.Limits;
 /// </remarks>
 internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimeProvider time)
 {
+    // The budget has two halves. A body first grows within the first half, without waiting. If that half is used up,
+    // the body waits in a queue to reserve its whole length in the second half, and TCP flow control pauses the client.
+    // A body in the second half never waits again, so partly received bodies cannot deadlock. A body that is larger
+    // than the second half uses it alone.
+
+    /// <summary>How long a request waits for memory before it fails with 503.</summary>
+    public static readonly TimeSpan WaitTimeout = TimeSpan.FromSeconds(10);
+
     private const int InitialBufferSize = 4 << 10;
 
     /// <summary>
@@ -31,18 +40,23 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
     /// </summary>
     private const int LargeBufferSize = 8 << 20;
 
+    private readonly MessageBudget _wholeBodies = new(maxTotalBytes / 2, time);
     private long _reserved;
     private long _discardedBytes;
 
     /// <summary>The memory that is currently reserved for in-flight request bodies, in bytes.</summary>
-    public long ReservedBytes => Interlocked.Read(ref _reserved);
+    public long ReservedBytes => Interlocked.Read(ref _reserved) + _wholeBodies.Statistics.Bytes;
+
+    /// <summary>Creates the error for a request that has waited too long for memory.</summary>
+    public static BadHttpRequestException Busy() =>
+        new("The node is busy with other large requests; send it again.", StatusCodes.Status503ServiceUnavailable);
 
     /// <summary>
     /// Reads the whole request body into memory. Then marks the connection as active, so that it is not closed to admit
     /// a new connection while the request is processed.
     /// </summary>
     /// <exception cref="BadHttpRequestException">
-    /// The body is too large, arrives too slowly, exceeds the memory budget for all bodies, is compressed, or has
+    /// The body is too large, arrives too slowly, finds no memory in time, is compressed, or has
     /// malformed chunks.
     /// </exception>
     public async ValueTask<RequestBody> ReadAsync(HttpContext context)
@@ -83,7 +97,7 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
     public bool TryReserve(int bytes, int alreadyReserved)
     {
         long reserved = Interlocked.Add(ref _reserved, bytes);
-        if (reserved <= maxTotalBytes || alreadyReserved + bytes <= AlwaysAcceptedBytes)
+        if (reserved <= maxTotalBytes / 2 || alreadyReserved + bytes <= AlwaysAcceptedBytes)
         {
             return true;
         }
@@ -143,7 +157,17 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
 
                 read = await next;
                 if (read.IsCanceled) throw new BadHttpRequestException("The body arrived too slowly.", 408);
-                Append(read.Buffer, context.Request, body);
+                for (ReadOnlySequence<byte> rest = read.Buffer; !rest.IsEmpty; rest = body.Append(rest))
+                {
+                    if (!body.IsFull || body.TryGrow(GetNextSize(context.Request, body))) continue;
+
+                    // The wait for memory does not count towards the client's upload timeout.
+                    timer?.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+                    long waitTimestamp = time.GetTimestamp();
+                    await ReserveWholeBodyAsync(context, body);
+                    startTimestamp += time.GetTimestamp() - waitTimestamp;
+                }
+
                 input.AdvanceTo(read.Buffer.End);
             }
             while (!read.IsCompleted);
@@ -156,35 +180,31 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
         }
     }
 
-    private void Append(ReadOnlySequence<byte> bytes, HttpRequest request, RequestBody body)
-    {
-        while (!bytes.IsEmpty)
-        {
-            if (body.FreeSpace.IsEmpty) Grow(request, body);
-            ReadOnlySequence<byte> next = bytes.Slice(0, Math.Min(bytes.Length, body.FreeSpace.Length));
-            next.CopyTo(body.FreeSpace.Span);
-            body.Advance((int)next.Length);
-            bytes = bytes.Slice(next.End);
-        }
-    }
-
     /// <summary>
-    /// Enlarges a full body buffer so that it can hold at least one more byte. Throws if that exceeds the size limit or
-    /// the memory budget.
+    /// Returns the size to which a full body buffer grows, so that it can hold at least one more byte. Throws if that
+    /// exceeds the size limit.
     /// </summary>
-    private void Grow(HttpRequest request, RequestBody body)
+    private int GetNextSize(HttpRequest request, RequestBody body)
     {
         int length = body.Bytes.Length;
         if (length == maxBytes) throw TooLarge();
 
         // Double the buffer, but do not exceed the request's Content-Length or the size limit.
         long maxSize = Math.Min(request.ContentLength ?? maxBytes, maxBytes);
-        int size = (int)Math.Min(Math.Max(InitialBufferSize, 2L * length), Math.Max(maxSize, length + 1));
-        if (!body.TryGrow(size))
-        {
-            throw new BadHttpRequestException(
-                "The node is busy with other large requests; send it again.", StatusCodes.Status503ServiceUnavailable);
-        }
+        return (int)Math.Min(Math.Max(InitialBufferSize, 2L * length), Math.Max(maxSize, length + 1));
+    }
+
+    /// <summary>
+    /// Waits for memory for the whole body, and enlarges its buffer. A body of unknown length reserves the size limit.
+    /// </summary>
+    private async ValueTask ReserveWholeBodyAsync(HttpContext context, RequestBody body)
+    {
+        long? length = context.Request.ContentLength;
+        int size = Math.Max((int)(length ?? 0), GetNextSize(context.Request, body));
+        long countedBytes = Math.Max(length ?? maxBytes, MessageBudget.MaxUncountedBytes + 1);
+        BudgetReservation reservation =
+            await _wholeBodies.ReserveAsync(countedBytes, WaitTimeout, context.RequestAborted) ?? throw Busy();
+        body.GrowWithin(reservation, size);
     }
 
     private BadHttpRequestException TooLarge() =>

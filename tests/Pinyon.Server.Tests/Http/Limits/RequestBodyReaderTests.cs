@@ -48,16 +48,38 @@ public sealed class RequestBodyReaderTests
     [Fact]
     public async Task Read_WhileOthersHoldTheWholeBudget_IsBusyAndThenServed()
     {
-        var bodies = new RequestBodyReader(40_000, 50_000, TimeProvider.System);
+        var time = new FakeTimeProvider();
+        var bodies = new RequestBodyReader(40_000, 50_000, time);
         RequestBody first = await bodies.ReadAsync(Request(new byte[40_000], true));
 
-        BadHttpRequestException error = await Should.ThrowAsync<BadHttpRequestException>(async () =>
-            await bodies.ReadAsync(Request(new byte[40_000], true)));
-        error.StatusCode.ShouldBe(StatusCodes.Status503ServiceUnavailable);
+        Task<RequestBody> tooEarly = bodies.ReadAsync(Request(new byte[40_000], true)).AsTask();
+        time.Advance(RequestBodyReader.WaitTimeout);
+        (await Should.ThrowAsync<BadHttpRequestException>(tooEarly)).StatusCode.ShouldBe(503);
 
+        Task<RequestBody> waiting = bodies.ReadAsync(Request(new byte[40_000], true)).AsTask();
         first.Dispose();
-        using RequestBody second = await bodies.ReadAsync(Request(new byte[40_000], true));
+        using RequestBody second = await waiting;
         second.Bytes.Length.ShouldBe(40_000);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Read_ManyBodiesBeyondTheBudget_AreAllServedInTurn(bool announced)
+    {
+        var bodies = new RequestBodyReader(1_000_000, 1_000_000, new FakeTimeProvider());
+        byte[] sent = [.. Enumerable.Range(0, 700_000).Select(i => (byte)(i * 7))];
+        List<Task<RequestBody>> reading =
+            [.. Enumerable.Range(0, 8).Select(_ => bodies.ReadAsync(Request(sent, announced)).AsTask())];
+
+        await foreach (Task<RequestBody> next in Task.WhenEach(reading))
+        {
+            using RequestBody body = await next;
+            body.Bytes.Span.SequenceEqual(sent).ShouldBeTrue();
+            bodies.ReservedBytes.ShouldBeLessThan(1_700_000);
+        }
+
+        bodies.ReservedBytes.ShouldBe(0);
     }
 
     [Fact]

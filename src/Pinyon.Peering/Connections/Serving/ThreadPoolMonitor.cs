@@ -1,0 +1,70 @@
+using Microsoft.Extensions.Logging;
+
+namespace Pinyon.Peering.Connections.Serving;
+
+/// <summary>
+/// Checks whether this process's thread pool runs work items, on behalf of members that want to transfer a large
+/// message.
+/// </summary>
+/// <remarks>
+/// Peer connections have their own threads, but bulk connections need the thread pool. A node whose pool is blocked
+/// would therefore look healthy while every large transfer times out. Once a check has waited for
+/// <see cref="BlockedAfter"/>, the node rejects all requests until the pool runs again, so that all members agree to
+/// use its fallback nodes. Only large transfers start a check, so a node that serves only small values continues.
+/// </remarks>
+internal sealed class ThreadPoolMonitor(TimeProvider time, ILogger logger)
+{
+    /// <summary>How long a work item must have waited before the thread pool counts as blocked.</summary>
+    public static readonly TimeSpan BlockedAfter = TimeSpan.FromSeconds(1);
+
+    private readonly Lock _lock = new();
+    private TaskCompletionSource<bool>? _check;
+    private long _startedAt;
+    private volatile bool _isBlocked;
+
+    public bool IsBlocked => _isBlocked;
+
+    /// <summary>
+    /// Starts a check, or joins the one that is waiting for the thread pool. Timers need the thread pool too, so only a
+    /// later call can notice that a check has waited too long.
+    /// </summary>
+    /// <returns>True once the pool has run a work item, or false if the pool is blocked.</returns>
+    public Task<bool> CheckAsync()
+    {
+        TaskCompletionSource<bool> check;
+        bool isNew;
+        bool hasJustBlocked;
+        lock (_lock)
+        {
+            isNew = _check is null;
+            if (isNew) _startedAt = time.GetTimestamp();
+            check = _check ??= new TaskCompletionSource<bool>();
+            hasJustBlocked = !_isBlocked && time.GetElapsedTime(_startedAt) >= BlockedAfter;
+            if (hasJustBlocked) _isBlocked = true;
+        }
+
+        if (isNew) _ = CompleteOnThreadPoolAsync(check);
+        if (hasJustBlocked)
+        {
+            check.TrySetResult(false);
+            PeerConnectionLog.ThreadPoolBlocked(logger);
+        }
+
+        return check.Task;
+    }
+
+    private async Task CompleteOnThreadPoolAsync(TaskCompletionSource<bool> check)
+    {
+        await Task.Yield();
+        bool wasBlocked;
+        lock (_lock)
+        {
+            wasBlocked = _isBlocked;
+            _isBlocked = false;
+            _check = null;
+        }
+
+        check.TrySetResult(true);
+        if (wasBlocked) PeerConnectionLog.ThreadPoolRecovered(logger);
+    }
+}

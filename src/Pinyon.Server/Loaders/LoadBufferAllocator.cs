@@ -1,0 +1,64 @@
+namespace Pinyon.Server.Loaders;
+
+/// <summary>Allocates the buffers for loaded values, and delays a load while the managed heap has no space.</summary>
+/// <remarks>
+/// A loaded value stays in use until its last caller has received it, which the loader cannot observe. This class
+/// therefore measures the heap instead of counting reservations.
+/// </remarks>
+internal static class LoadBufferAllocator
+{
+    /// <summary>Buffers of up to this size never wait. The limit on concurrent loads bounds their total.</summary>
+    public const int MaxSmallBytes = 16 << 10;
+
+    /// <summary>The pause between two attempts, and the minimum time between two forced collections.</summary>
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(20);
+
+    /// <summary>The heap size above which loads wait. The rest of the heap is left to other requests.</summary>
+    private static readonly long MaxHeapBytes = GC.GetGCMemoryInfo().TotalAvailableMemoryBytes / 3 * 2;
+
+    private static readonly Lock AllocationLock = new();
+    private static long _collectedAt;
+
+    /// <summary>Returns a buffer of <paramref name="length"/> bytes as soon as the heap has space for it.</summary>
+    public static async ValueTask<byte[]> AllocateAsync(int length, CancellationToken cancellationToken)
+    {
+        byte[]? buffer;
+        while ((buffer = TryAllocate(length)) is null)
+        {
+            await Task.Delay(RetryDelay, TimeProvider.System, cancellationToken);
+        }
+
+        return buffer;
+    }
+
+    /// <summary>Does the same as <see cref="AllocateAsync"/>, but blocks the loader's thread while it waits.</summary>
+    public static byte[] Allocate(int length, CancellationToken cancellationToken)
+    {
+        byte[]? buffer;
+        while ((buffer = TryAllocate(length)) is null)
+        {
+            cancellationToken.WaitHandle.WaitOne(RetryDelay);
+            cancellationToken.ThrowIfCancellationRequested();
+        }
+
+        return buffer;
+    }
+
+    private static byte[]? TryAllocate(int length)
+    {
+        if (length <= MaxSmallBytes) return new byte[length];
+        lock (AllocationLock)
+        {
+            if (!HasSpaceFor(length) && TimeProvider.System.GetElapsedTime(_collectedAt) >= RetryDelay)
+            {
+                GC.Collect();
+                _collectedAt = TimeProvider.System.GetTimestamp();
+            }
+
+            return HasSpaceFor(length) ? GC.AllocateUninitializedArray<byte>(length) : null;
+        }
+    }
+
+    private static bool HasSpaceFor(int length) =>
+        GC.GetTotalMemory(forceFullCollection: false) + length <= MaxHeapBytes;
+}

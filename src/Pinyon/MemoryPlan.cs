@@ -1,0 +1,152 @@
+using System.Runtime.CompilerServices;
+using Pinyon.Store;
+
+namespace Pinyon;
+
+/// <summary>
+/// Divides the memory limit of a container or machine among its uses. Every default limit that depends on the memory
+/// limit is defined here.
+/// </summary>
+internal sealed record MemoryPlan
+{
+    // The runtime's part is set aside first. The rest is divided as follows:
+    //
+    //                                       server      embedded node
+    //   entries (native memory)             1/2         1/4, at most 256 MB
+    //   working memory (managed heap)       the rest    1/4, of which the node can use 3/8
+    //   L1 cache (managed heap)             -           1/16, at most 64 MB; objects take about twice their size
+    //   the application's own heap          -           the rest, about 1/2
+    //
+    // The working memory is divided further. These parts are limits, not reservations. What they do not use is the
+    // space in which garbage accumulates between two collections.
+    //
+    //   client connections (server)         1/4
+    //   request bodies (server)             1/4
+    //   keys of batch requests (server)     1/8
+    //   large messages between members      1/8
+    //   buffers of peer connections         1/8
+    //   queues of keys, and load leases     1/32 each
+    //
+    // docs/operations/memory.md lists the results for common container sizes.
+
+    /// <summary>The least working memory with which a server can receive a value of 5 MB.</summary>
+    public const long MinWorkingBytes = 24 * Megabyte;
+
+    /// <summary>The highest value of <see cref="QueueBytes"/>.</summary>
+    public const long MaxQueueBytes = 8 * Megabyte;
+
+    /// <summary>The highest value of <see cref="PeerBufferBytes"/>.</summary>
+    public const long MaxPeerBufferBytes = 64 * Megabyte;
+
+    private const long Kilobyte = 1 << 10;
+    private const long Megabyte = 1 << 20;
+
+    /// <summary>The memory of a client connection that is sending a request: its objects and its read buffer.</summary>
+    private const long BytesPerConnection = 32 * Kilobyte;
+
+    /// <summary>The memory of a queued key apart from its bytes: its queue entry and its array header.</summary>
+    private const long BytesPerQueuedKey = 128;
+
+    /// <summary>The percentage of the memory limit that the garbage collector regards as a high load.</summary>
+    private const long DefaultHighLoadPercent = 90;
+
+    private static readonly Lazy<MemoryPlan> EmbeddedPlan =
+        new(static () => ForApplication(ReadProcessLimit(), EntryStore.AvailableBytes));
+
+    /// <summary>The plan of a node that is embedded in this process.</summary>
+    public static MemoryPlan Embedded => EmbeddedPlan.Value;
+
+    /// <summary>The plan for a machine so large that every limit has its highest value.</summary>
+    public static MemoryPlan Largest { get; } = ForApplication(1L << 40, 1L << 40);
+
+    /// <summary>The memory limit of the container or machine, in bytes.</summary>
+    public required long LimitBytes { get; init; }
+
+    /// <summary>The memory budget for the entries of all groups.</summary>
+    public required long EntryBytes { get; init; }
+
+    /// <summary>The managed memory for requests, messages, connections and queues.</summary>
+    public required long WorkingBytes { get; init; }
+
+    /// <summary>Whether the entries leave less than <see cref="MinWorkingBytes"/> of the memory limit.</summary>
+    public bool IsOvercommitted => EntryBytes > LimitBytes - GetRuntimeBytes(LimitBytes) - (MinWorkingBytes / 2);
+
+    /// <summary>The size of the L1 cache of a <c>HybridCache</c>.</summary>
+    public long L1Bytes => Math.Clamp(GetUsableBytes(LimitBytes) / 16, Megabyte, 64 * Megabyte);
+
+    /// <summary>The number of client connections.</summary>
+    public int ClientConnections => (int)Math.Min(WorkingBytes / 4 / BytesPerConnection, 10_000);
+
+    /// <summary>The bytes that one client connection receives before its request has read them.</summary>
+    public int ClientReadBufferBytes => (int)Math.Min(WorkingBytes / 8 / ClientConnections, Megabyte);
+
+    /// <summary>The total size of the request bodies in flight.</summary>
+    public long BodyBytes => Math.Min(WorkingBytes / 4, Math.Max(EntryBytes / 4, 128 * Megabyte));
+
+    /// <summary>The size of the largest request body, and of the largest loaded value.</summary>
+    public long MaxBodyBytes => Math.Min(BodyBytes, 64 * Megabyte);
+
+    /// <summary>The memory for the keys and results of all batch requests in flight.</summary>
+    public long BatchBytes => BodyBytes / 2;
+
+    /// <summary>The message budget, for large messages between members.</summary>
+    public long MessageBytes => Math.Min(WorkingBytes / 8, 128 * Megabyte);
+
+    /// <summary>The bytes of one large message that a member may send before this node has read them.</summary>
+    public int BulkWindowBytes => (int)Math.Min(WorkingBytes / 128, Megabyte);
+
+    /// <summary>The memory for partial frames and unread replies on all incoming peer connections.</summary>
+    public long PeerBufferBytes => Math.Clamp(WorkingBytes / 8, 8 * Megabyte, MaxPeerBufferBytes);
+
+    /// <summary>The total size of one member's requests of one kind that are waiting at this node.</summary>
+    public long WaitingRequestBytes => Math.Clamp(WorkingBytes / 8, 8 * Megabyte, 256 * Megabyte);
+
+    /// <summary>The total key size of one hint queue or replication queue, and the memory for load leases.</summary>
+    public long QueueBytes => Math.Min(WorkingBytes / 32, MaxQueueBytes);
+
+    /// <summary>The number of keys in one hint queue or replication queue.</summary>
+    public int QueueKeys => (int)(QueueBytes / BytesPerQueuedKey);
+
+    /// <summary>Returns the memory limit of this process's container, or else the memory of the machine.</summary>
+    public static long ReadProcessLimit()
+    {
+        // The garbage collector knows the limit on every platform, but reports only a percentage of it.
+        long percent = GC.GetConfigurationVariables().GetValueOrDefault("GCHighMemPercent") is long set and > 0
+            ? set
+            : DefaultHighLoadPercent;
+        double limit = GC.GetGCMemoryInfo().HighMemoryLoadThresholdBytes * 100.0 / percent;
+        return (long)Math.Round(limit / Megabyte) * Megabyte;
+    }
+
+    /// <summary>Returns a server's default memory budget for entries.</summary>
+    /// <param name="limitBytes">The memory limit of the container or machine.</param>
+    /// <param name="availableBytes">The part of the limit that no process uses at present.</param>
+    public static long GetServerEntryBytes(long limitBytes, long availableBytes) =>
+        Math.Max(Math.Min(GetUsableBytes(limitBytes), availableBytes) / 2, 16 * Megabyte);
+
+    /// <summary>Returns the plan of a server, whose working memory is whatever the entries leave.</summary>
+    public static MemoryPlan ForServer(long limitBytes, long entryBytes) => new()
+    {
+        LimitBytes = limitBytes,
+        EntryBytes = entryBytes,
+        WorkingBytes = Math.Max(GetUsableBytes(limitBytes) - entryBytes, MinWorkingBytes),
+    };
+
+    /// <summary>Returns the plan of a node that shares its process with an application.</summary>
+    /// <inheritdoc cref="GetServerEntryBytes" path="/param"/>
+    public static MemoryPlan ForApplication(long limitBytes, long availableBytes) => new()
+    {
+        LimitBytes = limitBytes,
+        EntryBytes = Math.Clamp(Math.Min(GetUsableBytes(limitBytes), availableBytes) / 4, 8 * Megabyte, 256 * Megabyte),
+        WorkingBytes = Math.Max(GetUsableBytes(limitBytes) / 4, MinWorkingBytes),
+    };
+
+    private static long GetUsableBytes(long limitBytes) => Math.Max(limitBytes - GetRuntimeBytes(limitBytes), 0);
+
+    /// <summary>
+    /// Returns the memory for code, thread stacks, page tables and the runtime's own data. A native executable needs
+    /// less, because it has no JIT compiler.
+    /// </summary>
+    private static long GetRuntimeBytes(long limitBytes) =>
+        ((RuntimeFeature.IsDynamicCodeCompiled ? 92 : 48) * Megabyte) + (limitBytes / 64);
+}

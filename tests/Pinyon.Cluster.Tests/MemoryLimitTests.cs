@@ -1,0 +1,114 @@
+using System.Collections.Concurrent;
+using System.Net;
+using System.Text;
+
+namespace Pinyon.Cluster.Tests;
+
+/// <summary>Tests servers with default settings under a real memory limit.</summary>
+[Trait("Tier", "full")]
+public sealed class MemoryLimitTests(ITestOutputHelper output)
+{
+    private const int Clients = 32;
+    private const int LargeValueBytes = 5 << 20;
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData(128, 1)]
+    [InlineData(128, 3)]
+    [InlineData(256, 3)]
+    public Task LargeWrites_OfManyClients_SucceedWithinTheLimit(int megabytes, int nodes) =>
+        RunAsync(megabytes, nodes, ["--groups", "default;replicas=1"], cluster =>
+        {
+            byte[][] bodies = [.. Enumerable.Range(0, Clients).Select(i => CreateBody($"key-{i}", LargeValueBytes))];
+            return SendAllAsync(4 * Clients, i => cluster.PostAsync(cluster.Nodes[0], bodies[i % Clients]));
+        });
+
+    [Fact]
+    public Task Batches_OfManyClients_SucceedWithinTheLimit() => RunAsync(128, nodes: 2, [], cluster =>
+    {
+        string body = $"{{{string.Join(',', Enumerable.Range(0, 4_000).Select(i => $"\"key-{i}\":1"))}}}";
+        return SendAllAsync(4 * Clients, _ => cluster.PostAsync(cluster.Nodes[0], body));
+    });
+
+    [Fact]
+    public async Task LargeLoads_OfManyClients_SucceedWithinTheLimit()
+    {
+        DirectoryInfo origin = Directory.CreateTempSubdirectory("pinyon-origin-");
+        try
+        {
+            for (int i = 0; i < Clients; i++)
+            {
+                using FileStream file = File.Create(Path.Combine(origin.FullName, $"key-{i}"));
+                file.SetLength(LargeValueBytes);
+            }
+
+            await RunAsync(128, nodes: 1, ["--groups", $"default=file:{origin.FullName}"], cluster =>
+                SendAllAsync(Clients, i => cluster.GetAsync(cluster.Nodes[0], $"api?key=key-{i}")));
+        }
+        finally
+        {
+            origin.Delete(recursive: true);
+        }
+    }
+
+    [Fact]
+    public Task Writes_WhileAMemberIsDown_SucceedWithinTheLimit() => RunAsync(128, nodes: 3, [], async cluster =>
+    {
+        Signals.SendKill(cluster.Nodes[2].Process.Id);
+        await cluster.Nodes[2].Process.ExitAsync(Token);
+        await SendAllAsync(
+            Tier.Size(usual: 6_000, full: 60_000),
+            i => cluster.PostAsync(cluster.Nodes[0], CreateBody($"key-{i}", 60_000)));
+    });
+
+    private static byte[] CreateBody(string key, int valueBytes) =>
+        Encoding.UTF8.GetBytes($$"""{"{{key}}": "{{new string('v', valueBytes)}}"}""");
+
+    private static async Task SendAllAsync(int count, Func<int, Task<HttpResponseMessage>> send)
+    {
+        ConcurrentBag<string> failures = [];
+        var clients = new ParallelOptions { MaxDegreeOfParallelism = Clients, CancellationToken = Token };
+        await Parallel.ForAsync(0, count, clients, async (i, token) =>
+        {
+            using HttpResponseMessage response = await send(i);
+            if (response.StatusCode is not HttpStatusCode.OK)
+            {
+                failures.Add(await response.Content.ReadAsStringAsync(token));
+            }
+        });
+        failures.CountBy(text => text).ShouldBeEmpty();
+    }
+
+    private async Task RunAsync(int megabytes, int nodes, string[] flags, Func<LocalCluster, Task> load)
+    {
+        LocalCluster cluster = LocalCluster.WithFreePorts(nodes);
+        try
+        {
+            foreach (ServerNode node in cluster.Nodes) node.ControlGroup = new MemoryControlGroup(megabytes);
+            await Task.WhenAll(cluster.Nodes.Select(node => node.StartAsync(cluster.Nodes, flags)));
+            await cluster.ConnectedAsync();
+
+            await load(cluster);
+
+            foreach (ServerNode node in cluster.Nodes.Where(node => !node.Process.HasExited))
+            {
+                output.WriteLine($"{node.Name}: {node.ControlGroup!.PeakMegabytes} MB charged, "
+                    + $"{node.Process.PeakResidentMegabytes()} MB resident, of {megabytes} MB");
+                node.Process.Output.ShouldNotContain("OutOfMemory");
+            }
+
+            cluster.Nodes.Take(2).ShouldAllBe(node => !node.Process.HasExited);
+        }
+        finally
+        {
+            foreach (ServerNode node in cluster.Nodes.Where(node => node.IsStarted))
+            {
+                output.WriteLine(node.Process.Output);
+            }
+
+            await cluster.DisposeAsync();
+            foreach (ServerNode node in cluster.Nodes) node.ControlGroup?.Dispose();
+        }
+    }
+}
