@@ -63,7 +63,7 @@ public sealed class DisposedPeerTests : IAsyncLifetime
         // a single value would be streamed and use no budget
         PeerRequest set = PeerRequests.Set("k"u8, new byte[Large]);
         Task<PeerReply> asked = SendAsync(set with { Items = [set.Items[0], new PeerItem("other")] });
-        await _time.WhenTimersAsync(2);
+        while (_transport.Budgets.RequestsSent.Statistics.Waiting == 0 && !asked.IsCompleted) await Task.Yield();
 
         _peer.Dispose();
 

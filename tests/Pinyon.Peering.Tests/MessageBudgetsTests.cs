@@ -133,7 +133,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         using BudgetReservation all = TakeAll(_slow.Budgets.RequestsSent);
         Task<PeerReply> asked =
             Connect(_heldHost, _slow).SendAsync(Set("k", new byte[Large]), LongTimeout, Token).AsTask();
-        await _time.WhenTimersAsync(2);
+        while (_slow.Budgets.RequestsSent.Statistics.Waiting == 0 && !asked.IsCompleted) await Task.Yield();
 
         _time.Advance(LongTimeout);
 
@@ -167,10 +167,11 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     {
         await SetAsync("k");
         using BudgetReservation all = TakeAll(_slow.Budgets.RepliesReceived);
-        Task<PeerReply> asked = Connect(_host, _slow).SendAsync(Get("k"), LongTimeout, Token).AsTask();
+        var timeout = TimeSpan.FromMilliseconds(100); // too short for a check of the owner's thread pool
+        Task<PeerReply> asked = Connect(_host, _slow).SendAsync(Get("k"), timeout, Token).AsTask();
         await _time.WhenTimersAsync(4); // two timers for the peer connection, two for the fetch
 
-        _time.Advance(LongTimeout);
+        _time.Advance(timeout);
 
         (await GetFailureAsync(asked)).Failure.ShouldBe(PeerFailure.Busy);
         all.Dispose();
@@ -210,7 +211,9 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
             Items = [new PeerItem("k", new byte[Large]) { Update = new PeerUpdate(PeerUpdateKind.GetAndSet) }],
         };
 
-        await GetFailureAsync(Connect(broken, _transport).SendAsync(update, LongTimeout, Token).AsTask());
+        using var client =
+            new BulkClient(new Member("owner", $"127.0.0.1:{broken.Address.Port}"), Options, _transport.Budgets);
+        await GetFailureAsync(client.CallAsync(update, LongTimeout, Token).AsTask());
 
         _transport.Budgets.RepliesReceived.Statistics.PeakBytes.ShouldBe(Large);
         await ShouldBeEmptyAsync();

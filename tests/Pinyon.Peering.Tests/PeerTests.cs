@@ -74,6 +74,10 @@ public sealed class PeerTests : IDisposable
         Task<PeerReply> asked =
             SendAsync(PeerRequests.Get("k"u8) with { Operation = PeerOperation.Set, Items = items });
 
+        using RawPeerConnection peerConnection = await RawPeerConnection.AcceptAsync(_owner);
+        (await peerConnection.ReadAsync()).Frame.Type.ShouldBe(FrameType.PoolCheck);
+        await peerConnection.SendAsync(RawPeerConnection.Frame(0, FrameType.PoolStatus, 1));
+
         using Socket connection = await _owner.AcceptSocketAsync(Token);
         byte[] first = new byte[1];
         await connection.ReceiveAsync(first, Token);

@@ -38,7 +38,7 @@ public sealed class BlockedOwnerTests
         await File.WriteAllTextAsync(signalFile, "", Token);
         await owner.LineAsync("blocked", Token);
         (await cache.GetAsync(keys[1], Token)).ShouldNotBeNull("the owner still serves small values");
-        if (startsWithRead) (await cache.GetAsync(keys[0], Token)).ShouldBeNull("the fallback node has no replica");
+        if (startsWithRead) (await cache.GetAsync(keys[0], Token)).ShouldBe(Segments.Bytes(LargeValueBytes));
         await cache.SetAsync(keys[0], newValue, Token);
 
         (await cache.GetAsync(keys[0], Token)).ShouldBe(newValue);
