@@ -200,6 +200,7 @@ internal sealed class Peer : IPeer
             _ = connection.CheckThreadPoolAsync();
         }
 
+        await Task.Yield(); // Leave the connection's reading thread, which completed the check.
         if (await check is { } failure)
         {
             throw new PeerException(failure.Failure, failure.Message, failure.InnerException) { WasNeverSent = true };

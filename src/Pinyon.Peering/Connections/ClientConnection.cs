@@ -143,10 +143,13 @@ internal sealed class ClientConnection
     /// Asks the member whether its thread pool runs. Concurrent calls share one response. Call this method again while
     /// the response is missing, because the member notices that its pool is blocked only when it is asked.
     /// </summary>
-    /// <returns>Null if the pool runs; otherwise the reason why a large message must not be sent.</returns>
+    /// <returns>
+    /// Null if the pool runs; otherwise the reason why a large message must not be sent. Continuations run on the
+    /// connection's reading thread.
+    /// </returns>
     public Task<PeerException?> CheckThreadPoolAsync()
     {
-        var created = new TaskCompletionSource<PeerException?>(TaskCreationOptions.RunContinuationsAsynchronously);
+        var created = new TaskCompletionSource<PeerException?>();
         var check = Interlocked.CompareExchange(ref _poolCheck, created, null) ?? created;
         if (Volatile.Read(ref _closeException) is { } closed) CompletePoolCheck(closed);
         else Writer.Add(0, FrameType.PoolCheck);
