@@ -38,14 +38,21 @@ internal sealed unsafe class VirtualMemoryRange : SafeHandle
     public override bool IsInvalid => handle == IntPtr.Zero;
 
     /// <summary>
-    /// Releases the physical memory of part of the range to the operating system. On Linux, that part then reads as
-    /// zeros. On other systems, this method does nothing.
+    /// Releases the physical memory of the system pages that lie entirely within part of the range. On Linux, those
+    /// pages then read as zeros. On other systems, this method does nothing.
     /// </summary>
-    /// <param name="offset">The start of the part, in bytes. Must be a multiple of the system's page size.</param>
-    /// <param name="length">The length of the part, in bytes. Must be a multiple of the system's page size.</param>
+    /// <param name="offset">The start of the part, in bytes.</param>
+    /// <param name="length">The length of the part, in bytes.</param>
     public void Decommit(long offset, long length)
     {
-        if (OperatingSystem.IsLinux()) _ = LinuxMemory.Advise(Start + offset, (nuint)length, LinuxMemory.DontNeed);
+        if (!OperatingSystem.IsLinux()) return;
+
+        // Round inward, because the kernel would round the length up and erase the data after the part. The system's
+        // pages can be larger than a store's: some ARM64 kernels have pages of 16 or 64 KiB.
+        long systemPageBytes = Environment.SystemPageSize;
+        long first = (offset + systemPageBytes - 1) / systemPageBytes * systemPageBytes;
+        long end = (offset + length) / systemPageBytes * systemPageBytes;
+        if (end > first) _ = LinuxMemory.Advise(Start + first, (nuint)(end - first), LinuxMemory.DontNeed);
     }
 
     /// <summary>Advises Linux to back the range with transparent huge pages from now on.</summary>
