@@ -8,8 +8,7 @@ namespace Pinyon.Store;
 /// guaranteed a part of the budget, and can borrow the memory that other shares do not use.
 /// </summary>
 /// <remarks>
-/// All members are thread-safe. All stores in the budget must use the same clock. <see cref="PagePool"/> explains how
-/// memory moves between stores.
+/// All members are thread-safe. <see cref="PagePool"/> explains how memory moves between stores.
 /// </remarks>
 internal sealed class SharedBudget
 {
@@ -86,7 +85,10 @@ internal sealed class SharedBudget
     /// Finds the memory that stores no longer use, so that other stores can borrow it. Call this method a few times per
     /// second. The budget and the guarantees hold without it.
     /// </summary>
-    /// <param name="now">The current time on the stores' clock, in milliseconds.</param>
+    /// <param name="now">
+    /// The current time on the stores' clock, in milliseconds. It is passed to a store that must evict entries for
+    /// another store. A store with a different clock, such as a near cache, may miscount those entries as expired.
+    /// </param>
     public void Tick(long now)
     {
         foreach (PagePool pool in _pools) pool.Tick(now);

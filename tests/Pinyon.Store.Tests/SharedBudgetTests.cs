@@ -142,6 +142,40 @@ public sealed class SharedBudgetTests : IDisposable
         first.Statistics.Bytes.ShouldBeGreaterThan(Percent(90));
     }
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Write_GuaranteeHasFallenBelowTheStoresOverhead_StoresSmallValuesInAFullBudget(bool wasUsed)
+    {
+        EntryStore squeezed = AddStore(1);
+        if (wasUsed) squeezed.Put("key", "value");
+        _budget.Tick(0);
+        _budget.Tick(100);
+        FillUntilEviction(AddStore(1e6), 1000);
+
+        for (int i = 0; i < 20; i++)
+        {
+            WriteResult result = squeezed.Write(new EntryKey($"key{i}".Bytes()), new byte[16_000], default, 0);
+            result.Status.ShouldBe(WriteStatus.Stored);
+        }
+
+        ShouldBeConsistent();
+    }
+
+    [Fact]
+    public void SetExpiration_LargeValueMustBeRewritten_TakesFreePagesInsteadOfRemovingTheValueFirst()
+    {
+        EntryStore store = AddStore(1);
+        store.Put("large", new string('v', 500_000));
+
+        store.SetExpiration(new EntryKey("large"u8), new WriteOptions(2, ExpiresAt: 1_000), now: 0)
+            .Status.ShouldBe(WriteStatus.Stored);
+
+        // A value that is removed first counts as replaced, and concurrent readers miss it.
+        store.Statistics.Replaced.ShouldBe(0);
+        ShouldBeConsistent();
+    }
+
     [Fact]
     public void Dispose_ValueIsPinned_PagesAreReusedOnlyAfterTheUnpin()
     {

@@ -12,7 +12,9 @@ internal sealed class PagePool
     //   1. free pages, which no shard holds;
     //   2. pages that other shards hold but do not use;
     //   3. pages that another account has borrowed: one of that account's shards evicts entries;
-    //   4. pages that another shard of the same account has borrowed: that shard evicts entries.
+    //   4. pages that another shard of the same account has borrowed: that shard evicts entries;
+    //   5. any other shard's pages, but only until the shard has the few pages that it needs to work at all. A shard
+    //      is sized when its store is created, so shares that are added later can push its guarantee below that need.
     //
     // Sources 3 and 4 implement weighted max-min fairness (see PageHolder.GetClaimOn). Pages move only toward the
     // holder with fewer pages per weight, so they stop moving when all holders are full. The shard that asks does the
@@ -186,6 +188,18 @@ internal sealed class PagePool
             {
                 return true;
             }
+        }
+
+        return requester.Pages < requester.MinPages
+            && TryEvictFromAnyShard(Math.Min(pages, requester.MinPages - requester.Pages));
+    }
+
+    // Takes pages regardless of the guarantees, but leaves each shard its minimum.
+    private bool TryEvictFromAnyShard(int pages)
+    {
+        foreach (PoolMember member in _members.OrderByDescending(static member => member.Pages))
+        {
+            if (TryEvictFrom(member, Math.Min(pages, member.Pages - member.MinPages))) return true;
         }
 
         return false;

@@ -129,7 +129,8 @@ internal sealed class Shard : IDisposable
     {
         lock (_lock)
         {
-            _writer.RequestPages(key.Bytes.Length);
+            // Request pages for a second copy of the value, because the entry may have to be rewritten.
+            _writer.RequestPages(key.Bytes.Length + GetValueLengthLocked(key, now));
             uint entry = _registry.FindLive(key, now);
             if (entry == 0) return new(WriteStatus.NotFound, 0);
             if (_preconditions.GetRejection(in options, key, entry, winsTie: false) is { } rejection) return rejection;
@@ -297,6 +298,12 @@ internal sealed class Shard : IDisposable
         if (!LeavesTombstone(in options, now) || !ConditionEvaluator.IsMet(in options, null)) return notFound;
         _writer.WriteTombstone(tombstone, key, in options, now);
         return notFound;
+    }
+
+    private int GetValueLengthLocked(scoped EntryKey key, long now)
+    {
+        uint entry = _registry.FindLive(key, now);
+        return entry == 0 ? 0 : _memory.ReadShape(entry).ValueLength;
     }
 
     private bool IsValueGreater(scoped ReadOnlySpan<byte> value, uint entry)
