@@ -1,0 +1,35 @@
+using Pinyon.Messages;
+using Pinyon.NearCaching;
+using Pinyon.Requests;
+using Pinyon.Tests.Migration;
+using Pinyon.Tests.Operations;
+
+namespace Pinyon.Tests.NearCaching;
+
+public sealed class NearCacheHitReporterTests
+{
+    [Fact]
+    public void L1Hits_InAGroupWithHashTags_AreReportedToTheOwnerOfTheTag() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1, hashTags: true), async cluster =>
+        {
+            CacheKey key = Enumerable.Range(0, 1_000)
+                .Select(i => new CacheKey($"{{shop-{i}}}:cart"))
+                .First(each => cluster.On('a').GetOwner(each).Name == "b" && cluster['a'].GetOwner(each).Name == "c");
+            await cluster.SetAsync('a', key, "nut");
+            L2Cache l2 = cluster.On('a').AsL2Cache();
+
+            EntryChangeToken? token = null;
+            for (int i = 0; i < 30; i++)
+            {
+                if (token?.IsValid(l2.Node.Time.Now, l2.Node.EntryTime.Now) != true)
+                {
+                    (_, token) = await l2.ReadAsync(new PeerItem(key) { IsHot = true }, CancellationToken.None);
+                }
+
+                await cluster.PassAsync(100);
+            }
+
+            cluster.Transport.GetRequestCount(TestCluster.MemberNamed("c"), PeerOperation.Touch).ShouldBe(0);
+            cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), PeerOperation.Touch).ShouldBePositive();
+        });
+}
