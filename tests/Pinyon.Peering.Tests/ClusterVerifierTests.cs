@@ -11,7 +11,7 @@ using Pinyon.Peering.Tests.Identity;
 namespace Pinyon.Peering.Tests;
 
 /// <summary>Tests that no kind of connection carries data to or from a node that is not the intended member.</summary>
-public sealed class ClusterVerifierTests
+public sealed class ClusterVerifierTests : IDisposable
 {
     private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
 
@@ -20,6 +20,8 @@ public sealed class ClusterVerifierTests
     private readonly LogRecorder _log = new();
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    public void Dispose() => _log.Dispose();
 
     [Theory]
     [InlineData("billing", "n3", 0, 10, false, "belongs to cluster 'billing', not 'shop'")]

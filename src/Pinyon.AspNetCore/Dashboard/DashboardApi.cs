@@ -2,7 +2,6 @@ using System.Text;
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http;
 using Pinyon.AspNetCore.Monitoring;
-using Pinyon.Diagnostics;
 
 namespace Pinyon.AspNetCore.Dashboard;
 

@@ -41,9 +41,11 @@ internal static class RequestCodec
         None = 0,
         Final = 1,
         RequestsLease = 2,
+        ReplicaCountLow = 1 << ReplicaCountShift,
+        ReplicaCountHigh = 2 << ReplicaCountShift,
 
         /// <summary>The two bits that hold <see cref="PeerHeader.ReplicaCount"/>.</summary>
-        ReplicaCount = 3 << ReplicaCountShift,
+        ReplicaCount = ReplicaCountLow | ReplicaCountHigh,
         All = Final | RequestsLease | ReplicaCount,
     }
 

@@ -96,7 +96,8 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
         if (result.Status is not (LoadStatus.Found or LoadStatus.NotFound))
         {
             bool hasFailedBefore = ((LoadLeaseFlags)grant.Flags).HasFlag(LoadLeaseFlags.Failed);
-            await ReleaseAsync(lease, LoadLeaseFlags.Failed | (hasFailedBefore ? LoadLeaseFlags.ReleaseAllWaiters : 0));
+            LoadLeaseFlags waiters = hasFailedBefore ? LoadLeaseFlags.ReleaseAllWaiters : LoadLeaseFlags.None;
+            await ReleaseAsync(lease, LoadLeaseFlags.Failed | waiters);
             return PeerResultMapper.ToResult(
                 result.Status is LoadStatus.TimedOut ? LoadOutcome.TimedOut : LoadOutcome.Failed(result.Message));
         }

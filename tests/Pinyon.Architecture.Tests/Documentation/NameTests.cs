@@ -10,7 +10,7 @@ public sealed partial class NameTests
     [
         // .NET
         "ConfigureAwait", "HttpClient", "Random", "Socket.ReceiveAsync", "SocketsHttpHandler", "SslStream",
-        "TimeProvider", "appsettings.json",
+        "TimeProvider", "appsettings.json", "ServiceCollection", "WebApplicationFactory", "FakeTimeProvider",
 
         // The stores of .NET
         "IBufferDistributedCache", "IDistributedCache",

@@ -1,6 +1,5 @@
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.Hybrid;
-using Pinyon.Store.Eviction;
 using Pinyon.Testing;
 using Pinyon.TestKit;
 

@@ -89,7 +89,7 @@ public sealed class UndeclaredGroupTests
         foreach (GroupOptions group in groups[..^1]) await cluster['X'].GetGroup(group.Name).GetAsync("key");
 
         CacheException refusal = await Assert.ThrowsAsync<CacheException>(
-            () => cluster['X'].GetGroup(groups[^1].Name).GetAsync("key").AsTask());
+            () => cluster['X'].GetGroup(groups[^1].Name).GetAsync("key", TestContext.Current.CancellationToken).AsTask());
         await cluster.PassAsync(2_000);
 
         refusal.Failure.ShouldBe(CacheFailure.NoSuchGroup);
@@ -143,7 +143,7 @@ public sealed class UndeclaredGroupTests
             await cluster.PassAsync(2_000);
 
             await Assert.ThrowsAsync<CacheException>(
-                () => cluster.UsersOn('b').RemoveAsync("{shop}:1").AsTask());
+                () => cluster.UsersOn('b').RemoveAsync("{shop}:1", TestContext.Current.CancellationToken).AsTask());
             cluster['b'].GroupProblem.ShouldNotBeNull().ShouldContain("UseHashTags on here but off at a");
         });
 
