@@ -83,7 +83,7 @@ public sealed class MemoryLimitTests(ITestOutputHelper output)
 
     private async Task RunAsync(int megabytes, int nodes, string[] flags, Func<LocalCluster, Task> load)
     {
-        LocalCluster cluster = LocalCluster.WithFreePorts(nodes);
+        var cluster = LocalCluster.WithFreePorts(nodes);
         try
         {
             foreach (ServerNode node in cluster.Nodes) node.ControlGroup = new MemoryControlGroup(megabytes);

@@ -144,7 +144,7 @@ internal sealed class ServerOptionsReader
     /// <summary>Derives the node's default limits from the memory that <c>--memory</c> leaves.</summary>
     private void ApplyMemoryPlan()
     {
-        MemoryPlan plan = MemoryPlan.ForServer(_input.MemoryLimitBytes, _node.MemoryBytes);
+        var plan = MemoryPlan.ForServer(_input.MemoryLimitBytes, _node.MemoryBytes);
         _node.MemoryPlan = plan;
         if (!_settings.IsGiven("--max-in-flight")) _node.MaxInFlightBytes = plan.MessageBytes;
         foreach (ConfiguredGroup group in _groups) group.LimitDefaultValueSize(plan.MaxBodyBytes);

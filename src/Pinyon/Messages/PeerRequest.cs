@@ -11,6 +11,9 @@ internal sealed record PeerRequest(
     PeerHeader Header,
     PeerItem[] Items)
 {
+    /// <summary>The group name in a ping. The receiver ignores the name, but every request must have one.</summary>
+    private const string PingGroup = "default";
+
     /// <summary>
     /// The maximum number of times that one write may be rejected with <see cref="PeerStatus.DeadlineExceeded"/> before
     /// the sender stops retrying. A rejection advances the sender's hybrid logical clock to the receiver's, so the
@@ -31,7 +34,7 @@ internal sealed record PeerRequest(
     /// <param name="clock">The sender's hybrid logical clock.</param>
     public static PeerRequest CreatePing(ulong clock) => new(
         PeerOperation.RenewReadLease,
-        PinyonNodeOptions.DefaultGroup,
+        PingGroup,
         new PeerHeader(RingChecksum: 0, clock, IsFinal: false, NotAfter: 0),
         []);
 }

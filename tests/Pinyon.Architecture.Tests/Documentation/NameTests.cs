@@ -16,7 +16,7 @@ public sealed partial class NameTests
         "IBufferDistributedCache", "IDistributedCache",
         "DisableDistributedCacheWrite", "HybridCache", "HybridCacheEntryFlags", "HybridCacheEntryOptions",
         "HybridCacheEntryContext",
-        "TimeoutException",
+        "TimeoutException", "Degraded", "appsettings.Production.json",
 
         // The folder of traces
         "reference.csv",

@@ -89,7 +89,8 @@ public sealed class UndeclaredGroupTests
         foreach (GroupOptions group in groups[..^1]) await cluster['X'].GetGroup(group.Name).GetAsync("key");
 
         CacheException refusal = await Assert.ThrowsAsync<CacheException>(
-            () => cluster['X'].GetGroup(groups[^1].Name).GetAsync("key", TestContext.Current.CancellationToken).AsTask());
+            () => cluster['X'].GetGroup(groups[^1].Name)
+                .GetAsync("key", TestContext.Current.CancellationToken).AsTask());
         await cluster.PassAsync(2_000);
 
         refusal.Failure.ShouldBe(CacheFailure.NoSuchGroup);
