@@ -14,11 +14,12 @@ internal sealed class ReadReportPeriod(EntryStore store)
     // replaced, which ties the cost of the reports to the cost of the writes.
     //
     // Another member's cache may change faster than the local one, so a period also ends after a time. That time grows
-    // with the number of reports, which keeps a read-only workload at about 1,000 reports per second.
+    // with the number of reports, which keeps a read-only workload at about 250 reports per second, up to
+    // the maximum length of a period.
 
     private const long MinMilliseconds = 1_000;
     private const long MaxMilliseconds = 30_000;
-    private const long MillisecondsPerReport = 1;
+    private const long MillisecondsPerReport = 4;
     private const int ReplacedEntriesDivisor = 4;
 
     private long _reports;
