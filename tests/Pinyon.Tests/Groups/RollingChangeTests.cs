@@ -1,4 +1,6 @@
+using Pinyon.Messages;
 using Pinyon.Tests.Migration;
+using Pinyon.Tests.Replication;
 using static Pinyon.Tests.Groups.Deployment;
 
 namespace Pinyon.Tests.Groups;
@@ -74,6 +76,19 @@ public sealed class RollingChangeTests
 
         (await client.CountMissingAsync(cluster.UsersOn('b'))).ShouldBe(0);
     });
+
+    [Fact]
+    public async Task Replica_FromAnOwnerThatOverestimatesTheReplicaCount_IsRefused()
+    {
+        await using var cluster = new ReplicaCluster(ChangingCluster.Group(replicas: 0));
+        var item = new PeerItem(cluster.Key, "old"u8.ToArray()) { State = new PeerEntryState(Version: 7) };
+        PeerRequest request = cluster.RequestOf(cluster.Replica, item);
+
+        PeerReply reply = await cluster[cluster.Replica].Handler.HandleAsync(
+            request with { Header = request.Header with { ReplicaCount = 1 } }, TestContext.Current.CancellationToken);
+
+        reply.Results[0].Status.ShouldBe(PeerStatus.Moved);
+    }
 
     [Fact]
     public void Settings_ThatDiffer_AreReportedUntilTheyMatch() => Run(Versions["one replica"], async (cluster, _) =>

@@ -32,8 +32,13 @@ public sealed class UndeclaredGroupTests
         await cluster.StartAsync('X', "abcX", UsersWith());
         await FillAsync(cluster, client, 'X');
 
-        await cluster.StartAsync('d', "abcdX");
-        foreach (char name in "abc") await cluster.RestartAsync(name, "abcdX");
+        foreach (char name in "abc") await cluster.RestartAsync(name, "abcX");
+
+        // The new server receives the group from the other servers, before it has heard of the lite member.
+        cluster.Start("d", "abcd");
+        foreach (char name in "abcX") cluster.SetAt(name, "abcdX");
+        await cluster.PassAsync(5_000);
+        cluster.SetAt('d', "abcdX");
         await cluster.PassAsync(3 * GroupRegistry.RetentionTime);
 
         await client.VerifyAsync(cluster.UsersOn('X'));
@@ -98,7 +103,7 @@ public sealed class UndeclaredGroupTests
     });
 
     [Fact]
-    public void Announcements_OfUnlistedNodes_AreLimitedAndExpire() => Run(async cluster =>
+    public void Announcements_OfUnlistedNodes_AreLimitedAndExpire() => Run(cluster =>
     {
         var directory = new GroupDirectory();
         var groups = new Dictionary<string, GroupDefinition> { [Users] = new(IsDeclared: true, []) };
@@ -110,7 +115,7 @@ public sealed class UndeclaredGroupTests
         directory.GetDefinitions(Users).Count().ShouldBe(GroupDirectory.MaxUnlistedSenders + 1);
         directory.RemoveExpired(cluster['a'].View, now: GroupDirectory.UnlistedLifetime + 1);
         directory.GetDefinitions(Users).ShouldHaveSingleItem().Sender.Member.ShouldBe("b");
-        await Task.CompletedTask;
+        return Task.CompletedTask;
     });
 
     [Theory]

@@ -1,0 +1,42 @@
+using Pinyon.Testing.InProcess;
+using Pinyon.TestKit.Network;
+
+namespace Pinyon.Simulation.Tests;
+
+/// <summary>Tests undeclared groups over bulk connections, which carry no group definitions.</summary>
+public sealed class BulkAnnouncementTests
+{
+    private static readonly Member[] Members = [new("a", "a:1"), new("b", "b:1"), new("lite", "lite:1", weight: 0)];
+
+    private readonly ManualTimeProvider _time = new();
+
+    [Fact]
+    public void LargeValue_AsTheFirstMessageOnEachLink_IsStoredAndReplicated() =>
+        VirtualTimeContext.Run(_time, TimeSpan.FromMinutes(1), async () =>
+        {
+            var network = new SimulatedNetwork(_time, () => TimeSpan.FromMilliseconds(1));
+            await using PinyonNode a = Start(network, Members[0], PinyonNodeOptions.DefaultGroup);
+            await using PinyonNode b = Start(network, Members[1], PinyonNodeOptions.DefaultGroup);
+            await using PinyonNode lite = Start(network, Members[2], "pages");
+
+            await lite.GetGroup("pages").SetAsync("home", new CacheValue(new byte[200_000]));
+
+            a.GetLocalGroup("pages").Contains("home").ShouldBeTrue();
+            b.GetLocalGroup("pages").Contains("home").ShouldBeTrue();
+        });
+
+    private PinyonNode Start(SimulatedNetwork network, Member member, string group)
+    {
+        var node = new PinyonNode(new PinyonNodeOptions
+        {
+            Name = member.Name,
+            Membership = new StaticMembership(Members),
+            Transport = new SimulatedProcess(network.CreateTransport(member, _time)),
+            MemoryBytes = 16 << 20,
+            TimeProvider = _time,
+            Groups = [new GroupOptions { Name = group, ReplicaCount = 1 }],
+        });
+        network.Listen(member, node.Handler);
+        return node;
+    }
+}
