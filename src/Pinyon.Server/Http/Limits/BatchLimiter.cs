@@ -1,5 +1,3 @@
-using Pinyon.Messages.Budget;
-
 namespace Pinyon.Server.Http.Limits;
 
 /// <summary>
@@ -15,14 +13,14 @@ internal sealed class BatchLimiter(long maxBytes, TimeProvider time)
 
     private const int BytesPerKey = 640;
 
-    private readonly MessageBudget _budget = new(maxBytes, time);
+    private readonly RequestMemoryBudget _budget = new(maxBytes, time);
 
     /// <summary>The maximum number of keys in one request.</summary>
     public int MaxKeys { get; } = (int)Math.Min(maxBytes / BytesPerKey, MaxKeysLimit);
 
     /// <summary>Waits until there is memory for a request with up to <paramref name="keys"/> keys.</summary>
     /// <exception cref="BadHttpRequestException">The wait timed out.</exception>
-    public async ValueTask<BudgetReservation> ReserveAsync(int keys, CancellationToken cancellationToken)
+    public async ValueTask<IDisposable> ReserveAsync(int keys, CancellationToken cancellationToken)
     {
         long bytes = (long)Math.Min(keys, MaxKeys) * BytesPerKey;
         return await _budget.ReserveAsync(bytes, RequestBodyReader.WaitTimeout, cancellationToken)

@@ -1,5 +1,4 @@
 using System.Buffers;
-using Pinyon.Messages.Budget;
 
 namespace Pinyon.Server.Http.Limits;
 
@@ -12,7 +11,7 @@ internal sealed class RequestBody(RequestBodyReader reader) : IDisposable
     private byte[] _buffer = [];
     private int _length;
     private int _growthBytes;
-    private BudgetReservation? _wholeBody;
+    private IDisposable? _wholeBody;
 
     public Memory<byte> Bytes => _buffer.AsMemory(0, _length);
 
@@ -47,7 +46,7 @@ internal sealed class RequestBody(RequestBodyReader reader) : IDisposable
     /// <summary>
     /// Takes ownership of a reservation for the whole body, and enlarges the buffer to <paramref name="size"/> bytes.
     /// </summary>
-    public void GrowWithin(BudgetReservation wholeBody, int size)
+    public void GrowWithin(IDisposable wholeBody, int size)
     {
         _wholeBody = wholeBody;
         Resize(size);

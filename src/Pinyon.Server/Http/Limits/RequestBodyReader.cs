@@ -2,7 +2,6 @@ using System.Buffers;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Primitives;
-using Pinyon.Messages.Budget;
 
 namespace Pinyon.Server.Http.Limits;
 
@@ -40,12 +39,12 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
     /// </summary>
     private const int LargeBufferSize = 8 << 20;
 
-    private readonly MessageBudget _wholeBodies = new(maxTotalBytes / 2, time);
+    private readonly RequestMemoryBudget _wholeBodies = new(maxTotalBytes / 2, time);
     private long _reserved;
     private long _discardedBytes;
 
     /// <summary>The memory that is currently reserved for in-flight request bodies, in bytes.</summary>
-    public long ReservedBytes => Interlocked.Read(ref _reserved) + _wholeBodies.Statistics.Bytes;
+    public long ReservedBytes => Interlocked.Read(ref _reserved) + _wholeBodies.ReservedBytes;
 
     /// <summary>Creates the error for a request that has waited too long for memory.</summary>
     public static BadHttpRequestException Busy() =>
@@ -201,8 +200,8 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
     {
         long? length = context.Request.ContentLength;
         int size = Math.Max((int)(length ?? 0), GetNextSize(context.Request, body));
-        long countedBytes = Math.Max(length ?? maxBytes, MessageBudget.MaxUncountedBytes + 1);
-        BudgetReservation reservation =
+        long countedBytes = Math.Max(length ?? maxBytes, RequestMemoryBudget.MinCountedBytes);
+        IDisposable reservation =
             await _wholeBodies.ReserveAsync(countedBytes, WaitTimeout, context.RequestAborted) ?? throw Busy();
         body.GrowWithin(reservation, size);
     }
