@@ -12,7 +12,7 @@ public sealed class SmokeTests
     public async Task ThreeNodes_JoinedByGossip_ServeEveryKeyBeforeAndAfterOneLeaves()
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
-        string[] flags = ["--join", cluster.Nodes[0].Peer, "--memory", "64MB"];
+        string[] flags = ["--join", cluster.Nodes[0].Peer, "--memory", "64MB", "--allow-leave"];
         await cluster.Nodes[0].StartAsync(flags);
         await Task.WhenAll(cluster.Nodes.Skip(1).Select(node => node.StartAsync(flags)));
         await Task.WhenAll(cluster.Nodes.Select(node => cluster.SeesAsync(node, members: 3)));
