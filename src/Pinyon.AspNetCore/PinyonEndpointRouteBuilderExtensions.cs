@@ -29,7 +29,8 @@ public static class PinyonEndpointRouteBuilderExtensions
     /// <returns>The same builder, for chaining.</returns>
     /// <remarks>
     /// The check is unhealthy while the node is joining or draining. It is degraded while another member is unreachable
-    /// or uses a different member list.
+    /// or uses a different member list, while discovery fails, and while the node reaches fewer than
+    /// <see cref="PinyonOptions.MinMembers"/>.
     /// </remarks>
     public static PinyonBuilder AddHealthCheck(this PinyonBuilder builder)
     {

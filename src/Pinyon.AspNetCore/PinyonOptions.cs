@@ -44,7 +44,8 @@ public sealed class PinyonOptions
     public IList<HostPort> Seeds { get; } = [];
 
     /// <summary>
-    /// A DNS name that resolves to the addresses of all members, and their common peer port. The default is null.
+    /// A DNS name that resolves to the addresses of the members, and their common peer port. The name may omit members
+    /// that are starting or stopping, as a Kubernetes headless service does. The default is null.
     /// </summary>
     public HostPort? Dns { get; set; }
 
@@ -54,7 +55,8 @@ public sealed class PinyonOptions
     /// </summary>
     /// <remarks>
     /// The default, null, means true in the Development environment and false elsewhere. Null also means false if
-    /// membership or addresses are configured, or if a test hosts the application.
+    /// membership or addresses are configured, or if a test hosts the application. With port 0 in
+    /// <see cref="PeerEndpoint"/> and no other membership settings, null means true in every environment.
     /// </remarks>
     public bool? JoinLocal { get; set; }
 
@@ -78,6 +80,13 @@ public sealed class PinyonOptions
     public int Weight { get; set; } = 1;
 
     /// <summary>
+    /// The number of members, including this node, that this node should be able to reach. With fewer, the health check
+    /// is degraded and the node logs warnings. Lite members do not count. The default is 1.
+    /// </summary>
+    /// <remarks>The node stays ready and keeps serving, so that a cluster can start one node at a time.</remarks>
+    public int MinMembers { get; set; } = 1;
+
+    /// <summary>
     /// The name that this node shares with the members that can fail together with it, such as its host or availability
     /// zone. A key's replicas and fallback nodes are in other zones than its owner whenever possible. The default is
     /// empty: this node shares a zone with no other member.
@@ -98,6 +107,11 @@ public sealed class PinyonOptions
     /// <remarks>
     /// The default, null, listens on all interfaces at the port of this node's address. If that address is loopback and
     /// members are not authenticated, it listens only on loopback. A node without peers does not listen.
+    /// <para>
+    /// Port 0 selects a free port, and appends that port to <see cref="Name"/>. Processes with the same configuration
+    /// can then overlap on one machine, as they do in an IIS recycle. They find each other through <see cref="Seeds"/>
+    /// or etcd, or else as with <see cref="JoinLocal"/>. Other membership providers need a fixed port.
+    /// </para>
     /// </remarks>
     public IPEndPoint? PeerEndpoint { get; set; }
 
@@ -205,6 +219,10 @@ public sealed class PinyonOptions
     /// <summary>Returns the IP addresses of this machine.</summary>
     internal Func<IEnumerable<IPAddress>> MachineAddresses { get; set; } = static () => [];
 
+    /// <summary>Returns the IP addresses of a DNS name. Tests replace the function.</summary>
+    internal Func<string, CancellationToken, Task<IPAddress[]>> ResolveHost { get; set; } =
+        System.Net.Dns.GetHostAddressesAsync;
+
     /// <summary>
     /// The addresses that this node contacts to discover members: the DNS name if one is set, otherwise the gossip
     /// seeds and the etcd servers.
@@ -218,7 +236,7 @@ public sealed class PinyonOptions
 
     /// <summary>Whether members are discovered by gossip, DNS or etcd, instead of a list or custom provider.</summary>
     internal bool UsesDiscovery =>
-        Members.Count == 0 && !HasCustomMembership && (DiscoveryAddresses.Length > 0 || PeerEndpoint is { Port: > 0 });
+        Members.Count == 0 && !HasCustomMembership && (DiscoveryAddresses.Length > 0 || PeerEndpoint is not null);
 
     /// <summary>This node's entry in <see cref="Members"/>, or null if it is not listed.</summary>
     internal Member? OwnEntry => Members.FirstOrDefault(member => member?.Name == Name);
@@ -280,6 +298,7 @@ public sealed class PinyonOptions
         Transport = transport,
         MemoryBytes = MemoryBytes,
         MemoryPlan = MemoryPlan,
+        MinMembers = MinMembers,
         RequestTimeout = RequestTimeout,
         MigrationBytesPerSecond = MigrationBytesPerSecond,
         Groups = [.. Groups.Count > 0 ? Groups : NodeDefaults.Groups],

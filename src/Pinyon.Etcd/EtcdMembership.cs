@@ -18,7 +18,7 @@ namespace Pinyon.Etcd;
 /// The member list initially contains only this member, and reading the list never waits for etcd. While etcd is
 /// unreachable, the last known list stays in effect.
 /// </remarks>
-internal sealed class EtcdMembership : IJoinableMembershipProvider, IAsyncDisposable, IDisposable
+internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHealth, IAsyncDisposable, IDisposable
 {
     // Two loops run in the background. Each has its own connection to an etcd server, and switches to the next endpoint
     // after a failure:
@@ -50,6 +50,7 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IAsyncDispos
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
     private long _leaseId;
+    private volatile bool _isRegistered;
 
     // True if this member's etcd key was deleted, or was overwritten by another node with the same name that started at
     // the same time.
@@ -91,6 +92,11 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IAsyncDispos
 
     /// <inheritdoc/>
     public CancellationToken NameConflict => _nameTaken.Token;
+
+    /// <inheritdoc/>
+    public string? Problem => _isRegistered
+        ? null
+        : "This node is not registered in etcd, so it may not know all members. Check that etcd is reachable.";
 
     /// <inheritdoc/>
     public IAsyncEnumerable<MembershipSnapshot> WatchAsync(CancellationToken cancellationToken) =>
@@ -206,6 +212,7 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IAsyncDispos
 
     private async Task RegisterAsync(EtcdConnection etcd, Backoff backoff, CancellationToken cancellationToken)
     {
+        _isRegistered = false;
         _isRegistrationLost = false;
         if (await FindNameConflictAsync(etcd, cancellationToken) is { } conflictingMember)
         {
@@ -217,6 +224,7 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IAsyncDispos
         ByteString entry = MemberRegistrationCodec.Serialize(_self, MemberState.Alive);
         await etcd.PutAsync(_codec.GetKey(_self), entry, _leaseId, cancellationToken);
         backoff.Reset();
+        _isRegistered = true;
         EtcdLog.Registered(_logger, etcd.Endpoint);
         _registered.TrySetResult();
         do

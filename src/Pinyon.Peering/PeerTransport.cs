@@ -23,7 +23,7 @@ namespace Pinyon.Peering;
 /// arrives for another second. Requests to a frozen or partitioned member therefore fail within 1.5 seconds, regardless
 /// of their own deadlines.
 /// </remarks>
-internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
+internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntroducer, IDisposable
 {
     private static readonly TimeSpan KeepAlive = TimeSpan.FromSeconds(1);
 
@@ -103,6 +103,11 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IDisposable
     /// <inheritdoc/>
     public ValueTask<Member?> ProbeAsync(HostPort address, CancellationToken cancellationToken) =>
         new HelloProbe(_connectionOptions).ProbeAsync(address, cancellationToken);
+
+    /// <inheritdoc/>
+    public ValueTask<IntroductionReply?> IntroduceAsync(
+        Member self, HostPort address, CancellationToken cancellationToken) =>
+        new HelloProbe(_connectionOptions).IntroduceAsync(self, address, cancellationToken);
 
     /// <inheritdoc/>
     IPeer IPeerTransport.Connect(Member member, IPeerObserver? observer)

@@ -54,7 +54,9 @@ internal sealed class AdminRoutes(
         node.Self.Name,
         node.Members.Length,
         $"{node.RingChecksum:x16}",
-        node.ForeignNodeProblem ?? (node.HasRingMismatch ? RingMismatchMessage : node.GroupProblem));
+        node.ForeignNodeProblem
+            ?? node.MembershipProblem
+            ?? (node.HasRingMismatch ? RingMismatchMessage : node.GroupProblem));
 
     private StatisticsReport CreateStatisticsReport() => new(
         node.Statistics,

@@ -52,6 +52,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     private readonly GroupRegistry _localGroups;
     private readonly FrozenDictionary<string, CacheGroup> _groups;
     private readonly NodeHealthLogger _monitor;
+    private readonly MembershipMonitor _membershipMonitor;
     private readonly IMemberProbe? _probe;
     private int _tickCount;
     private volatile bool _isMaintenanceFailing;
@@ -100,6 +101,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             };
             var log = new ClusterEventLogger(_node);
             _views = _components.Add(new ViewPublisher(options, _node, log));
+            _membershipMonitor = new MembershipMonitor(_views, options.MinMembers, _node);
             _renewals = _components.Add(new ReadLeaseRenewer(_views, _node));
             _probe = options.Transport as IMemberProbe;
             Budgets = options.Transport.Budgets;
@@ -231,6 +233,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         ? $"{problem} No data is exchanged with it. Check the cluster name and the configured addresses."
         : null;
 
+    /// <inheritdoc cref="MembershipMonitor.Problem"/>
+    internal string? MembershipProblem => _membershipMonitor.Problem;
+
     /// <summary>The membership provider that supplies the member list.</summary>
     internal IMembershipProvider Membership => _views.Membership;
 
@@ -356,6 +361,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         _localGroups.Maintain();
         NodeStatistics now = Statistics;
         _monitor.Check(now, RingChecksum, View.TakeRingMismatch(), _node.Time.Now);
+        _membershipMonitor.Check();
         if (!IsLeaving) _monitor.LogImportProgress(now.Migration.SlotsImporting);
     }
 

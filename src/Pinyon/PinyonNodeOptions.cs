@@ -29,6 +29,9 @@ public sealed class PinyonNodeOptions
         set;
     }
 
+    /// <summary>The number of reachable slot owners below which the node reports a health problem.</summary>
+    internal int MinMembers { get; set; } = 1;
+
     /// <summary>The transport that connects to other members. A node that is the only member needs none.</summary>
     internal IPeerTransport Transport { get; set; } = new NullPeerTransport();
 
@@ -115,6 +118,7 @@ public sealed class PinyonNodeOptions
         List<OptionError> errors = [];
         Require(nameof(Name), Member.IsValidName(Name ?? ""), $"must have 1 to {Member.MaxNameLength} characters, "
             + "not only spaces, and no unpaired surrogate or U+FFFD");
+        Require(nameof(MinMembers), MinMembers >= 1, $"must be 1 or more, not {MinMembers}");
         Require(nameof(TimeProvider), TimeProvider is not null, "must not be null");
         Require(nameof(LoggerFactory), LoggerFactory is not null, "must not be null");
         Require(nameof(RequestTimeout), RequestTimeout > TimeSpan.Zero && RequestTimeout <= MaxRequestTimeout,

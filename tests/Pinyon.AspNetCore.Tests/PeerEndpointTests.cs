@@ -204,7 +204,11 @@ public sealed class PeerEndpointTests : IAsyncDisposable
         WebApplicationBuilder builder = WebApplication.CreateSlimBuilder();
         builder.Logging.ClearProviders();
         configure(builder.WebHost);
-        builder.AddPinyon(options => options.PeerEndpoint = new IPEndPoint(IPAddress.Loopback, 0));
+        builder.AddPinyon(options =>
+        {
+            options.PeerEndpoint = new IPEndPoint(IPAddress.Loopback, 0);
+            options.JoinLocal = false;
+        });
         return builder.Build();
     }
 

@@ -6,6 +6,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.Timing;
+using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests;
 
@@ -31,7 +32,7 @@ public sealed class TimeProviderTests : IDisposable
             options.Name = "a";
             options.MemoryBytes = 64 << 20;
             options.MigratesSlots = false; // the other member never replies, and the clock is stopped
-            options.PeerEndpoint = new IPEndPoint(IPAddress.Loopback, 0);
+            options.PeerEndpoint = new IPEndPoint(IPAddress.Loopback, Ports.Next());
             options.Members.Add(new Member("a", "127.0.0.1:1"));
             options.Members.Add(new Member("b", _silent.LocalEndpoint.ToString()!));
         });

@@ -48,6 +48,7 @@ public sealed class KubernetesTests(Engine engine)
         await shell.RunAsync($"""
             {Template} --set 'filesSecretName=f,nodeSelector.a=b,tolerations[0].key=k,imagePullSecrets[0].name=n' |
                 kubectl apply --dry-run=server --warnings-as-errors -f -
+            kubectl apply --dry-run=server --warnings-as-errors -f deploy/kubernetes/embedded.yaml
             """);
 
         JsonNode set = JsonNode.Parse(await shell.RunAsync("kubectl get statefulset cache -o json"))!["spec"]!;

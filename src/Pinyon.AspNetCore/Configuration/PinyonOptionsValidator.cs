@@ -34,6 +34,8 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         (ValidateMembershipProvider, []),
         (ValidateZone, [Members, Name]),
         (ValidateEtcd, [Etcd]),
+        (ValidateAutomaticPort, [Peer]),
+        (ValidateMinMembers, [Members]),
         (ValidateOwnAddress, [Members, Peer, Advertised]),
         (ValidateIdentity, [Name, Secret, Certificate]),
         (ValidatePeerPortIsProtected, [Peer, Secret, Certificate, Insecure]),
@@ -133,7 +135,8 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         string[] used = [.. providers.Where(each => each.IsSet).Select(each => options.Describe(each.Option))];
         if (used.Length > 1) yield return $"{string.Join(" and ", used)} each select a membership provider; use one.";
 
-        if (options.JoinLocal is true && options is not { PeerEndpoint: null, AdvertisedEndpoint: null })
+        bool hasFixedAddress = options is { PeerEndpoint.Port: > 0 } or { AdvertisedEndpoint: not null };
+        if (options.JoinLocal is true && hasFixedAddress)
         {
             yield return $"{nameof(options.JoinLocal)} picks a free loopback port; remove {Peer} and {Advertised}.";
         }
@@ -159,6 +162,32 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         (options.Etcd?.Validate(options.ClusterName) ?? [])
             .Select(error => $"{options.Describe(Etcd)} cannot be used: {error.TrimEnd('.')}.");
 
+    private static IEnumerable<string> ValidateAutomaticPort(PinyonOptions options)
+    {
+        if (options.PeerEndpoint is not { Port: 0 }) return [];
+
+        const string OtherProvider = "set a fixed port, or discover the members by gossip or etcd";
+        (bool IsSet, string Option, string Conflict)[] conflicts =
+        [
+            (options.Members.Count > 0, Members, $"lists each member's name and port; {OtherProvider}"),
+            (options.HasCustomMembership, nameof(IMembershipProvider), $"cannot learn them; {OtherProvider}"),
+            (options.Dns is not null, nameof(options.Dns), $"needs the same port on all members; {OtherProvider}"),
+            (options.AdvertisedEndpoint is not null, Advertised,
+                "has a fixed port; remove it, and listen on the address at which other members reach this node"),
+            (options.PeerCertificate is not null, Certificate,
+                $"must contain the node's name; set a fixed port, or use {options.Describe(Secret)}"),
+        ];
+        return conflicts.Where(each => each.IsSet).Select(each => $"{options.Describe(Peer)} has port 0, which selects "
+            + $"a free port and a unique name, but {options.Describe(each.Option)} {each.Conflict}.");
+    }
+
+    private static IEnumerable<string> ValidateMinMembers(PinyonOptions options)
+    {
+        if (options.Members.Count == 0 || options.MinMembers <= options.Members.Count) yield break;
+        yield return $"{options.Describe(nameof(options.MinMembers))} is {options.MinMembers}, but "
+            + $"{options.Describe(Members)} lists only {options.Members.Count}; lower it, or list more members.";
+    }
+
     private static IEnumerable<string> ValidateOwnAddress(PinyonOptions options)
     {
         if (!options.UsesDiscovery) yield break;
@@ -175,6 +204,8 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         yield return options switch
         {
             { AdvertisedEndpoint: not null } => $"{advertised} is {own}, {reason}; use an address that they can reach.",
+            { PeerEndpoint.Port: 0 } => $"{options.Describe(Peer)} is {options.PeerEndpoint}, {reason}; listen on the "
+                + "address at which other members reach this node.",
             { PeerEndpoint: not null } => $"{options.Describe(Peer)} is {own}, {reason}; {fix}.",
             _ => $"The machine has several IPv4 addresses, or none; {fix}.",
         };

@@ -68,9 +68,16 @@ internal static class ValueParsers
     /// <remarks>Host names are rejected, because a name may resolve differently after a restart.</remarks>
     public static Parsed<IPEndPoint> Endpoint(string text)
     {
+        Parsed<IPEndPoint> endpoint = EndpointWithAnyPort(text);
+        return Check(text, endpoint is { IsValid: true, Value.Port: > 0 }, endpoint.Value, EndpointForm);
+    }
+
+    /// <summary>Parses an <see cref="Endpoint"/> whose port may also be 0, which selects a free port.</summary>
+    public static Parsed<IPEndPoint> EndpointWithAnyPort(string text)
+    {
         int colon = text.LastIndexOf(':');
         IPAddress? address = colon < 0 ? IPAddress.Loopback : MemberAddresses.ParseIPAddress(text[..colon]);
-        bool hasPort = ushort.TryParse(text.AsSpan(colon + 1), NumberStyles.None, null, out ushort port) && port > 0;
+        bool hasPort = ushort.TryParse(text.AsSpan(colon + 1), NumberStyles.None, null, out ushort port);
         IPEndPoint? endpoint = hasPort && address is not null ? new IPEndPoint(address, port) : null;
         return Check(text, endpoint is not null, endpoint!, EndpointForm);
     }

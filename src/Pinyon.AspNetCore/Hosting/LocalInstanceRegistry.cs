@@ -23,6 +23,9 @@ internal sealed class LocalInstanceRegistry(string folder, string clusterName, i
 {
     private readonly string _prefix = ShortHash(clusterName);
 
+    /// <summary>The IP address on which all instances listen. The default is the loopback address.</summary>
+    public IPAddress Address { get; init; } = IPAddress.Loopback;
+
     /// <summary>
     /// The default folder for registration files, under the user's local application data. The shared temporary folder
     /// is avoided because other users could register their own ports there.
@@ -68,12 +71,12 @@ internal sealed class LocalInstanceRegistry(string folder, string clusterName, i
     private string GetFilePath(int instancePort) => Path.Combine(folder, $"{_prefix}.{instancePort}");
 
     // Tests the port by binding to it instead of connecting, because Windows takes seconds to refuse a connection.
-    private static bool IsPortFree(int port)
+    private bool IsPortFree(int instancePort)
     {
-        using var socket = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
+        using var socket = new Socket(Address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
         try
         {
-            socket.Bind(new IPEndPoint(IPAddress.Loopback, port));
+            socket.Bind(new IPEndPoint(Address, instancePort));
             return true;
         }
         catch (SocketException)

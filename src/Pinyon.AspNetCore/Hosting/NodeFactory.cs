@@ -102,6 +102,7 @@ internal static class NodeFactory
                 Self = CreateLocalMember(options),
                 Seeds = [.. options.Seeds],
                 WaitForJoin = true,
+                HasTemporarySeeds = services.GetRequiredKeyedService<NodeSetup>(key).JoinsLocalInstances,
             },
             services.GetRequiredService<ILoggerFactory>());
     }
@@ -120,9 +121,12 @@ internal static class NodeFactory
             return options.Etcd!.CreateProvider(self, options.ClusterName, probe, loggers, services.GetTimeProvider());
         }
 
-        var resolver = new RecordingDnsResolver(name, self.Address);
-        services.GetRequiredKeyedService<PeeringOptions>(key).Verifier.ListAddresses = () => resolver.Addresses;
-        return new DnsMembership(self, name, probe, loggers, services.GetTimeProvider(), resolver.ResolveAsync);
+        var resolver = new RecordingDnsResolver(name, self.Address, options.ResolveHost);
+        var dns = new DnsMembership(self, name, probe, loggers, services.GetTimeProvider(), resolver.ResolveAsync);
+        ClusterVerifier verifier = services.GetRequiredKeyedService<PeeringOptions>(key).Verifier;
+        verifier.ListAddresses = () => resolver.Addresses;
+        verifier.Introductions = dns;
+        return dns;
     }
 
     public static NodeHostedService CreatePeerPort(IServiceProvider services, string? key)

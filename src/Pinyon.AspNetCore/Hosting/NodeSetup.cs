@@ -11,8 +11,9 @@ using Pinyon.Messages;
 namespace Pinyon.AspNetCore.Hosting;
 
 /// <summary>
-/// Validates a node's options at startup. If the whole cluster runs on this machine, as during development, also fills
-/// in a free peer port, a unique node name and the seed addresses (see decision 23 in docs/decisions).
+/// Validates a node's options at startup. If the peer port is 0, or the whole cluster runs on this machine as during
+/// development, also fills in a free peer port, a unique node name and the seed addresses (see decisions 23 and 39 in
+/// docs/decisions).
 /// </summary>
 internal sealed class NodeSetup : IDisposable
 {
@@ -25,20 +26,28 @@ internal sealed class NodeSetup : IDisposable
         WarnAboutGroupsNotInCode();
         IHostEnvironment? host = services.GetService<IHostEnvironment>();
         bool isUnconfigured = Options.JoinLocal is null && HasNoClusterConfiguration(services, key);
-        if (Options.JoinLocal is true || (isUnconfigured && IsRunByDeveloper(host)))
+        bool hasDefaultCluster = Options.ClusterName == new PinyonOptions().ClusterName;
+        if (Options.PeerEndpoint is { Port: 0 } endpoint)
         {
-            if (Options.ClusterName == new PinyonOptions().ClusterName)
-            {
-                Options.ClusterName = CreateLocalClusterName(host, key);
-            }
+            ListenOnFreePort(endpoint.Address, makeNameUnique: true);
 
-            _localRegistry =
-                new LocalInstanceRegistry(LocalInstanceRegistry.DefaultFolder, Options.ClusterName, ListenOnFreePort());
-            AddLocalInstancesAsSeeds(_localRegistry);
+            // Use the local instances as seeds only if nothing else leads to them. A node that joined a local instance
+            // while its configured seeds were down would never join the cluster of those seeds.
+            if (Options is { JoinLocal: not false, DiscoveryAddresses: [] })
+            {
+                string cluster = hasDefaultCluster ? CreateLocalClusterName(host, key) : Options.ClusterName;
+                _localRegistry = JoinLocalInstances($"{cluster}\n{endpoint.Address}");
+            }
+        }
+        else if (Options.JoinLocal is true || (isUnconfigured && IsRunByDeveloper(host)))
+        {
+            if (hasDefaultCluster) Options.ClusterName = CreateLocalClusterName(host, key);
+            ListenOnFreePort(IPAddress.Loopback, makeNameUnique: HasDefaultName);
+            _localRegistry = JoinLocalInstances(Options.ClusterName);
         }
         else if (IsLiteMemberOfLocalCluster)
         {
-            ListenOnFreePort();
+            ListenOnFreePort(IPAddress.Loopback, makeNameUnique: HasDefaultName);
         }
         else if (isUnconfigured && host?.IsDevelopment() is false)
         {
@@ -55,6 +64,11 @@ internal sealed class NodeSetup : IDisposable
     /// opened early so that no other process can take the port before the peer server starts.
     /// </summary>
     public Socket? Listener { get; private set; }
+
+    /// <summary>Whether the node's seeds are the other instances that were running on this machine.</summary>
+    public bool JoinsLocalInstances => _localRegistry is not null;
+
+    private bool HasDefaultName => Options.Name == Environment.MachineName && Options.PeerCertificate is null;
 
     /// <summary>
     /// Whether this node is a lite member (it owns no keys) that has no configured address and joins a cluster on the
@@ -129,28 +143,49 @@ internal sealed class NodeSetup : IDisposable
         }
     }
 
-    private int ListenOnFreePort()
-    {
-        Listener = new Socket(AddressFamily.InterNetwork, SocketType.Stream, ProtocolType.Tcp);
-        Listener.Bind(new IPEndPoint(IPAddress.Loopback, 0));
-        Listener.Listen();
-        Options.PeerEndpoint = (IPEndPoint)Listener.LocalEndPoint!;
-        bool hasDefaultName = Options.Name == Environment.MachineName && Options.PeerCertificate is null;
-        if (hasDefaultName) Options.Name += $"-{Options.OwnPort}";
-        return Options.OwnPort;
-    }
-
-    private void AddLocalInstancesAsSeeds(LocalInstanceRegistry instances)
+    private void ListenOnFreePort(IPAddress address, bool makeNameUnique)
     {
         try
         {
-            foreach (int port in instances.Register()) Options.Seeds.Add(new HostPort($"{IPAddress.Loopback}", port));
+            Listener = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+            if (address.Equals(IPAddress.IPv6Any)) Listener.DualMode = true;
+            Listener.Bind(new IPEndPoint(address, 0));
+            Listener.Listen();
+        }
+        catch (SocketException exception)
+        {
+            Listener?.Dispose();
+            throw new StartupException(
+                $"No peer port can be opened at {address} ({exception.Message}); give "
+                + $"{Options.Describe(nameof(Options.PeerEndpoint))} a local address.",
+                exception);
+        }
+
+        Options.PeerEndpoint = (IPEndPoint)Listener.LocalEndPoint!;
+        if (!makeNameUnique) return;
+        string suffix = $"-{Options.OwnPort}";
+        Options.Name = Options.Name[..Math.Min(Options.Name.Length, Member.MaxNameLength - suffix.Length)] + suffix;
+    }
+
+    /// <summary>Registers this node, and adds the instances that have the same registry key to its seeds.</summary>
+    private LocalInstanceRegistry JoinLocalInstances(string registryKey)
+    {
+        var instances = new LocalInstanceRegistry(LocalInstanceRegistry.DefaultFolder, registryKey, Options.OwnPort)
+        {
+            Address = Options.PeerEndpoint!.Address,
+        };
+        try
+        {
+            HostPort own = OwnAddress.Resolve(Options);
+            foreach (int port in instances.Register()) Options.Seeds.Add(own with { Port = port });
             HostingLog.JoinedLocalCluster(
-                Logger, Options.Name, Options.ClusterName, Options.PeerEndpoint!, Options.Seeds.Count);
+                Logger, Options.Name, Options.ClusterName, Options.PeerEndpoint, Options.Seeds.Count);
         }
         catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
         {
             HostingLog.LocalRegistrationFailed(Logger, exception.Message);
         }
+
+        return instances;
     }
 }

@@ -8,7 +8,9 @@ namespace Pinyon.AspNetCore.Hosting;
 /// </summary>
 /// <param name="name">The DNS name and the peer port of the members.</param>
 /// <param name="self">The address of this node, which the DNS name may not list yet.</param>
-internal sealed class RecordingDnsResolver(HostPort name, HostPort self)
+/// <param name="resolve">Returns the IP addresses of a DNS name.</param>
+internal sealed class RecordingDnsResolver(
+    HostPort name, HostPort self, Func<string, CancellationToken, Task<IPAddress[]>> resolve)
 {
     private volatile HostPort[] _addresses = [name, self];
 
@@ -17,7 +19,7 @@ internal sealed class RecordingDnsResolver(HostPort name, HostPort self)
 
     public async Task<IPAddress[]> ResolveAsync(string host, CancellationToken cancellationToken)
     {
-        IPAddress[] found = await Dns.GetHostAddressesAsync(host, cancellationToken);
+        IPAddress[] found = await resolve(host, cancellationToken);
         _addresses = [name, self, .. found.Select(address => new HostPort(address.ToString(), name.Port))];
         return found;
     }

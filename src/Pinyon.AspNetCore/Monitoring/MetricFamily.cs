@@ -12,8 +12,8 @@ namespace Pinyon.AspNetCore.Monitoring;
 internal sealed class MetricFamily
 {
     /// <summary>
-    /// The maximum number of time series per instrument. A limit is needed because member names are used as labels, and
-    /// new pods keep introducing new names.
+    /// The maximum number of time series per instrument. A limit is needed because every combination of group,
+    /// operation and result is a series.
     /// </summary>
     private const int MaxSeries = 2000;
 

@@ -32,7 +32,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
     /// <summary>
     /// A message that describes a degraded state that an operator should investigate, or null if there is none.
     /// </summary>
-    public string? Problem => node.ForeignNodeProblem ?? MemberProblem;
+    public string? Problem => node.ForeignNodeProblem ?? node.MembershipProblem ?? MemberProblem;
 
     private string? MemberProblem => node.HasRingMismatch
         ? "Other nodes use a different member list, so reads can be stale. Give every node the same list."

@@ -39,6 +39,9 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
     /// </summary>
     public Func<IEnumerable<HostPort>> ListAddresses { get; set; } = static () => [];
 
+    /// <summary>Receives the introductions of verified clients, or null if this node does not use DNS.</summary>
+    public IIntroductionReceiver? Introductions { get; set; }
+
     /// <summary>Returns the hello message with which this node opens a connection.</summary>
     public HelloMessage CreateClientHello(PeerHello self, HelloRecipient recipient)
     {
@@ -70,7 +73,7 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
             ListsOtherMembers = ListsOtherMembers(client),
         };
         HelloMismatch mismatch = FindMismatch(client, answer);
-        if (mismatch is HelloMismatch.None) return answer;
+        if (mismatch is HelloMismatch.None) return answer with { UnlistedAddresses = AcceptIntroduction(client) };
 
         // Record only clients of other clusters. A wrong name or run ID is the client's outdated knowledge of this
         // cluster, and the client reports it.
@@ -99,6 +102,20 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
         bool isRoutine = mismatch is HelloMismatch.RunId || (mismatch is HelloMismatch.NodeName && recipient.MayBeGone);
         if (!isRoutine) foreignNodes.Record($"The node at {recipient.Address} {description}.", !recipient.MayBeGone);
         return new ForeignNodeException($"the node at that address {description}");
+    }
+
+    /// <summary>
+    /// Passes on the client's introduction if both nodes list the same DNS name, or another common address than the one
+    /// to which the client connected. That address alone proves nothing, because it may have been reused.
+    /// </summary>
+    /// <returns>The unlisted addresses for the answer, or null if no introduction was accepted.</returns>
+    private IReadOnlyList<HostPort>? AcceptIntroduction(HelloMessage client)
+    {
+        if (client.SenderAddress is not { } address || !Member.IsValidName(client.Peer.Name)) return null;
+        IEnumerable<ulong> common = ListAddresses().Select(HashOf).Intersect(client.ListedAddresses);
+        return common.Any(hash => hash != client.RecipientAddress)
+            ? Introductions?.OnIntroduction(new Member(client.Peer.Name, $"{address}") { RunId = client.Peer.RunId })
+            : null;
     }
 
     private static HelloMismatch FindMismatch(HelloMessage client, HelloMessage server)

@@ -13,10 +13,23 @@ internal static class HelloExchange
     /// </summary>
     /// <exception cref="Membership.ForeignNodeException">The server is not <paramref name="recipient"/>.</exception>
     /// <exception cref="IOException">The connection failed, or the server speaks another protocol.</exception>
+    public static ValueTask<HelloMessage> RunAsync(
+        Stream stream, ClusterVerifier verifier, HelloRecipient recipient, CancellationToken cancellationToken) =>
+        RunAsync(stream, verifier, recipient, introduced: null, cancellationToken);
+
+    /// <summary>
+    /// Exchanges and verifies the hello messages. Unless <paramref name="introduced"/> is null, this node introduces
+    /// itself as that member.
+    /// </summary>
     public static async ValueTask<HelloMessage> RunAsync(
-        Stream stream, ClusterVerifier verifier, HelloRecipient recipient, CancellationToken cancellationToken)
+        Stream stream,
+        ClusterVerifier verifier,
+        HelloRecipient recipient,
+        Member? introduced,
+        CancellationToken cancellationToken)
     {
-        HelloMessage client = verifier.CreateClientHello(PeerHello.Unknown, recipient);
+        PeerHello self = introduced is null ? PeerHello.Unknown : new(introduced.Name, introduced.RunId, Clock: 0);
+        HelloMessage client = verifier.CreateClientHello(self, recipient) with { SenderAddress = introduced?.Address };
         await stream.WriteAsync(client.ToBytes(), cancellationToken);
 
         byte[] bytes = [];

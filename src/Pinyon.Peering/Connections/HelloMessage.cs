@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Collections.Immutable;
 using System.Text;
+using Pinyon.Membership;
 using Pinyon.Messages;
 
 namespace Pinyon.Peering.Connections;
@@ -17,7 +18,8 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
     //   0         12            14            16       18       26      34
     //   | preface | min version | max version | length | run ID | clock | name | rejection | zone | cluster name
     //   | recipient name | recipient run ID u64 | recipient address u64 | flags u64 | address count u64
-    //   | listed addresses, u64 each | newer fields …
+    //   | listed addresses, u64 each | sender address | unlisted address count u64 | unlisted addresses
+    //   | newer fields …
     //
     // Numbers are little-endian, and length counts the bytes after the length field. A string is its length in bytes
     // (u16) followed by UTF-8. A reader skips unknown fields and treats missing fields as zero or empty. Members with
@@ -35,6 +37,7 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
     private const int FixedLength = 18;
     private const int MaxTextLength = 1024;
     private const ulong ListsOtherMembersFlag = 1;
+    private const ulong AcceptsIntroductionFlag = 2;
 
     /// <summary>
     /// The magic bytes that start a peer connection. The first byte differs from that of the HTTP/2 preface, so that
@@ -59,6 +62,12 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
 
     /// <summary>Whether the server found that its member list describes another cluster than the client's.</summary>
     public bool ListsOtherMembers { get; init; }
+
+    /// <summary>The address at which the client can be reached if it introduces itself; otherwise null.</summary>
+    public HostPort? SenderAddress { get; init; }
+
+    /// <summary>The server's <see cref="IntroductionReply.UnlistedAddresses"/>.</summary>
+    public IReadOnlyList<HostPort>? UnlistedAddresses { get; init; }
 
     /// <summary>Returns the highest protocol version that both members support, or null if there is none.</summary>
     public static int? NegotiateVersion(PeerHello one, PeerHello other)
@@ -97,8 +106,14 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
             RecipientName = ReadString(ref remaining),
             RecipientRunId = ReadUInt64(ref remaining),
             RecipientAddress = ReadUInt64(ref remaining),
-            ListsOtherMembers = (ReadUInt64(ref remaining) & ListsOtherMembersFlag) != 0,
+        };
+        ulong flags = ReadUInt64(ref remaining);
+        hello = hello with
+        {
+            ListsOtherMembers = (flags & ListsOtherMembersFlag) != 0,
             ListedAddresses = ReadNumbers(ref remaining),
+            SenderAddress = ReadAddress(ref remaining),
+            UnlistedAddresses = (flags & AcceptsIntroductionFlag) != 0 ? ReadAddresses(ref remaining) : null,
         };
         return FrameReadStatus.Complete;
     }
@@ -120,9 +135,14 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
         WriteString(writer, RecipientName);
         writer.Write(RecipientRunId);
         writer.Write(RecipientAddress);
-        writer.Write(ListsOtherMembers ? ListsOtherMembersFlag : 0UL);
+        ulong flags = ListsOtherMembers ? ListsOtherMembersFlag : 0;
+        if (UnlistedAddresses is not null) flags |= AcceptsIntroductionFlag;
+        writer.Write(flags);
         writer.Write((ulong)ListedAddresses.Length);
         foreach (ulong address in ListedAddresses) writer.Write(address);
+        WriteString(writer, $"{SenderAddress}");
+        writer.Write((ulong)(UnlistedAddresses?.Count ?? 0));
+        foreach (HostPort address in UnlistedAddresses ?? []) WriteString(writer, $"{address}");
 
         byte[] bytes = stream.ToArray();
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(16), (ushort)(bytes.Length - FixedLength));
@@ -144,6 +164,20 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
         for (int i = 0; i < numbers.Length; i++) numbers[i] = ReadUInt64(ref remaining);
         return ImmutableArray.Create(numbers);
     }
+
+    private static List<HostPort> ReadAddresses(ref ReadOnlySpan<byte> remaining)
+    {
+        List<HostPort> addresses = [];
+        for (ulong unread = ReadUInt64(ref remaining); unread > 0 && !remaining.IsEmpty; unread--)
+        {
+            if (ReadAddress(ref remaining) is { } address) addresses.Add(address);
+        }
+
+        return addresses;
+    }
+
+    private static HostPort? ReadAddress(ref ReadOnlySpan<byte> remaining) =>
+        HostPort.TryParse(ReadString(ref remaining), out HostPort address) ? address : null;
 
     private static ulong ReadUInt64(ref ReadOnlySpan<byte> remaining)
     {

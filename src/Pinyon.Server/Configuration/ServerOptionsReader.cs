@@ -134,7 +134,8 @@ internal sealed class ServerOptionsReader
         long entryBytes = MemoryPlan.GetServerEntryBytes(_input.MemoryLimitBytes, _input.AvailableMemory);
         _settings.SetDefault("--memory", $"{entryBytes}", "half of the available memory");
         if (_settings.IsGiven("--static", "--members-file")) return;
-        if (ReadEndpoint("--peer-listen") is { IsWildcard: true } peer
+        if (ReadEndpoint("--peer-listen") is { Port: 0 }) _node.MachineAddresses = _input.OwnAddresses;
+        if (ReadEndpoint("--peer-listen") is { IsWildcard: true, Port: > 0 } peer
             && OwnAddress.FindSingle(_input.OwnAddresses(), peer.Address.AddressFamily) is { } only)
         {
             _settings.SetDefault("--advertise", $"{peer with { Address = only }}", "the machine's only address");
@@ -405,8 +406,11 @@ internal sealed class ServerOptionsReader
         return setting is null ? key : _settings.Describe(setting.Flag);
     }
 
-    private BindAddress? ReadEndpoint(string flag) =>
-        _settings.TryRead(flag, Endpoint, out IPEndPoint value) ? new BindAddress(value.Address, value.Port) : null;
+    private BindAddress? ReadEndpoint(string flag)
+    {
+        Func<string, Parsed<IPEndPoint>> parse = flag is "--peer-listen" ? EndpointWithAnyPort : Endpoint;
+        return _settings.TryRead(flag, parse, out IPEndPoint value) ? new BindAddress(value.Address, value.Port) : null;
+    }
 
     /// <summary>Returns the full path of the file that a flag names, or null if the flag is unset or invalid.</summary>
     private string? ReadPath(string flag) =>

@@ -70,7 +70,10 @@ internal static class Settings
             + "--tokens is set.") { Default = "127.0.0.1:8080", Summary = "Endpoint for clients (127.0.0.1:8080)" },
         new("--peer-listen [ADDR:]PORT", "The address and port on which this node accepts connections from other "
             + "cluster members. A port without an address listens on 127.0.0.1.",
-            "Members on other machines need a non-loopback address, which requires --peer-secret-file or --peer-cert.")
+            "Members on other machines need a non-loopback address, which requires --peer-secret-file or --peer-cert. "
+            + "Port 0 selects a free port and appends it to --name, so that two processes can overlap on one machine. "
+            + "They find each other through --join or --etcd, or else if they have the same user and either the same "
+            + "--cluster or the same working directory.")
         {
             Key = nameof(PinyonOptions.PeerEndpoint), Default = "127.0.0.1:7946",
             Summary = "Endpoint for other members (127.0.0.1:7946)",
@@ -109,11 +112,12 @@ internal static class Settings
             "Gossip needs no member list, and detects a failed member in 5 to 14 s. List several members, so that a "
             + "node can start while one of them is down.")
             { Key = nameof(PinyonOptions.Seeds), Summary = "Peer addresses of members to join" },
-        new("--dns HOST:PORT", "Discovers the cluster's members through DNS. HOST is a name that resolves to all "
+        new("--dns HOST:PORT", "Discovers the cluster's members through DNS. HOST is a name that resolves to the "
             + "members, such as a headless Kubernetes service. PORT is the port of their --peer-listen. Each node "
             + "resolves the name every 5 s and when a member starts.",
             "With DNS discovery, no addresses need to be configured, but a failed member keeps owning its keys until "
-            + "DNS is updated. A member that disappears from DNS keeps its keys as long as it answers pings."),
+            + "DNS is updated. A node that DNS does not list, such as a pod that is not ready, introduces itself and "
+            + "is a member as long as it answers probes."),
         new("--etcd URL,...", "The endpoints of an etcd cluster in which members register, such as "
             + "http://10.0.0.5:2379. List several, so that any one of them may fail. A registration expires if its "
             + "member does not renew it for 5 s. To change that time, set the configuration key Etcd:LeaseTime (2s to "
@@ -130,6 +134,10 @@ internal static class Settings
         new("--cluster NAME", "The name of the cluster. Nodes with different cluster names exchange no data, even at a "
             + "reused address, and can share an etcd. Give each cluster on a network its own name.")
             { Key = nameof(PinyonOptions.ClusterName), Default = "pinyon" },
+        new("--min-members COUNT", "The number of members, including this node, that this node should be able to "
+            + "reach. With fewer, /healthz and the log report a problem. Members with weight 0 do not count.",
+            "The node stays ready and keeps serving, so that a cluster can start one node at a time. Allow for the "
+            + "members that a rolling update stops.") { Default = "1", Min = "1" },
         new("--weight COUNT", "This node's relative share of the keys, in a cluster that is formed with --join or "
             + "--etcd.",
             "Give a node with twice the memory twice the weight. A node with weight 0 owns no keys: it keeps local "

@@ -21,6 +21,9 @@ internal static partial class NodeLog
         + "until it returns. If this persists, check that member and the network.")]
     public static partial void LinkDown(ILogger logger, string member, string address, string reason);
 
+    [LoggerMessage(36, LogLevel.Warning, "This node may be cut off from other members. {Problem}")]
+    public static partial void MembersMissing(ILogger logger, string problem);
+
     [LoggerMessage(35, LogLevel.Warning,
         "{Description} This node exchanges no data with that node. If it should be a member, give both nodes the same "
         + "cluster name and the same member list, seeds or DNS name. Otherwise an address has been reused; remove it "

@@ -67,7 +67,7 @@ internal sealed class NodeMeter : IDisposable
     {
         if (!_requestDuration.Enabled && !Activities.HasListeners()) return null;
         Activity? activity = Activities.StartActivity($"{operation} {group}");
-        return StartMeasurement(_requestDuration, activity, operation, ("pinyon.group", group));
+        return StartMeasurement(_requestDuration, activity, operation, group);
     }
 
     /// <inheritdoc cref="StartRequest(string, string)"/>
@@ -87,7 +87,11 @@ internal sealed class NodeMeter : IDisposable
         if (!IsMeasuringPeerCalls) return null;
         string name = SnakeCase<T>.Of(operation);
         Activity? activity = Activities.StartActivity($"{name} at {member}", ActivityKind.Client);
-        return StartMeasurement(_peerCallDuration, activity, name, ("pinyon.member", member));
+
+        // Put the member's name only on the activity. Metric listeners keep a time series for each tag value until the
+        // process exits, and every new pod has a new name.
+        activity?.SetTag("pinyon.member", member);
+        return StartMeasurement(_peerCallDuration, activity, name, group: null);
     }
 
     /// <summary>Starts measuring and tracing an incoming request from another member.</summary>
@@ -105,7 +109,7 @@ internal sealed class NodeMeter : IDisposable
         Activity? activity = ActivityContext.TryParse(traceParent, null, isRemote: true, out ActivityContext sender)
             ? Activities.StartActivity($"{name} {group}", ActivityKind.Server, sender)
             : null;
-        return StartMeasurement(_peerRequestDuration, activity, name, ("pinyon.group", group));
+        return StartMeasurement(_peerRequestDuration, activity, name, group);
     }
 
     /// <summary>Publishes the statistics of <paramref name="node"/> as observable instruments on this meter.</summary>
@@ -121,14 +125,11 @@ internal sealed class NodeMeter : IDisposable
         _meter.CreateHistogram(name, unit: "s", description, tags: null, Boundaries);
 
     private RequestMeasurement StartMeasurement(
-        Histogram<double> duration, Activity? activity, string operation, (string Key, string Value) subject)
+        Histogram<double> duration, Activity? activity, string operation, string? group)
     {
-        TagList tags = new()
-        {
-            { "pinyon.node", _nodeName },
-            { subject.Key, subject.Value },
-            { "pinyon.operation", operation },
-        };
+        TagList tags = new() { { "pinyon.node", _nodeName } };
+        if (group is not null) tags.Add("pinyon.group", group);
+        tags.Add("pinyon.operation", operation);
         return new RequestMeasurement(duration, activity, tags, _time);
     }
 }

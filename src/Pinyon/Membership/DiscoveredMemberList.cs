@@ -1,13 +1,13 @@
 namespace Pinyon.Membership;
 
 /// <summary>
-/// Maintains the member list for a provider that is based on service discovery, such as etcd or DNS. A member that
+/// Maintains the member list for a provider that is based on service discovery, such as etcd. A member that
 /// disappears from service discovery is removed only after it fails a direct probe.
 /// </summary>
 /// <remarks>
 /// Disappearing from service discovery is weak evidence of a failure: a stalled etcd leader has been seen to expire
-/// five of six healthy members at once, and a DNS server can return a partial list. So a member that disappears without
-/// announcing its leave becomes suspect, and is probed. It retains its slots for as long as it replies.
+/// five of six healthy members at once. So a member that disappears without announcing its leave becomes suspect, and
+/// is probed. It retains its slots for as long as it replies.
 /// </remarks>
 /// <param name="self">This node, which is a member even if service discovery does not list it.</param>
 /// <param name="probe">Checks whether members that disappeared from service discovery are still alive.</param>

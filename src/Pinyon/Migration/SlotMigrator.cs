@@ -1,7 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
 using Pinyon.Diagnostics;
-using Pinyon.Membership;
 using Pinyon.Messages;
 using Pinyon.Migration.Transfer;
 using Pinyon.Replication;
@@ -199,7 +198,6 @@ internal sealed class SlotMigrator(
     public async ValueTask<PeerResult> HandleImportRequestAsync(PeerRequest request)
     {
         var import = ImportRequest.FromRequest(request);
-        if (import.IsStarting) (views.Membership as IPollingMembershipProvider)?.RequestPoll(import.Sender);
         resurrectionGuard.OnOutageReport(import.Sender, import.PartitionRank);
         MemberLink? link = views.Current.FindLink(import.Sender);
         if (link is not null)

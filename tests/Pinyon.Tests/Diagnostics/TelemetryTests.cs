@@ -58,7 +58,7 @@ public sealed class TelemetryTests
 
         measured.TagsOf("pinyon.request.duration").ShouldBe(
             ["group=default operation=update result=owner_unreachable"]);
-        measured.TagsOf("pinyon.peer.call.duration").ShouldBe(["member=lost operation=update result=unreachable"]);
+        measured.TagsOf("pinyon.peer.call.duration").ShouldBe(["operation=update result=unreachable"]);
         measured.Read("pinyon.links").ShouldBe(new Dictionary<string, double>
         {
             ["state=open"] = 0,

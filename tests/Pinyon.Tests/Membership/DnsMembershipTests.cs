@@ -3,9 +3,6 @@ using System.Net.Sockets;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.Membership;
 using Pinyon.Membership.Dns;
-using Pinyon.Messages;
-using Pinyon.Routing;
-using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Membership;
 
@@ -13,10 +10,13 @@ namespace Pinyon.Tests.Membership;
 /// Runs the membership conformance tests with a DNS name that is resolved every five seconds, and members that identify
 /// themselves when probed.
 /// </summary>
-public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDisposable
+public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAsyncDisposable
 {
     /// <summary>The address of a process that started before this one.</summary>
     private const string Older = "10.0.0.99";
+
+    /// <summary>The run ID of the processes that started after this one.</summary>
+    private const ulong LaterRunId = ulong.MaxValue;
 
     private static readonly TimeSpan Interval = TimeSpan.FromSeconds(5);
 
@@ -25,6 +25,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
     private readonly DnsMembership _source;
     private string[]? _answer = ["10.0.0.1"];
     private string _zone = "";
+    private HostPort[]? _unlisted = [];
     private int _asked;
     private bool _isBroken;
 
@@ -38,17 +39,14 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
     private string Members => string.Join(' ', _source.Current.Members.Select(member =>
         member.State is MemberState.Suspect ? $"{member}?" : $"{member}"));
 
-    ValueTask<Member?> IMemberProbe.ProbeAsync(HostPort address, CancellationToken cancellationToken)
+    ValueTask<IntroductionReply?> IMemberIntroducer.IntroduceAsync(
+        Member self, HostPort address, CancellationToken cancellationToken)
     {
         _asked++;
         if (_isBroken) throw new InvalidOperationException("A probe of the application's own.");
-        return new(_living.TryGetValue(address.Host, out string? name)
-            ? new Member(name, $"{address}")
-            {
-                RunId = address.Host == Older ? 1 : ulong.MaxValue - (ulong)_asked,
-                Zone = _zone,
-            }
-            : null);
+        if (!_living.TryGetValue(address.Host, out string? name)) return default;
+        var member = new Member(name, $"{address}") { RunId = address.Host == Older ? 1 : LaterRunId, Zone = _zone };
+        return new(new IntroductionReply(member, _unlisted));
     }
 
     [Fact]
@@ -188,26 +186,100 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
     }
 
     [Fact]
-    public async Task Member_ThatRequestsItsSlots_IsResolvedWithinAQuarterOfASecond()
+    public async Task Node_ThatIntroducesItself_IsAMemberWithinAQuarterOfASecond()
     {
-        await using var node = new PinyonNode(new PinyonNodeOptions
-        {
-            Name = "a",
-            Membership = _source,
-            Transport = new InProcessTransport(_time),
-            MemoryBytes = 16 << 20,
-            TimeProvider = _time,
-        });
-        _answer = ["10.0.0.1", "10.0.0.2"];
-        var take = new ImportRequest(SlotSet.All, "b", RunId: 1, IsStarting: true);
-
-        await node.Handler.HandleAsync(
-            take.ToRequest(ringChecksum: 1, clock: 0), TestContext.Current.CancellationToken);
+        Introduce("b", "10.0.0.2").ShouldBe([new HostPort("10.0.0.2", 7946)], "the next node learns of it at once");
         Members.ShouldBe("a=10.0.0.1:7946", "it has just resolved the name");
         _time.Advance(TimeSpan.FromMilliseconds(250));
 
         using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
         await _source.WatchAsync(limit.Token).FirstAsync(snapshot => snapshot.Members.Length == 2, limit.Token);
+    }
+
+    [Fact]
+    public void Node_ThatDiesBeforeItIsListed_IsRemoved()
+    {
+        Introduce("b", "10.0.0.2");
+        Answer(null);
+        Answer("10.0.0.1");
+        Members.ShouldBe("a=10.0.0.1:7946 b=10.0.0.2:7946?");
+
+        _living.Remove("10.0.0.2");
+        Answer("10.0.0.1");
+
+        Members.ShouldBe("a=10.0.0.1:7946");
+    }
+
+    [Fact]
+    public void UnlistedNode_ThatAnotherMemberKnows_BecomesAMember()
+    {
+        _living["10.0.0.3"] = "c";
+        _unlisted = [new HostPort("10.0.0.3", 7946), new HostPort("10.0.0.4", 7946)];
+
+        Answer("10.0.0.1", "10.0.0.2");
+
+        Members.ShouldBe("a=10.0.0.1:7946 b=10.0.0.2:7946 c=10.0.0.3:7946?");
+    }
+
+    [Fact]
+    public void UnlistedNode_ThatIgnoresTheIntroduction_IsNoMember()
+    {
+        _unlisted = null;
+
+        Introduce("b", "10.0.0.2");
+        Answer("10.0.0.1");
+
+        Members.ShouldBe("a=10.0.0.1:7946");
+    }
+
+    [Fact]
+    public void UnlistedNode_WithTheNameOfARunningMember_DoesNotDisplaceIt()
+    {
+        Introduce("b", "10.0.0.2");
+        Answer("10.0.0.1");
+        _living["10.0.0.3"] = "b";
+
+        Introduce("b", "10.0.0.3", runId: 2);
+        Answer("10.0.0.1");
+
+        Members.ShouldBe("a=10.0.0.1:7946 b=10.0.0.2:7946?");
+    }
+
+    [Fact]
+    public void ThisNode_WhileUnlisted_RepeatsItsIntroduction()
+    {
+        Answer("10.0.0.2");
+        int asked = _asked;
+
+        Answer("10.0.0.2");
+
+        _asked.ShouldBe(asked + 1);
+    }
+
+    [Fact]
+    public void Introductions_WithoutLimit_AreBoundedAndForgotten()
+    {
+        for (int i = 0; i < 1000; i++) Introduce($"n{i}", $"10.1.{i / 250}.{i % 250}");
+        Introduce("a", "10.0.0.1").Count.ShouldBe(DnsMemberTable.MaxUnlistedAddresses);
+        int asked = _asked;
+
+        Answer("10.0.0.1");
+
+        (_asked - asked).ShouldBe(DnsMemberTable.MaxUnlistedAddresses);
+        Introduce("a", "10.0.0.1").ShouldBeEmpty();
+    }
+
+    [Fact]
+    public void Problem_NamesAFailedLookupOrASilentAddress()
+    {
+        Answer(null);
+        _source.Problem.ShouldNotBeNull().ShouldContain("The DNS name cache cannot be resolved");
+
+        Answer("10.0.0.1", "10.0.0.7");
+        _source.Problem.ShouldNotBeNull().ShouldContain("such as 10.0.0.7:7946");
+
+        Answer("10.0.0.1", "::1");
+        _source.Problem.ShouldBeNull();
     }
 
     [Fact]
@@ -217,7 +289,8 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
         int asked = _asked;
         _zone = "east";
 
-        ((IPollingMembershipProvider)_source).RequestPoll("b");
+        Introduce("b", "10.0.0.2");
+        Introduce("b", "10.0.0.2", runId: 2);
         Answer("10.0.0.1", "10.0.0.2");
         Answer("10.0.0.1", "10.0.0.2");
 
@@ -250,9 +323,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
 
     [Fact]
     public void Self_WithAWeight_IsRejected() =>
-        Should.Throw<ArgumentException>(() => new DnsMembership(
-            new Member("a", "10.0.0.1:7946", weight: 2), new HostPort("cache", 7946), this, null, _time))
-            .Message.ShouldContain("weight");
+        Should.Throw<ArgumentException>(() => Start(ResolveAsync, weight: 2)).Message.ShouldContain("weight");
 
     public ValueTask DisposeAsync() => _source.DisposeAsync();
 
@@ -280,8 +351,16 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberProbe, IAsyncDi
 
     protected override void Pass(TimeSpan time) => _time.Advance(time);
 
-    private DnsMembership Start(Func<Task<IPAddress[]>> resolve) => new(
-        new Member("a", "10.0.0.1:7946"), new HostPort("cache", 7946), this, null, _time, (_, _) => resolve());
+    private DnsMembership Start(Func<Task<IPAddress[]>> resolve, int weight = 1)
+    {
+        var self = new Member("a", "10.0.0.1:7946", weight);
+        var source = new DnsMembership(self, new HostPort("cache", 7946), this, null, _time, (_, _) => resolve());
+        _ = source.JoinAsync(Cancellation);
+        return source;
+    }
+
+    private IReadOnlyList<HostPort> Introduce(string name, string host, ulong runId = LaterRunId) =>
+        _source.OnIntroduction(new Member(name, $"{host}:7946") { RunId = runId });
 
     /// <summary>
     /// Stops and starts members, each at its own address, and makes DNS return the addresses of the live ones.

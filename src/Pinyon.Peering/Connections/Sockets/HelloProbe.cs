@@ -16,13 +16,18 @@ namespace Pinyon.Peering.Connections.Sockets;
 internal sealed class HelloProbe(PeerConnectionOptions options)
 {
     /// <inheritdoc cref="IMemberProbe.ProbeAsync"/>
-    public async ValueTask<Member?> ProbeAsync(HostPort address, CancellationToken cancellationToken)
+    public async ValueTask<Member?> ProbeAsync(HostPort address, CancellationToken cancellationToken) =>
+        (await IntroduceAsync(self: null, address, cancellationToken))?.Member;
+
+    /// <summary>Probes an address, and introduces this node there unless <paramref name="self"/> is null.</summary>
+    public async ValueTask<IntroductionReply?> IntroduceAsync(
+        Member? self, HostPort address, CancellationToken cancellationToken)
     {
         using var timeout = new CancellationTokenSource(2 * options.ConnectTimeout, options.Time);
         using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, timeout.Token);
         try
         {
-            return await ProbeAsync(address, cancellation);
+            return await ExchangeAsync(self, address, cancellation.Token);
         }
         catch (Exception exception) when (exception is SocketException or IOException or AuthenticationException
             || (exception is OperationCanceledException && !cancellationToken.IsCancellationRequested))
@@ -31,20 +36,22 @@ internal sealed class HelloProbe(PeerConnectionOptions options)
         }
     }
 
-    private async ValueTask<Member?> ProbeAsync(HostPort address, CancellationTokenSource cancellation)
+    private async ValueTask<IntroductionReply?> ExchangeAsync(
+        Member? self, HostPort address, CancellationToken cancellationToken)
     {
         await using Stream stream = await PeerSocket.ConnectAsync(
-            address, options.Identity, name: null, PeerProtocols.PeerConnection, cancellation.Token);
-        HelloMessage hello =
-            await HelloExchange.RunAsync(stream, options.Verifier, new HelloRecipient(address), cancellation.Token);
+            address, options.Identity, name: null, PeerProtocols.PeerConnection, cancellationToken);
+        HelloMessage hello = await HelloExchange.RunAsync(
+            stream, options.Verifier, new HelloRecipient(address), self, cancellationToken);
         PeerHello peer = hello.Peer;
-        return Member.IsValidName(peer.Name)
-            ? new Member(peer.Name, address.ToString())
-            {
-                RunId = peer.RunId,
-                ProtocolVersion = peer.MaxVersion,
-                Zone = peer.Zone,
-            }
-            : null;
+        if (!Member.IsValidName(peer.Name)) return null;
+
+        var member = new Member(peer.Name, address.ToString())
+        {
+            RunId = peer.RunId,
+            ProtocolVersion = peer.MaxVersion,
+            Zone = peer.Zone,
+        };
+        return new IntroductionReply(member, hello.UnlistedAddresses);
     }
 }

@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -13,12 +12,23 @@ namespace Pinyon.Membership.Dns;
 /// </summary>
 /// <remarks>
 /// The name is resolved every five seconds, and also when a member starts. Each new address is probed for its member's
-/// name, so that slots are assigned to names rather than addresses. If the DNS lookup fails, the member list is
-/// unchanged.
+/// name, so that slots are assigned to names rather than addresses. If the DNS lookup fails, the previous response
+/// stays in effect.
 /// </remarks>
 internal sealed class DnsMembership
-    : IJoinableMembershipProvider, IPollingMembershipProvider, IAsyncDisposable, IDisposable
+    : IJoinableMembershipProvider, IIntroductionReceiver, IDiscoveryHealth, IAsyncDisposable, IDisposable
 {
+    // DNS need not list every member. A Kubernetes service omits a pod that is not ready yet, and a terminating pod
+    // that still migrates its slots. Such unlisted members are found as follows:
+    //
+    // 1. Every probe is also an introduction: it carries the sender's name and address.
+    // 2. The receiver probes that address in turn, and adds the sender to its members if the sender replies.
+    // 3. The receiver's reply contains all unlisted addresses that it knows, and the sender probes those too. Of two
+    //    nodes that start at once, the second one to reach a listed member therefore learns of the first.
+    // 4. Unlisted members are probed every five seconds, and are removed when they do not reply.
+    //
+    // See docs/decisions/0039-introductions-and-automatic-ports.md.
+
     /// <summary>
     /// The time between DNS lookups. It is a fixed value because .NET does not expose the TTL of a DNS record.
     /// See docs/decisions/0017-gossip-of-our-own.md.
@@ -38,36 +48,46 @@ internal sealed class DnsMembership
     private static readonly TimeSpan MinPollInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
-    /// The number of DNS lookups after which all known IP addresses are probed again for their member's name. The
-    /// probes are repeated because a new container can take over the address of an old one.
+    /// The time between DNS lookups while this node is alone. Nodes that start while DNS lists none of them cache
+    /// separately until the first lookup that lists one.
     /// </summary>
-    private const int PollsPerFullProbe = 12;
+    private static readonly TimeSpan PollIntervalWhileAlone = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// The time after which all known addresses are probed again for their member's name. The probes are repeated
+    /// because a new container can take over the address of an old one.
+    /// </summary>
+    private static readonly TimeSpan FullProbeInterval = TimeSpan.FromMinutes(1);
 
     private readonly Member _self;
     private readonly HostPort _name;
     private readonly Func<string, CancellationToken, Task<IPAddress[]>> _resolve;
-    private readonly IMemberProbe _probe;
+    private readonly IMemberIntroducer _introducer;
     private readonly TimeProvider _time;
-    private readonly long _start;
     private readonly ILogger _logger;
-    private readonly DiscoveredMemberList _members;
-    private readonly Dictionary<IPAddress, Member> _membersByAddress = [];
-
-    /// <summary>The names of the members that have restarted since the last poll, and may have another zone.</summary>
-    private readonly ConcurrentDictionary<string, bool> _restarted = new(StringComparer.Ordinal);
-
+    private readonly DnsMemberTable _table;
+    private readonly MutableMembership _members;
+    private readonly Lock _publishLock = new();
     private readonly TaskCompletionSource _joined = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _disposed = new();
     private readonly CancellationTokenSource _nameConflict = new();
-    private readonly Task _pollTask;
+    private Task? _pollTask;
     private volatile TaskCompletionSource _pollRequested = new();
 
-    /// <summary>Creates the provider and starts resolving the DNS name in the background.</summary>
+    /// <summary>The reason why the latest DNS lookup failed, or null if it succeeded.</summary>
+    private volatile string? _lookupFailure;
+
+    private long _unlistedProbedAt;
+    private long _allProbedAt;
+    private bool _hasLeft;
+
+    /// <summary>Creates the provider. It starts to discover members when <see cref="JoinAsync"/> is called.</summary>
     /// <param name="self">This node, with the address at which other members reach it.</param>
     /// <param name="name">The DNS name to resolve, and the peer port on which all members listen.</param>
-    /// <param name="probe">Identifies the member at each resolved address.</param>
+    /// <param name="introducer">Identifies the member at an address, and introduces this node to it.</param>
     /// <param name="loggerFactory">The logger factory for reporting failed lookups, or null to log nothing.</param>
-    /// <param name="timeProvider">The time provider, or null to use the system clock.</param>
+    /// <param name="time">The clock for the delays between lookups.</param>
+    /// <param name="resolve">Returns the IP addresses of a DNS name.</param>
     /// <exception cref="ArgumentException">
     /// The weight of <paramref name="self"/> is not 1. Other members cannot learn a weight through DNS, so they would
     /// assign the slots differently.
@@ -75,24 +95,11 @@ internal sealed class DnsMembership
     public DnsMembership(
         Member self,
         HostPort name,
-        IMemberProbe probe,
-        ILoggerFactory? loggerFactory = null,
-        TimeProvider? timeProvider = null)
-        : this(self, name, probe, loggerFactory, timeProvider, System.Net.Dns.GetHostAddressesAsync)
-    {
-    }
-
-    /// <inheritdoc cref="DnsMembership(Member, HostPort, IMemberProbe, ILoggerFactory?, TimeProvider?)"/>
-    internal DnsMembership(
-        Member self,
-        HostPort name,
-        IMemberProbe probe,
+        IMemberIntroducer introducer,
         ILoggerFactory? loggerFactory,
-        TimeProvider? timeProvider,
+        TimeProvider time,
         Func<string, CancellationToken, Task<IPAddress[]>> resolve)
     {
-        ArgumentNullException.ThrowIfNull(self);
-        ArgumentNullException.ThrowIfNull(probe);
         if (self.Weight != 1)
         {
             throw new ArgumentException(
@@ -102,15 +109,14 @@ internal sealed class DnsMembership
 
         _name = name;
         _resolve = resolve;
-        _probe = probe;
-        _time = timeProvider ?? TimeProvider.System;
-        _start = _time.GetTimestamp();
+        _introducer = introducer;
+        _time = time;
         _logger = new NonThrowingLogger((loggerFactory ?? NullLoggerFactory.Instance).CreateLogger<DnsMembership>());
         // Use the start time as this node's run ID. If two nodes have the same name, comparing their run IDs then shows
         // which node started later and must stop.
         _self = self with { RunId = (ulong)_time.GetUtcNow().UtcTicks };
-        _members = new DiscoveredMemberList(_self, probe, PollInterval, _time);
-        _pollTask = RunAsync();
+        _table = new DnsMemberTable(_self);
+        _members = new MutableMembership([_self]);
     }
 
     /// <inheritdoc/>
@@ -120,12 +126,33 @@ internal sealed class DnsMembership
     public CancellationToken NameConflict => _nameConflict.Token;
 
     /// <inheritdoc/>
+    public string? Problem
+    {
+        get
+        {
+            if (_lookupFailure is { } reason)
+            {
+                return $"The DNS name {_name.Host} cannot be resolved ({reason}), so this node may not know all "
+                    + "members. Check the name and the DNS server.";
+            }
+
+            HostPort[] silent = _table.SilentAddresses;
+            return silent.Length == 0
+                ? null
+                : $"No member has replied at {silent.Length} of the addresses of {_name.Host}, such as {silent[0]}. "
+                    + "Check that the peer port is reachable, and that all members have the same secret.";
+        }
+    }
+
+    /// <inheritdoc/>
     public IAsyncEnumerable<MembershipSnapshot> WatchAsync(CancellationToken cancellationToken) =>
         _members.WatchAsync(cancellationToken);
 
     /// <inheritdoc/>
     public async Task JoinAsync(CancellationToken cancellationToken = default)
     {
+        // Start polling only now that the peer port is open, because the members answer an introduction with a probe.
+        _pollTask ??= RunAsync();
         try
         {
             await _joined.Task.WaitAsync(JoinTimeout, _time, cancellationToken);
@@ -136,29 +163,30 @@ internal sealed class DnsMembership
             // If marking fails, the join has just finished by itself; await it to throw any name conflict that it
             // found.
             if (!_joined.TrySetResult()) await _joined.Task;
-            DnsLog.JoinIncomplete(_logger, _name.Host);
+            if (_lookupFailure is null) DnsLog.JoinIncomplete(_logger, _name.Host);
         }
     }
 
     /// <inheritdoc/>
     public Task LeaveAsync()
     {
-        _members.Leave();
+        lock (_publishLock) _hasLeft = true;
+        Publish();
         return Task.CompletedTask;
     }
 
-    void IPollingMembershipProvider.RequestPoll(string startingMember)
+    /// <inheritdoc/>
+    public IReadOnlyList<HostPort> OnIntroduction(Member sender)
     {
-        if (Current.IndexOf(startingMember) >= 0) _restarted[startingMember] = true;
-        _pollRequested.TrySetResult();
+        if (_table.AddIntroduction(sender)) _pollRequested.TrySetResult();
+        return _table.UnlistedAddresses;
     }
 
     /// <summary>Stops the DNS lookups and the probing of members.</summary>
     public async ValueTask DisposeAsync()
     {
         await _disposed.CancelAsync();
-        await _pollTask;
-        _members.Dispose();
+        if (_pollTask is not null) await _pollTask;
     }
 
     /// <inheritdoc cref="DisposeAsync"/>
@@ -166,14 +194,15 @@ internal sealed class DnsMembership
 
     private async Task RunAsync()
     {
-        bool hasFailed = false;
-        for (int poll = 0; !_disposed.IsCancellationRequested; poll++)
+        _allProbedAt = _unlistedProbedAt = _time.GetTimestamp();
+        while (!_disposed.IsCancellationRequested)
         {
             _pollRequested = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
             try
             {
-                if (await PollAsync(probeAll: poll % PollsPerFullProbe == 0)) _joined.TrySetResult();
-                hasFailed = false;
+                await LookUpAsync();
+                await ProbeAsync(ChooseScope());
+                if (Problem is null) _joined.TrySetResult();
             }
             catch (NameConflictException conflict)
             {
@@ -184,84 +213,99 @@ internal sealed class DnsMembership
             catch (Exception exception)
             {
                 if (_disposed.IsCancellationRequested) return;
-                if (!hasFailed) DnsLog.ResolutionFailed(_logger, _name.Host, exception.Message);
-                hasFailed = true;
+                DnsLog.ProbeFailed(_logger, exception);
             }
 
-            bool isJoining = !_joined.Task.IsCompleted && _time.GetElapsedTime(_start) < JoinTimeout;
-            // Wait until the next regular lookup, or until an early lookup is requested. Always wait at least
-            // MinPollInterval, so that frequent requests cannot flood the DNS server.
+            // Wait until the next regular lookup, or until an introduction requests an early one. Always wait at least
+            // MinPollInterval, so that frequent introductions cannot flood the DNS server.
             var minDelay = Task.Delay(MinPollInterval, _time, _disposed.Token);
-            Task regularDelay = isJoining ? minDelay : Task.Delay(PollInterval, _time, _disposed.Token);
+            TimeSpan interval = Current.Members.Length > 1 ? PollInterval : PollIntervalWhileAlone;
+            Task regularDelay = _joined.Task.IsCompleted ? Task.Delay(interval, _time, _disposed.Token) : minDelay;
             await Task.WhenAny(regularDelay, Task.WhenAll(minDelay, _pollRequested.Task));
         }
     }
 
-    /// <summary>
-    /// Resolves the DNS name, probes the new addresses and those of restarted members (or all addresses if
-    /// <paramref name="probeAll"/> is set), and updates the member list.
-    /// </summary>
-    /// <returns>True if a member has been identified at every resolved address.</returns>
-    private async Task<bool> PollAsync(bool probeAll)
+    private async Task LookUpAsync()
     {
-        IPAddress[] addresses = await _resolve(_name.Host, _disposed.Token);
-
-        // Forget the addresses that DNS no longer lists, because they may belong to another member when they reappear.
-        foreach (IPAddress gone in _membersByAddress.Keys.Except(addresses)) _membersByAddress.Remove(gone);
-        string[] restarted = [.. _restarted.Keys.Where(name => _restarted.TryRemove(name, out _))];
-        IPAddress[] toProbe = [.. addresses.Distinct().Where(address => probeAll
-            || !_membersByAddress.TryGetValue(address, out Member? known)
-            || restarted.Contains(known.Name))];
-        Member?[] found = await Task.WhenAll(toProbe.Select(ProbeAsync));
-        for (int i = 0; i < toProbe.Length; i++)
+        try
         {
-            if (found[i] is not { } member) continue;
-            if (_membersByAddress.GetValueOrDefault(toProbe[i])?.Name != member.Name)
-            {
-                await CheckOldAddressesAsync(member.Name);
-            }
-
-            _membersByAddress[toProbe[i]] = member;
+            IPAddress[] addresses = await _resolve(_name.Host, _disposed.Token);
+            _table.SetListed(addresses.Select(address => new HostPort(address.ToString(), _name.Port)));
+            _lookupFailure = null;
+            Publish();
         }
-
-        _members.Replace(GetMembersAt(addresses));
-        return addresses.All(_membersByAddress.ContainsKey);
-    }
-
-    /// <summary>
-    /// Probes the addresses at which the member <paramref name="name"/> was known before it replied at a new address.
-    /// DNS may still list these old addresses. Each one is assigned to the member that now replies there, or forgotten
-    /// if none does.
-    /// </summary>
-    private async Task CheckOldAddressesAsync(string name)
-    {
-        foreach ((IPAddress address, _) in _membersByAddress.Where(known => known.Value.Name == name).ToArray())
+        catch (Exception exception) when (!_disposed.IsCancellationRequested)
         {
-            if (await ProbeAsync(address) is { } occupant) _membersByAddress[address] = occupant;
-            else _membersByAddress.Remove(address);
+            if (_lookupFailure is null) DnsLog.ResolutionFailed(_logger, _name.Host, exception.Message);
+            _lookupFailure = exception.Message;
         }
     }
 
-    /// <summary>
-    /// Returns the members known at the given addresses, sorted by host. The stable order prevents a member with two
-    /// addresses from alternating between them.
-    /// </summary>
-    private IEnumerable<Member> GetMembersAt(IPAddress[] addresses) => addresses
-        .Select(address => _membersByAddress.GetValueOrDefault(address))
-        .OfType<Member>()
-        .OrderBy(member => member.Address.Host, StringComparer.Ordinal);
-
-    private async Task<Member?> ProbeAsync(IPAddress address)
+    private DnsProbeScope ChooseScope()
     {
-        Member? member = await _probe.ProbeAsync(new HostPort(address.ToString(), _name.Port), _disposed.Token);
-        if (member is null) return null;
-        if (member.Name == _self.Name && member.RunId != 0 && member.RunId < _self.RunId)
+        if (_time.GetElapsedTime(_unlistedProbedAt) < PollInterval - MinPollInterval) return DnsProbeScope.New;
+        _unlistedProbedAt = _time.GetTimestamp();
+        if (_time.GetElapsedTime(_allProbedAt) < FullProbeInterval) return DnsProbeScope.Unlisted;
+        _allProbedAt = _unlistedProbedAt;
+        return DnsProbeScope.All;
+    }
+
+    /// <summary>Probes the addresses that are due, and then the unknown addresses in the replies.</summary>
+    private async Task ProbeAsync(DnsProbeScope scope)
+    {
+        HostPort[] due = _table.BeginPoll(scope);
+        IntroductionReply?[] replies = await ProbeAsync(due);
+        _table.EndPoll();
+        IEnumerable<HostPort> unlisted = replies.SelectMany(reply => reply?.UnlistedAddresses ?? []);
+        await ProbeAsync(_table.SelectUnknown(unlisted.Except(due)));
+    }
+
+    /// <summary>Probes addresses concurrently, and publishes the resulting member list.</summary>
+    private async Task<IntroductionReply?[]> ProbeAsync(HostPort[] addresses)
+    {
+        IntroductionReply?[] replies = await Task.WhenAll(addresses.Select(IntroduceAsync));
+        for (int i = 0; i < addresses.Length; i++)
+        {
+            if (replies[i] is { } reply) await CheckOldAddressesAsync(reply.Member);
+            _table.Record(addresses[i], replies[i]);
+        }
+
+        Publish();
+        return replies;
+    }
+
+    /// <summary>
+    /// Probes the addresses at which a member was known before it replied at a new address. DNS may still list these
+    /// old addresses. Each one is assigned to the member that now replies there, or forgotten if none does.
+    /// </summary>
+    private async Task CheckOldAddressesAsync(Member member)
+    {
+        foreach (HostPort address in _table.GetOldAddresses(member))
+        {
+            if (await IntroduceAsync(address) is { } occupant) _table.Record(address, occupant);
+            else _table.Remove(address);
+        }
+    }
+
+    private async Task<IntroductionReply?> IntroduceAsync(HostPort address)
+    {
+        IntroductionReply? reply = await _introducer.IntroduceAsync(_self, address, _disposed.Token);
+        if (reply?.Member is { RunId: not 0 } member && member.Name == _self.Name && member.RunId < _self.RunId)
         {
             throw new NameConflictException(member);
         }
 
-        // Clear the run ID, which identifies one start of the member's process. This provider does not notice when a
-        // member restarts at the same address, so a stored run ID could become outdated.
-        return member with { RunId = 0 };
+        return reply;
+    }
+
+    private void Publish()
+    {
+        lock (_publishLock)
+        {
+            // Keep this node after it has left if no other member remains, because a snapshot cannot be empty.
+            Member[] others = _table.OtherMembers;
+            var snapshot = new MembershipSnapshot(_hasLeft && others.Length > 0 ? others : others.Append(_self));
+            if (!snapshot.Members.SequenceEqual(Current.Members)) _members.Set(snapshot);
+        }
     }
 }

@@ -14,7 +14,7 @@ namespace Pinyon.Membership.Gossip;
 /// This class drives the <see cref="GossipNode"/> state machine with a timer and a transport. The peer transport
 /// creates the instance, and the peer port must pass incoming gossip messages to it.
 /// </remarks>
-internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisposable, IDisposable
+internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscoveryHealth, IAsyncDisposable, IDisposable
 {
     /// <summary>How long a starting node waits for another member to reply.</summary>
     private static readonly TimeSpan JoinTimeout = TimeSpan.FromMilliseconds(GossipParameters.JoinTimeout);
@@ -47,6 +47,13 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
     private readonly CancellationTokenSource _nameConflict = new();
     private readonly CancellationTokenSource _disposed = new();
     private readonly ITimer _timer;
+
+    /// <summary>The seeds to which the latest message could not be delivered.</summary>
+    private readonly HashSet<HostPort> _unreachableSeeds = [];
+
+    /// <summary>Whether this node has received its own message, because a seed's host name leads to it.</summary>
+    private volatile bool _hasReachedItself;
+
     private GossipError _lastDecodeError;
     private long _droppedCount;
     private Exception? _lastTickException;
@@ -108,6 +115,24 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
 
     /// <inheritdoc/>
     public CancellationToken NameConflict => _nameConflict.Token;
+
+    /// <inheritdoc/>
+    public string? Problem
+    {
+        get
+        {
+            bool isAlone = Current.Members.All(member => member.Name == _options.Self.Name);
+            bool expectsOthers = !_options.HasTemporarySeeds && _options.Seeds.Any(IsOtherAddress);
+            if (!isAlone || !expectsOthers) return null;
+            lock (_lock)
+            {
+                if (_hasReachedItself && _unreachableSeeds.Count == 0) return null;
+            }
+
+            return $"This node is alone, because no member replies at its seeds ({string.Join(", ", _options.Seeds)}). "
+                + "Check that the seeds are running and reachable, and that all members have the same secret.";
+        }
+    }
 
     /// <summary>This node's gossip counters since it started.</summary>
     internal GossipStatistics Statistics
@@ -184,6 +209,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
         GossipError error = GossipCodec.Read(bytes, out GossipMessage? message);
         if (message is not null)
         {
+            if (message.From.RunId == _options.Self.RunId) _hasReachedItself = true;
             ulong maxIncarnation = MaxAcceptedIncarnation;
             Rumor[] accepted = [.. message.Rumors.Where(rumor => rumor.Incarnation <= maxIncarnation)];
             if (accepted.Length < message.Rumors.Count) error = GossipError.IncarnationTooHigh;
@@ -216,6 +242,18 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
         GossipError.IncarnationTooHigh => "its timestamp is more than a day ahead of this node's clock",
         _ => "it was malformed",
     };
+
+    private bool IsOtherAddress(HostPort address) => address != _options.Self.Address;
+
+    private void RecordDelivery(GossipPeer receiver, bool isDelivered)
+    {
+        if (!_options.Seeds.Contains(receiver.Address)) return;
+        lock (_lock)
+        {
+            if (isDelivered) _unreachableSeeds.Remove(receiver.Address);
+            else _unreachableSeeds.Add(receiver.Address);
+        }
+    }
 
     private void Start()
     {
@@ -302,9 +340,12 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IAsyncDisp
         try
         {
             await _transport.SendAsync(outgoing.To, bytes, outgoing.UseNewConnection, _disposed.Token);
+            RecordDelivery(outgoing.To, isDelivered: true);
         }
         catch (Exception error)
         {
+            RecordDelivery(outgoing.To, isDelivered: false);
+
             // Save the error for the warning that is logged if joining fails, and tell the state machine that the
             // receiver is unreachable. Overwrite a saved error only if it is a socket error or a timeout, because other
             // errors, such as a rejected certificate, explain more.

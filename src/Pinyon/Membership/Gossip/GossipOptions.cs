@@ -12,6 +12,9 @@ internal sealed record GossipOptions
     /// </summary>
     public IReadOnlyList<HostPort> Seeds { get; init; } = [];
 
+    /// <summary>Whether the seeds are processes that are expected to exit, so that being alone is no problem.</summary>
+    public bool HasTemporarySeeds { get; init; }
+
     /// <summary>
     /// Whether gossip begins only when <see cref="GossipMembership.JoinAsync"/> is called. A node must not announce
     /// itself while its peer port is still closed, because the other members would assign slots to it.

@@ -1,0 +1,51 @@
+using Pinyon.Diagnostics;
+using Pinyon.Membership;
+
+namespace Pinyon.Cluster;
+
+/// <summary>
+/// Detects that this node may be cut off from other members: it reaches fewer members than the configured minimum, or
+/// its membership provider cannot discover them.
+/// </summary>
+/// <param name="views">Publishes the cluster view.</param>
+/// <param name="minMembers">The number of slot owners, including this node, that should be reachable.</param>
+/// <param name="node">The shared services of this node.</param>
+internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, NodeContext node)
+{
+    /// <summary>The number of checks for which a problem is not logged, because it is normal during a start.</summary>
+    private const int ChecksBeforeFirstWarning = 15;
+
+    private const int ChecksPerWarning = 60;
+
+    private long _failedChecks;
+
+    /// <summary>A health message that describes the problem and what to check, or null if there is none.</summary>
+    public string? Problem
+    {
+        get
+        {
+            string? discoveryProblem = (views.Membership as IDiscoveryHealth)?.Problem;
+            ClusterView view = views.Current;
+            int reachable = view.Members.Count(member => view.FindLink(member.Name) is not { State: LinkState.Down });
+            if (reachable >= minMembers) return discoveryProblem;
+
+            string option = node.DescribeOption(nameof(PinyonNodeOptions.MinMembers));
+            return $"This node reaches {reachable} of the {minMembers} members that {option} asks for, so other "
+                + "instances may not see its writes and removals. "
+                + (discoveryProblem ?? "Check that the members are running and can reach each other's peer port.");
+        }
+    }
+
+    /// <summary>Logs a lasting problem once per minute. Call it once per second, and not concurrently.</summary>
+    public void Check()
+    {
+        if (node.IsLeaving || Problem is not { } problem)
+        {
+            _failedChecks = 0;
+        }
+        else if (++_failedChecks % ChecksPerWarning == ChecksBeforeFirstWarning)
+        {
+            NodeLog.MembersMissing(node.Logger, problem);
+        }
+    }
+}

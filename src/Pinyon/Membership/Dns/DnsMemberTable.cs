@@ -1,0 +1,181 @@
+namespace Pinyon.Membership.Dns;
+
+/// <summary>
+/// Records which addresses DNS lists, which member has replied at each address, and which addresses need a probe. This
+/// class is thread-safe.
+/// </summary>
+/// <remarks>
+/// An address is unlisted if the latest DNS response did not contain it. A listed address keeps its member when a probe
+/// fails. An unlisted address keeps its member only for as long as the member replies.
+/// </remarks>
+/// <param name="self">This node, with its run ID.</param>
+internal sealed class DnsMemberTable(Member self)
+{
+    /// <summary>The maximum number of unlisted addresses that this node takes from other nodes.</summary>
+    public const int MaxUnlistedAddresses = 128;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<HostPort, Member> _members = [];
+    private HashSet<HostPort> _listed = [];
+
+    /// <summary>The addresses that the next poll must probe because of an introduction.</summary>
+    private HashSet<HostPort> _introduced = [];
+
+    /// <summary>The addresses that the running poll probes because of an introduction.</summary>
+    private HashSet<HostPort> _introducedEarlier = [];
+
+    /// <summary>The other members, one for each name. Those at unlisted addresses are suspect.</summary>
+    public Member[] OtherMembers
+    {
+        get
+        {
+            // Prefer a listed address. The stable order prevents a member with two addresses from alternating between
+            // them. Clear the run IDs, because a member can restart at its address before the next probe.
+            lock (_lock)
+            {
+                return [.. _members.Values
+                    .Where(member => member.Name != self.Name)
+                    .OrderByDescending(member => _listed.Contains(member.Address))
+                    .ThenByDescending(member => member.Address.Host, StringComparer.Ordinal)
+                    .DistinctBy(member => member.Name, StringComparer.Ordinal)
+                    .Select(member => member with
+                    {
+                        RunId = 0,
+                        State = _listed.Contains(member.Address) ? MemberState.Alive : MemberState.Suspect,
+                    })];
+            }
+        }
+    }
+
+    /// <summary>The listed addresses at which no member has replied yet.</summary>
+    public HostPort[] SilentAddresses
+    {
+        get
+        {
+            // Ignore the addresses of one IP version if all those of the other have replied, because a name often has
+            // addresses of both versions while the members listen on only one.
+            lock (_lock)
+            {
+                bool isComplete = _listed.GroupBy(IsIPv6).Any(addresses => addresses.All(_members.ContainsKey));
+                return isComplete ? [] : [.. _listed.Except(_members.Keys)];
+            }
+        }
+    }
+
+    /// <summary>The unlisted addresses of members, and of introduced nodes that have not been probed yet.</summary>
+    public HostPort[] UnlistedAddresses
+    {
+        get
+        {
+            lock (_lock) return [.. FindUnlisted().Take(MaxUnlistedAddresses)];
+        }
+    }
+
+    /// <summary>Replaces the listed addresses with those of a DNS response.</summary>
+    public void SetListed(IEnumerable<HostPort> addresses)
+    {
+        lock (_lock) _listed = [.. addresses];
+    }
+
+    /// <summary>Schedules a probe of a node that has introduced itself, unless its process is already known.</summary>
+    /// <returns>True if a probe was scheduled.</returns>
+    public bool AddIntroduction(Member sender)
+    {
+        lock (_lock)
+        {
+            Member[] namesakes = [.. _members.Values.Where(member => member.Name == sender.Name)];
+            if (sender.Name == self.Name || namesakes.Any(member => member.RunId == sender.RunId)) return false;
+
+            // Probe the known addresses too, because a member that has restarted may advertise another address than
+            // the listed one.
+            _introduced.UnionWith(namesakes.Select(member => member.Address));
+            bool hasRoom = _listed.Contains(sender.Address) || FindUnlisted().Count() < MaxUnlistedAddresses;
+            if (hasRoom) _introduced.Add(sender.Address);
+            return _introduced.Count > 0;
+        }
+    }
+
+    /// <summary>Starts a poll, and returns the addresses that the poll must probe.</summary>
+    public HostPort[] BeginPoll(DnsProbeScope scope)
+    {
+        lock (_lock)
+        {
+            _introducedEarlier = _introduced;
+            _introduced = [];
+
+            // An unlisted node repeats its introduction to all members, because a member that has lost contact with the
+            // node cannot find it again through DNS.
+            bool isSelfListed = _listed.Any(address => _members.GetValueOrDefault(address)?.Name == self.Name);
+            IEnumerable<HostPort> known = scope switch
+            {
+                DnsProbeScope.New => [],
+                DnsProbeScope.Unlisted when isSelfListed => _members.Keys.Except(_listed),
+                _ => _members.Keys,
+            };
+            return [.. _listed.Except(_members.Keys).Union(_introducedEarlier).Union(known)];
+        }
+    }
+
+    /// <summary>Ends a poll, and forgets the introduced nodes that have not replied to it.</summary>
+    public void EndPoll()
+    {
+        lock (_lock) _introducedEarlier = [];
+    }
+
+    /// <summary>Returns those of the addresses that are unknown, as far as the table has room for them.</summary>
+    public HostPort[] SelectUnknown(IEnumerable<HostPort> addresses)
+    {
+        lock (_lock)
+        {
+            int room = MaxUnlistedAddresses - _members.Keys.Except(_listed).Count();
+            return [.. addresses.Except(_members.Keys).Where(address => address != self.Address).Take(room)];
+        }
+    }
+
+    /// <summary>
+    /// Returns the addresses at which a member was known before it replied at a new address, or none if its address is
+    /// not new.
+    /// </summary>
+    public HostPort[] GetOldAddresses(Member member)
+    {
+        lock (_lock) return IsKnownAtItsAddress(member) ? [] : [.. FindAddresses(member.Name)];
+    }
+
+    /// <summary>Records the result of a probe.</summary>
+    /// <param name="address">The probed address.</param>
+    /// <param name="reply">The reply, or null if there was none.</param>
+    public void Record(HostPort address, IntroductionReply? reply)
+    {
+        lock (_lock)
+        {
+            bool isListed = _listed.Contains(address);
+            if (reply is not null && (isListed || MayBeUnlistedMember(reply))) _members[address] = reply.Member;
+            else if (!isListed) _members.Remove(address);
+        }
+    }
+
+    /// <summary>Forgets the member at an address.</summary>
+    public void Remove(HostPort address)
+    {
+        lock (_lock) _members.Remove(address);
+    }
+
+    private static bool IsIPv6(HostPort address) => address.Host.Contains(':', StringComparison.Ordinal);
+
+    // Without a DNS record, a new member must have accepted this node's introduction, which shows that both use related
+    // DNS names. It must also not displace a running member that has the same name.
+    private bool MayBeUnlistedMember(IntroductionReply reply)
+    {
+        if (reply.Member.Name == self.Name) return false;
+        if (IsKnownAtItsAddress(reply.Member)) return true;
+        return reply.UnlistedAddresses is not null && !FindAddresses(reply.Member.Name).Any();
+    }
+
+    private bool IsKnownAtItsAddress(Member member) => _members.GetValueOrDefault(member.Address)?.Name == member.Name;
+
+    private IEnumerable<HostPort> FindAddresses(string name) =>
+        _members.Values.Where(member => member.Name == name).Select(member => member.Address);
+
+    private IEnumerable<HostPort> FindUnlisted() =>
+        _members.Keys.Concat(_introducedEarlier).Concat(_introduced).Except(_listed);
+}

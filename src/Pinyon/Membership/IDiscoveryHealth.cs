@@ -1,0 +1,10 @@
+namespace Pinyon.Membership;
+
+/// <summary>A membership provider that can tell when its member list is probably incomplete.</summary>
+internal interface IDiscoveryHealth
+{
+    /// <summary>
+    /// A health message that says why this node may not know all members and what to check, or null if discovery works.
+    /// </summary>
+    string? Problem { get; }
+}

@@ -1,0 +1,59 @@
+using Microsoft.Extensions.Options;
+using Pinyon.TestKit.Processes;
+
+namespace Pinyon.AspNetCore.Tests.Hosting;
+
+/// <summary>Tests that an instance that cannot reach the others reports a health problem.</summary>
+public sealed class MinMembersTests
+{
+    [Fact]
+    public async Task Node_WithFewerMembersThanTheMinimum_HasAProblemUntilTheyJoin()
+    {
+        string seed = $"127.0.0.1:{Ports.Next()}";
+        using Application first = new(null, "Pinyon:Name=a", $"Pinyon:PeerEndpoint={seed}", "Pinyon:MinMembers=2");
+        using Application second = new(null, "Pinyon:PeerEndpoint=0", $"Pinyon:Seeds={seed}");
+        await first.StartAsync();
+        first.Node.MembershipProblem.ShouldNotBeNull().ShouldContain("reaches 1 of the 2 members that MinMembers");
+
+        await second.StartAsync();
+
+        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
+        while (first.Node.MembershipProblem is not null)
+        {
+            await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System, limit.Token);
+        }
+    }
+
+    [Fact]
+    public async Task Node_WhoseListedMemberIsDown_DoesNotCountIt()
+    {
+        string members = $"Pinyon:Members=a=127.0.0.1:{Ports.Next()},b=127.0.0.1:{Ports.Next()}";
+        using var app = new Application(null, "Pinyon:Name=a", members, "Pinyon:MinMembers=2");
+
+        await app.StartAsync();
+
+        app.Node.MembershipProblem.ShouldNotBeNull().ShouldContain("reaches 1 of the 2 members");
+    }
+
+    [Fact]
+    [Trait("Tier", "integration")]
+    public async Task Node_ThatReachesNoSeed_HasAProblemWithoutAMinimum()
+    {
+        using var app = new Application(null, "Pinyon:PeerEndpoint=0", $"Pinyon:Seeds=127.0.0.1:{Ports.Next()}");
+
+        await app.StartAsync();
+
+        app.Node.MembershipProblem.ShouldNotBeNull().ShouldContain("no member replies at its seeds");
+    }
+
+    [Theory]
+    [InlineData("0", "MinMembers must be 1 or more")]
+    [InlineData("2", "MinMembers is 2, but Members lists only 1")]
+    public async Task Minimum_ThatMakesNoSense_IsRejected(string minimum, string error)
+    {
+        using var app = new Application(
+            null, "Pinyon:Name=a", "Pinyon:Members=a=127.0.0.1:1", $"Pinyon:MinMembers={minimum}");
+
+        (await Should.ThrowAsync<OptionsValidationException>(app.StartAsync)).Message.ShouldContain(error);
+    }
+}
