@@ -12,7 +12,7 @@ internal static class LimitTable
         ("The peer port", PeerPort),
         ("Requests between members", PeerRequests),
         ("Groups of other members", GroupRows.All),
-        ("Gossip", Gossip),
+        ("Gossip and DNS membership", Gossip),
         ("Large messages and values", LargeMessages),
         ("HybridCache", HybridRows.All),
         ("Loads", ClientRows.Loads),
@@ -110,6 +110,13 @@ internal static class LimitTable
             Time = "{GossipParameters.DeadMemberRetention:ms} for a member that died or left",
             WhenFull = "New members are ignored",
             Test = "GossipLimitsTests.Receive_MoreThanTheMaxMembers_RetainsTheFirst",
+        },
+        new()
+        {
+            Resource = "Nodes that introduce themselves although DNS does not list them",
+            Bound = "{DnsMemberTable.MaxUnlistedAddresses}",
+            WhenFull = "Further nodes become members when there is room, or when DNS lists them",
+            Test = "DnsMembershipTests.Introductions_WithoutLimit_AreBoundedAndForgotten",
         },
         new()
         {

@@ -24,7 +24,7 @@ internal static class TelemetryPage
         |---|---|---|
         | `pinyon.node` | every measurement | The node's name. |
         | `pinyon.group` | measurements of a group | The group's name, or `unknown` if this node has no such group. |
-        | `pinyon.member` | traces only | The member that was called. Metrics omit it, because pod names keep changing. |
+        | `pinyon.member` | traces only | The member that was called. Metrics omit it, because names come and go. |
         | `pinyon.operation` | durations | The operation, such as `get` or `set`. |
         | `pinyon.result` | durations | The outcome, such as "found", "not_found", "stored" or "owner_unreachable". |
         | `pinyon.state` | `pinyon.links` | `open`, `down` or `unused`. |
