@@ -1,4 +1,4 @@
-# An application with an embedded Pinyon cache. See docs/guide/kubernetes.md.
+# An application with an embedded Pinyon cache. See docs/guide/hosting.md.
 ---
 # The headless Service through which the pods find each other. It lists only ready pods, which is the default.
 apiVersion: v1
