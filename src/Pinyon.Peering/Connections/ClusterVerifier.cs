@@ -73,7 +73,7 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
             ListsOtherMembers = ListsOtherMembers(client),
         };
         HelloMismatch mismatch = FindMismatch(client, answer);
-        if (mismatch is HelloMismatch.None) return answer with { UnlistedAddresses = AcceptIntroduction(client) };
+        if (mismatch is HelloMismatch.None) return answer with { KnownAddresses = AcceptIntroduction(client) };
 
         // Record only clients of other clusters. A wrong name or run ID is the client's outdated knowledge of this
         // cluster, and the client reports it.
@@ -108,7 +108,7 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
     /// Passes on the client's introduction if both nodes list the same DNS name, or another common address than the one
     /// to which the client connected. That address alone proves nothing, because it may have been reused.
     /// </summary>
-    /// <returns>The unlisted addresses for the answer, or null if no introduction was accepted.</returns>
+    /// <returns>The known addresses for the answer, or null if no introduction was accepted.</returns>
     private IReadOnlyList<HostPort>? AcceptIntroduction(HelloMessage client)
     {
         if (client.SenderAddress is not { } address || !Member.IsValidName(client.Peer.Name)) return null;

@@ -18,7 +18,7 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
     //   0         12            14            16       18       26      34
     //   | preface | min version | max version | length | run ID | clock | name | rejection | zone | cluster name
     //   | recipient name | recipient run ID u64 | recipient address u64 | flags u64 | address count u64
-    //   | listed addresses, u64 each | sender address | unlisted address count u64 | unlisted addresses
+    //   | listed addresses, u64 each | sender address | known address count u64 | known addresses
     //   | newer fields …
     //
     // Numbers are little-endian, and length counts the bytes after the length field. A string is its length in bytes
@@ -66,8 +66,8 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
     /// <summary>The address at which the client can be reached if it introduces itself; otherwise null.</summary>
     public HostPort? SenderAddress { get; init; }
 
-    /// <summary>The server's <see cref="IntroductionReply.UnlistedAddresses"/>.</summary>
-    public IReadOnlyList<HostPort>? UnlistedAddresses { get; init; }
+    /// <summary>The server's <see cref="IntroductionReply.KnownAddresses"/>.</summary>
+    public IReadOnlyList<HostPort>? KnownAddresses { get; init; }
 
     /// <summary>Returns the highest protocol version that both members support, or null if there is none.</summary>
     public static int? NegotiateVersion(PeerHello one, PeerHello other)
@@ -113,7 +113,7 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
             ListsOtherMembers = (flags & ListsOtherMembersFlag) != 0,
             ListedAddresses = ReadNumbers(ref remaining),
             SenderAddress = ReadAddress(ref remaining),
-            UnlistedAddresses = (flags & AcceptsIntroductionFlag) != 0 ? ReadAddresses(ref remaining) : null,
+            KnownAddresses = (flags & AcceptsIntroductionFlag) != 0 ? ReadAddresses(ref remaining) : null,
         };
         return FrameReadStatus.Complete;
     }
@@ -136,13 +136,13 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
         writer.Write(RecipientRunId);
         writer.Write(RecipientAddress);
         ulong flags = ListsOtherMembers ? ListsOtherMembersFlag : 0;
-        if (UnlistedAddresses is not null) flags |= AcceptsIntroductionFlag;
+        if (KnownAddresses is not null) flags |= AcceptsIntroductionFlag;
         writer.Write(flags);
         writer.Write((ulong)ListedAddresses.Length);
         foreach (ulong address in ListedAddresses) writer.Write(address);
         WriteString(writer, $"{SenderAddress}");
-        writer.Write((ulong)(UnlistedAddresses?.Count ?? 0));
-        foreach (HostPort address in UnlistedAddresses ?? []) WriteString(writer, $"{address}");
+        writer.Write((ulong)(KnownAddresses?.Count ?? 0));
+        foreach (HostPort address in KnownAddresses ?? []) WriteString(writer, $"{address}");
 
         byte[] bytes = stream.ToArray();
         BinaryPrimitives.WriteUInt16LittleEndian(bytes.AsSpan(16), (ushort)(bytes.Length - FixedLength));

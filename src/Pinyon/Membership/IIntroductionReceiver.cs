@@ -5,6 +5,6 @@ internal interface IIntroductionReceiver
 {
     /// <summary>Records that a node has introduced itself. Does not block.</summary>
     /// <param name="sender">The node, with its run ID and the address that it advertises.</param>
-    /// <returns>The <see cref="IntroductionReply.UnlistedAddresses"/> for the reply.</returns>
+    /// <returns>The <see cref="IntroductionReply.KnownAddresses"/> for the reply.</returns>
     IReadOnlyList<HostPort> OnIntroduction(Member sender);
 }

@@ -52,6 +52,8 @@ public sealed partial class DnsRolloutTests : IDisposable
         _listed.TryRemove(first, out _);
         Application last = CreatePod();
         await last.StartAsync();
+        last.Node.Members.Length.ShouldBe(4);
+        await ShouldReadAsync("2", last);
         await UntilHealthyAsync(members: 4, [first, .. surge, last]);
         await WriteAsync(first, "3");
         await first.StopAsync();

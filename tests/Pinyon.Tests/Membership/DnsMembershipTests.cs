@@ -25,7 +25,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     private readonly DnsMembership _source;
     private string[]? _answer = ["10.0.0.1"];
     private string _zone = "";
-    private HostPort[]? _unlisted = [];
+    private HostPort[]? _knownAddresses = [];
     private int _asked;
     private bool _isBroken;
 
@@ -46,7 +46,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
         if (_isBroken) throw new InvalidOperationException("A probe of the application's own.");
         if (!_living.TryGetValue(address.Host, out string? name)) return default;
         var member = new Member(name, $"{address}") { RunId = address.Host == Older ? 1 : LaterRunId, Zone = _zone };
-        return new(new IntroductionReply(member, _unlisted));
+        return new(new IntroductionReply(member, _knownAddresses));
     }
 
     [Fact]
@@ -188,7 +188,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     [Fact]
     public async Task Node_ThatIntroducesItself_IsAMemberWithinAQuarterOfASecond()
     {
-        Introduce("b", "10.0.0.2").ShouldBe([new HostPort("10.0.0.2", 7946)], "the next node learns of it at once");
+        Introduce("b", "10.0.0.2").ShouldContain(new HostPort("10.0.0.2", 7946), "the next node learns of it at once");
         Members.ShouldBe("a=10.0.0.1:7946", "it has just resolved the name");
         _time.Advance(TimeSpan.FromMilliseconds(250));
 
@@ -214,7 +214,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     public void UnlistedNode_ThatAnotherMemberKnows_BecomesAMember()
     {
         _living["10.0.0.3"] = "c";
-        _unlisted = [new HostPort("10.0.0.3", 7946), new HostPort("10.0.0.4", 7946)];
+        _knownAddresses = [new HostPort("10.0.0.3", 7946), new HostPort("10.0.0.4", 7946)];
 
         Answer("10.0.0.1", "10.0.0.2");
 
@@ -224,7 +224,7 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     [Fact]
     public void UnlistedNode_ThatIgnoresTheIntroduction_IsNoMember()
     {
-        _unlisted = null;
+        _knownAddresses = null;
 
         Introduce("b", "10.0.0.2");
         Answer("10.0.0.1");
@@ -260,13 +260,13 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     public void Introductions_WithoutLimit_AreBoundedAndForgotten()
     {
         for (int i = 0; i < 1000; i++) Introduce($"n{i}", $"10.1.{i / 250}.{i % 250}");
-        Introduce("a", "10.0.0.1").Count.ShouldBe(DnsMemberTable.MaxUnlistedAddresses);
+        Introduce("a", "10.0.0.1").Count.ShouldBe(DnsMemberTable.MaxUnlistedAddresses + 1);
         int asked = _asked;
 
         Answer("10.0.0.1");
 
         (_asked - asked).ShouldBe(DnsMemberTable.MaxUnlistedAddresses);
-        Introduce("a", "10.0.0.1").ShouldBeEmpty();
+        Introduce("a", "10.0.0.1").ShouldBe([new HostPort("10.0.0.1", 7946)]);
     }
 
     [Fact]

@@ -52,6 +52,6 @@ internal sealed class HelloProbe(PeerConnectionOptions options)
             ProtocolVersion = peer.MaxVersion,
             Zone = peer.Zone,
         };
-        return new IntroductionReply(member, hello.UnlistedAddresses);
+        return new IntroductionReply(member, hello.KnownAddresses);
     }
 }

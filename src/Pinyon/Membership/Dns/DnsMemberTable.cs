@@ -14,6 +14,9 @@ internal sealed class DnsMemberTable(Member self)
     /// <summary>The maximum number of unlisted addresses that this node takes from other nodes.</summary>
     public const int MaxUnlistedAddresses = 128;
 
+    /// <summary>The maximum number of <see cref="KnownAddresses"/>, which must fit into one hello message.</summary>
+    private const int MaxKnownAddresses = 512;
+
     private readonly Lock _lock = new();
     private readonly Dictionary<HostPort, Member> _members = [];
     private HashSet<HostPort> _listed = [];
@@ -62,12 +65,19 @@ internal sealed class DnsMemberTable(Member self)
         }
     }
 
-    /// <summary>The unlisted addresses of members, and of introduced nodes that have not been probed yet.</summary>
-    public HostPort[] UnlistedAddresses
+    /// <summary>
+    /// The addresses of the members, and of introduced nodes that have not been probed yet. Listed addresses are
+    /// included, because another node's DNS response may be newer or older than this node's.
+    /// </summary>
+    public HostPort[] KnownAddresses
     {
         get
         {
-            lock (_lock) return [.. FindUnlisted().Take(MaxUnlistedAddresses)];
+            lock (_lock)
+            {
+                IEnumerable<HostPort> listed = _members.Keys.Where(_listed.Contains);
+                return [.. FindUnlisted().Take(MaxUnlistedAddresses).Concat(listed).Take(MaxKnownAddresses)];
+            }
         }
     }
 
@@ -168,7 +178,7 @@ internal sealed class DnsMemberTable(Member self)
     {
         if (reply.Member.Name == self.Name) return false;
         if (IsKnownAtItsAddress(reply.Member)) return true;
-        return reply.UnlistedAddresses is not null && !FindAddresses(reply.Member.Name).Any();
+        return reply.KnownAddresses is not null && !FindAddresses(reply.Member.Name).Any();
     }
 
     private bool IsKnownAtItsAddress(Member member) => _members.GetValueOrDefault(member.Address)?.Name == member.Name;

@@ -23,7 +23,7 @@ internal sealed class DnsMembership
     //
     // 1. Every probe is also an introduction: it carries the sender's name and address.
     // 2. The receiver probes that address in turn, and adds the sender to its members if the sender replies.
-    // 3. The receiver's reply contains all unlisted addresses that it knows, and the sender probes those too. Of two
+    // 3. The receiver's reply contains all addresses that it knows, and the sender probes the new ones too. Of two
     //    nodes that start at once, the second one to reach a listed member therefore learns of the first.
     // 4. Unlisted members are probed every five seconds, and are removed when they do not reply.
     //
@@ -179,7 +179,7 @@ internal sealed class DnsMembership
     public IReadOnlyList<HostPort> OnIntroduction(Member sender)
     {
         if (_table.AddIntroduction(sender)) _pollRequested.TrySetResult();
-        return _table.UnlistedAddresses;
+        return _table.KnownAddresses;
     }
 
     /// <summary>Stops the DNS lookups and the probing of members.</summary>
@@ -256,8 +256,8 @@ internal sealed class DnsMembership
         HostPort[] due = _table.BeginPoll(scope);
         IntroductionReply?[] replies = await ProbeAsync(due);
         _table.EndPoll();
-        IEnumerable<HostPort> unlisted = replies.SelectMany(reply => reply?.UnlistedAddresses ?? []);
-        await ProbeAsync(_table.SelectUnknown(unlisted.Except(due)));
+        IEnumerable<HostPort> reported = replies.SelectMany(reply => reply?.KnownAddresses ?? []);
+        await ProbeAsync(_table.SelectUnknown(reported.Except(due)));
     }
 
     /// <summary>Probes addresses concurrently, and publishes the resulting member list.</summary>
