@@ -38,7 +38,8 @@ public sealed class UseEtcdTests
         (await Should.ThrowAsync<OptionsValidationException>(host.StartAsync(Token))).Failures.ShouldBe(
         [
             "Pinyon:Etcd:Key is not a setting; did you mean KeyFile?",
-            "Etcd cannot be used: 'etcd:2379' is not an address like http://10.0.0.5:2379.",
+            "Etcd cannot be used: 'etcd:2379' is not an address like http://10.0.0.5:2379, which has no user, "
+                + "password or path.",
             "Etcd cannot be used: LeaseTime must be 2 s to 1 h, but is 00:00:01.",
         ]);
     }
