@@ -14,8 +14,6 @@ internal sealed class SteadyLoad(IReadOnlyList<ServerNode> nodes, int perSecond)
 
     private static readonly TimeProvider Time = TimeProvider.System;
 
-    private static readonly TimeSpan Step = TimeSpan.FromMilliseconds(10);
-
     private readonly HttpClient _client = new(NodeConnections.To(nodes)) { Timeout = TimeSpan.FromSeconds(10) };
     private readonly ConcurrentQueue<Sample> _samples = [];
     private readonly ConcurrentDictionary<string, bool> _acknowledged = [];
@@ -52,18 +50,9 @@ internal sealed class SteadyLoad(IReadOnlyList<ServerNode> nodes, int perSecond)
 
     private async Task<Report> RunWhileAsync(Func<TimeSpan, bool> goesOn)
     {
-        List<Task> requests = [];
-        long start = Time.GetTimestamp();
         _samples.Clear();
         _underWay = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        for (int sent = 0; goesOn(Time.GetElapsedTime(start));)
-        {
-            int due = (int)(Time.GetElapsedTime(start).TotalSeconds * perSecond);
-            while (sent < due) requests.Add(RequestAsync(sent++));
-            await Task.Delay(Step, Time, TestContext.Current.CancellationToken);
-        }
-
-        await Task.WhenAll(requests);
+        await RequestPacer.RunAsync(perSecond, goesOn, RequestAsync);
         return new Report([.. _samples.OrderBy(sample => sample.Took)]);
     }
 

@@ -1,0 +1,109 @@
+using Microsoft.Extensions.Time.Testing;
+
+namespace Pinyon.Cluster.Tests.Soak;
+
+/// <summary>Shows that the soak test detects each kind of wrong response.</summary>
+[Trait("Tier", "fast")]
+public sealed class SoakCheckerTests
+{
+    private static readonly SoakKey Key = new(Release.DefaultGroup, "key");
+
+    private readonly FakeTimeProvider _time = new();
+    private readonly SoakChecker _checker;
+
+    public SoakCheckerTests() => _checker = new SoakChecker("main", _time);
+
+    [Fact]
+    public void Read_AfterAnAcknowledgedWrite_MustNotReturnAnOlderValue()
+    {
+        string older = Write(Key);
+        string newer = Write(Key);
+
+        Read(Key, older).ShouldBe(Verdict.Stale);
+        Read(Key, newer).ShouldBe(Verdict.Correct);
+        Read(Key, null).ShouldBe(Verdict.Miss);
+    }
+
+    [Fact]
+    public void Read_ThatOverlapsAWrite_MayReturnEitherValue()
+    {
+        string older = Write(Key);
+        _checker.TryBeginWrite(Key, out string newer).ShouldBeTrue();
+        _checker.TryBeginWrite(Key, out _).ShouldBeFalse();
+        PendingRead read = _checker.BeginRead(Key);
+        _checker.EndWrite(Key, isAcknowledged: true);
+
+        _checker.EndRead(read, older).ShouldBe(Verdict.Correct);
+        _checker.EndRead(read, newer).ShouldBe(Verdict.Correct);
+    }
+
+    [Fact]
+    public void Read_AfterAFailedWrite_MayReturnEitherValue()
+    {
+        string older = Write(Key);
+        string newer = Write(Key, isAcknowledged: false);
+
+        Read(Key, older).ShouldBe(Verdict.Correct);
+        Read(Key, newer).ShouldBe(Verdict.Correct);
+    }
+
+    [Fact]
+    public void Read_OfAValueThatWasNotWrittenToTheKey_IsForeignEvenDuringAFailure()
+    {
+        string value = Write(Key);
+        _checker.Condition = ClusterCondition.Failing;
+
+        Read(Key, Key.CreateValue("neighbor", 1)).ShouldBe(Verdict.Foreign);
+        Read(Key, Write(Key with { Name = "other" })).ShouldBe(Verdict.Foreign);
+        Read(Key, Write(Key with { Group = Release.SessionsGroup })).ShouldBe(Verdict.Foreign);
+        Read(Key, Key.CreateValue("main", 2)).ShouldBe(Verdict.Foreign);
+        Read(Key, value[..^1]).ShouldBe(Verdict.Foreign);
+        Read(Key, "").ShouldBe(Verdict.Foreign);
+    }
+
+    [Fact]
+    public void Read_OfALoadedKey_MustReturnTheValueOfTheClustersOrigin()
+    {
+        var page = new SoakKey(Release.PagesGroup, "page");
+
+        Read(page, "/main/pages/page").ShouldBe(Verdict.Correct);
+        Read(page, "/neighbor/pages/page").ShouldBe(Verdict.Foreign);
+        Read(page, null).ShouldBe(Verdict.Failed);
+    }
+
+    [Fact]
+    public void StaleRead_AfterAKill_IsExcusedOnlyUntilTheClusterHasSettled()
+    {
+        string older = Write(Key);
+        Write(Key);
+
+        _checker.Condition = ClusterCondition.Failing;
+        Read(Key, older).ShouldBe(Verdict.ExcusedStale);
+        _checker.Condition = ClusterCondition.Changing;
+        Read(Key, older).ShouldBe(Verdict.Stale);
+    }
+
+    [Fact]
+    public void StaleRead_FromANearCache_IsExcusedOnlyForOneSecondOfAChange()
+    {
+        SoakKey popular = Key with { MayBeNearCached = true };
+        string older = Write(popular);
+        Write(popular);
+
+        Read(popular, older).ShouldBe(Verdict.Stale);
+        _checker.Condition = ClusterCondition.Changing;
+        Read(popular, older).ShouldBe(Verdict.ExcusedStale);
+        _time.Advance(TimeSpan.FromSeconds(1.1));
+        Write(popular);
+        Read(popular, older).ShouldBe(Verdict.Stale);
+    }
+
+    private string Write(SoakKey key, bool isAcknowledged = true)
+    {
+        _checker.TryBeginWrite(key, out string value).ShouldBeTrue();
+        _checker.EndWrite(key, isAcknowledged);
+        return value;
+    }
+
+    private Verdict Read(SoakKey key, string? value) => _checker.EndRead(_checker.BeginRead(key), value);
+}

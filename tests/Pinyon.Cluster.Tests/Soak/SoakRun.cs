@@ -1,0 +1,103 @@
+namespace Pinyon.Cluster.Tests.Soak;
+
+/// <summary>Executes a <see cref="SoakPlan"/> with server processes.</summary>
+internal sealed class SoakRun(int seed, SoakReport report, SoakLog log) : IAsyncDisposable
+{
+    private const int MainRequestsPerSecond = 200;
+
+    private const int NeighborRequestsPerSecond = 30;
+
+    private static readonly TimeProvider Time = TimeProvider.System;
+
+    /// <summary>The interval between operations, at which a week takes ten minutes.</summary>
+    private static readonly TimeSpan OperationInterval = TimeSpan.FromMinutes(10) / (7 * SoakPlan.OperationsPerDay);
+
+    private readonly Origin _origin = new();
+    private readonly Dictionary<PlannedCluster, SoakCluster> _clusters = [];
+    private readonly Dictionary<int, (int Http, int Peer)> _ports = [];
+
+    public async Task ExecuteAsync(int days)
+    {
+        // 1. Start the main cluster, fill it, and let the hot keys compete for its memory.
+        var plan = new SoakPlan(seed, days);
+        _origin.Answer();
+        SoakCluster main = AddCluster(PlannedCluster.Main);
+        await StartNodesAsync(main, plan.FirstStart);
+        await main.Load.FillAsync(main.NodeCount);
+        main.StartLoad(MainRequestsPerSecond);
+        await main.Load.WarmUpAsync();
+
+        // 2. Run the operations on schedule. An operation that takes longer only delays the following ones.
+        long start = Time.GetTimestamp();
+        foreach ((int index, SoakOperation operation) in plan.Operations.Index())
+        {
+            log.Write($"Day {(index / SoakPlan.OperationsPerDay) + 1} of {days}: {operation.Description}");
+            SetCondition(ClusterCondition.Changing);
+            foreach (SoakAction action in operation.Actions) await ExecuteAsync(action);
+
+            // 3. Find the hot keys that the operation has lost. Meanwhile, the cluster restores its replicas.
+            await main.Load.AwaitHotReadsAsync(passes: 1);
+            SetCondition(ClusterCondition.Stable);
+            TimeSpan pause = (OperationInterval * (index + 1)) - Time.GetElapsedTime(start);
+            if (pause > TimeSpan.Zero) await Task.Delay(pause, Time, TestContext.Current.CancellationToken);
+
+            // 4. Verify that no cluster has lost or gained a member by itself.
+            foreach (SoakCluster cluster in _clusters.Values) await cluster.SettleAsync();
+            int lostHotKeys = report.EndOperation(await main.GetFillAsync());
+            log.Write($"  {lostHotKeys} hot keys lost. So far: {report}");
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await Task.WhenAll(_clusters.Values.Select(cluster => cluster.DisposeAsync().AsTask()));
+        await _origin.DisposeAsync();
+    }
+
+    private async Task ExecuteAsync(SoakAction action)
+    {
+        log.WriteDetail($"{action}");
+        if (!_clusters.TryGetValue(action.Cluster, out SoakCluster? cluster))
+        {
+            cluster = AddCluster(action.Cluster);
+            await StartNodesAsync(cluster, action);
+            cluster.StartLoad(NeighborRequestsPerSecond);
+            return;
+        }
+
+        await (action.Kind switch
+        {
+            SoakActionKind.Start => StartNodesAsync(cluster, action),
+            SoakActionKind.Stop when cluster.NodeCount == 1 => RemoveClusterAsync(action.Cluster),
+            SoakActionKind.Stop => cluster.StopAsync(action.Nodes.Single()),
+            SoakActionKind.Kill => cluster.KillAsync(action.Nodes),
+            _ => cluster.SettleAsync(),
+        });
+    }
+
+    private SoakCluster AddCluster(PlannedCluster plan) => _clusters[plan] = new SoakCluster(plan, report, log, seed);
+
+    private async Task RemoveClusterAsync(PlannedCluster plan)
+    {
+        _clusters.Remove(plan, out SoakCluster? cluster);
+        await cluster!.DisposeAsync();
+    }
+
+    private Task StartNodesAsync(SoakCluster cluster, SoakAction action) =>
+        cluster.StartAsync([.. action.Nodes.Select(CreateNode)], _origin);
+
+    private SoakNode CreateNode(PlannedNode plan)
+    {
+        if (!_ports.TryGetValue(plan.Address, out (int Http, int Peer) ports))
+        {
+            _ports[plan.Address] = ports = (Ports.Next(), Ports.Next());
+        }
+
+        return new SoakNode(plan, ports.Http, ports.Peer);
+    }
+
+    private void SetCondition(ClusterCondition condition)
+    {
+        foreach (SoakCluster cluster in _clusters.Values) cluster.Checker.Condition = condition;
+    }
+}

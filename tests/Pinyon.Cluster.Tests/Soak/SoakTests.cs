@@ -1,0 +1,49 @@
+namespace Pinyon.Cluster.Tests.Soak;
+
+/// <summary>
+/// Runs a week of operations in ten minutes, with server processes whose caches are full. The environment variables
+/// <c>PINYON_SEED</c> and <c>PINYON_SOAK_DAYS</c> select the operations and their number.
+/// </summary>
+[Trait("Tier", "full")]
+[Collection(Alone)]
+[CollectionDefinition(Alone, DisableParallelization = true)]
+public sealed class SoakTests(ITestOutputHelper output)
+{
+    private const string Alone = "soak";
+
+    [Fact]
+    public async Task Cluster_InAWeekOfOperations_KeepsItsGuarantees()
+    {
+        Assert.SkipUnless(OperatingSystem.IsLinux(), "The test reads the memory of processes from /proc.");
+        int seed = ReadVariable("PINYON_SEED", defaultValue: 1);
+        int days = ReadVariable("PINYON_SOAK_DAYS", defaultValue: 7);
+        var report = new SoakReport();
+        var log = new SoakLog(seed, output);
+        log.Write($"Seed {seed}, {days} days. Logs: {log.Folder}");
+
+        List<string> violations = [];
+        try
+        {
+            await using var run = new SoakRun(seed, report, log);
+            await run.ExecuteAsync(days);
+        }
+        catch (Exception exception)
+        {
+            violations.Add($"The run stopped early: {exception}");
+        }
+
+        violations.AddRange(report.FindViolations());
+        log.Write($"Result: {report}");
+        if (violations.Count == 0) return;
+
+        Assert.Fail($"""
+            {string.Join('\n', violations)}
+            {report}
+            The logs are in {log.Folder}. To repeat the operations, run:
+            PINYON_SEED={seed} PINYON_SOAK_DAYS={days} ./test.sh Cluster --filter {nameof(SoakTests)}
+            """);
+    }
+
+    private static int ReadVariable(string name, int defaultValue) =>
+        Environment.GetEnvironmentVariable(name) is { Length: > 0 } text ? int.Parse(text) : defaultValue;
+}
