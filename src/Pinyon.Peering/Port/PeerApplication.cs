@@ -3,7 +3,6 @@ using Grpc.AspNetCore.Server;
 using Grpc.AspNetCore.Server.Model;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting.Server;
-using Microsoft.AspNetCore.Hosting.Server.Abstractions;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.DependencyInjection;
@@ -56,24 +55,7 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
     public void StopApplication() => _stopping.Cancel();
 
     /// <inheritdoc/>
-    public DefaultHttpContext CreateContext(IFeatureCollection contextFeatures)
-    {
-        // Reuse the context that Kestrel caches for each stream, to avoid an allocation per call.
-        var container = contextFeatures as IHostContextContainer<DefaultHttpContext>;
-        if (container?.HostContext is { } cached)
-        {
-            cached.Initialize(contextFeatures);
-            return cached;
-        }
-
-        var context = new DefaultHttpContext(contextFeatures);
-        if (container is not null)
-        {
-            container.HostContext = context;
-        }
-
-        return context;
-    }
+    public DefaultHttpContext CreateContext(IFeatureCollection contextFeatures) => new(contextFeatures);
 
     /// <inheritdoc/>
     public async Task ProcessRequestAsync(DefaultHttpContext context)
@@ -95,7 +77,11 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
     }
 
     /// <inheritdoc/>
-    public void DisposeContext(DefaultHttpContext context, Exception? exception) => context.Uninitialize();
+    public void DisposeContext(DefaultHttpContext context, Exception? exception)
+    {
+        Http2StreamPooling.Exclude(context.Features);
+        context.Uninitialize();
+    }
 
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => _services.DisposeAsync();

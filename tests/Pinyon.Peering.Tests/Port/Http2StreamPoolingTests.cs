@@ -1,0 +1,81 @@
+using System.Buffers;
+using System.Collections.Concurrent;
+using System.Net;
+using Microsoft.AspNetCore.Hosting.Server;
+using Microsoft.AspNetCore.Http;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Options;
+using Pinyon.Messages.Budget;
+using Pinyon.Peering.Bulk;
+using Pinyon.Peering.Connections.Serving;
+using Pinyon.Peering.Port;
+
+namespace Pinyon.Peering.Tests.Port;
+
+/// <summary>Tests that the peer port's workaround for Kestrel's stream pool takes effect on this runtime.</summary>
+public sealed class Http2StreamPoolingTests
+{
+    private const int Calls = 20;
+
+    /// <summary>Exceeds the client's flow-control window, so that the call ends before its response is sent.</summary>
+    private const int ResponseLength = 300 << 10;
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Calls_OnOneConnection_GetWholeResponsesAndNeverShareAStream()
+    {
+        var loggers = NullLoggerFactory.Instance;
+        using var replies = new DeferredReplyStore(TimeProvider.System);
+        var service = new BulkService(null!, replies, MessageBudgets.Unbounded, new(), NullLogger.Instance);
+        await using var peerApplication = new PeerApplication(service, loggers);
+        var application = new RecordingApplication(peerApplication);
+        var options = new KestrelServerOptions { ApplicationServices = peerApplication.Services };
+        ListenOptions? endpoint = null;
+        options.Listen(IPAddress.Loopback, port: 0, listen =>
+        {
+            listen.Protocols = HttpProtocols.Http2;
+            endpoint = listen;
+        });
+        var sockets = new SocketTransportFactory(Options.Create(new SocketTransportOptions()), loggers);
+        using var kestrel = new KestrelServer(Options.Create(options), sockets, loggers);
+        await kestrel.StartAsync(application, Cancellation);
+        using var client = new HttpClient(new SocketsHttpHandler { UseProxy = false })
+        {
+            DefaultRequestVersion = HttpVersion.Version20,
+            DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
+        };
+
+        for (int i = 0; i < Calls; i++)
+        {
+            byte[] response = await client.GetByteArrayAsync($"http://{endpoint!.IPEndPoint}/", Cancellation);
+            response.Length.ShouldBe(ResponseLength);
+        }
+
+        application.Streams.Distinct(ReferenceEqualityComparer.Instance).Count().ShouldBe(Calls);
+    }
+
+    /// <summary>Answers with large responses, and lets the peer port's application manage the contexts.</summary>
+    private sealed class RecordingApplication(PeerApplication inner) : IHttpApplication<DefaultHttpContext>
+    {
+        public ConcurrentQueue<object> Streams { get; } = [];
+
+        public DefaultHttpContext CreateContext(IFeatureCollection contextFeatures)
+        {
+            Streams.Enqueue(contextFeatures);
+            return inner.CreateContext(contextFeatures);
+        }
+
+        public Task ProcessRequestAsync(DefaultHttpContext context)
+        {
+            context.Response.BodyWriter.Write(new byte[ResponseLength]);
+            return Task.CompletedTask;
+        }
+
+        public void DisposeContext(DefaultHttpContext context, Exception? exception) =>
+            inner.DisposeContext(context, exception);
+    }
+}
