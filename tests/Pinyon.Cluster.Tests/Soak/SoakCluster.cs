@@ -10,7 +10,7 @@ internal sealed class SoakCluster : IAsyncDisposable
 {
     private static readonly TimeProvider Time = TimeProvider.System;
 
-    private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan ProbeInterval = TimeSpan.FromMilliseconds(500);
 
     private static readonly TimeSpan SettleTimeout = TimeSpan.FromSeconds(60);
 

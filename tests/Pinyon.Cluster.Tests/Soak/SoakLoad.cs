@@ -10,7 +10,7 @@ internal sealed class SoakLoad(LoadBalancer balancer, SoakChecker checker, SoakR
 {
     public const int HotKeyCount = 300;
 
-    private const int ColdValueLength = 24 << 10;
+    private const int ColdValueLength = 48 << 10;
 
     private const int MaxLoggedPerVerdict = 30;
 
@@ -26,11 +26,11 @@ internal sealed class SoakLoad(LoadBalancer balancer, SoakChecker checker, SoakR
     {
         < 10 => ReadHotKeyAsync(),
         < 12 => WriteColdKeyAsync(),
-        < 14 => UseAsync(new SoakKey(Release.DefaultGroup, $"popular-{_random.Next(2)}", MayBeNearCached: true)),
+        < 14 => UseAsync(new SoakKey(Release.DefaultGroup, "popular", MayBeNearCached: true)),
         < 17 => UseAsync(new SoakKey(Release.DefaultGroup, $"user-{NextSkewed(600)}")),
         17 => UseAsync(new SoakKey(Release.SessionsGroup, $"session-{NextSkewed(200)}", PaddingLength: 500)),
         18 => ReadAsync(new SoakKey(Release.PagesGroup, $"page-{NextSkewed(500)}")),
-        _ => _random.Next(4) == 0 ? UseAsync(NextLargeKey()) : Task.CompletedTask,
+        _ => _random.Next(2) == 0 ? UseAsync(NextLargeKey()) : Task.CompletedTask,
     };
 
     /// <summary>Writes cold keys that, with one replica, take twice the memory of a cluster.</summary>
@@ -42,7 +42,7 @@ internal sealed class SoakLoad(LoadBalancer balancer, SoakChecker checker, SoakR
     /// <summary>Waits until the hot keys are established, and then starts to report their hits.</summary>
     public async Task WarmUpAsync()
     {
-        await AwaitHotReadsAsync(passes: 4);
+        await AwaitHotReadsAsync(passes: 3);
         _measuresHotKeys = true;
     }
 

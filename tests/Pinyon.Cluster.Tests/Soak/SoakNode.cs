@@ -8,8 +8,8 @@ internal sealed class SoakNode(PlannedNode plan, int httpPort, int peerPort) : I
 {
     private readonly ServerNode _server = new(plan.Name, httpPort, peerPort)
     {
-        // Profile-guided optimization costs a short-lived process more than it saves.
-        Variables = ["DOTNET_TieredPGO=0"],
+        // Profiling and spinning threads would take the processor time that up to eight processes have to share.
+        Variables = ["DOTNET_TieredPGO=0", "DOTNET_ThreadPool_UnfairSemaphoreSpinLimit=0"],
     };
 
     private readonly HttpClient _client = new()

@@ -3,9 +3,9 @@ namespace Pinyon.Cluster.Tests.Soak;
 /// <summary>Executes a <see cref="SoakPlan"/> with server processes.</summary>
 internal sealed class SoakRun(int seed, SoakReport report, SoakLog log) : IAsyncDisposable
 {
-    private const int MainRequestsPerSecond = 200;
+    private const int MainRequestsPerSecond = 100;
 
-    private const int NeighborRequestsPerSecond = 30;
+    private const int NeighborRequestsPerSecond = 20;
 
     private static readonly TimeProvider Time = TimeProvider.System;
 
