@@ -30,6 +30,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     private PeerHello _hello = PeerHello.Unknown;
     private ulong _lastRingChecksum;
     private volatile bool _isClosed;
+    private volatile bool _wentDownWhileLeaving;
 
     /// <summary>Creates the link to a member.</summary>
     /// <param name="member">The other member.</param>
@@ -178,6 +179,29 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         return _node.Meter.IsMeasuringPeerCalls
             ? SendInstrumentedAsync(request, timeout, cancellationToken)
             : _peer.SendAsync(request, timeout, cancellationToken);
+    }
+
+    /// <summary>
+    /// Sends an idempotent request that concerns all entries of the member, such as a clear or a scan, unless the
+    /// member has left gracefully. Such a member has no entries, but stays in a static member list while it restarts.
+    /// </summary>
+    /// <returns>The reply, or null if the member has left and has not joined again.</returns>
+    /// <exception cref="PeerException">The member may have entries, but did not reply.</exception>
+    public async ValueTask<PeerReply?> SendUnlessLeftAsync(
+        PeerRequest request, Deadline deadline, CancellationToken cancellationToken)
+    {
+        try
+        {
+            return await SendAsync(request, deadline.Remaining, cancellationToken);
+        }
+        catch (PeerException exception)
+            when (exception.Failure is PeerFailure.Unreachable && (IsLeaving || _wentDownWhileLeaving))
+        {
+            bool isReachable = await ProbeAsync().WaitAsync(cancellationToken);
+            if (isReachable) return await SendAsync(request, deadline.Remaining, cancellationToken);
+            if (HasExited || Volatile.Read(ref _lastFailure) is { IsStarting: true }) return null;
+            throw;
+        }
     }
 
     PeerHello IPeerObserver.Hello => _node.Hello;
@@ -387,6 +411,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     private void MarkOpen()
     {
         HasReplied = true;
+        _wentDownWhileLeaving = false;
         if (Interlocked.Exchange(ref _state, (int)LinkState.Open) != (int)LinkState.Open && !_isClosed)
         {
             _observer.OnLinkOpened(this, Volatile.Read(ref _hello));
@@ -402,11 +427,15 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     }
 
     private PeerException CreateNotJoinedException() => new(
-        PeerFailure.Unreachable, $"{Member.Name} ({Member.Address}) is starting and has not joined the cluster yet");
+        PeerFailure.Unreachable, $"{Member.Name} ({Member.Address}) is starting and has not joined the cluster yet")
+    {
+        IsStarting = true,
+    };
 
     private void MarkDown(PeerException reason)
     {
         Volatile.Write(ref _lastFailure, reason);
+        if (IsLeaving) _wentDownWhileLeaving = true;
         if (Interlocked.Exchange(ref _state, (int)LinkState.Down) != (int)LinkState.Down && !_isClosed)
         {
             _observer.OnLinkDown(this, reason);

@@ -28,6 +28,9 @@ internal sealed class PeerException(PeerFailure failure, string message, Excepti
     /// </summary>
     public bool WasNeverSent { get; init; }
 
+    /// <summary>Whether the peer has replied, but is still starting and has not joined the cluster.</summary>
+    public bool IsStarting { get; init; }
+
     /// <summary>
     /// Whether the request was sent and the failure occurred while receiving the reply. The peer may have executed the
     /// request.

@@ -182,7 +182,10 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             ItemOutcome outcome;
             try
             {
-                PeerReply reply = await link.SendAsync(request, deadline.Remaining, cancellationToken);
+                PeerReply? reply = SkipUnreachableMembers
+                    ? await link.SendAsync(request, deadline.Remaining, cancellationToken)
+                    : await link.SendUnlessLeftAsync(request, deadline, cancellationToken);
+                if (reply is null) return new ItemOutcome(new PeerResult(PeerStatus.Stored));
                 outcome = FailureMapper.ToOutcome(reply.Results[0], request.Operation, request.Items[0]);
             }
             catch (PeerException exception)

@@ -108,10 +108,9 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
         ItemOutcome outcome;
         try
         {
-            PeerReply reply = await link.SendAsync(
-                new PeerRequest(PeerOperation.Scan, _localGroup.Name, header, [item]),
-                deadline.Remaining,
-                cancellationToken);
+            var request = new PeerRequest(PeerOperation.Scan, _localGroup.Name, header, [item]);
+            PeerReply? reply = await link.SendUnlessLeftAsync(request, deadline, cancellationToken);
+            if (reply is null) return new PeerScanPage(NextCursor: 0, Count: 0, Keys: []);
             outcome = FailureMapper.ResolveStatus(FailureMapper.ToOutcome(reply.Results[0], PeerOperation.Scan, item));
         }
         catch (PeerException exception)

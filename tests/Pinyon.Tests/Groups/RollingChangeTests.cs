@@ -122,14 +122,17 @@ public sealed class RollingChangeTests
     private static CacheGroup[] Declaring(ChangingCluster cluster, IEnumerable<char> names) =>
         [.. names.Where(name => cluster[name].DeclaresGroup(Users)).Select(name => cluster.UsersOn(name))];
 
-    // Restarts one node while the client uses the others, and then checks the requests that involve every member.
+    // Restarts one node while the client uses the others, and then checks all keys. The node is down during the first
+    // steps, which therefore include the requests that involve every member.
     private static async Task DeployAsync(ChangingCluster cluster, CheckedClient client, char name, GroupOptions? group)
     {
         CacheGroup[] others = Declaring(cluster, Members.Where(other => other != name));
         Task restart = cluster.RestartAsync(name, Members, group is null ? [] : [group]);
-        while (!restart.IsCompleted && others.Length > 0)
+        for (int step = 0; !restart.IsCompleted && others.Length > 0; step++)
         {
             await client.StepAsync(others);
+            if (step < 20) await others[0].CountAsync();
+            if (step < 20 && step % 3 == 0) await client.InvalidateAsync(others[^1]);
             await cluster.PassAsync(20);
         }
 
