@@ -1,11 +1,15 @@
 using System.Diagnostics.CodeAnalysis;
+using System.Diagnostics.Metrics;
 using System.Text.Json.Serialization;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
+using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
+using Pinyon.AspNetCore.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Calls;
 using Pinyon.AspNetCore.Serialization;
+using Pinyon.AspNetCore.Typed;
 
 namespace Pinyon;
 
@@ -26,8 +30,9 @@ public static class PinyonBuilderObjectCacheExtensions
     /// <returns>The same builder, for chaining.</returns>
     /// <remarks>
     /// The cache can also be injected as <see cref="PinyonHybridCache"/>, which has additional operations.
-    /// This replaces any <see cref="HybridCache"/> that was registered earlier, and ignores that cache's options. For a
-    /// keyed node, the cache is registered under the node's service key.
+    /// This replaces any <see cref="HybridCache"/> that was registered earlier. Options that were given to
+    /// Microsoft's <c>AddHybridCache</c> apply unless <paramref name="configure"/> changes them. For a keyed node, the
+    /// cache is registered under the node's service key.
     /// </remarks>
     /// <example>
     /// <code>
@@ -51,13 +56,15 @@ public static class PinyonBuilderObjectCacheExtensions
     /// <param name="builder">The builder of the node.</param>
     /// <param name="serviceKey">
     /// The service key of the cache. Its string form is also the name of the cache's options, and forms the name of the
-    /// cache group, <c>hybrid-KEY</c>.
+    /// cache group, <c>hybrid-KEY</c>. Null registers the same cache as <see cref="AddHybridCache"/>.
     /// </param>
     /// <param name="configure">Modifies the cache's options.</param>
     /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder AddKeyedHybridCache(
-        this PinyonBuilder builder, object serviceKey, Action<PinyonHybridCacheOptions>? configure = null)
+        this PinyonBuilder builder, object? serviceKey, Action<PinyonHybridCacheOptions>? configure = null)
     {
+        if (serviceKey is null) return builder.AddHybridCache(configure);
+
         string name = $"{serviceKey}";
         ArgumentException.ThrowIfNullOrWhiteSpace(name, nameof(serviceKey));
         ArgumentNullException.ThrowIfNull(builder);
@@ -78,11 +85,15 @@ public static class PinyonBuilderObjectCacheExtensions
         where T : class
     {
         ArgumentNullException.ThrowIfNull(builder);
-        string key = builder.Key is null ? name : $"{builder.Key}/{name}";
-        builder.Services.TryAddSingleton<ValueCodecProvider>();
+        string key = GetTypedGroupKey(builder, name);
+        builder.Services.AddMetrics().TryAddSingleton<ValueCodecProvider>();
         builder.Services.TryAddKeyedSingleton(key, (services, _) =>
             new TypedGroup<T>(
-                GetGroup(services, builder, name), services.GetRequiredService<ValueCodecProvider>().GetCodec<T>()));
+                GetGroup(services, builder, name),
+                services.GetRequiredService<ValueCodecProvider>().GetCodec<T>(),
+                new TypeMismatchReporter(
+                    name, services.GetRequiredService<IMeterFactory>(), services.GetRequiredService<ILoggerFactory>()),
+                services.GetKeyedService<LocalLoader<T>>(key)));
         builder.Services.TryAddSingleton(services => services.GetRequiredKeyedService<TypedGroup<T>>(key));
         return builder.AddGroup(name, configure);
     }
@@ -106,6 +117,12 @@ public static class PinyonBuilderObjectCacheExtensions
         where TLoader : class, ITypedLoader<T>
     {
         builder.AddTypedGroup<T>(name).Services.TryAddScoped<TLoader>();
+        builder.Services.AddKeyedSingleton<LocalLoader<T>>(GetTypedGroupKey(builder, name), static (services, _) =>
+            async (key, cancellationToken) =>
+            {
+                await using AsyncServiceScope scope = services.CreateAsyncScope();
+                return await scope.ServiceProvider.GetRequiredService<TLoader>().LoadAsync(key, cancellationToken);
+            });
         return builder.AddGroup<SerializingLoader<T, TLoader>>(name, configure);
     }
 
@@ -160,10 +177,17 @@ public static class PinyonBuilderObjectCacheExtensions
         IServiceCollection services = builder.AddGroup(group).Services.AddLogging().AddMetrics();
         services.TryAddSingleton<ValueCodecProvider>();
         if (configure is not null) services.Configure(name, configure);
-        builder.Options.Configure<IOptionsFactory<PinyonHybridCacheOptions>>((node, options) =>
-            node.HybridCaches[group] = options.Create(name));
-        services.RemoveAllKeyed<HybridCache>(key).AddKeyedSingleton<HybridCache>(key, (all, _) =>
+        var registration = ServiceDescriptor.KeyedSingleton<HybridCache>(key, (all, _) =>
             all.GetRequiredKeyedService<PinyonHybridCache>(key));
+        services.RemoveAllKeyed<HybridCache>(key).Add(registration);
+        builder.Options.Configure<IServiceProvider>((node, all) =>
+        {
+            PinyonHybridCacheOptions options =
+                all.GetRequiredService<IOptionsFactory<PinyonHybridCacheOptions>>().Create(name);
+            MicrosoftOptionsImporter.Import(all, name, options);
+            MicrosoftOptionsImporter.WarnIfReplaced(all, services, registration);
+            node.HybridCaches[group] = options;
+        });
         services.RemoveAllKeyed<PinyonHybridCache>(key).AddKeyedSingleton<PinyonHybridCache>(key, (all, _) =>
             new ClusterHybridCache(
                 GetGroup(all, builder, group),
@@ -171,6 +195,9 @@ public static class PinyonBuilderObjectCacheExtensions
                 all));
         return builder;
     }
+
+    private static string GetTypedGroupKey(PinyonBuilder builder, string name) =>
+        builder.Key is null ? name : $"{builder.Key}/{name}";
 
     private static CacheGroup GetGroup(IServiceProvider services, PinyonBuilder builder, string name) =>
         services.GetRequiredKeyedService<PinyonNode>(builder.Key).GetGroup(name);
@@ -183,9 +210,12 @@ public static class PinyonBuilderObjectCacheExtensions
         where TLoader : ITypedLoader<T>
     {
         public async ValueTask<LoadResult> LoadAsync(
-            CacheKey key, LoadContext context, CancellationToken cancellationToken) =>
-            await loader.LoadAsync(key.ToString(), cancellationToken) is { } value
-                ? LoadResult.Found(codecs.GetCodec<T>().ToBytes(value))
+            CacheKey key, LoadContext context, CancellationToken cancellationToken)
+        {
+            ValueCodec<T> codec = codecs.GetCodec<T>();
+            return await loader.LoadAsync(key.ToString(), cancellationToken) is { } value
+                ? LoadResult.Found(codec.ToBytes(value)) with { Flags = codec.TypeId }
                 : LoadResult.NotFound;
+        }
     }
 }

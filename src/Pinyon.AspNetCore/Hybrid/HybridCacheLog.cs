@@ -19,6 +19,7 @@ internal static partial class HybridCacheLog
             HybridCacheEventKind.FactoryTimedOut => FactoryTimedOut,
             HybridCacheEventKind.FailSafe => FailSafe,
             HybridCacheEventKind.DeserializationFailed => DeserializationFailed,
+            HybridCacheEventKind.TypeMismatch => TypeMismatch,
             HybridCacheEventKind.SerializationFailed => SerializationFailed,
             HybridCacheEventKind.TooLarge => TooLarge,
             HybridCacheEventKind.InvalidKey => InvalidKey,
@@ -50,6 +51,12 @@ internal static partial class HybridCacheLog
         "HybridCache could not deserialize the cached value for the key '{Key}', and treated the read as a miss. This "
         + "is expected while two versions of the application run side by side." + Total)]
     private static partial void DeserializationFailed(
+        ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
+
+    [LoggerMessage(EventId = Id, Message =
+        "HybridCache found a value of another type than the requested type for the key '{Key}', and treated the read "
+        + "as a miss. Use a different key for each type." + Total)]
+    private static partial void TypeMismatch(
         ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
 
     [LoggerMessage(EventId = Id, Message =

@@ -61,6 +61,9 @@ public sealed class PinyonEntryContext
 
     internal object? StaleValue { get; init; }
 
+    /// <summary>Whether the factory is a batch factory that returned no value for the key.</summary>
+    internal bool IsOmitted { get; set; }
+
     /// <summary>
     /// The entry options of the call, overridden by any changes that the factory made through this context.
     /// </summary>

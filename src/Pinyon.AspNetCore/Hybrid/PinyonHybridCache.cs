@@ -3,8 +3,8 @@ using Microsoft.Extensions.Caching.Hybrid;
 namespace Pinyon;
 
 /// <summary>
-/// A <see cref="HybridCache"/> with Pinyon's additional operations: lookups without a factory, expiration, clearing,
-/// and factories that receive a <see cref="PinyonEntryContext"/>.
+/// A <see cref="HybridCache"/> with Pinyon's additional operations: batches, lookups without a factory, expiration,
+/// clearing, and factories that receive a <see cref="PinyonEntryContext"/>.
 /// </summary>
 /// <remarks>
 /// <c>AddHybridCache</c> and <c>AddKeyedHybridCache</c> register this type, and <see cref="HybridCache"/> resolves to
@@ -76,6 +76,30 @@ public abstract class PinyonHybridCache : HybridCache
         CancellationToken cancellationToken = default) =>
         GetOrCreateAsync(
             key, factory, static (create, context, token) => create(context, token), options, tags, cancellationToken);
+
+    /// <summary>
+    /// Returns the cached values of several keys, and loads all missing keys with one call of
+    /// <paramref name="factory"/>.
+    /// </summary>
+    /// <param name="keys">The keys of the entries. Duplicates are ignored.</param>
+    /// <param name="factory">
+    /// Returns the values of the missing keys that it is given. A key that it omits is not cached.
+    /// </param>
+    /// <param name="options">The options of each entry. A <see cref="PinyonEntryOptions"/> is also accepted.</param>
+    /// <param name="tags">The tags to store with each new entry.</param>
+    /// <param name="cancellationToken">Cancels this caller's wait.</param>
+    /// <returns>The values by key, without the keys that the factory omitted.</returns>
+    /// <remarks>
+    /// A key that another caller in the cluster is already loading is awaited instead of being passed to the factory.
+    /// If that load stores no value, the factory may be called again for such keys.
+    /// </remarks>
+    /// <exception cref="ArgumentException">A key is null, or a tag is blank or <c>*</c>.</exception>
+    public abstract ValueTask<IReadOnlyDictionary<string, T>> GetOrCreateAsync<T>(
+        IEnumerable<string> keys,
+        Func<IReadOnlyList<string>, CancellationToken, ValueTask<IReadOnlyDictionary<string, T>>> factory,
+        HybridCacheEntryOptions? options = null,
+        IEnumerable<string>? tags = null,
+        CancellationToken cancellationToken = default);
 
     // Override the next two overloads so that the factory's value is stored as part of the load, where a concurrent
     // removal of the key rejects it. The base implementations run the factory and then call SetAsync, which would undo

@@ -8,9 +8,9 @@ public sealed class PinyonHybridCacheOptions
     /// <summary>
     /// The upper limit for <see cref="MaximumKeyLength"/>, in characters. A character takes up to three bytes in UTF-8.
     /// </summary>
-    private const int KeyLengthLimit = CacheKey.MaxLength / 3;
+    internal const int KeyLengthLimit = CacheKey.MaxLength / 3;
 
-    private const long PayloadBytesLimit = 64 << 20;
+    internal const long PayloadBytesLimit = 64 << 20;
 
     /// <summary>
     /// The upper limit for <see cref="MaximumFactoryTime"/>. The cluster remembers the removal of a key for only ten

@@ -20,6 +20,15 @@ internal sealed class ValueCodec<T>(
     /// </summary>
     public uint FormatId { get; } = (uint)MemberHash.Of(Encoding.UTF8.GetBytes(formatName));
 
+    /// <summary>The ID of <typeparamref name="T"/>, from <see cref="TypeIdentifier"/>.</summary>
+    public uint TypeId { get; } = TypeIdentifier.GetId(typeof(T));
+
+    /// <summary>Whether deserializing a serialized value is known to produce an equal value.</summary>
+    public bool IsLossless { get; init; }
+
+    /// <summary>Whether the values are serialized by Pinyon's JSON serializer.</summary>
+    public bool IsJson { get; init; }
+
     /// <summary>
     /// How a cached value of this type is returned to multiple callers: as the same instance, as a shallow copy, or
     /// deserialized again.
@@ -36,4 +45,25 @@ internal sealed class ValueCodec<T>(
     }
 
     public T Read(ReadOnlyMemory<byte> bytes) => read(bytes);
+
+    /// <summary>Returns true if a stored value was written as a version of <typeparamref name="T"/>.</summary>
+    /// <param name="typeId">The type ID that was stored with the value.</param>
+    /// <param name="bytes">The serialized value.</param>
+    public bool IsSameType(uint typeId, ReadOnlyMemory<byte> bytes) =>
+        typeId == TypeId || (TypeIdentifier.HaveSameSimpleName(typeId, TypeId) && HasCompatibleContent(bytes));
+
+    // Tells a type that has moved to another namespace from an unrelated type with the same name, by reading the value
+    // and writing it again. JSON may either gain or lose properties, and any other format must be unchanged.
+    private bool HasCompatibleContent(ReadOnlyMemory<byte> bytes)
+    {
+        try
+        {
+            ReadOnlySpan<byte> rewritten = ToBytes(read(bytes)).Span;
+            return IsJson ? JsonShape.AreCompatible(bytes.Span, rewritten) : rewritten.SequenceEqual(bytes.Span);
+        }
+        catch (Exception)
+        {
+            return false; // The serializer rejects the value, so it has another type.
+        }
+    }
 }

@@ -21,6 +21,8 @@ namespace Pinyon.AspNetCore.Serialization;
 /// registered.</item>
 /// <item>JSON.</item>
 /// </list>
+/// The default serializers of Microsoft's HybridCache are skipped, so that registering that cache too does not change
+/// the format of the values.
 /// </remarks>
 internal sealed class ValueCodecProvider(IServiceProvider services)
 {
@@ -29,6 +31,8 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
     /// implementation looks up its options under the same key.
     /// </summary>
     public static readonly Type JsonServiceKey = typeof(IHybridCacheSerializer<>);
+
+    private const string MicrosoftSerializerNamespace = "Microsoft.Extensions.Caching.Hybrid.Internal";
 
     private readonly ConcurrentDictionary<Type, object> _codecs = new();
     private readonly JsonSerializerOptions _defaultJsonOptions =
@@ -61,15 +65,24 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
     private static ValueCodec<T> CreateCustomCodec<T>(IHybridCacheSerializer<T> serializer) =>
         new(serializer.GetType().Name, serializer.Serialize, bytes => serializer.Deserialize(new(bytes)));
 
+    private static bool IsCustom(object serializer) => serializer.GetType().Namespace != MicrosoftSerializerNamespace;
+
     private object CreateCodec<T>()
     {
-        if (services.GetService<IHybridCacheSerializer<T>>() is { } registered) return CreateCustomCodec(registered);
+        if (services.GetService<IHybridCacheSerializer<T>>() is { } registered && IsCustom(registered))
+        {
+            return CreateCustomCodec(registered);
+        }
+
         if (typeof(T) == typeof(string))
         {
             return new ValueCodec<string>(
                 "text",
                 static (text, target) => target.Write(StrictUtf8.GetBytes(text)),
-                static bytes => Encoding.UTF8.GetString(bytes.Span));
+                static bytes => Encoding.UTF8.GetString(bytes.Span))
+            {
+                IsLossless = true,
+            };
         }
 
         if (typeof(T) == typeof(byte[]))
@@ -79,7 +92,7 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
 
         foreach (var factory in services.GetServices<IHybridCacheSerializerFactory>().Reverse())
         {
-            if (factory.TryCreateSerializer(out IHybridCacheSerializer<T>? serializer))
+            if (IsCustom(factory) && factory.TryCreateSerializer(out IHybridCacheSerializer<T>? serializer))
             {
                 return CreateCustomCodec(serializer);
             }
@@ -100,5 +113,8 @@ internal sealed class ValueCodecProvider(IServiceProvider services)
             using var writer = new Utf8JsonWriter(target);
             JsonSerializer.Serialize(writer, value, (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T)));
         },
-        bytes => JsonSerializer.Deserialize(bytes.Span, (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T)))!);
+        bytes => JsonSerializer.Deserialize(bytes.Span, (JsonTypeInfo<T>)options.GetTypeInfo(typeof(T)))!)
+    {
+        IsJson = true,
+    };
 }

@@ -1,4 +1,5 @@
 using Pinyon.AspNetCore.Serialization;
+using Pinyon.AspNetCore.Typed;
 
 namespace Pinyon;
 
@@ -6,18 +7,23 @@ namespace Pinyon;
 /// <typeparam name="T">The type of the cached objects.</typeparam>
 /// <remarks>
 /// Values are stored exactly as the serializer writes them (JSON by default), so clients in other languages can read
-/// them. Serializer exceptions propagate to the caller. When a type changes incompatibly, use a new group or new keys
-/// for it.
+/// them. An entry's flags identify its type, and an entry of another type is a miss. An entry with flags below 65,536
+/// is read as <typeparamref name="T"/>. Serializer exceptions propagate to the caller. When a type changes
+/// incompatibly, use a new group or new keys for it.
 /// </remarks>
 public sealed class TypedGroup<T>
     where T : class
 {
     private readonly ValueCodec<T> _codec;
+    private readonly TypeMismatchReporter _mismatches;
+    private readonly LocalLoader<T>? _loader;
 
-    internal TypedGroup(CacheGroup group, ValueCodec<T> codec)
+    internal TypedGroup(CacheGroup group, ValueCodec<T> codec, TypeMismatchReporter mismatches, LocalLoader<T>? loader)
     {
         Untyped = group;
         _codec = codec;
+        _mismatches = mismatches;
+        _loader = loader;
     }
 
     /// <summary>
@@ -26,22 +32,53 @@ public sealed class TypedGroup<T>
     public CacheGroup Untyped { get; }
 
     /// <inheritdoc cref="CacheGroup.GetAsync"/>
-    public async ValueTask<T?> GetAsync(string key, CancellationToken cancellationToken = default) =>
-        await Untyped.GetAsync(key, cancellationToken) is { } entry ? _codec.Read(entry.Value) : null;
+    public async ValueTask<T?> GetAsync(string key, CancellationToken cancellationToken = default)
+    {
+        if (await Untyped.GetAsync(key, cancellationToken) is not { } entry) return null;
+        if (CheckType(entry)) return _codec.Read(entry.Value);
+        return _loader is null ? null : await ReloadAsync(key, entry.Version, _loader, cancellationToken);
+    }
 
     /// <inheritdoc cref="CacheGroup.GetIfPresentAsync"/>
     public async ValueTask<T?> GetIfPresentAsync(string key, CancellationToken cancellationToken = default) =>
-        await Untyped.GetIfPresentAsync(key, cancellationToken) is { } entry ? _codec.Read(entry.Value) : null;
+        await Untyped.GetIfPresentAsync(key, cancellationToken) is { } entry && CheckType(entry)
+            ? _codec.Read(entry.Value)
+            : null;
 
     /// <inheritdoc cref="CacheGroup.SetAsync"/>
     public ValueTask SetAsync(
         string key, T value, TimeSpan? timeToLive = null, CancellationToken cancellationToken = default)
     {
         ArgumentNullException.ThrowIfNull(value);
-        return Untyped.SetAsync(key, new CacheValue(_codec.ToBytes(value), TimeToLive: timeToLive), cancellationToken);
+        var serialized = new CacheValue(_codec.ToBytes(value), _codec.TypeId, timeToLive);
+        return Untyped.SetAsync(key, serialized, cancellationToken);
     }
 
     /// <inheritdoc cref="CacheGroup.RemoveAsync(CacheKey, CancellationToken)"/>
     public ValueTask<bool> RemoveAsync(string key, CancellationToken cancellationToken = default) =>
         Untyped.RemoveAsync(key, cancellationToken);
+
+    /// <summary>Returns true if the entry can be read as <typeparamref name="T"/>, and reports it otherwise.</summary>
+    private bool CheckType(in CacheEntry entry)
+    {
+        if (entry.Flags < TypeIdentifier.MinId || _codec.IsSameType(entry.Flags, entry.Value)) return true;
+        _mismatches.Report(typeof(T));
+        return false;
+    }
+
+    /// <summary>Replaces an entry of another type with a newly loaded object.</summary>
+    private async ValueTask<T?> ReloadAsync(
+        string key, ulong version, LocalLoader<T> loader, CancellationToken cancellationToken)
+    {
+        // 1. Remove the entry, so that the key's owner loads the key once for all callers.
+        await Untyped.RemoveAsync(key, version, cancellationToken);
+        if (await Untyped.GetAsync(key, cancellationToken) is not { } entry) return null;
+        if (CheckType(entry)) return _codec.Read(entry.Value);
+
+        // 2. The owner runs a version of the application that loads another type, so load the object on this node.
+        if (await loader(key, cancellationToken) is not { } loaded) return null;
+        var value = new CacheValue(_codec.ToBytes(loaded), _codec.TypeId);
+        await Untyped.TrySetAsync(key, value, WriteCondition.IfVersion(entry.Version), cancellationToken);
+        return _codec.Read(value.Bytes);
+    }
 }

@@ -175,8 +175,6 @@ internal static class RequestCodec
     {
         int maxItems = operation switch
         {
-            PeerOperation.AcquireLoadLease or PeerOperation.RenewLoadLease
-                or PeerOperation.ReleaseLoadLease or PeerOperation.SetWithLoadLease => 1,
             PeerOperation.RenewReadLease => 0,
             PeerOperation.ReportReads => PeerRequest.MaxReportedReads,
             PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.ImportSlots

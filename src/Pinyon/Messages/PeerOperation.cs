@@ -94,7 +94,7 @@ internal enum PeerOperation : byte
     /// to <see cref="PeerHeader.WaitMilliseconds"/> milliseconds.
     /// </summary>
     /// <remarks>
-    /// The single item's <see cref="PeerItem.ExpectedVersion"/> is the version of the cached entry that the sender
+    /// Each item's <see cref="PeerItem.ExpectedVersion"/> is the version of the cached entry that the sender
     /// wants to replace. The result <see cref="PeerStatus.Found"/> means that a different version is now cached, so no
     /// load is needed. <see cref="PeerStatus.NotFound"/> means that the sender should retry.
     /// </remarks>
@@ -104,7 +104,7 @@ internal enum PeerOperation : byte
     /// Extends the sender's load lease (its exclusive permission to load a key) while the load is still running.
     /// </summary>
     /// <remarks>
-    /// The single item carries the lease token in <see cref="PeerItem.ExpectedVersion"/>. The result
+    /// Each item carries the lease token in <see cref="PeerItem.ExpectedVersion"/>. The result
     /// <see cref="PeerStatus.Found"/> means that the load has exceeded its timeout but may still store its value.
     /// <see cref="PeerStatus.NotFound"/> means that the lease is gone.
     /// </remarks>
@@ -114,14 +114,14 @@ internal enum PeerOperation : byte
     /// Releases the sender's load lease (its exclusive permission to load a key) without storing a value.
     /// </summary>
     /// <remarks>
-    /// The single item carries the entry's tags, and the lease token in <see cref="PeerItem.ExpectedVersion"/>. The
+    /// Each item carries the entry's tags, and the lease token in <see cref="PeerItem.ExpectedVersion"/>. The
     /// result <see cref="PeerStatus.Found"/> means that the key was neither written nor invalidated during the load.
     /// </remarks>
     ReleaseLoadLease,
 
     /// <summary>
     /// Stores the value that the sender has loaded, provided that the sender still holds the key's load lease (the
-    /// exclusive permission to load the key). The single item carries the lease token in
+    /// exclusive permission to load the key). Each item carries the lease token in
     /// <see cref="PeerItem.ExpectedVersion"/>.
     /// </summary>
     SetWithLoadLease,

@@ -136,10 +136,10 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         long now = _node.Time.Now;
         var grant = new ReadLeaseGrant(reply.LeaseId, reply.LeaseMilliseconds);
         if (owner.HeldLeases.ApplyGrant(ring, grant, sent.SentAt, now) is not { } lease) return null;
-        if (request.Items is [{ IsHot: true }])
+        if (request.Items is [{ IsHot: true }, ..])
         {
             lease.MarkUsed(now);
-            return reply.Results[0].NearCacheMilliseconds > 0 ? lease : null;
+            return lease;
         }
 
         for (int i = 0; i < reply.Results.Length; i++)

@@ -86,10 +86,11 @@ internal sealed class GroupReplicator(
     /// </param>
     public async ValueTask ReplicateAsync(PeerRequest request, PeerResult[] results)
     {
-        if (request.Operation is PeerOperation.SetWithLoadLease
-            && results[0] is { Status: PeerStatus.Stored } delivered)
+        if (request.Operation is PeerOperation.SetWithLoadLease)
         {
-            ReplicateLoads([new Flight(request.Items[0].Key, delivered.Version) { IsStored = true }]);
+            ReplicateLoads([.. request.Items.Zip(results)
+                .Where(static load => load.Second.Status is PeerStatus.Stored)
+                .Select(static load => new Flight(load.First.Key, load.Second.Version) { IsStored = true })]);
         }
 
         List<ReplicaWrite> pending = GetAppliedWrites(request, results);

@@ -4,6 +4,7 @@ using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
+using Pinyon.NearCaching.Leases;
 
 namespace Pinyon.Requests;
 
@@ -62,6 +63,44 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
         long lifetime = Math.Min(result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime);
         changeToken?.Grant(call.ReadLease, sentAt + lifetime, sentAtEntryTime + lifetime);
         return (result, changeToken);
+    }
+
+    /// <summary>Reads several entries like <see cref="ReadAsync"/>, with one request per owner.</summary>
+    public async Task<L2Result[]> ReadManyAsync(PeerItem[] items, CancellationToken cancellationToken)
+    {
+        // As in ReadAsync, create the change tokens before checking for writes.
+        router.LocalGroup.Counters.Gets.Add(items.Length);
+        router.LocalGroup.AssignSlots(items);
+        NearCacheCoordinator? nearCache = router.LocalGroup.NearCache;
+        EntryChangeToken?[] changeTokens =
+            Array.ConvertAll(items, item => item.IsHot ? nearCache?.CreateChangeToken(item.Key) : null);
+        var leases = new HeldLease?[items.Length];
+        RoutedRequest call = router.CreateRequest(PeerOperation.Get, items);
+        call.ReadLeases = leases;
+        bool[] isStableLocalKey = Array.ConvertAll(
+            items, item => call.View.IsServing(item.Key.Slot) && nearCache?.IsWriteInProgress(item.Key) == false);
+        long sentAt = node.Time.Now;
+        long sentAtEntryTime = node.GetEntryTime(sentAt);
+
+        ItemOutcome[] outcomes = await router.ExecuteBatchAsync(call, cancellationToken);
+        var results = new L2Result[items.Length];
+        for (int i = 0; i < results.Length; i++)
+        {
+            EntryChangeToken? changeToken = isStableLocalKey[i] || leases[i] is not null ? changeTokens[i] : null;
+            long lifetime = Math.Min(outcomes[i].Result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime);
+            changeToken?.Grant(leases[i], sentAt + lifetime, sentAtEntryTime + lifetime);
+            results[i] = new L2Result(outcomes[i].Result, outcomes[i].Error, changeToken);
+        }
+
+        return results;
+    }
+
+    /// <summary>Executes one operation on several keys, with one request per owner.</summary>
+    public async Task<L2Result[]> ExecuteManyAsync(
+        PeerOperation operation, PeerItem[] items, CancellationToken cancellationToken)
+    {
+        ItemOutcome[] outcomes = await router.ExecuteAsync(operation, items, cancellationToken);
+        return Array.ConvertAll(outcomes, static outcome => new L2Result(outcome.Result, outcome.Error));
     }
 
     /// <inheritdoc cref="RequestRouter.ExecuteAsync(PeerOperation, PeerItem, CancellationToken)"/>

@@ -38,7 +38,7 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher v
             PeerOperation.Touch => [.. items.Select(item => localGroup.Touch(item.Key))],
             PeerOperation.Explain => [.. items.Select(item => localGroup.Explain(item.Key))],
             _ when call.Operation.IsLoadLeaseOperation() =>
-                [await localGroup.LoadLeases.HandleAsync(request, cancellationToken)],
+                await localGroup.LoadLeases.HandleAsync(request, cancellationToken),
             _ => await localGroup.Writes.WriteAsync(request, cancellationToken),
         };
         if (!call.StreamsLargeValue && results[0].Stream is not null)

@@ -134,7 +134,8 @@ internal sealed class PeerRequestSender(
     {
         if (target.Link is { } link)
         {
-            call.ReadLease = nearCache?.ProcessReply(sent.NearCacheRequest, link, sent.Request, reply);
+            call.RecordReadLease(
+                indexes, reply, nearCache?.ProcessReply(sent.NearCacheRequest, link, sent.Request, reply));
         }
 
         if (call.Operation.IsRead()) CountReads(reply);

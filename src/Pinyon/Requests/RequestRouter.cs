@@ -139,13 +139,14 @@ internal sealed class RequestRouter(
     /// Executes one operation on a batch of keys with one request per owner, and returns a result or an error per item.
     /// </summary>
     public ValueTask<ItemOutcome[]> ExecuteAsync(
-        PeerOperation operation, PeerItem[] items, CancellationToken cancellationToken)
-    {
-        RoutedRequest call = CreateRequest(operation, items);
-        return node.Meter.StartRequest(operation, LocalGroup.Name, "_many") is { } watch
+        PeerOperation operation, PeerItem[] items, CancellationToken cancellationToken) =>
+        ExecuteBatchAsync(CreateRequest(operation, items), cancellationToken);
+
+    /// <inheritdoc cref="ExecuteAsync(PeerOperation, PeerItem[], CancellationToken)"/>
+    public ValueTask<ItemOutcome[]> ExecuteBatchAsync(RoutedRequest call, CancellationToken cancellationToken) =>
+        node.Meter.StartRequest(call.Operation, LocalGroup.Name, "_many") is { } watch
             ? watch.CompleteAsync(RouteBatchAsync(call, cancellationToken), ResultTags.ForBatch)
             : RouteBatchAsync(call, cancellationToken);
-    }
 
     // Routes a batch: sends each item to its owner, then resolves redirects and failures.
     private async ValueTask<ItemOutcome[]> RouteBatchAsync(RoutedRequest call, CancellationToken cancellationToken)
@@ -269,7 +270,8 @@ internal sealed class RequestRouter(
     {
         CacheKey key = call.Items[index].Key;
         RequestTarget target = call.GetTarget(index);
-        if (call.Operation.IsNearCacheable() && target is { Rank: 0, Link: { } link } && _nearCache is not null
+        bool readsNearCache = call.Operation.IsNearCacheable() && call.ReadLeases is null;
+        if (readsNearCache && target is { Rank: 0, Link: { } link } && _nearCache is not null
             && _nearCache.TryRead(call.View, link, key, out PeerResult cached))
         {
             call.Outcomes[index] = new ItemOutcome(cached);

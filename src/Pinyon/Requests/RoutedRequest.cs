@@ -61,6 +61,11 @@ internal sealed record RoutedRequest(
     public HeldLease? ReadLease { get; set; }
 
     /// <summary>
+    /// For a batch read by an in-process (L1) cache: the <see cref="ReadLease"/> of each item. Null for other requests.
+    /// </summary>
+    public HeldLease?[]? ReadLeases { get; set; }
+
+    /// <summary>
     /// Whether a large value is returned to the caller as a stream instead of being buffered. Only single-item requests
     /// use this.
     /// </summary>
@@ -119,6 +124,21 @@ internal sealed record RoutedRequest(
         }
 
         return batches.Build();
+    }
+
+    /// <summary>Records the read lease of a reply for each item that the owner allows an L1 cache to keep.</summary>
+    public void RecordReadLease(IReadOnlyList<int> indexes, PeerReply reply, HeldLease? lease)
+    {
+        if (ReadLeases is null)
+        {
+            ReadLease = reply.Results[0].NearCacheMilliseconds > 0 ? lease : null;
+            return;
+        }
+
+        for (int i = 0; i < indexes.Count; i++)
+        {
+            ReadLeases[indexes[i]] = reply.Results[i].NearCacheMilliseconds > 0 ? lease : null;
+        }
     }
 
     /// <summary>Records the results of a reply as the outcomes of the items that were sent.</summary>

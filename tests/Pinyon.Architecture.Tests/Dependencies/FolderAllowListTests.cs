@@ -139,15 +139,18 @@ public sealed class FolderAllowListTests
 
         // Object caching: serialization, typed groups and HybridCache.
         new(Serialization, Root, Messages, Text, "Pinyon.Entries.TagList", "Pinyon.Routing.MemberHash"),
-        new("Pinyon.AspNetCore.Typed", Root, Serialization),
+        new("Pinyon.AspNetCore.Typed", Root, Serialization, Diagnostics),
         new(Hybrid, Root, Diagnostics, Timing),
+        new($"{Hybrid}.Batching",
+            Root, Messages, LoadLeases, "Pinyon.Cluster.NodeContext", "Pinyon.NearCaching.EntryChangeToken",
+            "Pinyon.Requests.L2Cache", "Pinyon.Requests.L2Result"),
         new($"{Hybrid}.Tiers",
             Root, Hybrid, Serialization, Entries, Messages, Text, Timing, "Pinyon.Cluster.NodeContext",
-            "Pinyon.NearCaching.EntryChangeToken", "Pinyon.Requests.L2Cache"),
+            "Pinyon.NearCaching.EntryChangeToken", "Pinyon.Requests.L2Cache", $"{Hybrid}.Batching"),
         new($"{Hybrid}.Calls",
             Root, Hybrid, $"{Hybrid}.Tiers", Serialization, Diagnostics, "Pinyon.Messages.*", Text, Timing,
             "Pinyon.Cluster.NodeContext", "Pinyon.Entries.TagList", "Pinyon.Requests.L2Cache",
-            LoadLeases, Loading, "Pinyon.Store.Condition"),
+            LoadLeases, Loading, "Pinyon.Store.Condition", $"{Hybrid}.Batching"),
 
         // The server. Front ends use the keyspace, and do not use each other.
         new("Pinyon.Server", "Pinyon.*"),

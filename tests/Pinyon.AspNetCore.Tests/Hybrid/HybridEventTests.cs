@@ -42,7 +42,7 @@ public sealed class HybridEventTests
     [Fact]
     public void Failures_AreLoggedAtTheirLevelAndSeldom_AlsoThoseOfAHandler()
     {
-        using var log = new Lines();
+        using var log = new LogLines();
         Trio.Run(
             async trio =>
             {
@@ -89,22 +89,4 @@ public sealed class HybridEventTests
         EagerRefreshThreshold = 0.5,
         Flags = HybridCacheEntryFlags.DisableCompression,
     }));
-
-    private sealed class Lines : List<string>, ILoggerProvider, ILogger
-    {
-        public ILogger CreateLogger(string categoryName) => this;
-
-        public IDisposable BeginScope<TState>(TState state)
-            where TState : notnull => this;
-
-        public bool IsEnabled(LogLevel logLevel) => true;
-
-        public void Log<T>(
-            LogLevel logLevel, EventId eventId, T state, Exception? exception, Func<T, Exception?, string> formatter) =>
-            Add($"{logLevel} {state}");
-
-        public void Dispose()
-        {
-        }
-    }
 }

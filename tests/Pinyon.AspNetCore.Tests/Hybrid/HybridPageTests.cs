@@ -45,6 +45,11 @@ public sealed class HybridPageTests
         static Task<(string?, string)> DownloadAsync(string? ifNoneMatch, CancellationToken token) =>
             Task.Run(() => (ifNoneMatch is "v1" ? null : "body", "v1"), token);   // Call the origin here.
 
+        IReadOnlyDictionary<string, User> users = await hybrid.GetOrCreateAsync<User>(
+            ["user:1", "user:2"],
+            (missing, token) => new(missing.ToDictionary(key => key, key => new User(key))));   // Call the origin here.
+
+        users["user:2"].ShouldBe(new User("user:2"));
         (page, found, value).ShouldBe(("body", false, null));
         (await host.Services.GetRequiredService<TypedGroup<User>>().GetAsync("Tom")).ShouldBe(new User("Tom"));
     }

@@ -156,7 +156,7 @@ public sealed class L1CacheTests
     [InlineData(2, 1000)]
     public void Tags_MoreOrLongerThanAnEntryCanHave_StillRemoveIt(int count, int length) => Trio.Run(async trio =>
     {
-        string[] tags = [.. Enumerable.Range(0, count).Select(i => $"{i}".PadLeft(length)), "", "\uD800"];
+        string[] tags = [.. Enumerable.Range(0, count).Select(i => $"{i}".PadLeft(length)), "\uD800"];
         await trio.A.SetAsync(Key, "old", tags: tags);
         await trio.WarmAsync("old");
 

@@ -150,10 +150,19 @@ public sealed partial class PayloadSerializerTests
 
     private sealed class FailingSerializer : IHybridCacheSerializer<string>
     {
-        public string Deserialize(ReadOnlySequence<byte> source) =>
-            Encoding.UTF8.GetString(source) is not "fails to read" and var text ? text : throw new FormatException();
+        private string? _lastWritten;
 
-        public void Serialize(string value, IBufferWriter<byte> target) =>
+        // The instance that wrote a value can read it, so that the value reaches the cluster.
+        public string Deserialize(ReadOnlySequence<byte> source)
+        {
+            string text = Encoding.UTF8.GetString(source);
+            return text is "fails to read" && text != _lastWritten ? throw new FormatException() : text;
+        }
+
+        public void Serialize(string value, IBufferWriter<byte> target)
+        {
+            _lastWritten = value;
             Encoding.UTF8.GetBytes(value is "fails to write" ? throw new FormatException() : value, target);
+        }
     }
 }

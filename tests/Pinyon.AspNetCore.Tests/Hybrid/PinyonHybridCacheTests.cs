@@ -82,6 +82,14 @@ public sealed class PinyonHybridCacheTests
     {
         private const string Prefix = "tenant:";
 
+        public override ValueTask<IReadOnlyDictionary<string, T>> GetOrCreateAsync<T>(
+            IEnumerable<string> keys,
+            Func<IReadOnlyList<string>, CancellationToken, ValueTask<IReadOnlyDictionary<string, T>>> factory,
+            HybridCacheEntryOptions? options = null,
+            IEnumerable<string>? tags = null,
+            CancellationToken cancellationToken = default) =>
+            throw new NotSupportedException();
+
         public override ValueTask<T> GetOrCreateAsync<TState, T>(
             string key,
             TState state,
@@ -131,6 +139,14 @@ public sealed class PinyonHybridCacheTests
     private sealed class AlwaysMissingCache : PinyonHybridCache
     {
         public List<string> Calls { get; } = [];
+
+        public override ValueTask<IReadOnlyDictionary<string, T>> GetOrCreateAsync<T>(
+            IEnumerable<string> keys,
+            Func<IReadOnlyList<string>, CancellationToken, ValueTask<IReadOnlyDictionary<string, T>>> factory,
+            HybridCacheEntryOptions? options = null,
+            IEnumerable<string>? tags = null,
+            CancellationToken cancellationToken = default) =>
+            factory([.. keys], cancellationToken);
 
         public override ValueTask<T> GetOrCreateAsync<TState, T>(
             string key,

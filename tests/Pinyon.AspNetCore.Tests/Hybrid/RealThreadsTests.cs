@@ -77,6 +77,35 @@ public sealed class RealThreadsTests
         }
     }
 
+    [Theory]
+    [InlineData(10, 2000)]
+    [InlineData(100_000, 60)]
+    [Trait("Tier", "integration")]
+    public async Task Batches_ThatOverlapOnManyThreads_LoadEachKeyOnce(int length, int count)
+    {
+        await using var apps = new Instances(1, 1, 0);
+        await apps.StartAsync(pinyon => pinyon.AddHybridCache());
+        string[] keys = [.. Enumerable.Range(0, count).Select(i => $"{i}")];
+        int loads = 0;
+
+        await Task.WhenAll(Enumerable.Range(0, 6).Select(instance => Task.Run(() => ReadAsync(instance))));
+        await ReadAsync(0);
+
+        loads.ShouldBe(count);
+
+        async Task ReadAsync(int instance)
+        {
+            IReadOnlyDictionary<string, string> values = await apps.Service<PinyonHybridCache>(instance)
+                .GetOrCreateAsync<string>(keys.Shuffle(), async (missing, token) =>
+                {
+                    Interlocked.Add(ref loads, missing.Count);
+                    await Task.Delay(TimeSpan.FromMilliseconds(600), TimeProvider.System, token);
+                    return missing.ToDictionary(key => key, key => key.PadRight(length));
+                });
+            keys.Count(key => values[key].TrimEnd() == key).ShouldBe(count);
+        }
+    }
+
     private sealed class StuckContext : SynchronizationContext
     {
         public override void Post(SendOrPostCallback d, object? state)

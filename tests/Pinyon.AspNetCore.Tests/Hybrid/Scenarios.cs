@@ -20,6 +20,14 @@ internal sealed class Scenarios(HybridCache one, HybridCache other)
         ["Two gets of null"] = it => it.TwiceAsync<string?>(Key, null),
         ["Two gets with a key of 1,025 characters"] = it => it.TwiceAsync(new string('k', 1025), "value"),
         ["Two gets with a line break in the key"] = it => it.TwiceAsync("a\nb", "value"),
+        ["Two gets with a null key"] = it => it.TwiceAsync(null!, "value"),
+        ["A set with a null key"] = it => it.CallAsync(cache => cache.SetAsync((string)null!, "value")),
+        ["A removal of a null key"] = it => it.CallAsync(cache => cache.RemoveAsync((string)null!)),
+        ["A set with an empty tag"] = it => it.CallAsync(cache => cache.SetAsync(Key, "value", tags: [""])),
+        ["A set with the tag *"] = it => it.CallAsync(cache => cache.SetAsync(Key, "value", tags: ["*"])),
+        ["A removal by an empty tag"] = it => it.CallAsync(cache => cache.RemoveByTagAsync("")),
+        ["A public field of a class with properties, on another instance"] = it => it.PublicFieldAsync(),
+        ["A get as another type, on another instance"] = it => it.OtherTypeAsync(),
         ["Two gets of a 2 MB string"] = it => it.TwiceAsync(Key, new string('v', 2 << 20)),
         ["Two gets of a value that cannot be serialized"] = it => it.TwiceAsync(Key, new Action(() => { })),
         ["Two gets with L2 disabled"] = it =>
@@ -89,6 +97,25 @@ internal sealed class Scenarios(HybridCache one, HybridCache other)
         return isSame ? "one object" : "two objects";
     }
 
+    private async Task<string> CallAsync(Func<HybridCache, ValueTask> call)
+    {
+        await call(one);
+        return "returns";
+    }
+
+    private async Task<string> PublicFieldAsync()
+    {
+        await one.SetAsync(Key, new WithField { Field = 1 });
+        return (await GetAsync(other, Key, new WithField())).Field == 1 ? "kept" : "lost";
+    }
+
+    private async Task<string> OtherTypeAsync()
+    {
+        await one.SetAsync(Key, new Fixed(1));
+        await GetAsync(other, Key, new WithField());
+        return _loads == 0 ? "hit" : "miss";
+    }
+
     private Task<string> ThrowAsync() => one.GetOrCreateAsync<string>(Key, _ => throw new IOException()).AsTask();
 
     private async Task<string> CancelledAsync() => await one.GetOrCreateAsync(
@@ -121,6 +148,13 @@ internal sealed class Scenarios(HybridCache one, HybridCache other)
         origin.SetResult("value");
         await all;
         return Loads;
+    }
+
+    private sealed class WithField
+    {
+        public int Field;
+
+        public int Property { get; set; }
     }
 
     [ImmutableObject(true)]

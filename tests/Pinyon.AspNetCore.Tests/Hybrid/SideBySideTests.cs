@@ -53,7 +53,7 @@ public sealed class SideBySideTests
             return await Scenarios.All[name](scenarios);
         }
         catch (Exception fault) when (fault.GetBaseException()
-            is IOException or OperationCanceledException or NotSupportedException)
+            is IOException or OperationCanceledException or NotSupportedException or ArgumentException)
         {
             return "throws";
         }

@@ -32,6 +32,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 
     private readonly HybridCallFactory _callFactory;
     private readonly HybridEventReporter _events;
+    private readonly HybridCacheComponents _components;
     private readonly HybridCacheReader _reader;
     private readonly HybridCacheWriter _writer;
     private readonly ITimer _sweepTimer;
@@ -51,11 +52,11 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         var serializer = new PayloadSerializer(
             services.GetRequiredService<ValueCodecProvider>(), options.MaximumPayloadBytes, _events);
         var tiers = new TieredReader(_l1, l2, serializer, _events);
-        var components = new HybridCacheComponents(tiers, _events, options.MaximumFactoryTime, _disposed.Token);
-        _reader = new HybridCacheReader(components);
-        _writer = new HybridCacheWriter(components);
+        _components = new HybridCacheComponents(tiers, _events, options.MaximumFactoryTime, _disposed.Token);
+        _reader = new HybridCacheReader(_components);
+        _writer = new HybridCacheWriter(_components);
         using AsyncFlowControl suppressedFlow = ExecutionContext.SuppressFlow();
-        _sweepTimer = components.Time.CreateTimer(_ => Sweep(tiers), state: null, SweepInterval, SweepInterval);
+        _sweepTimer = _components.Time.CreateTimer(_ => Sweep(tiers), state: null, SweepInterval, SweepInterval);
     }
 
     public override ValueTask<T> GetOrCreateAsync<TState, T>(
@@ -102,6 +103,42 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
             ? new(value)
             : GetOrCreateSlowAsync(key.ToString(), BindState(state, factory), options, tags, cancellationToken);
 
+    public override ValueTask<IReadOnlyDictionary<string, T>> GetOrCreateAsync<T>(
+        IEnumerable<string> keys,
+        Func<IReadOnlyList<string>, CancellationToken, ValueTask<IReadOnlyDictionary<string, T>>> factory,
+        HybridCacheEntryOptions? options = null,
+        IEnumerable<string>? tags = null,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(keys);
+        ArgumentNullException.ThrowIfNull(factory);
+        ThrowIfDisposedOrCancelled(cancellationToken);
+        tags = tags?.ToArray();
+        Dictionary<string, T> values = new(StringComparer.Ordinal);
+        HybridBatchOperation<T>? batch = null;
+        foreach (string key in keys.Distinct(StringComparer.Ordinal))
+        {
+            if (key is null) throw new ArgumentException("The keys must not contain null.", nameof(keys));
+            if (TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken))
+            {
+                values[key] = value;
+                continue;
+            }
+
+            batch ??= new HybridBatchOperation<T>(_components, _reader, factory);
+            if (_callFactory.TryCreateCall(key, options, tags) is { } call)
+            {
+                batch.Add(call);
+            }
+            else if (!_callFactory.ResolveOptions(key, options).HasFlag(HybridCacheEntryFlags.DisableUnderlyingData))
+            {
+                batch.AddUncached(key);
+            }
+        }
+
+        return batch?.RunAsync(values, cancellationToken) ?? new(values);
+    }
+
     public override ValueTask<(bool Found, T? Value)> TryGetAsync<T>(
         string key, HybridCacheEntryOptions? options = null, CancellationToken cancellationToken = default)
         where T : default =>
@@ -120,10 +157,13 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
             ? _writer.SetAsync(call, value, cancellationToken)
             : default;
 
-    public override ValueTask RemoveAsync(string key, CancellationToken cancellationToken = default) =>
-        TryCreateCall(key, null, null, cancellationToken) is { } call
+    public override ValueTask RemoveAsync(string key, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(key);
+        return TryCreateCall(key, null, null, cancellationToken) is { } call
             ? _writer.RemoveAsync(call, cancellationToken)
             : default;
+    }
 
     public override ValueTask RemoveAsync(IEnumerable<string> keys, CancellationToken cancellationToken = default) =>
         RemoveEachAsync(keys, key => RemoveAsync(key, cancellationToken));

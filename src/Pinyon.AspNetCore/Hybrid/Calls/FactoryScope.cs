@@ -5,8 +5,8 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// from the cache, which would otherwise deadlock by waiting for itself.
 /// </summary>
 /// <param name="cache">The cache that called the factory.</param>
-/// <param name="key">The key that the factory loads.</param>
-internal sealed class FactoryScope(object cache, string key) : IDisposable
+/// <param name="keys">The keys that the factory loads.</param>
+internal sealed class FactoryScope(object cache, ICollection<string> keys) : IDisposable
 {
     /// <summary>
     /// The maximum nesting depth of factories for the same key. Deeper nesting is treated as infinite recursion.
@@ -24,8 +24,12 @@ internal sealed class FactoryScope(object cache, string key) : IDisposable
     /// </summary>
     /// <exception cref="InvalidOperationException">Factories for the key are nested too deeply.</exception>
     public static FactoryScope Enter(object cache, string key) => GetDepth(cache, key) < MaxDepth
-        ? Current.Value = new FactoryScope(cache, key)
+        ? Current.Value = new FactoryScope(cache, new[] { key })
         : throw new InvalidOperationException($"The factory for '{key}' recursively requests the same key.");
+
+    /// <summary>Marks the calling async method as running inside a batch factory for all of the keys.</summary>
+    public static FactoryScope Enter(object cache, HashSet<string> keys) =>
+        Current.Value = new FactoryScope(cache, keys);
 
     /// <summary>
     /// Returns the number of running factories for <paramref name="key"/> that enclose the current async context.
@@ -48,5 +52,5 @@ internal sealed class FactoryScope(object cache, string key) : IDisposable
     }
 
     private bool IsActiveFor(object otherCache, string otherKey) =>
-        !_isDisposed && cache == otherCache && key == otherKey;
+        !_isDisposed && cache == otherCache && keys.Contains(otherKey);
 }

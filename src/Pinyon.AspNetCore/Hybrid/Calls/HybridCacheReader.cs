@@ -37,17 +37,22 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
         long startTime = _tiers.NodeTime;
         LocalFlight? flight = null;
         bool continueInBackground = false;
+
+        // Whether this call has just started a load. In a batch, that load then pauses the key.
+        bool isNew = false;
         try
         {
             while (true)
             {
+                isNew = false;
+
                 // 1. Look up the key. Every caller does its own lookup, so that it sees all writes that completed
                 //    before its call began.
                 TieredLookupResult<T> lookup = await _tiers.LookupAsync<T>(call, cancellationToken);
                 if (flight is null) Report(lookup.IsHit ? lookup.Kind : HybridCacheEventKind.Miss, call);
                 if (lookup.IsHit)
                 {
-                    if (lookup.Entry!.TryBeginRefresh(_tiers.Now)) StartEagerRefresh(call, factory, lookup);
+                    if (lookup.Entry!.TryBeginRefresh(_tiers.Now)) isNew = TryStartEagerRefresh(call, factory, lookup);
                     return lookup.Value;
                 }
 
@@ -56,10 +61,12 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
                 if (FactoryScope.GetDepth(components, call.KeyText) > 0)
                 {
                     using var nested = FactoryScope.Enter(components, call.KeyText);
-                    return await factory(new PinyonEntryContext(call.Options), cancellationToken);
+                    var context = new PinyonEntryContext(call.Options);
+                    T value = await factory(context, cancellationToken);
+                    call.Batch?.IsOmitted = context.IsOmitted;
+                    return value;
                 }
 
-                bool isNew = false;
                 bool keepsFlight = flight?.IsStillValidFor(callerSequence) == true;
                 if (!keepsFlight)
                 {
@@ -69,6 +76,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
 
                 // 3. Wait for the load. If the load may have read its value before a write that this caller must see,
                 //    discard the result and repeat the loop. LocalFlightTable explains how this is detected.
+                if (!isNew) call.Batch?.Pause();
                 Task signal = (isNew, keepsFlight) switch
                 {
                     (true, _) => flight!.Completed.Task,
@@ -88,12 +96,20 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
 
                 if (!flight.Completed.Task.IsCompleted || callerSequence > flight.ValidThroughSequence) continue;
                 var outcome = (LocalFlightResult<T>)await flight.Completed.Task;
+                if (outcome.IsOmitted && call.Batch is null)
+                {
+                    flight = null; // A batch factory had no value for the key, so run this caller's own factory.
+                    continue;
+                }
+
+                call.Batch?.IsOmitted = outcome.IsOmitted;
                 bool usesFailSafe = outcome.Error is not null && HasFailSafeValue(call, lookup);
                 return usesFailSafe ? UseFailSafeValue(call, lookup) : outcome.GetValue(isNew);
             }
         }
         finally
         {
+            if (!isNew) call.Batch?.Pause();
             _flights.Leave(flight, continueInBackground);
         }
     }
@@ -109,13 +125,14 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
         return flight;
     }
 
-    private void StartEagerRefresh<T>(
+    private bool TryStartEagerRefresh<T>(
         HybridCall call,
         Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
         in TieredLookupResult<T> lookup)
     {
         _flights.Leave(JoinOrStartFlight(call, factory, lookup, out bool isNew), continueInBackground: true);
         if (isNew) Report(HybridCacheEventKind.EagerRefresh, call);
+        return isNew;
     }
 
     // Returns how much longer the caller may wait for a load, given the call's soft and hard factory timeouts. The

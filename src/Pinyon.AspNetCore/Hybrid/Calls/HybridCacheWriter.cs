@@ -28,7 +28,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     public async ValueTask SetAsync<T>(HybridCall call, T value, CancellationToken cancellationToken)
     {
         var lifetime = EntryLifetime.Create(call.Options, call.Tags, context: null);
-        (TypedL1Entry<T>? entry, PeerItem? item) = _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now);
+        (TypedL1Entry<T>? entry, PeerItem? item, _) = _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now);
         if (item is not null && !call.WritesCluster)
         {
             components.Flights.DetachAndWrite(

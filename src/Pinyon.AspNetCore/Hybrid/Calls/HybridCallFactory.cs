@@ -37,23 +37,42 @@ internal sealed class HybridCallFactory
         ? (flags & DisableL1Read) != DisableL1Read
         : !_anyDefaultDisablesL1Read || !GetDefaults(key).HasFlag(DisableL1Read);
 
-    public PinyonEntryOptions ResolveOptions(string key, PinyonEntryOptions? callOptions) =>
-        callOptions?.WithDefaults(GetDefaults(key)) ?? GetDefaults(key);
+    public PinyonEntryOptions ResolveOptions(string? key, PinyonEntryOptions? callOptions)
+    {
+        PinyonEntryOptions defaults = GetDefaults(key ?? "");
+        return callOptions?.WithDefaults(defaults) ?? defaults;
+    }
 
     /// <summary>
     /// Validates <paramref name="key"/> and creates a <see cref="HybridCall"/> with the effective entry options.
     /// </summary>
     /// <returns>The call, or null if the key is invalid and nothing can be cached under it.</returns>
-    public HybridCall? TryCreateCall(string key, PinyonEntryOptions? callOptions, IEnumerable<string>? tags)
+    /// <exception cref="ArgumentException">A tag is blank or reserved.</exception>
+    public HybridCall? TryCreateCall(string? key, PinyonEntryOptions? callOptions, IEnumerable<string>? tags)
     {
-        ArgumentNullException.ThrowIfNull(key);
+        key ??= "";
         if (key.Length > 0 && key.Length <= _maxKeyLength && StrictUtf8.GetValidationError(key) is null)
         {
-            return new HybridCall(key, new CacheKey(key), ResolveOptions(key, callOptions), tags?.ToArray());
+            return new HybridCall(key, new CacheKey(key), ResolveOptions(key, callOptions), ValidateTags(tags));
         }
 
         _events.Report(HybridCacheEventKind.InvalidKey, key);
         return null;
+    }
+
+    private static string[]? ValidateTags(IEnumerable<string>? tags)
+    {
+        string[]? copy = tags?.ToArray();
+        foreach (string tag in copy ?? [])
+        {
+            if (string.IsNullOrWhiteSpace(tag) || tag is HybridCacheWriter.WildcardTag)
+            {
+                throw new ArgumentException(
+                    "An entry's tag must not be null, blank or '*', which stands for all entries.", nameof(tags));
+            }
+        }
+
+        return copy;
     }
 
     private PinyonEntryOptions GetDefaults(string key)

@@ -51,6 +51,7 @@ internal sealed class HybridLoadOperation<T>(
     /// </remarks>
     public Task StartAsync()
     {
+        _call.Batch?.Resume();
         bool hasCallerContext =
             SynchronizationContext.Current is not null || TaskScheduler.Current != TaskScheduler.Default;
         return components.Time == TimeProvider.System && hasCallerContext
@@ -89,6 +90,7 @@ internal sealed class HybridLoadOperation<T>(
             outcome = new LocalFlightResult<T>(default!, null, ExceptionDispatchInfo.Capture(reason));
         }
 
+        _call.Batch?.Pause();
         components.Flights.Complete(flight, outcome);
     }
 
@@ -113,7 +115,7 @@ internal sealed class HybridLoadOperation<T>(
 
         // 3. Store the value, using the entry options of the call and any changes that the factory made to them.
         HybridCall call = _call with { Options = context.EffectiveOptions };
-        return await StoreAsync(call, value, EntryLifetime.Create(call.Options, call.Tags, context));
+        return await StoreAsync(call, value, EntryLifetime.Create(call.Options, call.Tags, context), context.IsOmitted);
     }
 
     private bool CanUseFailSafe => HasFailSafeValue && (_hasTimedOut || !_cancellation.IsCancellationRequested);
@@ -239,9 +241,11 @@ internal sealed class HybridLoadOperation<T>(
         return StoreAsync(_call, stale.TryRead(out T copy) ? copy : _lastLookup.Value, lifetime);
     }
 
-    private async ValueTask<LocalFlightResult<T>> StoreAsync(HybridCall call, T value, EntryLifetime lifetime)
+    private async ValueTask<LocalFlightResult<T>> StoreAsync(
+        HybridCall call, T value, EntryLifetime lifetime, bool isOmitted = false)
     {
-        (TypedL1Entry<T>? entry, PeerItem? item) = _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now);
+        (TypedL1Entry<T>? entry, PeerItem? item, T cachedValue) =
+            isOmitted ? (null, null, value) : _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now);
         long lastSequence = components.Flights.LastSequence;
         ulong version = _leaseToken == 0 ? _startVersion : _leaseToken;
         bool isCurrent = !_call.WritesCluster;
@@ -266,7 +270,7 @@ internal sealed class HybridLoadOperation<T>(
 
         _tiers.L1.ReportEvictions();
         if (isCurrent && !_tiers.IsInvalidated(lifetime, version)) flight.ValidThroughSequence = lastSequence;
-        return new LocalFlightResult<T>(value, entry);
+        return new LocalFlightResult<T>(cachedValue, entry) { IsOmitted = isOmitted };
     }
 
     private PeerItem CreateReleaseItem(LoadLeaseFlags flags) =>
@@ -279,7 +283,8 @@ internal sealed class HybridLoadOperation<T>(
     {
         try
         {
-            return await _tiers.L2.ExecuteAsync(operation, item, components.Disposed);
+            return await (_call.Batch?.ExecuteAsync(operation, item, components.Disposed)
+                ?? _tiers.L2.ExecuteAsync(operation, item, components.Disposed));
         }
         catch (Exception exception)
         {

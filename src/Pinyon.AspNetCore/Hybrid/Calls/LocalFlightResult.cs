@@ -12,6 +12,9 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// <param name="Error">The exception that the load failed with, or null if the load succeeded.</param>
 internal sealed record LocalFlightResult<T>(T Value, TypedL1Entry<T>? Entry, ExceptionDispatchInfo? Error = null)
 {
+    /// <summary>Whether the load was part of a batch whose factory returned no value for the key.</summary>
+    public bool IsOmitted { get; init; }
+
     public T GetValue(bool isInitiator)
     {
         Error?.Throw();

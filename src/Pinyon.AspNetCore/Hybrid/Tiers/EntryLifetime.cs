@@ -39,8 +39,7 @@ internal readonly record struct EntryLifetime(
     {
         ImmutableArray<ReadOnlyMemory<byte>> encodedTags = tags is null
             ? []
-            : [.. KeyNormalizer.ToTags(tags.Where(static tag => !string.IsNullOrEmpty(tag)))
-                .Select(Encoding.UTF8.GetBytes)];
+            : [.. KeyNormalizer.ToTags(tags).Select(Encoding.UTF8.GetBytes)];
         long defaultValue = Math.Max(DefaultExpiration, ToMilliseconds(options.LocalCacheExpiration, 0));
         long freshPeriod = ToMilliseconds(options.Expiration, defaultValue);
         if (freshPeriod == 0) return new EntryLifetime(0, encodedTags, null);

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Caching.Hybrid;
+using Pinyon.AspNetCore.Hybrid.Batching;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
@@ -11,6 +12,9 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 /// <param name="Tags">The tags to attach to an entry that the call stores, or null if there are none.</param>
 internal sealed record HybridCall(string KeyText, CacheKey Key, PinyonEntryOptions Options, string[]? Tags)
 {
+    /// <summary>The key's membership in a batch call, which sends the key's requests. Null for a single call.</summary>
+    public BatchMember? Batch { get; init; }
+
     public bool ReadsL1 => !Options.HasFlag(HybridCacheEntryFlags.DisableLocalCacheRead);
 
     public bool WritesL1 => !Options.HasFlag(HybridCacheEntryFlags.DisableLocalCacheWrite);

@@ -44,7 +44,8 @@ internal sealed class L1Cache
             "Estimated memory used by the in-process (L1) cache of HybridCache, in bytes.");
     }
 
-    public L1Entry? Find(string key) => _entries.TryGetValue(key, out L1Entry? entry) ? entry : null;
+    public L1Entry? Find(string? key) =>
+        key is not null && _entries.TryGetValue(key, out L1Entry? entry) ? entry : null;
 
     public L1Entry? Find(ReadOnlySpan<char> key) => _bySpan.TryGetValue(key, out L1Entry? entry) ? entry : null;
 

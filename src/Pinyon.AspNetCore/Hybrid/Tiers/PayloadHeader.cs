@@ -7,15 +7,16 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
 /// <summary>The header that precedes each serialized <c>HybridCache</c> value that is stored in the cluster.</summary>
 /// <param name="FormatId">The ID of the serialization format in which the value was written.</param>
+/// <param name="TypeId">The ID of the type as which the value was cached.</param>
 /// <param name="SchemaVersion">The schema version that the application assigned to the value's type.</param>
 /// <param name="IsNull">True if the cached value is null, in which case no bytes follow the header.</param>
 /// <param name="ReloadInfo">The entry's fail-safe and eager refresh settings, or null if it uses neither.</param>
 internal readonly record struct PayloadHeader(
-    uint FormatId, int SchemaVersion, bool IsNull, EntryReloadInfo? ReloadInfo)
+    uint FormatId, uint TypeId, int SchemaVersion, bool IsNull, EntryReloadInfo? ReloadInfo)
 {
     // The binary layout of a payload:
     //
-    //   'H' | format u8 = 1 | flags u8 | serializer u32 | schema i32 | reload info, if flagged | value
+    //   'H' | format u8 = 2 | flags u8 | serializer u32 | type u32 | schema i32 | reload info, if flagged | value
     //
     //   flags         1 = the value is null, 2 = reload info is present
     //   reload info   fail-safe ms i64 | refresh ms i64 | last modified ticks i64 | ETag | tag count u8 | tags
@@ -27,7 +28,7 @@ internal readonly record struct PayloadHeader(
     private const byte NullFlag = 1;
     private const byte ReloadInfoFlag = 2;
 
-    private static ReadOnlySpan<byte> Signature => [(byte)'H', 1];
+    private static ReadOnlySpan<byte> Signature => [(byte)'H', 2];
 
     /// <summary>
     /// Splits a payload into its header and the serialized value. The input is untrusted, because any client can write
@@ -42,10 +43,12 @@ internal readonly record struct PayloadHeader(
         if (!reader.IsNext(Signature, advancePast: true)) return false;
         if (!reader.TryRead(out byte flags) || flags > (NullFlag | ReloadInfoFlag)) return false;
         if (!reader.TryReadLittleEndian(out int formatId)) return false;
+        if (!reader.TryReadLittleEndian(out int typeId)) return false;
         if (!reader.TryReadLittleEndian(out int schema)) return false;
 
         bool hasReload = (flags & ReloadInfoFlag) != 0;
-        header = new((uint)formatId, schema, (flags & NullFlag) != 0, hasReload ? ReadReloadInfo(ref reader) : null);
+        EntryReloadInfo? reloadInfo = hasReload ? ReadReloadInfo(ref reader) : null;
+        header = new((uint)formatId, (uint)typeId, schema, (flags & NullFlag) != 0, reloadInfo);
         value = payload[(int)reader.Consumed..];
         return !hasReload || header.ReloadInfo is not null;
     }
@@ -55,6 +58,7 @@ internal readonly record struct PayloadHeader(
         target.Write(Signature);
         target.Write([(byte)((IsNull ? NullFlag : 0) | (ReloadInfo is null ? 0 : ReloadInfoFlag))]);
         Write(target, FormatId, sizeof(uint));
+        Write(target, TypeId, sizeof(uint));
         Write(target, SchemaVersion, sizeof(int));
         if (ReloadInfo is null) return;
 

@@ -24,9 +24,17 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
         try
         {
             ValueCodec<T> codec = codecs.GetCodec<T>();
-            if (PayloadHeader.TryRead(found.Value, out PayloadHeader header, out ReadOnlyMemory<byte> bytes)
-                && IsCompatible(header, codec, call)
-                && bytes.Length <= maxPayloadBytes)
+            bool isReadable =
+                PayloadHeader.TryRead(found.Value, out PayloadHeader header, out ReadOnlyMemory<byte> bytes)
+                && header.SchemaVersion == (call.Options.SchemaVersion ?? 0)
+                && bytes.Length <= maxPayloadBytes;
+            if (isReadable && !IsSameType(header, codec, bytes))
+            {
+                events.Report(HybridCacheEventKind.TypeMismatch, call.KeyText, call.Tags);
+                return null;
+            }
+
+            if (isReadable && IsSameFormat(header, codec))
             {
                 var entry = new TypedL1Entry<T>(call, header.ReloadInfo, found.Length, sentAt, found.TimeToLive)
                 {
@@ -51,22 +59,26 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
     /// caller may modify the value afterwards.
     /// </summary>
     /// <returns>
-    /// The L1 entry, which is null if serialization failed, and the item to store in the cluster, which is null if the
-    /// value must not be cached.
+    /// The L1 entry, which is null if serialization failed; the item to store in the cluster, which is null if the
+    /// value must not be cached; and the value as readers of the entry receive it, without any data that the serializer
+    /// loses.
     /// </returns>
-    public (TypedL1Entry<T>? Entry, PeerItem? Item) Serialize<T>(
+    public (TypedL1Entry<T>? Entry, PeerItem? Item, T Value) Serialize<T>(
         HybridCall call, T value, in EntryLifetime lifetime, long now)
     {
         try
         {
-            // Decide whether the value must be serialized. It need not be if it is immutable (no copies are needed), is
-            // not written to the cluster, and has an explicit LocalSize (its size need not be measured).
+            // Callers share the original object only if it is immutable, and no other instance can deserialize a
+            // different object. A shared object need not be serialized if it is not written to the cluster and has an
+            // explicit LocalSize (its size need not be measured).
             ValueCodec<T> codec = codecs.GetCodec<T>();
-            bool isShared = value is null || codec.CloneStrategy is CloneStrategy.SameInstance;
+            bool isSameEverywhere = codec.IsLossless || !call.WritesCluster;
+            bool isShared = value is null || (codec.CloneStrategy is CloneStrategy.SameInstance && isSameEverywhere);
             bool needsSerialization =
                 value is not null && (!isShared || call.WritesCluster || call.Options.LocalSize is null);
             var buffer = new ArrayBufferWriter<byte>();
-            new PayloadHeader(codec.FormatId, call.Options.SchemaVersion ?? 0, value is null, lifetime.ReloadInfo)
+            int schemaVersion = call.Options.SchemaVersion ?? 0;
+            new PayloadHeader(codec.FormatId, codec.TypeId, schemaVersion, value is null, lifetime.ReloadInfo)
                 .Write(buffer);
             int start = buffer.WrittenCount;
             if (needsSerialization) codec.Write(value, buffer);
@@ -76,26 +88,25 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
                 Checksum = ComputeChecksum(buffer.WrittenSpan),
             };
             if (isShared) entry.SetSharedValue(value);
-            else entry.SetSerializedValue(codec, buffer.WrittenSpan[start..].ToArray());
+            else value = entry.SetSerializedValue(codec, buffer.WrittenSpan[start..].ToArray());
 
             bool fits = buffer.WrittenCount - start <= maxPayloadBytes;
             if (!fits) events.Report(HybridCacheEventKind.TooLarge, call.KeyText, call.Tags);
             var item = new PeerItem(call.Key, buffer.WrittenMemory, entry.Checksum, lifetime.TimeToLive);
-            return (entry, fits && lifetime.TimeToLive > 0 ? item with { Tags = lifetime.Tags } : null);
+            return (entry, fits && lifetime.TimeToLive > 0 ? item with { Tags = lifetime.Tags } : null, value);
         }
         catch (Exception error)
         {
             events.Report(HybridCacheEventKind.SerializationFailed, call.KeyText, call.Tags, error);
-            return (null, null);
+            return (null, null, value);
         }
     }
 
-    private static bool IsCompatible<T>(in PayloadHeader header, ValueCodec<T> codec, HybridCall call)
-    {
-        if (header.FormatId != codec.FormatId) return false;
-        if (header.SchemaVersion != (call.Options.SchemaVersion ?? 0)) return false;
-        return !header.IsNull || default(T) is null;
-    }
+    private static bool IsSameType<T>(in PayloadHeader header, ValueCodec<T> codec, ReadOnlyMemory<byte> bytes) =>
+        header.IsNull ? header.TypeId == codec.TypeId : codec.IsSameType(header.TypeId, bytes);
+
+    private static bool IsSameFormat<T>(in PayloadHeader header, ValueCodec<T> codec) =>
+        header.FormatId == codec.FormatId && (!header.IsNull || default(T) is null);
 
     private static uint ComputeChecksum(ReadOnlySpan<byte> bytes)
     {

@@ -48,6 +48,11 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
             return l1Result;
         }
 
+        if (l1Entry is null && HasOtherTypeInL1<T>(call, nodeTime, now))
+        {
+            events.Report(HybridCacheEventKind.TypeMismatch, call.KeyText, call.Tags);
+        }
+
         // 2. Send a read to the key's owner. Even if the call disables cluster reads, the owner has to confirm that an
         //    existing L1 entry is still up to date.
         TypedL1Entry<T>? clusterEntry = l1Entry?.LocalOnly is null ? l1Entry : null;
@@ -59,7 +64,8 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         };
         try
         {
-            (PeerResult result, EntryChangeToken? changeToken) = await l2.ReadAsync(item, cancellationToken);
+            (PeerResult result, EntryChangeToken? changeToken) =
+                await (call.Batch?.ReadAsync(item, cancellationToken) ?? l2.ReadAsync(item, cancellationToken));
             return ApplyReply(call, l1Entry, result, changeToken, now);
         }
         catch (CacheException exception)
@@ -102,6 +108,13 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
 
     private TypedL1Entry<T>? FindInL1<T>(HybridCall call, long now) =>
         call.ReadsL1 && l1.Find(call.KeyText) is TypedL1Entry<T> entry && now < entry.RetainedUntil ? entry : null;
+
+    // Returns true if the key's L1 entry has another type, and reading the cluster will not reveal that mismatch.
+    private bool HasOtherTypeInL1<T>(HybridCall call, long nodeTime, long now)
+    {
+        if (!call.ReadsL1 || l1.Find(call.KeyText) is not { } entry || entry is TypedL1Entry<T>) return false;
+        return entry.LocalOnly is null ? !call.ReadsCluster && now < entry.ExpiresAt : entry.IsHit(nodeTime, now);
+    }
 
     /// <summary>Updates the L1 cache from the owner's reply to a read, and returns the result of the lookup.</summary>
     private TieredLookupResult<T> ApplyReply<T>(

@@ -28,4 +28,10 @@ internal enum LoadLeaseFlags
     /// Sent when the lease is requested: a negative cache entry answers the caller's read, so no load is needed.
     /// </summary>
     AcceptsNegativeEntry = 8,
+
+    /// <summary>
+    /// Sent when the lease is requested: if another caller holds the lease, the owner replies at once instead of
+    /// waiting.
+    /// </summary>
+    DoNotWait = 16,
 }

@@ -60,13 +60,26 @@ internal sealed class LoadLeaseTable(
     public LoadLease? Find(in CacheKey key) => Volatile.Read(ref _bytes) == 0 ? null : _leases.GetValueOrDefault(key);
 
     /// <summary>
-    /// Handles a request to acquire, renew or release a load lease. An acquire request waits, up to the time in its
-    /// header, while another caller holds the lease.
+    /// Handles a request to acquire, renew or release load leases. A request to acquire a single lease can wait, up to
+    /// the time in its header, while another caller holds the lease. A request for several leases never waits, because
+    /// it would hold some leases while it waits for others.
     /// </summary>
-    public async ValueTask<PeerResult> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
+    public async ValueTask<PeerResult[]> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
     {
-        PeerItem item = request.Items[0];
-        long waitUntil = node.Time.Now + request.Header.WaitMilliseconds;
+        var results = new PeerResult[request.Items.Length];
+        for (int i = 0; i < results.Length; i++)
+        {
+            results[i] = await HandleItemAsync(request, request.Items[i], cancellationToken);
+        }
+
+        return results;
+    }
+
+    private async ValueTask<PeerResult> HandleItemAsync(
+        PeerRequest request, PeerItem item, CancellationToken cancellationToken)
+    {
+        bool mayWait = request.Items.Length == 1 && !((LoadLeaseFlags)item.Flags).HasFlag(LoadLeaseFlags.DoNotWait);
+        long waitUntil = node.Time.Now + (mayWait ? request.Header.WaitMilliseconds : 0);
         for (LoadLeaseFlags releaseFlags = LoadLeaseFlags.None; ;)
         {
             if (views.Current.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved)) return moved;

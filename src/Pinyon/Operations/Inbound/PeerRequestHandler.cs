@@ -86,7 +86,7 @@ internal sealed class PeerRequestHandler(
                 await ReadMetadataAsync(group, view, request, cancellationToken),
             PeerOperation.Scan => await ScanAsync(group, view, request, cancellationToken),
             _ when request.Operation.IsLoadLeaseOperation() =>
-                ([await group.LoadLeases.HandleAsync(request, cancellationToken)], BudgetReservation.None),
+                (await group.LoadLeases.HandleAsync(request, cancellationToken), BudgetReservation.None),
             _ when request.Operation.IsBroadcast() =>
                 (await ClearAsync(group, view, request, cancellationToken), BudgetReservation.None),
             _ => (await group.Writes.WriteAsync(request, cancellationToken), BudgetReservation.None),

@@ -1,0 +1,76 @@
+namespace Pinyon.AspNetCore.Hybrid.Batching;
+
+/// <summary>Decides when the requests that the keys of one batch call have queued are executed together.</summary>
+/// <remarks>
+/// Each key of a batch runs the same code as a single call, but queues its requests in a <see cref="IBatchStep"/>
+/// instead of sending them. A key is <i>running</i> while it can queue a request without waiting for anything. When no
+/// key is running, each step executes its queue. A key that waits for another caller's load is not running, so a batch
+/// never delays its own factory for another batch, and overlapping batches cannot deadlock.
+/// </remarks>
+internal sealed class BatchScheduler
+{
+    private readonly HashSet<BatchMember> _running = [];
+    private readonly List<IBatchStep> _steps = [];
+
+    /// <summary>The number of executing steps after which more keys may need the factory.</summary>
+    private int _preparations;
+
+    /// <summary>Guards this scheduler and the queues of its steps.</summary>
+    public Lock Lock { get; } = new();
+
+    /// <summary>Adds a step, which executes its queued requests with <paramref name="execute"/>.</summary>
+    public BatchStep<TRequest, TResult> AddStep<TRequest, TResult>(
+        BatchStepKind kind, Func<TRequest[], CancellationToken, Task<TResult[]>> execute)
+    {
+        var step = new BatchStep<TRequest, TResult>(this, kind, execute);
+        _steps.Add(step);
+        return step;
+    }
+
+    /// <summary>Marks a key as running. Queued requests wait until <see cref="Pause"/> is called for the key.</summary>
+    public void Resume(BatchMember member)
+    {
+        lock (Lock) _running.Add(member);
+    }
+
+    /// <summary>Marks a key as waiting or finished, and executes the queued requests if no key is running.</summary>
+    public void Pause(BatchMember member)
+    {
+        lock (Lock)
+        {
+            _running.Remove(member);
+            StartStepsLocked();
+        }
+    }
+
+    /// <summary>Records that a step has executed, and marks the keys that receive its results as running.</summary>
+    public void CompleteStep(BatchStepKind kind, IEnumerable<BatchMember> resumed)
+    {
+        lock (Lock)
+        {
+            _running.UnionWith(resumed);
+            if (kind is BatchStepKind.Preparation) _preparations--;
+            StartStepsLocked();
+        }
+    }
+
+    private void StartStepsLocked()
+    {
+        if (_running.Count > 0) return;
+
+        _preparations += StartStepsLocked(BatchStepKind.Preparation);
+        StartStepsLocked(BatchStepKind.Independent);
+        if (_preparations == 0) StartStepsLocked(BatchStepKind.Factory);
+    }
+
+    private int StartStepsLocked(BatchStepKind kind)
+    {
+        int started = 0;
+        foreach (IBatchStep step in _steps)
+        {
+            if (step.Kind == kind && step.TryStartLocked()) started++;
+        }
+
+        return started;
+    }
+}

@@ -1,0 +1,16 @@
+namespace Pinyon.AspNetCore.Hybrid.Batching;
+
+/// <summary>Specifies how a step of a batch call is ordered relative to the batch's factory.</summary>
+internal enum BatchStepKind
+{
+    /// <summary>
+    /// The step can find more keys to load, and waits for no other caller. The factory starts after it has finished.
+    /// </summary>
+    Preparation,
+
+    /// <summary>The step calls the factory.</summary>
+    Factory,
+
+    /// <summary>The step can execute at the same time as the factory.</summary>
+    Independent,
+}

@@ -1,0 +1,111 @@
+using Microsoft.Extensions.Caching.Hybrid;
+using Pinyon.AspNetCore.Hybrid.Batching;
+using Pinyon.AspNetCore.Hybrid.Tiers;
+
+namespace Pinyon.AspNetCore.Hybrid.Calls;
+
+/// <summary>
+/// Reads the keys of a batch call that missed the in-process (L1) cache. Each key is read like a single key, and a
+/// <see cref="BatchScheduler"/> combines their requests and their factory calls.
+/// </summary>
+internal sealed class HybridBatchOperation<T>
+{
+    private readonly BatchScheduler _scheduler = new();
+    private readonly List<(string Key, Func<CancellationToken, Task<(bool Found, T? Value)>> Read)> _reads = [];
+    private readonly BatchRequestSender _sender;
+    private readonly BatchStep<string, (bool Found, T? Value)> _load;
+    private readonly HybridCacheComponents _components;
+    private readonly HybridCacheReader _reader;
+    private readonly Func<IReadOnlyList<string>, CancellationToken, ValueTask<IReadOnlyDictionary<string, T>>> _factory;
+
+    public HybridBatchOperation(
+        HybridCacheComponents components,
+        HybridCacheReader reader,
+        Func<IReadOnlyList<string>, CancellationToken, ValueTask<IReadOnlyDictionary<string, T>>> factory)
+    {
+        _components = components;
+        _reader = reader;
+        _factory = factory;
+        _sender = new BatchRequestSender(components.Tiers.L2, _scheduler);
+        _load = _scheduler.AddStep<string, (bool Found, T? Value)>(BatchStepKind.Factory, CallFactoryAsync);
+    }
+
+    /// <summary>Adds a key that is read from the cache, and loaded if it is missing.</summary>
+    public void Add(HybridCall call) =>
+        Add(call.KeyText, (member, token) => ReadAsync(call with { Batch = member }, member, token));
+
+    /// <summary>Adds a key that is passed to the factory but not cached, because it is not a valid cache key.</summary>
+    public void AddUncached(string key) =>
+        Add(key, (member, token) => PauseAfterAsync(member, _load.SubmitAsync(member, key, token)));
+
+    /// <summary>Reads all keys, and adds those that have a value to <paramref name="values"/>.</summary>
+    /// <remarks>
+    /// The keys are read on the thread pool, so that other callers that wait for them do not depend on this caller's
+    /// synchronization context. In tests with virtual time, they are read on the current context.
+    /// </remarks>
+    public async ValueTask<IReadOnlyDictionary<string, T>> RunAsync(
+        Dictionary<string, T> values, CancellationToken cancellationToken)
+    {
+        (bool Found, T? Value)[] results = await (_components.Time == TimeProvider.System
+            ? Task.Run(ReadAllAsync, cancellationToken)
+            : ReadAllAsync());
+        for (int i = 0; i < results.Length; i++)
+        {
+            if (results[i].Found) values[_reads[i].Key] = results[i].Value!;
+        }
+
+        return values;
+
+        Task<(bool Found, T? Value)[]> ReadAllAsync() =>
+            Task.WhenAll(_reads.Select(each => each.Read(cancellationToken)));
+    }
+
+    private void Add(string key, Func<BatchMember, CancellationToken, Task<(bool Found, T? Value)>> read)
+    {
+        var member = new BatchMember(_scheduler, _sender);
+        member.Resume();
+        _reads.Add((key, token => read(member, token)));
+    }
+
+    private async Task<(bool Found, T? Value)> ReadAsync(
+        HybridCall call, BatchMember member, CancellationToken cancellationToken)
+    {
+        if (call.Options.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData))
+        {
+            return await PauseAfterAsync(member, _reader.TryGetAsync<T>(call, cancellationToken).AsTask());
+        }
+
+        T value = await _reader.GetOrCreateAsync<T>(call, LoadAsync, cancellationToken);
+        return (!member.IsOmitted, value);
+
+        async ValueTask<T> LoadAsync(PinyonEntryContext context, CancellationToken token)
+        {
+            (bool found, T? loaded) = await _load.SubmitAsync(member, call.KeyText, token);
+            context.IsOmitted = !found;
+            return loaded!;
+        }
+    }
+
+    private static async Task<(bool Found, T? Value)> PauseAfterAsync(
+        BatchMember member, Task<(bool Found, T? Value)> read)
+    {
+        try
+        {
+            return await read;
+        }
+        finally
+        {
+            member.Pause();
+        }
+    }
+
+    private async Task<(bool Found, T? Value)[]> CallFactoryAsync(string[] keys, CancellationToken cancellationToken)
+    {
+        cancellationToken.ThrowIfCancellationRequested();
+        HashSet<string> distinctKeys = new(keys, StringComparer.Ordinal);
+        using var running = FactoryScope.Enter(_components, distinctKeys);
+        IReadOnlyDictionary<string, T> loaded = await _factory([.. distinctKeys], cancellationToken)
+            ?? throw new InvalidOperationException("The batch factory returned null instead of a dictionary.");
+        return Array.ConvertAll(keys, key => (loaded.TryGetValue(key, out T? value), value));
+    }
+}

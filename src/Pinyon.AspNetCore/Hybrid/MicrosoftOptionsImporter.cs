@@ -1,0 +1,99 @@
+using System.Diagnostics.CodeAnalysis;
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
+
+namespace Pinyon.AspNetCore.Hybrid;
+
+/// <summary>Applies the options that were given to Microsoft's <c>AddHybridCache</c> to Pinyon's cache.</summary>
+/// <remarks>
+/// Pinyon does not reference Microsoft's package, so the options are read by reflection. The type names are constants,
+/// which lets trimming and native AOT preserve the types if the application has them.
+/// </remarks>
+internal static partial class MicrosoftOptionsImporter
+{
+    private const string OptionsTypeName =
+        "Microsoft.Extensions.Caching.Hybrid.HybridCacheOptions, Microsoft.Extensions.Caching.Hybrid";
+
+    private const string MonitorTypeName =
+        "Microsoft.Extensions.Options.IOptionsMonitor`1[[" + OptionsTypeName + "]], Microsoft.Extensions.Options";
+
+    /// <summary>
+    /// Copies Microsoft's options named <paramref name="name"/> to each property of <paramref name="target"/> that
+    /// still has its default value, and logs a warning for each option that Pinyon cannot apply.
+    /// </summary>
+    public static void Import(IServiceProvider services, string name, PinyonHybridCacheOptions target)
+    {
+        if (Type.GetType(OptionsTypeName) is not { } type || Type.GetType(MonitorTypeName) is not { } monitor) return;
+
+        object source = ((IOptionsMonitor<object>)services.GetRequiredService(monitor)).Get(name);
+        var defaults = new PinyonHybridCacheOptions();
+        ILogger logger = CreateLogger(services);
+        if (Read(type, source, nameof(target.DefaultEntryOptions)) is HybridCacheEntryOptions entryOptions)
+        {
+            target.DefaultEntryOptions = (target.DefaultEntryOptions ?? new()).WithDefaults(entryOptions);
+        }
+
+        if (target.MaximumKeyLength == defaults.MaximumKeyLength
+            && Read(type, source, nameof(target.MaximumKeyLength)) is int length)
+        {
+            target.MaximumKeyLength =
+                (int)Limit(logger, nameof(target.MaximumKeyLength), length, PinyonHybridCacheOptions.KeyLengthLimit);
+        }
+
+        if (target.MaximumPayloadBytes == defaults.MaximumPayloadBytes
+            && Read(type, source, nameof(target.MaximumPayloadBytes)) is long bytes)
+        {
+            target.MaximumPayloadBytes =
+                Limit(logger, nameof(target.MaximumPayloadBytes), bytes, PinyonHybridCacheOptions.PayloadBytesLimit);
+        }
+
+        target.ReportTagMetrics |= Read(type, source, nameof(target.ReportTagMetrics)) is true;
+        if (Read(type, source, "DistributedCacheServiceKey") is not null) LogDistributedCacheIgnored(logger);
+    }
+
+    /// <summary>
+    /// Logs a warning if a later registration hides <paramref name="registration"/>, as a call of Microsoft's
+    /// <c>AddKeyedHybridCache</c> does.
+    /// </summary>
+    public static void WarnIfReplaced(
+        IServiceProvider services, IServiceCollection registrations, ServiceDescriptor registration)
+    {
+        bool isReplaced = registrations.SkipWhile(each => each != registration).Skip(1).Any(each =>
+            each.ServiceType == registration.ServiceType && Equals(each.ServiceKey, registration.ServiceKey));
+        if (!isReplaced || Type.GetType(OptionsTypeName) is null) return;
+
+        ILogger logger = CreateLogger(services);
+        LogReplaced(logger, registration.ServiceKey);
+    }
+
+    private static ILogger CreateLogger(IServiceProvider services) =>
+        services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.HybridCache");
+
+    private static object? Read(
+        [DynamicallyAccessedMembers(DynamicallyAccessedMemberTypes.PublicProperties)] Type type,
+        object source,
+        string property) => type.GetProperty(property)?.GetValue(source);
+
+    private static long Limit(ILogger logger, string option, long value, long limit)
+    {
+        if (value > limit) LogLimited(logger, option, value, limit);
+        return Math.Min(value, limit);
+    }
+
+    [LoggerMessage(EventId = 602, Level = LogLevel.Warning, Message =
+        "Microsoft's HybridCache options set {Option} to {Value}, but Pinyon uses its limit of {Limit}. Lower the "
+        + "option to remove this warning.")]
+    private static partial void LogLimited(ILogger logger, string option, long value, long limit);
+
+    [LoggerMessage(EventId = 603, Level = LogLevel.Warning, Message =
+        "Pinyon ignores DistributedCacheServiceKey in Microsoft's HybridCache options, because the cluster is the "
+        + "distributed cache. Remove the option.")]
+    private static partial void LogDistributedCacheIgnored(ILogger logger);
+
+    [LoggerMessage(EventId = 604, Level = LogLevel.Warning, Message =
+        "A later registration replaces Pinyon's HybridCache with the service key '{Key}'. If that registration is "
+        + "Microsoft's AddKeyedHybridCache, remove the call or move it before Pinyon's.")]
+    private static partial void LogReplaced(ILogger logger, object? key);
+}

@@ -1,0 +1,26 @@
+using System.Diagnostics.Metrics;
+using Microsoft.Extensions.Logging;
+using Pinyon.Diagnostics;
+
+namespace Pinyon.AspNetCore.Typed;
+
+/// <summary>Counts the reads of a typed group that find a value of another type, and logs the first one.</summary>
+internal sealed partial class TypeMismatchReporter(string group, IMeterFactory meters, ILoggerFactory loggers)
+{
+    private readonly Counter<long> _counter = meters.Create(NodeMeter.Name).CreateCounter<long>(
+        "pinyon.typed.mismatches", "{read}", "Number of reads of a typed group that found a value of another type.");
+
+    private readonly ILogger _logger = new NonThrowingLogger(loggers.CreateLogger("Pinyon.TypedGroup"));
+    private int _hasLogged;
+
+    public void Report(Type requested)
+    {
+        _counter.Add(1, new KeyValuePair<string, object?>("pinyon.group", group));
+        if (Interlocked.Exchange(ref _hasLogged, 1) == 0) LogMismatch(_logger, group, requested);
+    }
+
+    [LoggerMessage(EventId = 601, Level = LogLevel.Warning, Message =
+        "The group '{Group}' has a value of another type than {Type}, so the read was treated as a miss. Use a "
+        + "different group for each type. The metric pinyon.typed.mismatches counts further such reads.")]
+    private static partial void LogMismatch(ILogger logger, string group, Type type);
+}

@@ -1,0 +1,71 @@
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+using Pinyon.Testing;
+
+namespace Pinyon.AspNetCore.Tests.Hybrid;
+
+/// <summary>Tests applications that call the registration methods of both Microsoft's package and Pinyon.</summary>
+public sealed class MicrosoftOptionsTests
+{
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Options_OfMicrosoftInEitherOrder_ApplyUnlessPinyonChangesThem(bool isMicrosoftFirst) =>
+        VirtualCluster.Run(
+            1,
+            pinyon =>
+            {
+                if (isMicrosoftFirst) pinyon.Services.AddHybridCache(ConfigureMicrosoft);
+                pinyon.AddKeyedHybridCache(null, options => options.MaximumKeyLength = 10);
+                if (!isMicrosoftFirst) pinyon.Services.AddHybridCache(ConfigureMicrosoft);
+            },
+            async cluster =>
+            {
+                var cache = (PinyonHybridCache)cluster.Nodes[0].Get<HybridCache>();
+                await cache.SetAsync("small", "value");
+                await cache.SetAsync("large", new string('v', 101));
+
+                (await cache.TryGetAsync<string>("small")).Found.ShouldBeTrue();
+                (await cache.TryGetAsync<string>("large")).Found.ShouldBeFalse();
+                await cluster.AdvanceAsync(TimeSpan.FromSeconds(3));
+                (await cache.TryGetAsync<string>("small")).Found.ShouldBeFalse();
+            });
+
+    [Fact]
+    public void Serializers_ThatMicrosoftRegisters_DoNotChangeTheFormat() => Trio.Run(async trio =>
+    {
+        VirtualNode added = await trio.Cluster.AddAsync(pinyon => pinyon.AddHybridCache().Services.AddHybridCache());
+        await trio.A.SetAsync("text", "value");
+        await trio.A.SetAsync("json", 7);
+
+        (await added.Get<PinyonHybridCache>().TryGetAsync<string>("text")).Value.ShouldBe("value");
+        (await added.Get<PinyonHybridCache>().TryGetAsync<int>("json")).Value.ShouldBe(7);
+    });
+
+    [Fact]
+    public void Options_ThatCannotApply_AreLogged()
+    {
+        using var log = new LogLines();
+        VirtualCluster.Run(
+            1,
+            pinyon => pinyon.AddKeyedHybridCache("pages").Services.AddSingleton<ILoggerProvider>(log)
+                .AddKeyedHybridCache("pages", options =>
+                {
+                    options.MaximumPayloadBytes = 1 << 30;
+                    options.DistributedCacheServiceKey = "redis";
+                }),
+            _ => Task.CompletedTask);
+
+        log.ShouldContain(line => line.Contains("MaximumPayloadBytes"));
+        log.ShouldContain(line => line.Contains("DistributedCacheServiceKey"));
+        log.ShouldContain(line => line.Contains("A later registration"));
+    }
+
+    private static void ConfigureMicrosoft(HybridCacheOptions options)
+    {
+        options.DefaultEntryOptions = new() { Expiration = TimeSpan.FromSeconds(2) };
+        options.MaximumPayloadBytes = 100;
+        options.MaximumKeyLength = 2;
+    }
+}

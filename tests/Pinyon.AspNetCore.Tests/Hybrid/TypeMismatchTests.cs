@@ -1,0 +1,173 @@
+using System.Buffers;
+using System.ComponentModel;
+using System.Text.Json;
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
+
+namespace Pinyon.AspNetCore.Tests.Hybrid;
+
+/// <summary>Tests that a key is read only as the type that was cached, and that all callers get one result.</summary>
+public sealed class TypeMismatchTests
+{
+    private const string Key = Trio.Key;
+
+    private static readonly Customer Ada = new(1, "Ada");
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Key_RequestedAsAnotherType_IsACountedMiss(bool hasCustomSerializer) => Trio.Run(
+        async trio =>
+        {
+            await ShouldMissAsync<Customer, Order>(trio, Ada);
+            await ShouldMissAsync<Customer?, Order>(trio, null);
+            await ShouldMissAsync<Customer, Unrelated.Customer>(trio, Ada);
+            await ShouldMissAsync<Customer[], Order[]>(trio, [Ada]);
+            await ShouldMissAsync<List<Customer>, List<Order>>(trio, [Ada]);
+            await ShouldMissAsync<List<Customer>, List<Unrelated.Customer>>(trio, [Ada]);
+            await ShouldMissAsync<(int, Customer), (int, Order)>(trio, (1, Ada));
+            await ShouldMissAsync<int, long>(trio, 1);
+            await ShouldMissAsync<int, DayOfWeek>(trio, 1);
+            await ShouldMissAsync<string, int>(trio, "1");
+            await ShouldMissAsync<string, byte[]>(trio, "1");
+            await ShouldMissAsync<byte[], string>(trio, [1]);
+        },
+        more: pinyon =>
+        {
+            if (hasCustomSerializer) pinyon.AddSerializerFactory(new CustomSerializerFactory());
+        });
+
+    [Fact]
+    public void Key_OnlyInL1AndRequestedAsAnotherType_IsACountedMiss() => Trio.Run(async trio =>
+    {
+        var local = new HybridCacheEntryOptions { Flags = HybridCacheEntryFlags.DisableDistributedCache };
+        await trio.A.SetAsync(Key, Ada, local);
+
+        (await trio.A.TryGetAsync<Order>(Key, local)).Found.ShouldBeFalse();
+
+        trio.Count(HybridCacheEventKind.TypeMismatch).ShouldBe(1);
+    });
+
+    [Fact]
+    public void Type_ThatMovedAndGainedAProperty_SharesEntriesInBothDirections() => Trio.Run(async trio =>
+    {
+        await trio.A.SetAsync<List<Customer>>("old", [Ada]);
+        await trio.B.SetAsync("new", new Moved.Customer(1, "Ada", "ada@example.com"));
+
+        (await trio.B.TryGetAsync<List<Moved.Customer>>("old")).Value.ShouldBe([new Moved.Customer(1, "Ada", null)]);
+        (await trio.A.TryGetAsync<Customer>("new")).Value.ShouldBe(Ada);
+    });
+
+    [Fact]
+    public void TypedGroup_WithAValueOfAnotherType_MissesOrLoadsItsOwnType()
+    {
+        using var log = new LogLines();
+        Trio.Run(
+            async trio =>
+            {
+                TypedGroup<Customer> customers = trio.Nodes[1].Get<TypedGroup<Customer>>();
+                TypedGroup<Order> orders = trio.Nodes[2].Get<TypedGroup<Order>>();
+                await customers.SetAsync(Key, Ada);
+
+                (await orders.GetIfPresentAsync(Key)).ShouldBeNull();
+                (await orders.GetAsync(Key)).ShouldBe(new Order(2, 5, true));
+                (await customers.GetAsync(Key)).ShouldBeNull();
+
+                await customers.Untyped.SetAsync(Key, new CacheValue(JsonSerializer.SerializeToUtf8Bytes(Ada)));
+                (await customers.GetAsync(Key)).ShouldBe(Ada);
+            },
+            more: pinyon => pinyon.AddTypedGroup<Customer>("shop").AddTypedGroup<Order, OrderLoader>("shop")
+                .Services.AddSingleton<ILoggerProvider>(log));
+
+        log.Count(line => line.Contains("has a value of another type")).ShouldBe(2);
+    }
+
+    [Fact]
+    public void Value_ThatLosesDataInSerialization_IsTheSameForAllCallers() => Trio.Run(async trio =>
+    {
+        await ShouldAllLoseAsync(trio, new Account(7), account => account.Balance);
+        await ShouldAllLoseAsync(trio, new FrozenAccount(7), account => account.Balance);
+        await ShouldAllLoseAsync(trio, new Amount(7), amount => amount.Cents);
+    });
+
+    private static async Task ShouldMissAsync<TCached, TRequested>(Trio trio, TCached value)
+    {
+        await trio.A.SetAsync(Key, value);
+        (await trio.A.TryGetAsync<TCached>(Key)).Found.ShouldBeTrue();
+        int before = trio.Count(HybridCacheEventKind.TypeMismatch);
+
+        foreach (PinyonHybridCache cache in trio.All) (await cache.TryGetAsync<TRequested>(Key)).Found.ShouldBeFalse();
+
+        trio.Count(HybridCacheEventKind.TypeMismatch).ShouldBe(before + trio.All.Length);
+    }
+
+    private static async Task ShouldAllLoseAsync<T>(Trio trio, T value, Func<T, int> read)
+    {
+        foreach (PinyonHybridCache cache in trio.All.Concat(trio.All))
+        {
+            read(await cache.GetOrCreateAsync(typeof(T).Name, _ => ValueTask.FromResult(value))).ShouldBe(0);
+        }
+    }
+
+    private sealed record Customer(int Id, string Name);
+
+    private sealed record Order(int Id, decimal Total, bool IsPaid);
+
+    private static class Moved
+    {
+        public sealed record Customer(int Id, string Name, string? Email);
+    }
+
+    private static class Unrelated
+    {
+        public sealed record Customer(int Id, decimal Debt);
+    }
+
+    private class Account(int balance)
+    {
+        public Account()
+            : this(0)
+        {
+        }
+
+        public int Balance { get; private set; } = balance;
+    }
+
+    [ImmutableObject(true)]
+    private sealed class FrozenAccount(int balance) : Account(balance)
+    {
+        public FrozenAccount()
+            : this(0)
+        {
+        }
+    }
+
+    private readonly struct Amount(int cents)
+    {
+        public int Cents { get; } = cents;
+    }
+
+    private sealed class OrderLoader : ITypedLoader<Order>
+    {
+        public ValueTask<Order?> LoadAsync(string key, CancellationToken cancellationToken) =>
+            new(new Order(2, 5, true));
+    }
+
+    private sealed class CustomSerializerFactory : IHybridCacheSerializerFactory
+    {
+        public bool TryCreateSerializer<T>(out IHybridCacheSerializer<T> serializer)
+        {
+            serializer = new CustomSerializer<T>();
+            return true;
+        }
+    }
+
+    private sealed class CustomSerializer<T> : IHybridCacheSerializer<T>
+    {
+        public T Deserialize(ReadOnlySequence<byte> source) => JsonSerializer.Deserialize<T>(source.ToArray())!;
+
+        public void Serialize(T value, IBufferWriter<byte> target) =>
+            target.Write(JsonSerializer.SerializeToUtf8Bytes(value));
+    }
+}
