@@ -25,6 +25,7 @@ internal static class TypeIdentifier
 
     private static string GetName(Type type, bool isQualified)
     {
+        if (Nullable.GetUnderlyingType(type) is { } underlying) return GetName(underlying, isQualified);
         if (type.IsArray) return $"{GetName(type.GetElementType()!, isQualified)}[{type.GetArrayRank()}]";
 
         string scope = isQualified ? GetScope(type) : "";

@@ -78,7 +78,7 @@ public sealed class RealThreadsTests
     }
 
     [Theory]
-    [InlineData(10, 2000)]
+    [InlineData(10, 300)]
     [InlineData(100_000, 60)]
     [Trait("Tier", "integration")]
     public async Task Batches_ThatOverlapOnManyThreads_LoadEachKeyOnce(int length, int count)

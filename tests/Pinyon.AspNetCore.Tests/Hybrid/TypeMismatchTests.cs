@@ -60,6 +60,16 @@ public sealed class TypeMismatchTests
     });
 
     [Fact]
+    public void Type_ThatBecameNullable_SharesEntriesExceptNull() => Trio.Run(async trio =>
+    {
+        await trio.A.SetAsync("number", 7);
+        await trio.A.SetAsync<int?>("null", null);
+
+        (await trio.B.TryGetAsync<int?>("number")).Value.ShouldBe(7);
+        (await trio.B.TryGetAsync<int>("null")).Found.ShouldBeFalse();
+    });
+
+    [Fact]
     public void TypedGroup_WithAValueOfAnotherType_MissesOrLoadsItsOwnType()
     {
         using var log = new LogLines();
