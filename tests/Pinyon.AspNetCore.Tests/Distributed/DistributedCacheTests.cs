@@ -78,6 +78,7 @@ public sealed class DistributedCacheTests : IAsyncLifetime
     {
         (string key, IBufferDistributedCache cache, byte[] value) = (KeyOf(0), Cache, new byte[1 << 20]);
         var destination = new ArrayBufferWriter<byte>(value.Length);
+        await Cache.SetAsync(key, [1], Token); // the first write creates the group's store
 
         long before = GC.GetAllocatedBytesForCurrentThread();
         Task set = cache.SetAsync(key, new ReadOnlySequence<byte>(value), new(), Token).AsTask();
