@@ -133,7 +133,7 @@ internal sealed class Peer : IPeer
     private async ValueTask<PeerReply> SendLargeAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        var deadline = Deadline.After(timeout, _options.Time);
+        Deadline deadline = CreateDeadline(timeout);
         PeerReply reply = await SendBulkAsync(request, timeout, cancellationToken);
         bool isGroupUnknown = Array.Exists(reply.Results, static result => result.Status is PeerStatus.NoSuchGroup);
         if (!isGroupUnknown || _observer?.Groups is null) return reply;

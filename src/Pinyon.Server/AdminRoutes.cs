@@ -1,3 +1,4 @@
+using Pinyon.AspNetCore.Monitoring;
 using Pinyon.Server.Access;
 using Pinyon.Server.Admin;
 using Pinyon.Server.Configuration;
@@ -25,8 +26,7 @@ internal sealed class AdminRoutes(
     TokenAuthenticator access,
     IServiceProvider services)
 {
-    private const string RingMismatchMessage =
-        "Other nodes have used a different member list for 10 s. Reads can be stale: give every node the same list.";
+    private readonly NodeHealthCheck _health = new(node, services.GetRequiredService<IHostApplicationLifetime>());
 
     public HttpRoute[] All =>
     [
@@ -42,21 +42,15 @@ internal sealed class AdminRoutes(
         },
         new("explainz/", new ExplainApi(keyspaces).HandleAsync) { IsReadOnly = true, Access = RouteAccess.Admin },
         new("leavez", new LeaveApi(AllowsLeave, Lifetime).HandleAsync) { Access = RouteAccess.Admin },
-        .. MonitoringRoutes.Create(node, access, services),
+        .. MonitoringRoutes.Create(node, _health, access, services),
     ];
 
     private bool AllowsLeave => services.GetRequiredService<ServerOptions>().HttpSecurity.AllowsLeave;
 
     private IHostApplicationLifetime Lifetime => services.GetRequiredService<IHostApplicationLifetime>();
 
-    private HealthReport CreateHealthReport() => new(
-        "ready",
-        node.Self.Name,
-        node.Members.Length,
-        $"{node.RingChecksum:x16}",
-        node.ForeignNodeProblem
-            ?? node.MembershipProblem
-            ?? (node.HasRingMismatch ? RingMismatchMessage : node.GroupProblem));
+    private HealthReport CreateHealthReport() =>
+        new("ready", node.Self.Name, node.Members.Length, $"{node.RingChecksum:x16}", _health.Problem);
 
     private StatisticsReport CreateStatisticsReport() => new(
         node.Statistics,

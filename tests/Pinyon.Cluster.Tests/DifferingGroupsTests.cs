@@ -15,7 +15,9 @@ public sealed class DifferingGroupsTests
 
         await nodes[0].Process.LineAsync("ReplicaCount is 0 here and 1 there", Token);
         HttpResponseMessage health = await cluster.GetAsync(nodes[0], "healthz");
-        (await health.Content.ReadAsStringAsync(Token)).ShouldContain("ReplicaCount is 0 here and 1 there");
+        string report = await health.Content.ReadAsStringAsync(Token);
+        report.ShouldContain("ReplicaCount is 0 here and 1 there");
+        report.ShouldContain("cannot be reached"); // The third member has not started.
         (await cluster.GetAsync(nodes[0], "healthz/ready")).IsSuccessStatusCode.ShouldBeTrue();
 
         string members = string.Join(',', nodes.Select(node => node.Entry));

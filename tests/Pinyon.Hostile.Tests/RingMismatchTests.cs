@@ -26,7 +26,7 @@ public sealed class RingMismatchTests
         foreach (ServerNode node in new[] { one, two })
         {
             (await client.GetStringAsync(new Uri(node.Http, "healthz"), cancellation))
-                .ShouldContain("Other nodes have used a different member list for 10 s.");
+                .ShouldContain("Other nodes use a different member list");
         }
     }
 }

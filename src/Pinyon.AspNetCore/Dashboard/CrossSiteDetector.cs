@@ -16,6 +16,7 @@ internal static class CrossSiteDetector
         "Requests from the pages of other web sites are refused. Call the node from a program, such as your backend.";
 
     private const string FetchSiteHeader = "Sec-Fetch-Site";
+    private const string PrefetchHeader = "Sec-Purpose";
 
     /// <summary>
     /// A header that the dashboard's script sends. A page from another origin can send it only with a CORS permission,
@@ -37,10 +38,12 @@ internal static class CrossSiteDetector
     /// <summary>
     /// Returns true if a browser sent the request with neither of the headers that <see cref="IsCrossSite"/> checks,
     /// and without a referrer from this origin. A page can cause such a request over plain HTTP with an image or a
-    /// link, so the request must not change anything.
+    /// link, so the request must not change anything. The same applies to a prefetch, which a browser can report as
+    /// the user's own navigation although a page requested it.
     /// </summary>
     public static bool IsFromUnknownPage(IHeaderDictionary headers)
     {
+        if (headers.ContainsKey(PrefetchHeader)) return true;
         if (headers.ContainsKey(FetchSiteHeader) || headers.Origin.Count > 0) return false;
         if (headers.Referer.Count > 0) return !IsOwnUrl(headers.Referer, headers);
 

@@ -32,13 +32,22 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
     /// <summary>
     /// A message that describes a degraded state that an operator should investigate, or null if there is none.
     /// </summary>
-    public string? Problem => node.ForeignNodeProblem ?? node.MembershipProblem ?? MemberProblem;
+    public string? Problem
+    {
+        get
+        {
+            // The first three can describe the same unreachable member. A problem with groups is independent of them.
+            string? members = node.ForeignNodeProblem ?? node.MembershipProblem ?? MemberProblem;
+            if (node.GroupProblem is not { } groups) return members;
+            return members is null ? groups : $"{members} {groups}";
+        }
+    }
 
     private string? MemberProblem => node.HasRingMismatch
         ? "Other nodes use a different member list, so reads can be stale. Give every node the same list."
         : node.Statistics.LinksDown switch
         {
-            0 => node.GroupProblem,
+            0 => null,
             1 => "One member cannot be reached. Fallback nodes serve its keys.",
             var count => $"{count} members cannot be reached. Fallback nodes serve their keys.",
         };

@@ -12,11 +12,11 @@ namespace Pinyon.Server.Telemetry;
 /// </summary>
 internal static class MonitoringRoutes
 {
-    public static HttpRoute[] Create(PinyonNode node, TokenAuthenticator access, IServiceProvider services)
+    public static HttpRoute[] Create(
+        PinyonNode node, NodeHealthCheck health, TokenAuthenticator access, IServiceProvider services)
     {
         var lifetime = services.GetRequiredService<IHostApplicationLifetime>();
         var time = services.GetRequiredService<TimeProvider>();
-        var health = new NodeHealthCheck(node, lifetime);
         var metrics =
             new PrometheusEndpoint(services.GetRequiredService<IMeterFactory>(), time, lifetime.ApplicationStopped);
         var dashboard = new DashboardApi(node, health, time, MayRemove);

@@ -10,7 +10,7 @@ public sealed class ThreadPoolMonitorTests
     public async Task Check_ThatWaitsTooLong_ReportsThePoolAsBlockedUntilItRuns()
     {
         var time = new ManualTimeProvider();
-        var monitor = new ThreadPoolMonitor(time, NullLogger.Instance);
+        var monitor = new ThreadPoolMonitor(time, NullLogger.Instance) { CountCompletedItems = () => 0 };
         var pool = new BlockedPool();
         Task<bool> first = pool.Start(monitor.CheckAsync);
 
@@ -24,6 +24,26 @@ public sealed class ThreadPoolMonitorTests
         pool.Resume();
         monitor.IsBlocked.ShouldBeFalse();
         (await monitor.CheckAsync()).ShouldBeTrue();
+    }
+
+    [Fact]
+    public void Check_BehindALongQueue_ReportsThePoolAsBlockedOnlyWhenItStopsProgressing()
+    {
+        var time = new ManualTimeProvider();
+        long completed = 0;
+        var monitor = new ThreadPoolMonitor(time, NullLogger.Instance) { CountCompletedItems = () => completed };
+        _ = new BlockedPool().Start(monitor.CheckAsync);
+
+        for (int i = 0; i < 5; i++) RunInterval(ThreadPoolMonitor.MinCompletedItems).ShouldBeFalse();
+        RunInterval(ThreadPoolMonitor.MinCompletedItems - 1).ShouldBeTrue();
+
+        bool RunInterval(int completedItems)
+        {
+            completed += completedItems;
+            time.Advance(ThreadPoolMonitor.BlockedAfter);
+            _ = monitor.CheckAsync();
+            return monitor.IsBlocked;
+        }
     }
 
     /// <summary>Holds back the continuation that would run on the thread pool.</summary>

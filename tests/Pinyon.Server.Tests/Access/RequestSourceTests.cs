@@ -20,6 +20,8 @@ public sealed class RequestSourceTests
     [InlineData(Set, "User-Agent: Mozilla/5.0 PowerShell/7.5", 200)]
     [InlineData(Set, "Sec-Fetch-Mode: cors|Accept-Language: *|User-Agent: node", 200)]
     [InlineData(Set, $"Sec-Fetch-Site: none|{Browser}", 200)]
+    [InlineData(Set, $"Sec-Fetch-Site: none|Sec-Purpose: prefetch|{Browser}", 403)]
+    [InlineData("GET /pine", $"Sec-Fetch-Site: none|Sec-Purpose: prefetch|{Browser}", 404)]
     [InlineData(Set, "Sec-Fetch-Site: cross-site", 403)]
     [InlineData(Set, "Sec-Fetch-Site: same-site", 403)]
     [InlineData(Set, "Sec-Fetch-Site: cross-site|Sec-Fetch-Mode: navigate", 403)]

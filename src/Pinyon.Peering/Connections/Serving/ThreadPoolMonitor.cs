@@ -9,20 +9,29 @@ namespace Pinyon.Peering.Connections.Serving;
 /// <remarks>
 /// Peer connections have their own threads, but bulk connections need the thread pool. A node whose pool is blocked
 /// would therefore look healthy while every large transfer times out. Once a check has waited for
-/// <see cref="BlockedAfter"/>, the node rejects all requests until the pool runs again, so that all members agree to
-/// use its fallback nodes. Only large transfers start a check, so a node that serves only small values continues.
+/// <see cref="BlockedAfter"/> while the pool completed almost nothing, the node rejects all requests until the pool
+/// runs again, so that all members agree to use its fallback nodes. Only large transfers start a check, so a node that
+/// serves only small values continues. A pool that is working through a long queue is not blocked: an overload usually
+/// affects all members at once, and failing over would then add misses and stale reads to it.
 /// </remarks>
 internal sealed class ThreadPoolMonitor(TimeProvider time, ILogger logger)
 {
-    /// <summary>How long a work item must have waited before the thread pool counts as blocked.</summary>
+    /// <summary>How long a check must have waited without progress before the pool counts as blocked.</summary>
     public static readonly TimeSpan BlockedAfter = TimeSpan.FromSeconds(1);
+
+    /// <summary>The number of work items that a running pool completes in <see cref="BlockedAfter"/>.</summary>
+    public const int MinCompletedItems = 200;
 
     private readonly Lock _lock = new();
     private TaskCompletionSource<bool>? _check;
-    private long _startedAt;
+    private long _intervalStartedAt;
+    private long _completedBeforeInterval;
     private volatile bool _isBlocked;
 
     public bool IsBlocked => _isBlocked;
+
+    /// <summary>A function that returns the number of work items that the thread pool has completed.</summary>
+    public Func<long> CountCompletedItems { get; init; } = static () => ThreadPool.CompletedWorkItemCount;
 
     /// <summary>
     /// Starts a check, or joins the one that is waiting for the thread pool. Timers need the thread pool too, so only a
@@ -37,9 +46,9 @@ internal sealed class ThreadPoolMonitor(TimeProvider time, ILogger logger)
         lock (_lock)
         {
             isNew = _check is null;
-            if (isNew) _startedAt = time.GetTimestamp();
+            if (isNew || HasProgressed()) StartInterval();
             check = _check ??= new TaskCompletionSource<bool>();
-            hasJustBlocked = !_isBlocked && time.GetElapsedTime(_startedAt) >= BlockedAfter;
+            hasJustBlocked = !_isBlocked && time.GetElapsedTime(_intervalStartedAt) >= BlockedAfter;
             if (hasJustBlocked) _isBlocked = true;
         }
 
@@ -51,6 +60,14 @@ internal sealed class ThreadPoolMonitor(TimeProvider time, ILogger logger)
         }
 
         return check.Task;
+    }
+
+    private bool HasProgressed() => CountCompletedItems() - _completedBeforeInterval >= MinCompletedItems;
+
+    private void StartInterval()
+    {
+        _intervalStartedAt = time.GetTimestamp();
+        _completedBeforeInterval = CountCompletedItems();
     }
 
     private async Task CompleteOnThreadPoolAsync(TaskCompletionSource<bool> check)
