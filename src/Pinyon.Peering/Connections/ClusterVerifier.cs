@@ -147,7 +147,8 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
 
     /// <summary>
     /// Returns whether this node and the client both list several addresses, and the only one that they have in common
-    /// is the address to which the client connected. Two lists of one cluster overlap further, even during a change.
+    /// is the address to which the client connected. Two lists of one cluster overlap further, unless a single change
+    /// replaces all other members.
     /// </summary>
     private bool ListsOtherMembers(HelloMessage client)
     {
