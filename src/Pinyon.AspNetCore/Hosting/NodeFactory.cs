@@ -136,6 +136,7 @@ internal static class NodeFactory
         var loggers = services.GetRequiredService<ILoggerFactory>();
         var node = services.GetRequiredKeyedService<PinyonNode>(key);
         var peering = services.GetRequiredKeyedService<PeeringOptions>(key);
+        peering.Verifier.IsFoundByRunId = options.UsesDiscovery && options.Dns is null;
         if (!options.UsesDiscovery)
         {
             peering.Verifier.ListAddresses = () => node.Membership.Current.Members.Select(member => member.Address);

@@ -39,6 +39,12 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
     /// </summary>
     public Func<IEnumerable<HostPort>> ListAddresses { get; set; } = static () => [];
 
+    /// <summary>
+    /// Whether this node uses gossip or etcd. A client that has found it in a member list or through DNS then belongs
+    /// to another cluster, because all members use the same provider.
+    /// </summary>
+    public bool IsFoundByRunId { get; set; }
+
     /// <summary>Receives the introductions of verified clients, or null if this node does not use DNS.</summary>
     public IIntroductionReceiver? Introductions { get; set; }
 
@@ -149,10 +155,12 @@ internal sealed class ClusterVerifier(string clusterName, ForeignNodeLog foreign
     /// Returns whether this node and the client both list several addresses, and the only one that they have in common
     /// is the address to which the client connected. Two lists of one cluster overlap further, unless a single change
     /// replaces all other members.
+    /// Also returns true if the client lists addresses although this node's cluster has no such list.
     /// </summary>
     private bool ListsOtherMembers(HelloMessage client)
     {
         if (client.ListedAddresses.IsEmpty) return false;
+        if (IsFoundByRunId) return true;
         HashSet<ulong> listed = [.. ListAddresses().Select(HashOf)];
 
         // Lists that do not even agree on this node's address cannot be compared, as happens behind a proxy.

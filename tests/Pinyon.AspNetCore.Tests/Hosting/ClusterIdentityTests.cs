@@ -30,6 +30,22 @@ public sealed class ClusterIdentityTests
         own.Node.ForeignNodeProblem.ShouldNotBeNull().ShouldContain(reason);
     }
 
+    [Fact]
+    public async Task StaticList_WithAnAddressOfAGossipNode_UsesAFallbackNode()
+    {
+        string reused = $"127.0.0.1:{Ports.Next()}";
+        using var foreign = new Application(
+            _ => { }, "Pinyon:Name=n3", "Pinyon:ClusterName=shop", $"Pinyon:PeerEndpoint={reused}");
+        await foreign.StartAsync();
+        await using PinyonHost own = await StartAsync("shop", "n1", $"n1=127.0.0.1:{Ports.Next()}", $"n3={reused}");
+        string key = Enumerable.Range(0, 100).Select(number => $"key{number}")
+            .First(candidate => own.Node.GetOwner(candidate).Name == "n3");
+
+        await own.Node.GetGroup("default").SetAsync(key, new CacheValue("own"u8.ToArray()), Token);
+
+        own.Node.ForeignNodeProblem.ShouldNotBeNull().ShouldContain("belongs to another cluster with the same name");
+    }
+
     [Theory]
     [InlineData("Pinyon:Seeds:0=127.0.0.1:1", "Seeds and IMembershipProvider each select a membership provider")]
     [InlineData("Pinyon:Dns=localhost:1", "Dns and IMembershipProvider each select a membership provider")]
