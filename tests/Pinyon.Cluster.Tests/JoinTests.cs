@@ -61,7 +61,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Node_ThatDetectsANameConflictWhileRunning_ExitsAndLogsWhy()
+    public async Task ServingNode_WhoseSeedStartsWithItsName_KeepsRunningAndLogsWhy()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
         string[] flags = ["--name", cluster.Nodes[0].Name, "--join", AddressOf(cluster.Nodes[0]), "--memory", "64MB"];
@@ -71,8 +71,9 @@ public sealed class JoinTests(ITestOutputHelper output)
 
         await cluster.Nodes[0].StartAsync("--memory", "64MB");
 
-        (await early.ExitAsync(Cancellation)).ShouldBe(2, early.Output);
-        early.Output.ShouldContain($"Another node named 'node1' is running at {AddressOf(cluster.Nodes[0])};");
+        await early.LineAsync($"The node at {AddressOf(cluster.Nodes[0])} belongs to another cluster", Cancellation);
+        await cluster.SeesAsync(cluster.Nodes[0], members: 1);
+        early.HasExited.ShouldBeFalse(early.Output);
     }
 
     [Fact]
@@ -93,6 +94,7 @@ public sealed class JoinTests(ITestOutputHelper output)
         (await hangs.Process.ExitAsync(Cancellation)).ShouldBe(2, hangs.Process.Output);
 
         string log = hangs.Process.Output;
+        log.ShouldContain($"Another node named '{hangs.Name}' is running at ", customMessage: log);
         log.ShouldNotContain($"Finished migrating to {stays.Name}", customMessage: log);
         log.ShouldNotContain($"slots to {stays.Name}: ", customMessage: log);   // a replica resync
     }

@@ -45,8 +45,7 @@ internal static partial class NodeLog
         + "because the order of writes depends on them.")]
     public static partial void ClockAhead(ILogger logger);
 
-    [LoggerMessage(7, LogLevel.Information,
-        "Group {Group} is guaranteed {Bytes:N0} bytes of memory, and can borrow what other groups do not use.")]
+    [LoggerMessage(7, LogLevel.Information, "Group {Group} is guaranteed {Bytes:N0} bytes.")]
     public static partial void GroupMemory(ILogger logger, string group, long bytes);
 
     [LoggerMessage(10, LogLevel.Warning,

@@ -15,7 +15,7 @@ public sealed partial class NameTests
         // The stores of .NET
         "IBufferDistributedCache", "IDistributedCache",
         "DisableDistributedCacheWrite", "HybridCache", "HybridCacheEntryFlags", "HybridCacheEntryOptions",
-        "HybridCacheEntryContext",
+        "HybridCacheEntryContext", "DistributedCacheServiceKey", "IncludeFields", "Dictionary", "ArgumentException",
         "TimeoutException", "Degraded", "appsettings.Production.json",
 
         // The folder of traces

@@ -8,7 +8,7 @@ public sealed class SampleTests
 {
     private const string Before = """
         using System; using System.Collections.Generic; using System.Net; using System.Threading;
-        using System.Threading.Tasks;
+        using System.Linq; using System.Threading.Tasks;
         using Microsoft.AspNetCore.Builder; using Microsoft.Extensions.DependencyInjection;
         using Microsoft.Extensions.Hosting; using Microsoft.Extensions.Logging;
         using Microsoft.Extensions.Caching.Hybrid; using Pinyon;
