@@ -14,7 +14,7 @@ internal enum AdmissionDecision
 
     /// <summary>
     /// The new entry (the candidate) is evicted. The existing entry that it competed with (the victim) stays, but is
-    /// aged: its request frequency is decremented, and it moves to the front of the protected queue.
+    /// aged: its request frequency is decremented, and it moves to the protected queue.
     /// </summary>
     RejectAndAge,
 

@@ -33,7 +33,10 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     // WTinyLfuTuner simulates nine configurations on a sample of the keys to select both. When the window size
     // changes, each request moves at most four entries between queues, so there is no pause.
     //
-    // Cost: 1.5 bytes of sketch per entry, plus at most 120 KB per shard for the shadow caches.
+    // Frequencies and tuning react too slowly when the workload shifts to another working set. StaleEntryDetector
+    // recognizes a shift, and the entries of the previous working set are then evicted without an admission check.
+    //
+    // Cost: 1.5 bytes of sketch per entry, plus at most 124 KB per shard for the shadow caches and the detector.
     //
     // Source: Einziger, Eytan, Friedman & Manes, "Adaptive Software Cache Management", Middleware 2018. For the
     // differences from Caffeine's W-TinyLFU and their reasons, see docs/decisions/0005-default-eviction-policy.md.
@@ -68,6 +71,7 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     private readonly LinkedQueue _protected;
     private readonly FrequencySketch _sketch;
     private readonly WTinyLfuTuner _tuner;
+    private readonly StaleEntryDetector _staleDetector;
     private readonly long _expectedEntries;
     private long _capacity;
     private long _windowCapacity;
@@ -92,6 +96,7 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         _expectedEntries = Math.Max(expectedEntries, 1);
         _sketch = new FrequencySketch(_expectedEntries, EntriesPerBlock);
         _tuner = new WTinyLfuTuner(_expectedEntries, capacity);
+        _staleDetector = new StaleEntryDetector([_probation, _window, _protected], _expectedEntries);
         Capacity = capacity;
     }
 
@@ -109,7 +114,7 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
 
     public long TotalCharge => _window.TotalCharge + MainCharge;
 
-    public long OverheadBytes => _sketch.Bytes + _tuner.Bytes;
+    public long OverheadBytes => _sketch.Bytes + _tuner.Bytes + _staleDetector.Bytes;
 
     /// <summary>The fraction of the capacity that is currently assigned to the LRU window, from 0 to 1.</summary>
     public double WindowFraction => _tuner.Parameters.WindowFraction;
@@ -122,17 +127,21 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
 
     private long MainCharge => _probation.TotalCharge + _protected.TotalCharge;
 
+    private LinkedQueue VictimQueue => _probation.Back != 0 ? _probation : _protected;
+
     private int Count => _window.Count + _probation.Count + _protected.Count;
 
     public void Add(uint entry, ulong hash, long now)
     {
         uint fingerprint = FrequencySketch.GetFingerprint(hash);
+        int charge = _entries.GetCharge(entry);
         RecordRequest(fingerprint);
         _tuner.OnAdded(fingerprint);
+        _staleDetector.OnAdding(fingerprint, charge, _capacity);
         _sketch.EnsureCapacity(Count + 1);
         _entries.SetBits(
             entry, EncodeBits(WindowQueue, Math.Min(_sketch.Estimate(fingerprint) + 1, FrequencySketch.MaxFrequency)));
-        _window.PushFront(entry);
+        _window.PushFront(entry, charge);
         Rebalance();
     }
 
@@ -189,8 +198,11 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
 
     public void Remove(uint entry, ulong hash)
     {
-        _tuner.OnRemoved(FrequencySketch.GetFingerprint(hash));
-        GetQueue(entry).Remove(entry);
+        uint fingerprint = FrequencySketch.GetFingerprint(hash);
+        int charge = _entries.GetCharge(entry);
+        _tuner.OnRemoved(fingerprint);
+        _staleDetector.OnRemoved(fingerprint, charge, _capacity);
+        GetQueue(entry).Remove(entry, charge);
     }
 
     public void Resize(uint entry, int oldCharge, ulong hash, long now)
@@ -205,9 +217,10 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     {
         uint victim = SelectVictim();
         if (victim == 0) return 0;
-        ulong hash = _entries.ComputeHash(victim);
-        _sketch.RaiseTo(FrequencySketch.GetFingerprint(hash), GetFrequency(victim));
-        Remove(victim, hash);
+        uint fingerprint = FrequencySketch.GetFingerprint(_entries.ComputeHash(victim));
+        _sketch.RaiseTo(fingerprint, GetFrequency(victim));
+        _tuner.OnRemoved(fingerprint);
+        GetQueue(victim).Remove(victim);
         _entries.Prefetch(_window.Back);
         _entries.Prefetch(_probation.Back);
         return victim;
@@ -231,14 +244,16 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
 
     private uint SelectVictim()
     {
-        uint victim = _probation.Back != 0 ? _probation.Back : _protected.Back;
+        uint stale = _staleDetector.FindStaleEntry();
+        if (stale != 0) return stale;
+        uint victim = VictimQueue.Back;
         uint candidate = _window.Back;
         if (victim == 0) return candidate;
         if (candidate == 0 || _window.TotalCharge <= _windowCapacity - _slack) return victim;
         switch (_admission.Decide(GetFrequency(candidate), GetFrequency(victim)))
         {
             case AdmissionDecision.Admit:
-                MoveToQueue(candidate, _window, ProbationQueue);
+                MoveBackEntry(_window, ProbationQueue);
                 return victim;
             case AdmissionDecision.RejectAndAge:
                 Age(victim);
@@ -249,13 +264,13 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     }
 
     /// <summary>
-    /// Decrements the request frequency of an entry in the main region, and moves the entry to the front of the
-    /// protected queue, where it has time to be hit again.
+    /// Decrements the request frequency of the main region's next victim, and moves that entry to the protected queue,
+    /// where it has time to be hit again.
     /// </summary>
     private void Age(uint entry)
     {
         if (GetFrequency(entry) > 0) _entries.SetBits(entry, _entries.GetBits(entry) - 1);
-        MoveToQueue(entry, GetQueue(entry), ProtectedQueue);
+        MoveBackEntry(GetQueue(entry), ProtectedQueue);
     }
 
     private static int EncodeBits(int queue, int frequency) => queue << QueueShift | frequency;
@@ -269,6 +284,20 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         int charge = _entries.GetCharge(entry);
         from.Remove(entry, charge);
         _queues[to].PushFront(entry, charge);
+        _entries.SetBits(entry, EncodeBits(to, GetFrequency(entry)));
+    }
+
+    /// <summary>
+    /// Moves the entry at the back of a queue to another queue. The move is not a hit, so an idle entry stays idle.
+    /// </summary>
+    private void MoveBackEntry(LinkedQueue from, int to)
+    {
+        uint entry = from.Back;
+        bool isIdle = from.IsBackIdle;
+        int charge = _entries.GetCharge(entry);
+        from.Remove(entry, charge);
+        if (isIdle) _queues[to].PushIdle(entry, charge);
+        else _queues[to].PushFront(entry, charge);
         _entries.SetBits(entry, EncodeBits(to, GetFrequency(entry)));
     }
 
@@ -307,19 +336,18 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         for (int i = 0; i < MaxMovesPerRequest && _window.TotalCharge > _windowCapacity; i++)
         {
             if (MainCharge >= mainCapacity - _slack) break;
-            MoveToQueue(_window.Back, _window, ProbationQueue);
+            MoveBackEntry(_window, ProbationQueue);
         }
 
         for (int i = 0; i < MaxMovesPerRequest && _window.TotalCharge < _windowCapacity; i++)
         {
             if (MainCharge <= mainCapacity) break;
-            uint entry = _probation.Back != 0 ? _probation.Back : _protected.Back;
-            MoveToQueue(entry, GetQueue(entry), WindowQueue);
+            MoveBackEntry(VictimQueue, WindowQueue);
         }
 
         for (int i = 0; i < MaxMovesPerRequest && _protected.TotalCharge > _protectedCapacity; i++)
         {
-            MoveToQueue(_protected.Back, _protected, ProbationQueue);
+            MoveBackEntry(_protected, ProbationQueue);
         }
     }
 }
