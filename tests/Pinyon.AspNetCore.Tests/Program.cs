@@ -14,6 +14,8 @@ internal static class Program
         [StarvedProcess.Command, .. string[] options] => StarvedProcess.Run(options),
         [BlockedOwnerTests.Command, string signalFile, .. string[] ports] =>
             BlockedOwnerTests.RunOwner(signalFile, ports),
+        [Hybrid.BlockedBacklogTests.Command, string signalFile, .. string[] ports] =>
+            Hybrid.BlockedBacklogTests.RunOwner(signalFile, ports),
         [Hosting.MemoryLimitTests.Command, string url] => Hosting.MemoryLimitTests.RunShop(url),
         [StoreSamplesTests.Command, string path, .. string[] options] =>
             AppDomain.CurrentDomain.ExecuteAssembly(path, options),

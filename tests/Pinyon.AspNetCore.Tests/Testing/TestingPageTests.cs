@@ -1,4 +1,6 @@
 using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Time.Testing;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Testing;
@@ -31,6 +33,21 @@ public sealed class TestingPageTests
                 Assert.NotNull(await cluster.Nodes[0].GetGroup("prices").GetAsync("pine"));
                 Assert.Equal(3, prices.GetCount("pine"));
             });
+    }
+
+    [Fact]
+    public void Sample_OfOneNode_Passes()
+    {
+        var clock = new FakeTimeProvider();
+        var services = new ServiceCollection();
+        services.AddSingleton<TimeProvider>(clock);
+        services.AddPinyon(options => options.MemoryBytes = 64 << 20).AddDistributedCache();
+        using ServiceProvider provider = services.BuildServiceProvider();
+        var cache = provider.GetRequiredService<IDistributedCache>();
+
+        cache.Set("cart", [7], new() { SlidingExpiration = TimeSpan.FromMinutes(20) });
+        clock.Advance(TimeSpan.FromDays(30));
+        Assert.Null(cache.Get("cart"));
     }
 
     [Fact]
