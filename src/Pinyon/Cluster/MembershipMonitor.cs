@@ -17,6 +17,9 @@ internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, Nod
 
     private const int ChecksPerWarning = 60;
 
+    private const int ChecksPerProbe = 5;
+
+    private long _checks;
     private long _failedChecks;
 
     /// <summary>A health message that describes the problem and what to check, or null if there is none.</summary>
@@ -39,6 +42,7 @@ internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, Nod
     /// <summary>Logs a lasting problem once per minute. Call it once per second, and not concurrently.</summary>
     public void Check()
     {
+        if (minMembers > 1 && !node.IsLeaving && ++_checks % ChecksPerProbe == 0) ProbeMembers();
         if (node.IsLeaving || Problem is not { } problem)
         {
             _failedChecks = 0;
@@ -46,6 +50,16 @@ internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, Nod
         else if (++_failedChecks % ChecksPerWarning == ChecksBeforeFirstWarning)
         {
             NodeLog.MembersMissing(node.Logger, problem);
+        }
+    }
+
+    // Otherwise only a failed request marks a member as down, so an idle node would keep counting a failed member.
+    private void ProbeMembers()
+    {
+        ClusterView view = views.Current;
+        foreach (Member member in view.Members)
+        {
+            if (view.FindLink(member.Name) is { State: LinkState.Open } link) _ = link.ProbeAsync();
         }
     }
 }

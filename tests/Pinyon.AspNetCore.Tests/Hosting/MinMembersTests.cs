@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Options;
+using Pinyon.Testing;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
@@ -33,6 +34,24 @@ public sealed class MinMembersTests
         await app.StartAsync();
 
         app.Node.MembershipProblem.ShouldNotBeNull().ShouldContain("reaches 1 of the 2 members");
+    }
+
+    [Fact]
+    public void Node_WithoutTraffic_NoticesThatAListedMemberIsCutOff()
+    {
+        VirtualCluster.Run(nodes: 2, pinyon => pinyon.Configure(options => options.MinMembers = 2), async cluster =>
+        {
+            var node = cluster.Nodes[0].Get<PinyonNode>();
+            await cluster.AdvanceAsync(TimeSpan.FromMinutes(1));
+            node.MembershipProblem.ShouldBeNull();
+
+            cluster.Partition(cluster.Nodes[1]);
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(8));
+            node.MembershipProblem.ShouldNotBeNull().ShouldContain("reaches 1 of the 2 members");
+
+            await cluster.HealAsync();
+            node.MembershipProblem.ShouldBeNull();
+        });
     }
 
     [Fact]

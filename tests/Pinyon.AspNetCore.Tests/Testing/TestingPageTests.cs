@@ -76,6 +76,6 @@ public sealed class TestingPageTests
 
     private static string Read(string name) => string.Concat(
         File.ReadLines(Path.Combine(AppContext.BaseDirectory, $"{name}.txt"))
-            .Where(line => !line.StartsWith("using ", StringComparison.Ordinal))
+            .Where(line => !line.StartsWith("using ", StringComparison.Ordinal) || line.Contains('='))
             .Select(line => line.Trim()));
 }
