@@ -8,15 +8,15 @@ namespace Pinyon.Server;
 internal static class HeapLimit
 {
     /// <summary>
-    /// Lowers the heap limit to the working memory of <paramref name="plan"/>. Does nothing if the heap has no limit,
-    /// as outside a container, or already has a lower one.
+    /// Lowers the heap limit to <see cref="MemoryPlan.HeapBytes"/>. Does nothing if the heap has no limit, as outside a
+    /// container, or already has a lower one.
     /// </summary>
     public static void Apply(MemoryPlan plan)
     {
         GCMemoryInfo heap = GC.GetGCMemoryInfo();
         bool hasLimit = heap.TotalAvailableMemoryBytes < heap.HighMemoryLoadThresholdBytes;
-        if (!hasLimit || heap.TotalAvailableMemoryBytes <= plan.WorkingBytes) return;
-        AppContext.SetData("GCHeapHardLimit", (ulong)plan.WorkingBytes);
+        if (!hasLimit || heap.TotalAvailableMemoryBytes <= plan.HeapBytes) return;
+        AppContext.SetData("GCHeapHardLimit", (ulong)plan.HeapBytes);
         GC.RefreshMemoryLimit();
     }
 }

@@ -41,6 +41,13 @@ internal sealed record MemoryPlan
     private const long Kilobyte = 1 << 10;
     private const long Megabyte = 1 << 20;
 
+    /// <summary>
+    /// The lowest heap limit of a server. A smaller heap runs out under load, because the server's permanent objects
+    /// and the gaps between large buffers do not shrink with the working memory. The excess over the working memory
+    /// comes from the runtime's part, of which about 50 MB are program files that the kernel can page out.
+    /// </summary>
+    private const long MinHeapBytes = 44 * Megabyte;
+
     /// <summary>The memory of a client connection that is sending a request: its objects and its read buffer.</summary>
     private const long BytesPerConnection = 32 * Kilobyte;
 
@@ -67,6 +74,9 @@ internal sealed record MemoryPlan
 
     /// <summary>The managed memory for requests, messages, connections and queues.</summary>
     public required long WorkingBytes { get; init; }
+
+    /// <summary>The limit of a server's managed heap in a container.</summary>
+    public long HeapBytes => Math.Max(WorkingBytes, MinHeapBytes);
 
     /// <summary>Whether the entries leave less than <see cref="MinWorkingBytes"/> of the memory limit.</summary>
     public bool IsOvercommitted => EntryBytes > LimitBytes - GetRuntimeBytes(LimitBytes) - (MinWorkingBytes / 2);
