@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
+using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Distributed;
@@ -45,10 +46,7 @@ public sealed class BlockedOwnerTests
         node.Statistics.LinksDown.ShouldBe(1);
 
         File.Delete(signalFile);
-        while (node.Statistics.LinksDown > 0 || !node.View.Links[0].Hints.IsCaughtUp)
-        {
-            await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System, Token);
-        }
+        await Wait.UntilAsync(() => node.Statistics.LinksDown == 0 && node.View.Links[0].Hints.IsCaughtUp);
 
         (await cache.GetAsync(keys[0], Token)).ShouldBe(newValue);
         (await cache.GetAsync(keys[1], Token)).ShouldNotBeNull();

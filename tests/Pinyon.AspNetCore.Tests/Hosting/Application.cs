@@ -3,6 +3,7 @@ using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Pinyon.TestKit;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
 
@@ -43,11 +44,7 @@ internal sealed class Application : ILogger, ILoggerProvider
     public static async Task ShouldFormAClusterAsync(params Application[] all)
     {
         await Task.WhenAll(all.Select(each => Task.Run(each.StartAsync, Token)));
-        using var limit = new CancellationTokenSource(TimeSpan.FromMinutes(2));
-        while (all.Any(each => each.Node.Members.Length < all.Length || !each.IsSettled))
-        {
-            await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System, limit.Token);
-        }
+        await Wait.UntilAsync(() => all.All(each => each.Node.Members.Length >= all.Length && each.IsSettled));
 
         await all[0].Node.GetGroup("default").SetAsync("pine", new CacheValue("nut"u8.ToArray()), Token);
         foreach (Application each in all)

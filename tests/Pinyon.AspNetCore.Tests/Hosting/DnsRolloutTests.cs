@@ -5,6 +5,7 @@ using System.Text;
 using System.Text.RegularExpressions;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
+using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
@@ -68,7 +69,7 @@ public sealed partial class DnsRolloutTests : IDisposable
         Application foreign = CreatePod($"Pinyon:Dns=billing-cache:{_port}");
 
         _ = foreign.StartAsync();
-        await UntilAsync(() => Task.FromResult(member.Node.Statistics.PeerPort.ForeignContacts > 2));
+        await Wait.UntilAsync(() => member.Node.Statistics.PeerPort.ForeignContacts > 2);
 
         member.Node.Members.ShouldHaveSingleItem();
         foreign.Node.Members.ShouldHaveSingleItem();
@@ -79,7 +80,7 @@ public sealed partial class DnsRolloutTests : IDisposable
     {
         Application[] pods = [CreatePod(), CreatePod(), CreatePod()];
         await Task.WhenAll(pods.Select(pod => pod.StartAsync()));
-        await UntilAsync(async () => (await CheckAsync(pods[0])).Status is HealthStatus.Degraded);
+        await Wait.UntilAsync(async () => (await CheckAsync(pods[0])).Status is HealthStatus.Degraded);
         (await CheckAsync(pods[0])).Description.ShouldNotBeNull()
             .ShouldMatch("reaches 1 of the 2 members that MinMembers .* shop-cache cannot be resolved");
 
@@ -129,15 +130,9 @@ public sealed partial class DnsRolloutTests : IDisposable
     {
         foreach (Application pod in pods)
         {
-            await UntilAsync(async () =>
+            await Wait.UntilAsync(async () =>
                 pod.Node.Members.Length == members && (await CheckAsync(pod)).Status is HealthStatus.Healthy);
         }
-    }
-
-    private static async Task UntilAsync(Func<Task<bool>> holds)
-    {
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
-        while (!await holds()) await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System, limit.Token);
     }
 
     private async Task<Application> StartFirstPodAsync()

@@ -5,7 +5,9 @@ using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
+using Pinyon.AspNetCore.Hosting;
 using Pinyon.Membership.Gossip;
+using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
@@ -51,7 +53,7 @@ public sealed class LifecycleTests
         using (Application second = Member(1, "gossip"))
         {
             foreach (string key in Keys) await GroupOf(second).SetAsync(key, Value, Token);
-            while (second.Node.Statistics.Migration.SlotsImporting > 0) await PauseAsync(10);
+            await Wait.UntilAsync(() => second.Node.Statistics.Migration.SlotsImporting == 0);
         }
 
         await ShouldHaveAllKeysAsync(first);
@@ -65,8 +67,9 @@ public sealed class LifecycleTests
         foreach (string key in Keys) await GroupOf(first).SetAsync(key, Value, Token);
         using Application second = Member(1, "gossip");
         CacheGroup group = GroupOf(second);
+        NodeHostedService service = second.Services.GetServices<IHostedService>().OfType<NodeHostedService>().Single();
 
-        await PauseAsync(300);
+        service.LeaveAsync(Token).IsCompleted.ShouldBeTrue("only a node that has begun to join has to leave");
         first.Services.GetRequiredService<GossipMembership>().Current.Members.ShouldHaveSingleItem();
         await group.ClearAsync(Token);
 
@@ -179,9 +182,6 @@ public sealed class LifecycleTests
         await owner.StopAsync(); // waits for the calls in progress
         owner.Exceptions.ShouldBeEmpty();
     }
-
-    private static Task PauseAsync(int milliseconds) =>
-        Task.Delay(TimeSpan.FromMilliseconds(milliseconds), TimeProvider.System, Token);
 
     private static CacheGroup GroupOf(Application app) => app.Node.GetGroup("default");
 

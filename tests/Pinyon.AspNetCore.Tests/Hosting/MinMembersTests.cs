@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Options;
 using Pinyon.Testing;
+using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
@@ -18,11 +19,7 @@ public sealed class MinMembersTests
 
         await second.StartAsync();
 
-        using var limit = new CancellationTokenSource(TimeSpan.FromSeconds(30));
-        while (first.Node.MembershipProblem is not null)
-        {
-            await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System, limit.Token);
-        }
+        await Wait.UntilAsync(() => first.Node.MembershipProblem is null);
     }
 
     [Fact]

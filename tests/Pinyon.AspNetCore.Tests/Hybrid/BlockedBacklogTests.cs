@@ -3,6 +3,7 @@ using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Pinyon.AspNetCore.Tests.Distributed;
+using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
@@ -84,10 +85,8 @@ public sealed class BlockedBacklogTests
     private static async Task WaitForAllMembersAsync(params WebApplication[] apps)
     {
         PinyonNode[] nodes = [.. apps.Select(app => app.Services.GetRequiredService<PinyonNode>())];
-        while (nodes.Any(node => node.Statistics.LinksDown > 0 || node.View.Links.Any(link => !link.Hints.IsCaughtUp)))
-        {
-            await Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System, Token);
-        }
+        await Wait.UntilAsync(() =>
+            nodes.All(node => node.Statistics.LinksDown == 0 && node.View.Links.All(link => link.Hints.IsCaughtUp)));
     }
 
     private static WebApplication Build(int number, string[] ports)
