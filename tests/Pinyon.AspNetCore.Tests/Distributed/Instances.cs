@@ -12,6 +12,9 @@ internal sealed class Instances(params int[] weights) : IAsyncDisposable
 
     public StillClock Clock { get; } = new();
 
+    /// <summary>The clock that the instances use instead of <see cref="Clock"/>, if any.</summary>
+    public TimeProvider? Time { get; init; }
+
     public WebApplication this[int number] => _all[number % _all.Count];
 
     public static Member MemberAt(int number, int port, int weight = 1) =>
@@ -43,7 +46,7 @@ internal sealed class Instances(params int[] weights) : IAsyncDisposable
         Member[] members = [.. weights.Select((weight, i) => MemberAt(i, TestKit.Processes.Ports.Next(), weight))];
         for (int i = 0; i < members.Length; i++)
         {
-            _all.Add(Build(i, members, Clock, add));
+            _all.Add(Build(i, members, Time ?? Clock, add));
             map?.Invoke(_all[i]);
             await _all[i].StartAsync(TestContext.Current.CancellationToken);
         }

@@ -78,20 +78,31 @@ public sealed class RealThreadsTests
     }
 
     [Theory]
-    [InlineData(10, 300)]
+    [InlineData(10, 2000)]
+    [InlineData(10, 20_000, Traits = ["Tier", "full"])]
     [InlineData(100_000, 60)]
     [Trait("Tier", "integration")]
     public async Task Batches_ThatOverlapOnManyThreads_LoadEachKeyOnce(int length, int count)
     {
-        await using var apps = new Instances(1, 1, 0);
-        await apps.StartAsync(pinyon => pinyon.AddHybridCache());
+        const int Batches = 6;
+        var allHaveMissed = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        int misses = 0;
+        await using var apps = new Instances(1, 1, 0) { Time = new FrozenClock() };
+        await apps.StartAsync(pinyon => pinyon.AddHybridCache(options => options.OnEvent = CountMiss));
         string[] keys = [.. Enumerable.Range(0, count).Select(i => $"{i}")];
         int loads = 0;
 
-        await Task.WhenAll(Enumerable.Range(0, 6).Select(instance => Task.Run(() => ReadAsync(instance))));
+        await Task.WhenAll(Enumerable.Range(0, Batches).Select(instance => Task.Run(() => ReadAsync(instance))))
+            .WaitAsync(TimeSpan.FromMinutes(1), TestContext.Current.CancellationToken);
         await ReadAsync(0);
 
         loads.ShouldBe(count);
+
+        void CountMiss(HybridCacheEvent happened)
+        {
+            if (happened.Kind is not HybridCacheEventKind.Miss) return;
+            if (Interlocked.Increment(ref misses) == Batches * count) allHaveMissed.SetResult();
+        }
 
         async Task ReadAsync(int instance)
         {
@@ -99,7 +110,7 @@ public sealed class RealThreadsTests
                 .GetOrCreateAsync<string>(keys.Shuffle(), async (missing, token) =>
                 {
                     Interlocked.Add(ref loads, missing.Count);
-                    await Task.Delay(TimeSpan.FromMilliseconds(600), TimeProvider.System, token);
+                    await allHaveMissed.Task.WaitAsync(token);
                     return missing.ToDictionary(key => key, key => key.PadRight(length));
                 });
             keys.Count(key => values[key].TrimEnd() == key).ShouldBe(count);
