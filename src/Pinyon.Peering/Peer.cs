@@ -148,11 +148,11 @@ internal sealed class Peer : IPeer
     {
         try
         {
-            // Check the member's thread pool before sending. A request that has been sent cannot fail over, because
-            // the member could still execute it when its pool runs again.
+            // Check the member's thread pool before sending. A write that has been sent can fail over only after its
+            // deadline, because the member could still execute it when its pool runs again.
             Deadline deadline = CreateDeadline(timeout);
             await WaitForThreadPoolAsync(deadline, cancellationToken);
-            PeerReply reply = await _bulk.CallAsync(request, deadline.Remaining, cancellationToken);
+            PeerReply reply = await CallWhileResponsiveAsync(request, deadline.Remaining, cancellationToken);
             ThrowIfWrongResultCount(request, reply);
             _observer?.OnReply(reply);
             return reply;
@@ -162,6 +162,42 @@ internal sealed class Peer : IPeer
             _observer?.OnFailure(exception);
             throw;
         }
+    }
+
+    /// <summary>
+    /// Makes a bulk call, and cancels it if the member's thread pool blocks or the member freezes during the call.
+    /// </summary>
+    private async ValueTask<PeerReply> CallWhileResponsiveAsync(
+        PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
+        Task<PeerReply> call = _bulk.CallAsync(request, timeout, cancellation.Token).AsTask();
+        if (await FindStallAsync(call) is not { } stall) return await call;
+
+        // Wait for the cancelled call, because it reads the caller's value until it ends, and may still succeed.
+        cancellation.Cancel();
+        try
+        {
+            return await call;
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            throw new PeerException(stall.Failure, stall.Message, stall.InnerException);
+        }
+    }
+
+    /// <summary>Checks the member's thread pool repeatedly while <paramref name="call"/> is running.</summary>
+    /// <returns>The failure that shows the member to be unresponsive, or null if the call completed first.</returns>
+    private async ValueTask<PeerException?> FindStallAsync(Task call)
+    {
+        Task<PeerException?>? check = null;
+        while (!await call.CompletesWithinAsync(PoolCheckInterval, _options.Time, CancellationToken.None))
+        {
+            if (check is { IsCompleted: true } && await check is { IsUnresponsive: true } failure) return failure;
+            check = Connection.CheckThreadPoolAsync();
+        }
+
+        return null;
     }
 
     /// <inheritdoc cref="ClientConnection.DeferredReplyFetcher"/>
@@ -194,7 +230,8 @@ internal sealed class Peer : IPeer
         {
             if (deadline.Remaining == TimeSpan.Zero)
             {
-                throw PeerExceptionFactory.Create(PeerFailure.TimedOut, _member, "", wasNeverSent: true);
+                throw PeerExceptionFactory.Create(
+                    PeerFailure.TimedOut, _member, PeerExceptionFactory.StalledTransferReason, wasNeverSent: true);
             }
 
             _ = connection.CheckThreadPoolAsync();

@@ -74,6 +74,7 @@ internal static class BulkStatusMapper
     private static string Describe(RpcException status, TimeSpan connectTimeout)
     {
         if (IsConnectTimeout(status)) return $"no connection within {connectTimeout.TotalSeconds:0.###} s";
+        if (IsKeepAliveTimeout(status)) return PeerExceptionFactory.StalledTransferReason;
         if (FindInnerException<ForeignNodeException>(status.Status.DebugException) is { } foreign)
         {
             return foreign.Message;
@@ -90,6 +91,14 @@ internal static class BulkStatusMapper
     /// </summary>
     private static bool IsConnectTimeout(RpcException status) =>
         FindInnerException<TimeoutException>(status.Status.DebugException) is not null;
+
+    /// <summary>
+    /// Returns whether the member did not answer an HTTP/2 keep-alive ping. SocketsHttpHandler reports that as a
+    /// protocol error, which only its message distinguishes from other protocol errors.
+    /// </summary>
+    private static bool IsKeepAliveTimeout(RpcException status) =>
+        FindInnerException<HttpProtocolException>(status.Status.DebugException) is { } error
+        && error.Message.Contains("ping", StringComparison.OrdinalIgnoreCase);
 
     private static T? FindInnerException<T>(Exception? exception)
         where T : Exception

@@ -11,7 +11,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
 {
     // If the member that failed is marked as down, the request is retried at the next member in the slot's preference
     // list. Otherwise it is retried at the same member over a new connection. When it is retried depends on the
-    // request, where a plain write is a small, unconditional set or delete:
+    // request, where a plain write is an unconditional set or delete:
     //
     //   a read, or a request that was never sent   immediately
     //   a plain write; the process has exited      immediately, because nothing can apply the first attempt any more
@@ -31,17 +31,37 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     /// </summary>
     public const int MaxRetries = 6;
 
+    /// <summary>The transfer rate for which the first attempt of a large write allows time.</summary>
+    private const double MinBytesPerSecond = 1 << 20;
+
     /// <summary>
     /// The delay before retrying a write that a fallback node refused, for example because it could still reach the
     /// key's owner.
     /// </summary>
     private static readonly TimeSpan RefusalRetryDelay = TimeSpan.FromMilliseconds(100);
 
+    /// <summary>How long one attempt of an unconditional write of up to 64 KB stays valid after it is sent.</summary>
+    private static readonly TimeSpan SmallWriteAttemptTimeout = TimeSpan.FromSeconds(1.5);
+
     /// <summary>
-    /// How long one attempt of a small, unconditional write stays valid after it is sent. The receiving member rejects
-    /// the attempt after this time, so that the write can then be retried safely at another member.
+    /// Returns how long a write attempt stays valid after it is sent. The receiving member rejects the attempt after
+    /// this time, so that the write can then be retried safely at another member.
     /// </summary>
-    public static readonly TimeSpan WriteAttemptTimeout = TimeSpan.FromSeconds(1.5);
+    /// <param name="call">The request that the write belongs to.</param>
+    /// <param name="attempts">The number of attempts to the same member, including this one.</param>
+    public static TimeSpan GetWriteAttemptTimeout(RoutedRequest call, int attempts)
+    {
+        TimeSpan remaining = call.Deadline.Remaining;
+        long largeBytes = Math.Max(call.ValueBytes - PeerResult.MaxInlineValueLength, 0);
+
+        // Allow all the remaining time for a conditional write, which is never retried, and for a large write that
+        // this member has already received too late, because the next transfer may be just as slow.
+        bool isSlowTransfer = largeBytes > 0 && attempts > 1;
+        if (isSlowTransfer || !call.IsUnconditional) return remaining;
+
+        TimeSpan timeout = SmallWriteAttemptTimeout + TimeSpan.FromSeconds(largeBytes / MinBytesPerSecond);
+        return timeout < remaining ? timeout : remaining;
+    }
 
     /// <summary>
     /// Waits until it is safe to retry the items whose member was unreachable, and selects their new targets.
@@ -67,10 +87,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
         broken.RemoveWhere(link => link.State is LinkState.Down);
         if (unresponsive.Count > 0)
         {
-            // Do not retry a large or conditional write. The unresponsive member may still apply the first attempt at
-            // any time until the request's deadline, so no time for a safe retry remains.
-            if (!call.IsSmallAndUnconditional) return [];
-            long safeRetryTime = call.SentAt + (long)WriteAttemptTimeout.TotalMilliseconds + 1;
+            long safeRetryTime = call.WritesExpireAt + 1;
             if (safeRetryTime - node.Time.Now >= call.Deadline.Remaining.TotalMilliseconds) return [];
             await node.Time.DelayUntilAsync(safeRetryTime, cancellationToken);
         }

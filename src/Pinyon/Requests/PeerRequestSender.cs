@@ -110,7 +110,7 @@ internal sealed class PeerRequestSender(
     {
         ulong now = node.Clock.Now;
         ulong baseClock = Math.Max(now, call.GetHighestRejectionClock(indexes));
-        ulong notAfter = call.Operation.IsWrite() ? HybridClock.Add(baseClock, StartWriteAttempt(call)) : 0;
+        ulong notAfter = call.Operation.IsWrite() ? HybridClock.Add(baseClock, StartWriteAttempt(call, attempts)) : 0;
         long wait = call.Operation.WaitsForLoads() ? (long)call.Deadline.WaitTimeout.TotalMilliseconds : 0;
         var header =
             new PeerHeader(call.View.RingChecksum, now, target.IsFinal, notAfter, wait) { FallbackRank = target.Rank };
@@ -152,17 +152,12 @@ internal sealed class PeerRequestSender(
         return [];
     }
 
-    // Records the send time of a write, and returns how long the receiving member may apply this attempt. A small,
-    // unconditional write gets a short time, because it can be retried at another member only after that time has
-    // passed. Other writes get all of the request's remaining time: a large value needs it for the transfer, and a
-    // conditional write is never retried.
-    private TimeSpan StartWriteAttempt(RoutedRequest call)
+    // Returns how long the receiving member may apply a write attempt that is sent now, and records when that ends.
+    private TimeSpan StartWriteAttempt(RoutedRequest call, int attempts)
     {
-        call.SentAt = node.Time.Now;
-        TimeSpan remaining = call.Deadline.Remaining;
-        return remaining > FailoverPolicy.WriteAttemptTimeout && call.IsSmallAndUnconditional
-            ? FailoverPolicy.WriteAttemptTimeout
-            : remaining;
+        TimeSpan timeout = FailoverPolicy.GetWriteAttemptTimeout(call, attempts);
+        call.RecordWriteAttempt(node.Time.Now + (long)Math.Ceiling(timeout.TotalMilliseconds));
+        return timeout;
     }
 
     private ValueTask<PeerReply> SendAsync(
@@ -188,7 +183,7 @@ internal sealed class PeerRequestSender(
             node.Counters.PeerErrors.Add(1);
             bool isBroken =
                 exception is { Failure: PeerFailure.Unreachable, IsUnresponsive: false, WasNeverSent: false };
-            if (isBroken && call.Operation.IsWrite() && call.IsSmallAndUnconditional)
+            if (isBroken && call.Operation.IsWrite() && call.IsUnconditional)
             {
                 await ThrowIfExitedAsync(peer, call.Deadline, cancellationToken);
             }

@@ -1,6 +1,7 @@
 using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
+using Pinyon.Timing;
 
 namespace Pinyon.Requests;
 
@@ -28,6 +29,7 @@ internal sealed record RoutedRequest(
     private readonly ClusterView _initialView = View;
     private HashSet<Member>? _unknownMembers;
     private HashSet<Member>? _unreachableMembers;
+    private long _writesExpireAt;
 
     /// <summary>The shared list of item indexes for a request that has a single item.</summary>
     public static List<int> SingleIndex { get; } = [0];
@@ -50,9 +52,10 @@ internal sealed record RoutedRequest(
     public CacheException?[]? FirstErrors { get; private set; }
 
     /// <summary>
-    /// The time when a write of this request was last sent to a member, in milliseconds on this node's monotonic clock.
+    /// The time after which members reject all write attempts that this request has sent so far, in milliseconds on
+    /// this node's monotonic clock.
     /// </summary>
-    public long SentAt { get; set; }
+    public long WritesExpireAt => Volatile.Read(ref _writesExpireAt);
 
     /// <summary>
     /// For a single-key read by an in-process (L1) cache: the read lease, which is the owner's time-limited permission
@@ -74,24 +77,33 @@ internal sealed record RoutedRequest(
     /// <summary>Whether a key stays missing if its owner has no loader, even if this node has one.</summary>
     public bool LoadsOnlyAtOwner { get; init; }
 
-    /// <summary>
-    /// Whether the request has only unconditional items with at most 64 KB of values in total, so that a write can be
-    /// retried safely.
-    /// </summary>
-    public bool IsSmallAndUnconditional
+    /// <summary>Whether no item depends on the key's current entry, so that a write can be retried.</summary>
+    public bool IsUnconditional
+    {
+        get
+        {
+            for (int i = 0; i < Items.Length; i++)
+            {
+                if (Operation.DependsOnEntry(Items[i])) return false;
+            }
+
+            return true;
+        }
+    }
+
+    /// <summary>The total length of the items' values, in bytes.</summary>
+    public long ValueBytes
     {
         get
         {
             long bytes = 0;
-            for (int i = 0; i < Items.Length && bytes <= PeerResult.MaxInlineValueLength; i++)
-            {
-                if (Operation.DependsOnEntry(Items[i])) return false;
-                bytes += Items[i].Length;
-            }
-
-            return bytes <= PeerResult.MaxInlineValueLength;
+            for (int i = 0; i < Items.Length; i++) bytes += Items[i].Length;
+            return bytes;
         }
     }
+
+    /// <summary>Raises <see cref="WritesExpireAt"/> for a write attempt that is about to be sent.</summary>
+    public void RecordWriteAttempt(long expiresAt) => Atomic.Raise(ref _writesExpireAt, expiresAt);
 
     public bool IsFound(int index) =>
         Outcomes[index] is { Error: null, Result.Status: PeerStatus.Found or PeerStatus.Unchanged };

@@ -52,6 +52,37 @@ public sealed class BlockedOwnerTests
         (await cache.GetAsync(keys[1], Token)).ShouldNotBeNull();
     }
 
+    [Fact]
+    public async Task LargeWrites_InFlightWhenThePoolBlocks_FailOver()
+    {
+        string[] ports = [$"{TestKit.Processes.Ports.Next()}", $"{TestKit.Processes.Ports.Next()}"];
+        string signalFile = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
+        string program = typeof(BlockedOwnerTests).Assembly.Location;
+        await using var owner = RunningProcess.Start("dotnet", [program, Command, signalFile, .. ports]);
+        await owner.LineAsync("ready", Token);
+        await using WebApplication app = Build(0, ports);
+        await app.StartAsync(Token);
+        var cache = app.Services.GetRequiredService<IDistributedCache>();
+        var node = app.Services.GetRequiredService<PinyonNode>();
+        string[] keys = [.. Instances.KeysOf(app, 1).Take(16)];
+        byte[] value = Segments.Bytes(LargeValueBytes);
+        await Task.WhenAll(keys.Select(key => cache.SetAsync(key, value, Token)));
+
+        Task writers = Task.WhenAll(keys.Select(async key =>
+        {
+            while (node.Statistics.LinksDown == 0) await cache.SetAsync(key, value, Token);
+        }));
+        await File.WriteAllTextAsync(signalFile, "", Token);
+        try
+        {
+            await writers.WaitAsync(TimeSpan.FromSeconds(8), TimeProvider.System, Token);
+        }
+        finally
+        {
+            File.Delete(signalFile);
+        }
+    }
+
     /// <summary>Runs the owner, which blocks its thread pool for as long as a file exists.</summary>
     internal static int RunOwner(string signalFile, string[] ports)
     {

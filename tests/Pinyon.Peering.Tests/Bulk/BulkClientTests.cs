@@ -86,6 +86,30 @@ public sealed class BulkClientTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
+    public async Task Send_MemberStopsAnsweringPings_NamesTheLikelyCauseAndTheFix()
+    {
+        using var proxy = new TcpListener(IPAddress.Loopback, 0);
+        proxy.Start();
+        using BulkClient client = Connect(((IPEndPoint)proxy.LocalEndpoint).Port);
+        _handler.Wait(heedsItsToken: true);
+        Task<PeerException> failing = FailAsync(client.CallAsync(PeerRequests.Get("k"u8), LongTimeout, Token));
+        using TcpClient incoming = await proxy.AcceptTcpClientAsync(Token);
+        using var outgoing = new TcpClient();
+        await outgoing.ConnectAsync(IPAddress.Loopback, _host.Address.Port, Token);
+        using var forwarding = new CancellationTokenSource();
+        _ = incoming.GetStream().CopyToAsync(outgoing.GetStream(), forwarding.Token);
+        _ = outgoing.GetStream().CopyToAsync(incoming.GetStream(), forwarding.Token);
+        await _handler.Arrived.WaitAsync(LongTimeout, TimeProvider.System, Token);
+
+        await forwarding.CancelAsync();
+
+        PeerException fault = await failing.WaitAsync(LongTimeout, TimeProvider.System, Token);
+        fault.Message.ShouldStartWith("node2 ");
+        fault.Message.ShouldEndWith(PeerExceptionFactory.StalledTransferReason);
+    }
+
+    [Fact]
     public async Task Send_NothingListens_WasNeverSent()
     {
         using var reserved = new Socket(SocketType.Stream, ProtocolType.Tcp);

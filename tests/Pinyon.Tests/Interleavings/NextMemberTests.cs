@@ -31,7 +31,8 @@ public sealed class NextMemberTests : IAsyncDisposable
         await _cluster.SetAsync(_cluster.Replica, "old");
         _cluster.Set(_cluster.Owner, InProcessLinkState.Held);
 
-        await Assert.ThrowsAsync<CacheException>(() => _cluster.SetAsync(_cluster.Replica, new string('x', 70_000)));
+        // The transfer of this value may take the whole request timeout, so no time for a safe retry remains.
+        await Assert.ThrowsAsync<CacheException>(() => _cluster.SetAsync(_cluster.Replica, new string('x', 2 << 20)));
 
         (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBe("old");
     });

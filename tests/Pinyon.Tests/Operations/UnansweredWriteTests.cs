@@ -58,6 +58,24 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
     }
 
     [Fact]
+    public async Task LargeWrite_ThatArrivesLate_IsRepeatedWithTheRemainingTime()
+    {
+        List<PeerHeader> headers = [];
+        _cluster.Transport.BeforeDelivery = (_, request) =>
+        {
+            if (request.Operation is not PeerOperation.Set) return ValueTask.CompletedTask;
+            headers.Add(request.Header);
+            if (headers.Count == 1) _cluster.Time.Advance(TimeSpan.FromSeconds(1.7));
+            return ValueTask.CompletedTask;
+        };
+
+        await On("a").SetAsync(_key, new CacheValue(new byte[100_000]), Cancellation);
+
+        headers.Count.ShouldBe(2);
+        _cluster["b"].Statistics.WritesPastDeadline.ShouldBe(1);
+    }
+
+    [Fact]
     public async Task Update_WhoseReplyIsLost_IsAppliedOnceAndItsOutcomeUnknown()
     {
         _cluster.Transport.BeforeReply = (_, _) => throw new IOException("the connection was reset");

@@ -117,12 +117,15 @@ public sealed class LostOwnerTests : IAsyncDisposable
             .ShouldBeNull("the fallback drops the writes that it has handed back");
     });
 
-    [Fact]
-    public void Write_ThatAFrozenOwnerFindsOnWaking_UndoesNothing() => _cluster.Run(async () =>
+    [Theory]
+    [InlineData(10)]
+    [InlineData(100_000)]
+    [InlineData(400_000)]
+    public void Write_ThatAFrozenOwnerFindsOnWaking_UndoesNothing(int length) => _cluster.Run(async () =>
     {
         await _cluster.SetAsync(_cluster.Other, "first");
         _cluster.Set(_cluster.Owner, InProcessLinkState.Held);
-        await _cluster.SetAsync(_cluster.Other, "second");
+        await _cluster.SetAsync(_cluster.Other, new string('2', length));
         await _cluster.SetAsync(_cluster.Other, "third");
 
         _cluster.Set(_cluster.Owner, InProcessLinkState.Up);
