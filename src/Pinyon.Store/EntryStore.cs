@@ -63,7 +63,7 @@ internal sealed class EntryStore : IDisposable
 
     /// <summary>
     /// Creates an empty store in a <see cref="SharedBudget"/>. The store takes no memory from the budget until the
-    /// first write. It accepts only values that fit in its guarantee, however much memory it could borrow.
+    /// first write. A single value can use any memory that other shares do not hold within their guarantees.
     /// </summary>
     /// <param name="options">The store's limits and eviction policy.</param>
     /// <param name="share">The share to which the store's memory is charged.</param>

@@ -15,8 +15,9 @@ internal sealed class SharedBudget
     /// <summary>The number of pages that every share is guaranteed, however low its weight is.</summary>
     private const int MinSharePages = 16;
 
-    // The page size is chosen so that the largest share has about half this many pages or more. That is enough for its
-    // store to use closely spaced size classes, after a part of the share has gone to other uses.
+    // The target number of pages in the largest share. The page size is that share's bytes divided by this number,
+    // rounded up to a power of two, so the share gets 1,200 to 2,400 pages. A store needs that many pages to use
+    // closely spaced block sizes, which waste less memory per entry.
     private const int LargestSharePages = 2400;
 
     // The page size is lowered until the smallest share has this many pages, because each size class that a store uses

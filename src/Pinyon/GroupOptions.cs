@@ -90,8 +90,7 @@ public sealed class GroupOptions
 
     /// <summary>
     /// The group's guaranteed share of the node's memory, relative to the shares of the other groups. It must be
-    /// greater than zero, and the default is 1. A group also borrows the memory that other groups do not use, but a
-    /// single value must fit in the guaranteed share.
+    /// greater than zero, and the default is 1. A group also borrows the memory that other groups do not use.
     /// </summary>
     public double CapacityShare { get; set; } = 1;
 

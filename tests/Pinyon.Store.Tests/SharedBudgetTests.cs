@@ -105,19 +105,59 @@ public sealed class SharedBudgetTests : IDisposable
     }
 
     [Theory]
-    [InlineData(false)]
-    [InlineData(true)]
-    public void Write_LargeValue_IsLimitedByTheGuaranteeWhateverIsLent(bool isLent)
+    [InlineData(false, 85, 89)]
+    [InlineData(true, 48, 50)]
+    public void Write_LargeValue_IsLimitedOnlyByGuaranteesThatAreInUse(bool isOtherFull, int fits, int tooLarge)
     {
-        EntryStore borrower = AddStore(1);
+        EntryStore other = AddStore(1);
         EntryStore owner = AddStore(_budget.AddShare(1), 1, maxValueBytes: StoreOptions.MaxValueBytesLimit);
-        if (isLent) FillUntilEviction(borrower, 1000);
+        if (isOtherFull) FillUntilEviction(other, 1000);
 
-        owner.Write(new EntryKey("a"u8), new byte[Percent(50)], default, 0).Status.ShouldBe(WriteStatus.TooLarge);
-        owner.BeginWrite(new EntryKey("a"u8), Percent(48), 0, out UncommittedEntry? uncommitted)
+        owner.Write(new EntryKey("a"u8), new byte[Percent(tooLarge)], default, 0).Status.ShouldBe(WriteStatus.TooLarge);
+        owner.BeginWrite(new EntryKey("a"u8), Percent(fits), 0, out UncommittedEntry? uncommitted)
             .ShouldBe(BeginWriteStatus.Started);
         uncommitted!.Dispose();
-        owner.Write(new EntryKey("a"u8), new byte[Percent(48)], default, 0).Status.ShouldBe(WriteStatus.Stored);
+        owner.Write(new EntryKey("a"u8), new byte[Percent(fits)], default, 0).Status.ShouldBe(WriteStatus.Stored);
+        ShouldBeConsistent();
+    }
+
+    [Fact]
+    public void Write_ValueAboveTheGuarantee_TakesBorrowedPagesButNoGuaranteedOnes()
+    {
+        EntryStore owner = AddStore(_budget.AddShare(1), 1, maxValueBytes: StoreOptions.MaxValueBytesLimit);
+        EntryStore borrower = AddStore(1);
+        _ = AddStore(2);
+        FillUntilEviction(borrower, 1000);
+
+        owner.Write(new EntryKey("a"u8), new byte[Percent(70)], default, 0).Status.ShouldBe(WriteStatus.Stored);
+        owner.Write(new EntryKey("b"u8), new byte[Percent(76)], default, 0).Status.ShouldBe(WriteStatus.TooLarge);
+
+        borrower.Statistics.Bytes.ShouldBeGreaterThan(Percent(22));
+        ShouldBeConsistent();
+    }
+
+    [Fact]
+    public void BeginWrite_ValueAboveItsShardsGuaranteeInAFullBudget_IsStoredDespiteOtherWrites()
+    {
+        using BudgetShare share = _budget.AddShare(1);
+        EntryStore owner = AddStore(share, 0.25, maxValueBytes: StoreOptions.MaxValueBytesLimit);
+        EntryStore sibling = AddStore(share, 0.75);
+        EntryStore other = AddStore(1);
+        foreach (EntryStore store in _stores) FillUntilEviction(store, 100);
+
+        owner.BeginWrite(new EntryKey("a"u8), Percent(40), 0, out UncommittedEntry? uncommitted)
+            .ShouldBe(BeginWriteStatus.Started);
+        using (uncommitted)
+        {
+            uncommitted!.Append(new byte[Percent(40)]);
+            _budget.Tick(0);
+            for (int i = 0; i < 20_000; i++) sibling.Put($"again{i}", new string('v', 100));
+            owner.Write(new EntryKey("b"u8), new byte[100], default, 0).Status.ShouldBe(WriteStatus.Stored);
+
+            owner.Write(uncommitted, default, 0).Status.ShouldBe(WriteStatus.Stored);
+        }
+
+        other.Statistics.Bytes.ShouldBeGreaterThan(Percent(44));
         ShouldBeConsistent();
     }
 

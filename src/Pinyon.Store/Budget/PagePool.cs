@@ -20,6 +20,10 @@ internal sealed class PagePool
     // holder with fewer pages per weight, so they stop moving when all holders are full. The shard that asks does the
     // evicting itself, so an idle borrower returns pages as promptly as a busy one.
     //
+    // One entry can be larger than its shard's guarantee, which falls whenever a share is added. The shard then claims
+    // pages regardless of fairness: all that other accounts have borrowed, and then those of its own account's other
+    // shards. Adding a share therefore lowers the size limit for entries only as far as the share uses its guarantee.
+    //
     // All shards rent from one region, so a page that moves is reused at the same address. The resident memory
     // therefore stays within the pool's size even with huge pages, and on systems where pages cannot be decommitted.
     //
@@ -127,6 +131,44 @@ internal sealed class PagePool
         }
     }
 
+    /// <summary>
+    /// Returns whether a shard can have <paramref name="totalPages"/> pages without evicting entries that are within
+    /// another account's guarantee. The caller must not hold any shard's lock.
+    /// </summary>
+    public bool CanClaim(PoolMember member, int totalPages)
+    {
+        lock (_lock)
+        {
+            if (totalPages > member.MaxPages) return false;
+            while (totalPages > GetClaimablePages(member))
+            {
+                if (!TryFreeUnusedPages(member, totalPages)) return false;
+            }
+
+            return true;
+        }
+    }
+
+    /// <summary>
+    /// Raises a shard's page limit toward <paramref name="totalPages"/>, for one entry that exceeds the shard's
+    /// guarantee. The caller must not hold any shard's lock.
+    /// </summary>
+    /// <returns>False if the shard got no page, for example because the remaining pages are pinned.</returns>
+    public bool TryClaim(PoolMember member, int totalPages)
+    {
+        lock (_lock)
+        {
+            int wanted = member.HasLeft ? 0 : totalPages - member.Pages;
+            while (_freePages < wanted && TryFreePagesForClaim(member, wanted - _freePages)) continue;
+            int granted = Math.Min(wanted, _freePages);
+            if (granted <= 0) return false;
+
+            Charge(member, granted);
+            member.AddPages(granted, member.Pages);
+            return true;
+        }
+    }
+
     /// <inheritdoc cref="SharedBudget.Tick"/>
     public void Tick(long now)
     {
@@ -171,10 +213,7 @@ internal sealed class PagePool
     // Frees between 1 and the given number of pages for the requester. Returns false if it has no claim on any page.
     private bool TryFreePages(PoolMember requester, int pages)
     {
-        foreach (PoolMember member in _members)
-        {
-            if (member != requester && TryTakeBack(member, member.ReleaseUnusedPages(pages))) return true;
-        }
+        if (TryFreeUnusedPages(requester, pages)) return true;
 
         foreach (PoolAccount account in _accounts.OrderByDescending(static account => account.Load))
         {
@@ -192,6 +231,51 @@ internal sealed class PagePool
 
         return requester.Pages < requester.MinPages
             && TryEvictFromAnyShard(Math.Min(pages, requester.MinPages - requester.Pages));
+    }
+
+    private bool TryFreeUnusedPages(PoolMember requester, int pages)
+    {
+        foreach (PoolMember member in _members)
+        {
+            if (member != requester && TryTakeBack(member, member.ReleaseUnusedPages(pages))) return true;
+        }
+
+        return false;
+    }
+
+    // Returns the pool's pages, except those that other accounts hold within their guarantees, and those that the other
+    // shards of the requester's account need to work at all.
+    private int GetClaimablePages(PoolMember requester)
+    {
+        int guaranteed = _accounts
+            .Where(account => account != requester.Account)
+            .Sum(static account => Math.Min(account.Pages, account.GuaranteedPages));
+        int needed = requester.Account.Members
+            .Where(sibling => sibling != requester)
+            .Sum(static sibling => Math.Min(sibling.Pages, sibling.MinPages));
+        return PageCount - guaranteed - needed;
+    }
+
+    private bool TryFreePagesForClaim(PoolMember requester, int pages)
+    {
+        if (TryFreeUnusedPages(requester, pages)) return true;
+
+        foreach (PoolAccount account in _accounts.OrderByDescending(static account => account.Load))
+        {
+            if (account == requester.Account) continue;
+            if (TryEvictFrom(account, Math.Min(pages, account.Pages - account.GuaranteedPages))) return true;
+        }
+
+        // Spread the evictions over the account's shards, so that each of them loses only its coldest entries.
+        List<PoolMember> siblings = requester.Account.Members;
+        int step = Math.Max(pages / siblings.Count, 1);
+        foreach (PoolMember sibling in siblings.OrderByDescending(static member => member.Load))
+        {
+            if (sibling == requester) continue;
+            if (TryEvictFrom(sibling, Math.Min(step, sibling.Pages - sibling.MinPages))) return true;
+        }
+
+        return false;
     }
 
     // Takes pages regardless of the guarantees, but leaves each shard its minimum.

@@ -30,8 +30,11 @@ internal readonly record struct BlockPlan(int SizeClass, int InlineBytes, int Qu
         classes.GetBlockBytes(SizeClass) + (long)QuarterSegments * classes.MaxBlockBytes
         + (long)FullSegments * classes.PageBytes;
 
+    /// <summary>Returns the number of pages that the entry and an otherwise empty index need.</summary>
+    public int GetPagesInEmptyShard() => FullSegments + (QuarterSegments + 3) / 4 + OverheadPages;
+
     /// <summary>Returns whether the entry and an otherwise empty index fit in the given number of pages.</summary>
-    public bool FitsInEmptyShard(int pages) => FullSegments + (QuarterSegments + 3) / 4 + OverheadPages <= pages;
+    public bool FitsInEmptyShard(int pages) => GetPagesInEmptyShard() <= pages;
 
     /// <summary>
     /// Returns the maximum number of new pages that allocating the plan's blocks requires, given the allocator's free

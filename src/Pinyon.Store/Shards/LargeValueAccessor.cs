@@ -26,13 +26,12 @@ internal sealed class LargeValueAccessor(
         lock (shardLock)
         {
             registry.ThrowIfClosed();
-            if (length > maxValueBytes || !writer.CanHold(key.Bytes.Length, (int)length))
+            if (length > maxValueBytes || !writer.TryRequestPages(key.Bytes.Length, (int)length))
             {
                 registry.Counters.Rejected++;
                 return BeginWriteStatus.TooLarge;
             }
 
-            writer.RequestPages(key.Bytes.Length + length);
             uint entry = writer.AllocateUncommitted(key, (int)length, now);
             if (entry == 0) return BeginWriteStatus.Busy;
             uncommitted =

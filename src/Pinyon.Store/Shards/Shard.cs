@@ -84,10 +84,9 @@ internal sealed class Shard : IDisposable
     public WriteResult Write(
         scoped EntryKey key, scoped ReadOnlySpan<byte> value, scoped in WriteOptions options, long now)
     {
-        bool canHold = CanHold(key.Bytes.Length, value.Length);
         lock (_lock)
         {
-            if (canHold) _writer.RequestPages(key.Bytes.Length + value.Length);
+            bool canHold = TryRequestPagesLocked(key.Bytes.Length, value.Length);
             uint existing = _registry.Find(key, now);
             uint entry = _preconditions.ExcludeTombstone(existing);
             if (!canHold)
@@ -255,15 +254,17 @@ internal sealed class Shard : IDisposable
     /// </summary>
     public void Dispose() => _registry.Dispose();
 
-    // Returns whether the value is within the size limit and the entry would fit in an empty shard. The size
-    // calculation is skipped for a short key and value (under 256 bytes and 16 KiB), which fit in even the smallest
-    // shard.
-    private bool CanHold(int keyLength, int valueLength)
+    // Gets the pages for a write, or returns false if the entry is too large. The size calculation is skipped for a
+    // short key and value (under 256 bytes and 16 KiB), which fit in even the smallest shard.
+    private bool TryRequestPagesLocked(int keyLength, int valueLength)
     {
         if (valueLength > _limits.MaxValueBytes) return false;
         bool isCompact =
             valueLength <= EntryLayout.MaxCompactValueLength && keyLength <= EntryLayout.MaxCompactKeyLength;
-        return isCompact || _writer.CanHold(keyLength, valueLength);
+        if (!isCompact) return _writer.TryRequestPages(keyLength, valueLength);
+
+        _writer.RequestPages(keyLength + valueLength);
+        return true;
     }
 
     private static bool LeavesTombstone(scoped in WriteOptions options, long now) =>

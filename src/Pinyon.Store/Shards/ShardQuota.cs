@@ -25,9 +25,16 @@ internal sealed class ShardQuota : PoolMember
     private const int StepDivisor = 64;
     private const int MaxStepBytes = 256 << 10;
 
+    // An entry that exceeds the shard's guarantee leaves at least 1/8 of the pool to other shards.
+    private const int UnclaimedPoolDivisor = 8;
+
+    // Other shards can take claimed pages back before the shard has its lock again, so a claim may need repeating.
+    private const int MaxClaimAttempts = 4;
+
     private readonly Lock _shardLock;
     private readonly EntryRegistry _registry;
     private readonly SpaceReclaimer _reclaimer;
+    private readonly Func<PoolMember, int, bool> _tryGrow;
     private readonly int _pageBytes;
     private readonly int _overheadPages;
     // Whether a write has been short of pages since the last tick. Such a shard does not offer its unused pages.
@@ -47,15 +54,13 @@ internal sealed class ShardQuota : PoolMember
         _shardLock = shardLock;
         _registry = registry;
         _reclaimer = reclaimer;
+        _tryGrow = Account.Pool.TryGrow;
         _pageBytes = limits.PageBytes;
         _overheadPages = ToPages(registry.OverheadBytes);
         Weight = limits.Pool.Weight;
         MinPages = _overheadPages + MinEntryPages;
         MaxPages = Math.Max(limits.Pool.MaxPages, MinPages);
     }
-
-    /// <summary>The number of pages for entries that the shard can always get. It limits the size of a value.</summary>
-    public int GuaranteedEntryPages => GuaranteedPages - _overheadPages;
 
     // The number of pages that the shard tries to keep unused, so that no write has to evict while the pool has pages.
     private int HeadroomPages => WritePages + _registry.PageLimit / MarginDivisor;
@@ -73,6 +78,20 @@ internal sealed class ShardQuota : PoolMember
         // Skip the calculation in the two steady states: overwrites in a shard with space, and writes to a full shard.
         if (bytes < _reclaimer.KnownUnusedBytes || (_wasShort && IsDenied)) return;
         GrowIfShort(bytes);
+    }
+
+    /// <summary>
+    /// Gets the pages for an entry of any size like <see cref="RequestPages"/>. If the entry exceeds the shard's
+    /// guarantee, also claims pages with <see cref="PagePool.TryClaim"/>.
+    /// </summary>
+    /// <param name="bytes">The length of the entry's key and value.</param>
+    /// <param name="entryPages">The number of pages that the entry needs in an empty shard.</param>
+    /// <returns>False if the entry is too large for the pages that the shard may claim.</returns>
+    public bool TryRequestPages(long bytes, int entryPages)
+    {
+        if (_overheadPages + entryPages > GuaranteedPages) return TryClaimPages(bytes, entryPages);
+        RequestPages(bytes);
+        return true;
     }
 
     public override void AddPages(int pages, int expectedPages)
@@ -106,7 +125,8 @@ internal sealed class ShardQuota : PoolMember
     {
         lock (_shardLock)
         {
-            pages = Math.Min(pages, _registry.PageLimit - _registry.Allocator.PinnedPages);
+            // Retain pages for small values beside the pinned ones, which can exceed the shard's guarantee.
+            pages = Math.Min(pages, _registry.PageLimit - _registry.Allocator.PinnedPages - MinEntryPages);
             if (_registry.IsClosed || pages <= 0) return 0;
             LimitPolicyCapacity(_registry.PageLimit - pages);
             _reclaimer.EvictUntilUnused(pages, now);
@@ -163,26 +183,48 @@ internal sealed class ShardQuota : PoolMember
         for (long missing = GetMissingBytes(bytes); missing > 0; missing = GetMissingBytes(bytes))
         {
             int step = Math.Min(_registry.PageLimit / StepDivisor, MaxStepBytes / _pageBytes);
-            bool isGranted = TryGrowUnlocked(ToPages(missing) + step);
-            _registry.ThrowIfClosed();
-            if (isGranted) continue;
+            if (RunUnlocked(_tryGrow, ToPages(missing) + step)) continue;
             LimitPolicyCapacity(_registry.PageLimit);
             return;
         }
     }
 
-    private bool TryGrowUnlocked(int pages)
+    private bool TryClaimPages(long bytes, int entryPages)
     {
+        PagePool pool = Account.Pool;
+        if (_overheadPages + entryPages > pool.PageCount - pool.PageCount / UnclaimedPoolDivisor) return false;
+
+        int pageLimit = entryPages + MinEntryPages + ToPages(Math.Max(_registry.PolicyGrowthBytes, 0));
+        int totalPages = _overheadPages + pageLimit;
+        if (!RunUnlocked(pool.CanClaim, totalPages)) return false;
+
+        // Make an ordinary request first, because free pages spare the shard's own entries.
+        RequestPages(bytes);
+        for (int attempt = 0; attempt < MaxClaimAttempts && _registry.PageLimit < pageLimit; attempt++)
+        {
+            if (!RunUnlocked(pool.TryClaim, totalPages)) break;
+        }
+
+        return true;
+    }
+
+    // Calls a method of the pool, whose lock must not be taken while the shard's lock is held.
+    private bool RunUnlocked(Func<PoolMember, int, bool> request, int pages)
+    {
+        bool result;
         _shardLock.Exit();
         try
         {
-            return Account.Pool.TryGrow(this, pages);
+            result = request(this, pages);
         }
         finally
         {
             _shardLock.Enter();
             _wasShort = true;
         }
+
+        _registry.ThrowIfClosed();
+        return result;
     }
 
     private int Release(int pages)

@@ -25,13 +25,16 @@ internal sealed class ShardWriter(
     private readonly EntryMemory _memory = registry.Memory;
 
     /// <summary>
-    /// Returns whether an entry with the given key and value lengths would fit in the shard if the shard were empty.
-    /// Memory that the shard can only borrow does not count.
+    /// Gets the pages for an entry of any size like <see cref="RequestPages"/>, unless the entry is too large.
     /// </summary>
-    public bool CanHold(int keyLength, int valueLength) =>
-        EntryShape.Create(keyLength, valueLength, ShardLimits.AllSections, _memory.Classes)
+    /// <returns>False if the entry would not fit even in an empty shard with all the pages that it can get.</returns>
+    public bool TryRequestPages(int keyLength, int valueLength)
+    {
+        int entryPages = EntryShape.Create(keyLength, valueLength, ShardLimits.AllSections, _memory.Classes)
             .PlanBlocks(_memory.Classes)
-            .FitsInEmptyShard(quota?.GuaranteedEntryPages ?? _registry.PageLimit);
+            .GetPagesInEmptyShard();
+        return quota?.TryRequestPages(keyLength + valueLength, entryPages) ?? entryPages <= _registry.PageLimit;
+    }
 
     /// <summary>
     /// Gets the pages for a write from the shared budget, if the shard has too few and is entitled to more. Call this

@@ -89,7 +89,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         _hotKeys = new HotKeyTracker(_store, options.NearCacheMinReadsPerSecond);
         var writer = new EntryWriter(_store, node.EntryTime)
         {
-            MaxValueBytes = GroupStoreFactory.GetMaxValueBytes(entryBytes),
+            MaxValueBytes = GroupStoreFactory.GetMaxValueBytes(memory.Bytes),
         };
         var times =
             new ExpirationPolicy(options, GroupStoreFactory.GetJitterSeed(views.Current.Self.Name, options.Name));

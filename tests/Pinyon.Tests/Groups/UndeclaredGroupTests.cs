@@ -25,6 +25,39 @@ public sealed class UndeclaredGroupTests
         (await cluster.UsersOn('X').CountAsync()).ShouldBe(0);
     });
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void Group_RemovedByARollingRestart_IsDroppedAMinuteAfterTheLastRestart(int replicas) => Run(async cluster =>
+    {
+        GroupOptions users = UsersWith(group => group.ReplicaCount = replicas);
+        foreach (char name in "abc") await cluster.RestartAsync(name, "abc", users);
+        await FillAsync(cluster, new CheckedClient(seed: 1), 'a');
+
+        foreach (char name in "abcab")
+        {
+            await cluster.PassAsync(20_000);
+            await cluster.RestartAsync(name, "abc");
+        }
+
+        await cluster.PassAsync(GroupRegistry.RetentionTime + 2_000);
+        "abc".ShouldAllBe(name => !cluster.StoredGroups(name).Contains(Users));
+    });
+
+    [Fact]
+    public void LargeValue_OfAnOldGroup_IsStillStoredAfterGroupsAreAdded() => Run(async cluster =>
+    {
+        GroupOptions[] added = [.. Enumerable.Range(0, 3).Select(i => new GroupOptions { Name = $"group-{i}" })];
+        await cluster.StartAsync('X', "abcX", added);
+        var small = new CacheValue(new byte[1]);
+        foreach (GroupOptions group in added) await cluster['X'].GetGroup(group.Name).SetAsync("key", small);
+        CacheGroup old = cluster['X'].GetGroup(ChangingCluster.Group().Name);
+
+        await old.SetAsync("key", new CacheValue(new byte[12 << 20]));
+
+        (await old.GetAsync("key"))!.Value.Value.Length.ShouldBe(12 << 20);
+    });
+
     [Fact]
     public void Group_ThatAnIdleMemberDeclares_IsRetainedAndMigratesBetweenServers() => Run(async cluster =>
     {
