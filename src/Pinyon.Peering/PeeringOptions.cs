@@ -33,7 +33,10 @@ internal sealed record PeeringOptions
     /// </remarks>
     public long MaxInFlightBytes { get; init; } = MemoryPlan.Largest.MessageBytes;
 
-    /// <summary>The limits for the buffers of incoming connections.</summary>
+    /// <summary>
+    /// The division of the process's memory limit. The peer port takes three limits from it: the buffers of all peer
+    /// connections, the size of one connection's waiting requests, and the flow-control window of a bulk call.
+    /// </summary>
     public MemoryPlan MemoryPlan { get; init; } = MemoryPlan.Largest;
 
     /// <summary>

@@ -66,6 +66,14 @@ internal static class ClientRows
         },
         new()
         {
+            Resource = "Keys of all SDCS batch requests in flight, at {BatchLimiter.BytesPerKey} bytes each",
+            Bound = "At most an eighth of the [working memory](memory.md)",
+            Time = "{RequestBodyReader.WaitTimeout}",
+            WhenFull = "Further requests wait in a queue and fail with 503 at the timeout",
+            Test = "MemoryLimitTests.Batches_OfManyClients_SucceedWithinTheLimit",
+        },
+        new()
+        {
             Resource = "Fields in a form or query string",
             Bound = "{FormParser.MaxFields}; they are decoded within the request's own buffer",
             WhenFull = "The request fails with 413",
@@ -159,6 +167,14 @@ internal static class ClientRows
         },
         new()
         {
+            Resource = "Keys of one batch that the caller loads concurrently because their owners have no loader",
+            Bound = "{LeasedLoader.MaxConcurrentKeys}",
+            Time = "{--request-timeout}",
+            WhenFull = "Further keys wait until a load completes",
+            Test = "LeasedLoaderTests.Batch_OfVeryManyKeys_IsLoadedInParts",
+        },
+        new()
+        {
             Resource = "Background refreshes that wait for a free load",
             Bound = "{ReadThroughLoader.MaxQueuedRefreshes} for each group",
             WhenFull = "The refresh is skipped, and a later read starts it",
@@ -179,6 +195,15 @@ internal static class ClientRows
             Time = "{LoaderTaskScheduler.IdleTimeout} while idle",
             WhenFull = "Further loads wait in a queue",
             Test = "BlockingLoaderTests.BlockingLoaders_ManyMoreThanThreadsOfThePool_DelayNothingElse",
+        },
+        new()
+        {
+            Resource = "Redirects that one load from an HTTP origin follows",
+            Bound = "{HttpLoader.MaxRedirects}, all within the origin",
+            Time = "The group's `load-timeout`",
+            WhenFull = "The load fails",
+            Shown = ["groups.*.localLoadErrors"],
+            Test = "HttpLoaderTests.Load_RedirectLoop_Fails",
         },
         new()
         {

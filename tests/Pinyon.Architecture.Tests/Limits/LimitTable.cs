@@ -120,6 +120,20 @@ internal static class LimitTable
         },
         new()
         {
+            Resource = "IDs of merged clusters that a gossip node still recognizes",
+            Bound = "{ClusterIdentity.MaxFormerIds}",
+            WhenFull = "The oldest ID is forgotten",
+            Test = "GossipLimitsTests.Merge_WithEverNewClusters_ForgetsTheOldestId",
+        },
+        new()
+        {
+            Resource = "Processes that a gossip node remembers as having answered at a seed address",
+            Bound = "{SeedList.MaxAnswers}",
+            WhenFull = "The oldest process is forgotten",
+            Test = "GossipLimitsTests.Answers_OfEverNewProcesses_ForgetTheOldest",
+        },
+        new()
+        {
             Resource = "Outdated rumors in the gossip send queue",
             Bound = "{MemberTable.MaxMembers}",
             WhenFull = "The outdated rumors are dropped",

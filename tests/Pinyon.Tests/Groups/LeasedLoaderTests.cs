@@ -40,6 +40,19 @@ public sealed class LeasedLoaderTests
     });
 
     [Fact]
+    public void Batch_OfVeryManyKeys_IsLoadedInParts() => Run(async cluster =>
+    {
+        CacheKey[] keys = [.. ChangingCluster.KeysOf(("abc", 'a')).Take(300)];
+
+        Task batch = cluster.UsersOn('b').GetManyAsync(keys).AsTask();
+        await cluster.PassAsync(_loadMilliseconds / 2);
+        _loads.ShouldBe(256);
+
+        await batch;
+        _loads.ShouldBe(keys.Length);
+    });
+
+    [Fact]
     public void Write_DuringTheLoad_Wins() => Run(async cluster =>
     {
         Task<string?> load = GetAsync(cluster, 'b');

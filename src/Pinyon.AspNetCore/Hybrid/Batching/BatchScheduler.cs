@@ -2,10 +2,11 @@ namespace Pinyon.AspNetCore.Hybrid.Batching;
 
 /// <summary>Decides when the requests that the keys of one batch call have queued are executed together.</summary>
 /// <remarks>
-/// Each key of a batch runs the same code as a single call, but queues its requests in a <see cref="IBatchStep"/>
-/// instead of sending them. A key is <i>running</i> while it can queue a request without waiting for anything. When no
-/// key is running, each step executes its queue. A key that waits for another caller's load is not running, so a batch
-/// never delays its own factory for another batch, and overlapping batches cannot deadlock.
+/// A batch call processes each key with the code of a single-key call. Where that code would send a request or call the
+/// factory, it adds a request to an <see cref="IBatchStep"/> and waits. A key is <i>running</i> until it waits or
+/// finishes. Once no key is running, no further request is about to arrive, so the steps execute their requests.
+/// A key that waits for another caller's load also counts as waiting. The batch therefore calls its factory without
+/// that key, which prevents two batches with common keys from waiting for each other forever.
 /// </remarks>
 internal sealed class BatchScheduler
 {

@@ -1,6 +1,9 @@
 namespace Pinyon.AspNetCore.Hybrid.Batching;
 
-/// <summary>A queue of requests of one kind from the keys of a batch call, which are executed together.</summary>
+/// <summary>
+/// One stage of a batch <c>GetOrCreateAsync</c> call, such as reading from the cluster or calling the factory. The step
+/// collects a request from each key that reaches the stage, and executes the collected requests as one operation.
+/// </summary>
 internal interface IBatchStep
 {
     BatchStepKind Kind { get; }

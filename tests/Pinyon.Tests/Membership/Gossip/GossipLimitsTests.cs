@@ -33,6 +33,32 @@ public sealed class GossipLimitsTests
     }
 
     [Fact]
+    public void Merge_WithEverNewClusters_ForgetsTheOldestId()
+    {
+        var identity = new ClusterIdentity(ClusterId);
+
+        for (ulong id = 2; id <= 1_000; id++) identity.Merge(id);
+
+        identity.Includes(2).ShouldBeFalse();
+        identity.Includes(1_000).ShouldBeTrue();
+    }
+
+    [Fact]
+    public void Answers_OfEverNewProcesses_ForgetTheOldest()
+    {
+        var seeds = new SeedList([new HostPort("seed", 1)], new HostPort("10.0.0.1", 1));
+
+        for (ulong runId = 1; runId <= 1_000; runId++)
+        {
+            GossipPeer from = Sender with { RunId = runId };
+            seeds.RecordAnswer(new GossipMessage(GossipMessageType.Introduction) { From = from, Sequence = 1 });
+        }
+
+        seeds.Contains(Sender with { RunId = 1 }).ShouldBeFalse();
+        seeds.Contains(Sender with { RunId = 1_000 }).ShouldBeTrue();
+    }
+
+    [Fact]
     public void Rumors_ThatComeFasterThanTheyAreSent_DoNotPileUp()
     {
         var table = new MemberTable();
