@@ -171,7 +171,9 @@ internal sealed class Peer : IPeer
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
         using var cancellation = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        Task<PeerReply> call = _bulk.CallAsync(request, timeout, cancellation.Token).AsTask();
+        var sending = new TaskCompletionSource();
+        Task<PeerReply> call = _bulk.CallAsync(request, timeout, sending.SetResult, cancellation.Token).AsTask();
+        await Task.WhenAny(call, sending.Task);
         if (await FindStallAsync(call) is not { } stall) return await call;
 
         // Wait for the cancelled call, because it reads the caller's value until it ends, and may still succeed.

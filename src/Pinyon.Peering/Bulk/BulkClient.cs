@@ -76,7 +76,15 @@ internal sealed class BulkClient : IDisposable
     /// <exception cref="OperationCanceledException">The caller cancelled the call.</exception>
     public ValueTask<PeerReply> CallAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
-        RunWithTimeoutsAsync(timeouts => CallAsync(request, timeouts), timeout, cancellationToken);
+        CallAsync(request, timeout, onSending: null, cancellationToken);
+
+    /// <summary>
+    /// Sends a request like <see cref="CallAsync(PeerRequest, TimeSpan, CancellationToken)"/>, and calls
+    /// <paramref name="onSending"/> when the request no longer waits for this node's message budget.
+    /// </summary>
+    public ValueTask<PeerReply> CallAsync(
+        PeerRequest request, TimeSpan timeout, Action? onSending, CancellationToken cancellationToken) =>
+        RunWithTimeoutsAsync(timeouts => CallAsync(request, onSending, timeouts), timeout, cancellationToken);
 
     /// <summary>Fetches a reply that the member deferred because it was too large for the peer connection.</summary>
     /// <param name="replyId">The reply ID that the member sent instead of the reply.</param>
@@ -173,7 +181,7 @@ internal sealed class BulkClient : IDisposable
         return bytes;
     }
 
-    private async ValueTask<PeerReply> CallAsync(PeerRequest request, BulkCallTimeouts timeouts)
+    private async ValueTask<PeerReply> CallAsync(PeerRequest request, Action? onSending, BulkCallTimeouts timeouts)
     {
         // 1. Reserve memory for the request in the message budget, before the request is copied into chunks.
         //    A single large value is streamed without being copied, so its length is not reserved.
@@ -192,6 +200,7 @@ internal sealed class BulkClient : IDisposable
             requestBudgets.RequestsSent, length - (value?.Length ?? 0), timeouts.Remaining);
 
         // 2. Send the request.
+        onSending?.Invoke();
         var call = _invoker.AsyncDuplexStreamingCall(BulkMethods.Send, host: null, CreateCallOptions(timeouts));
         if (value is not null)
         {
