@@ -51,7 +51,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         _observer = observer;
         Member = member;
         GrantedLease = granted;
-        HeldLeases = new HeldLeaseTracker(leaseCounters);
+        HeldLeases = new HeldLeaseTracker(leaseCounters) { IsEndExpected = () => IsLeaving || node.IsLeaving };
         ReplicationQueue = new ReplicationQueue(this, node.MemoryPlan);
         Hints = new HintQueue(this, node.MemoryPlan, node.TimeProvider);
         _prober = new LinkProber(this, node.TimeProvider);

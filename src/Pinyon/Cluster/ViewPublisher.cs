@@ -130,7 +130,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     public ReadLeaseGrantor ReadLeases { get; }
 
     /// <summary>
-    /// The number of read leases held by this node that expired or were replaced while their near-cache entries were in
+    /// The number of read leases held by this node that expired unexpectedly while their near-cache entries were in
     /// use.
     /// </summary>
     public long LeasesLost => _leaseCounters.Lost.Value;

@@ -69,6 +69,22 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
         _cluster['b'].Statistics.LeasesLost.ShouldBe(0);
     }
 
+    [Theory]
+    [InlineData('a')]
+    [InlineData('b')]
+    public void Lease_ThatEndsBecauseANodeLeaves_IsNotCountedAsLost(char leaving) => _cluster.Run(async () =>
+    {
+        await _cluster.SetAsync('a', "one");
+        await _cluster.NearCacheAsync('b');
+
+        await _cluster[leaving].LeaveAsync();
+        await _cluster.PassAsync(400);
+        _cluster.Set('a', InProcessLinkState.Refused);
+        await _cluster.PassAsync(2000);
+
+        _cluster['b'].Statistics.LeasesLost.ShouldBe(0);
+    });
+
     [Fact]
     public async Task Lease_ThatExpired_IsNotGrantedAgainForTenSeconds()
     {

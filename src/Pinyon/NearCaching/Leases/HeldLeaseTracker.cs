@@ -8,6 +8,9 @@ internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
 {
     private HeldLease? _current;
 
+    /// <summary>Returns whether this node or the owner is leaving, in which case a lease is expected to end.</summary>
+    public Func<bool> IsEndExpected { get; init; } = static () => false;
+
     /// <summary>
     /// Returns the current read lease if it is unexpired and was granted under the member list that
     /// <paramref name="ringChecksum"/> identifies, or null otherwise.
@@ -54,8 +57,9 @@ internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
             var replacement = new HeldLease(ringChecksum, grant.Number, counters.NextId());
             if (Interlocked.CompareExchange(ref _current, replacement, current) == current)
             {
+                // An owner replaces an unexpired lease when it has handed over slots, which is not a loss.
+                if (current?.IsValid(now) is false) CountIfLost(current, ringChecksum, now);
                 current?.MarkReplaced();
-                CountIfLost(current, ringChecksum, now);
                 return Extend(replacement, grant, sentAt);
             }
         }
@@ -85,8 +89,8 @@ internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
         return lease;
     }
 
-    private void CountIfLost(HeldLease? lease, ulong ringChecksum, long now)
+    private void CountIfLost(HeldLease lease, ulong ringChecksum, long now)
     {
-        if (lease is not null && lease.RingChecksum == ringChecksum && lease.WasRecentlyUsed(now)) counters.Lost.Add(1);
+        if (lease.RingChecksum == ringChecksum && lease.WasRecentlyUsed(now) && !IsEndExpected()) counters.Lost.Add(1);
     }
 }

@@ -8,7 +8,7 @@ internal sealed class ReadLeaseCounters
     private long _lastId;
 
     /// <summary>
-    /// The number of read leases that expired or were replaced while their near-cache entries were in use.
+    /// The number of read leases that expired unexpectedly while their near-cache entries were in use.
     /// </summary>
     public StripedCounter Lost { get; } = new();
 
