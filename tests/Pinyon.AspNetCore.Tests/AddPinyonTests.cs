@@ -174,6 +174,7 @@ public sealed class AddPinyonTests
     [InlineData("Seeds:0", "10.0.0.1:1", "The machine has several IPv4 addresses, or none; set AdvertisedEndpoint")]
     [InlineData("PeerEndpoint", "0.0.0.0:1", "PeerEndpoint is 0.0.0.0:1, an address that no other member can ")]
     [InlineData("Seeds:0", "nowhere", "Pinyon:Seeds takes HOST:PORT, such as cache1:7946 or [::1]:7946, not 'nowhere'")]
+    [InlineData("AdvertisedEndpoint", "10.0.0.2:1", "AdvertisedEndpoint has no effect, because this node has no")]
     [InlineData("AdvertisedEndpoint", "nowhere", "Pinyon:AdvertisedEndpoint takes HOST:PORT, such as ")]
     public void Configuration_ThatOthersCouldNotReach_IsRefusedWithTheFix(string key, string value, string fault) =>
         PinyonOptionsValidator.FindErrors(Read((key, value))).ShouldContain(text => text.StartsWith(fault));

@@ -13,6 +13,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
     private const string Name = nameof(PinyonOptions.Name);
     private const string Members = nameof(PinyonOptions.Members);
     private const string Seeds = nameof(PinyonOptions.Seeds);
+    private const string Dns = nameof(PinyonOptions.Dns);
     private const string Etcd = nameof(PinyonOptions.Etcd);
     private const string Peer = nameof(PinyonOptions.PeerEndpoint);
     private const string Advertised = nameof(PinyonOptions.AdvertisedEndpoint);
@@ -37,6 +38,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         (ValidateAutomaticPort, [Peer]),
         (ValidateMinMembers, [Members]),
         (ValidateOwnAddress, [Members, Peer, Advertised]),
+        (ValidateAdvertisedEndpointIsUsed, [Members, Seeds, Dns, Etcd, Peer]),
         (ValidateIdentity, [Name, Secret, Certificate]),
         (ValidatePeerPortIsProtected, [Peer, Secret, Certificate, Insecure]),
         (ValidateMemory, [Memory]),
@@ -125,7 +127,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         (string Option, bool IsSet)[] providers =
         [
             (Seeds, options.Seeds.Count > 0),
-            (nameof(options.Dns), options.Dns is not null),
+            (Dns, options.Dns is not null),
             (Etcd, options.UsesEtcd),
             (Members, options.Members.Count > 0),
             (nameof(options.Membership), options.Membership is not null),
@@ -171,7 +173,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         [
             (options.Members.Count > 0, Members, $"lists each member's name and port; {OtherProvider}"),
             (options.HasCustomMembership, nameof(IMembershipProvider), $"cannot learn them; {OtherProvider}"),
-            (options.Dns is not null, nameof(options.Dns), $"needs the same port on all members; {OtherProvider}"),
+            (options.Dns is not null, Dns, $"needs the same port on all members; {OtherProvider}"),
             (options.AdvertisedEndpoint is not null, Advertised,
                 "has a fixed port; remove it, and listen on the address at which other members reach this node"),
             (options.PeerCertificate is not null, Certificate,
@@ -209,6 +211,14 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
             { PeerEndpoint: not null } => $"{options.Describe(Peer)} is {own}, {reason}; {fix}.",
             _ => $"The machine has several IPv4 addresses, or none; {fix}.",
         };
+    }
+
+    private static IEnumerable<string> ValidateAdvertisedEndpointIsUsed(PinyonOptions options)
+    {
+        if (options.AdvertisedEndpoint is null || options.JoinLocal is true) yield break;
+        if (options.UsesDiscovery || options.Members.Count > 0 || options.HasCustomMembership) yield break;
+        yield return $"{options.Describe(Advertised)} has no effect, because this node has no cluster; remove it, or "
+            + $"set {options.Describe(Seeds)}, {options.Describe(Dns)} or {options.Describe(Peer)}.";
     }
 
     private static IEnumerable<string> ValidateIdentity(PinyonOptions options)
