@@ -49,7 +49,7 @@ internal static partial class GroupList
     public static Parsed<SettingNode[]> Parse(string text, string subject)
     {
         string GetSubject(params string[] path) => path is [var group, .. var keys]
-            ? $"{subject} (group '{group}') {SecretRedactor.Redact(string.Join(':', keys))}".Trim()
+            ? $"{subject} (group '{SecretRedactor.Redact(group)}') {RedactKeys(keys)}".Trim()
             : subject;
 
         if (text.TrimStart().StartsWith('{'))
@@ -72,8 +72,7 @@ internal static partial class GroupList
             string[][] pairs = [.. entry.Split(';', StringSplitOptions.TrimEntries).Select(pair => pair.Split('=', 2))];
             string name = pairs[0][0];
 
-            // Reject a URL in place of the name. Group names appear in logs and statistics, and a URL may be secret.
-            if (name.Contains("://", StringComparison.Ordinal) || Array.Exists(pairs, pair => pair[0] is ""))
+            if (Array.Exists(pairs, pair => pair[0] is ""))
             {
                 return new(null!, [$"takes groups of the form {Form}, not '{SecretRedactor.Redact(entry)}'"]);
             }
@@ -90,6 +89,8 @@ internal static partial class GroupList
         });
         return new([.. groups.Value], groups.Errors);
     }
+
+    private static string RedactKeys(string[] keys) => string.Join(':', keys.Select(SecretRedactor.RedactName));
 
     [GeneratedRegex(
         @";\s*(?:connection|password|pwd)\s*=|(?:postgres|postgresql|mysql|mariadb)://", RegexOptions.IgnoreCase, 1000)]

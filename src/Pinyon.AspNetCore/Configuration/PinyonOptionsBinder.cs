@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Configuration;
+using Pinyon.Text;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
 namespace Pinyon.AspNetCore.Configuration;
@@ -69,6 +70,9 @@ internal static class PinyonOptionsBinder
             BindGroup(groupReader, group);
             if (options.HybridCaches.TryGetValue(group.Name, out var cache)) BindHybridCache(groupReader, cache);
             groupReader.RejectUnknownKeys();
+
+            // Skip the rest of a list after an unknown option, because it may be the rest of a password with a comma.
+            if (sections.Any(section => section is { IsListEntry: true, IsInvalid: true })) break;
         }
 
         Func<string, bool> earlier = options.HasConfigurationError;
@@ -109,6 +113,14 @@ internal static class PinyonOptionsBinder
             Parsed<SettingNode[]> groups =
                 node.Value is { } text ? GroupList.Parse(text, node.Subject) : new([.. node.Children], []);
             foreach (string error in groups.Errors) reader.Reject(node, error);
+
+            // Group names appear in errors, logs and statistics, so they must not contain credentials.
+            if (groups.Value.Any(group => SecretRedactor.IsConnectionText(group.Key)))
+            {
+                reader.Reject(node, "has a URL or a connection string in place of a group's name");
+                break;
+            }
+
             foreach ((string name, _) in groups.Value.CountBy(group => group.Key).Where(count => count.Value > 1))
             {
                 reader.Reject(node, $"names the group '{name}' twice");

@@ -1,5 +1,6 @@
 using System.Text.Json;
 using Microsoft.Extensions.Configuration;
+using Pinyon.Text;
 
 namespace Pinyon.AspNetCore.Configuration;
 
@@ -59,7 +60,8 @@ internal sealed class SettingNode(string key, string subject, string? value = nu
         // two spellings as unrelated keys.
         IEnumerable<IConfigurationSection> children = configuration.GetChildren()
             .OrderByDescending(child => child.Key.Contains('_', StringComparison.Ordinal));
-        return new SettingNode(section?.Key ?? "", section?.Path ?? "", section?.Value is "" ? null : section?.Value)
+        string path = SecretRedactor.RedactKeyPath(section?.Path ?? "");
+        return new SettingNode(section?.Key ?? "", path, section?.Value is "" ? null : section?.Value)
         {
             Children = [.. children.Select(FromConfiguration)],
             IsMerged = true,

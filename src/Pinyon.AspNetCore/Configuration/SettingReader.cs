@@ -83,6 +83,10 @@ internal sealed class SettingReader(IReadOnlyList<SettingNode> sources, List<str
     /// Reports an error for every key in the configuration section that no code has asked this reader for. The error
     /// suggests the key that the user probably meant.
     /// </summary>
+    /// <remarks>
+    /// In an entry of a group list, an option that resembles no known one may be a fragment of a connection string or
+    /// a URL. It is not quoted, the options after it are dropped, and the entry is marked as invalid.
+    /// </remarks>
     public void RejectUnknownKeys()
     {
         foreach (SettingNode source in sources)
@@ -91,12 +95,20 @@ internal sealed class SettingReader(IReadOnlyList<SettingNode> sources, List<str
             string keys = string.Join(", ", _knownKeys.Select(Spell));
             if (source.Value is not null) Reject(source, $"takes nested keys, not a single value; the keys are {keys}");
 
+            int foreign = source.IsListEntry ? source.Children.FindIndex(child => FindNearest(child.Key) is null) : -1;
+            if (foreign >= 0) source.Children.RemoveRange(foreign, source.Children.Count - foreign);
+
             errors.AddRange(source.ValidateKeys(_knownKeys, unknown =>
-            {
-                string? nearest = Spelling.FindNearest(unknown, _knownKeys, key => key)
-                    ?? Spelling.FindNearest(unknown, _knownKeys, GroupList.GetOptionName);
-                return nearest is null ? $"the settings are {keys}." : $"did you mean {Spell(nearest)}?";
-            }));
+                FindNearest(unknown) is { } nearest ? $"did you mean {Spell(nearest)}?" : $"the settings are {keys}."));
+            if (foreign < 0) continue;
+
+            string position = source.Children is [.., var last] ? $"after {Spell(last.Key)}" : "after the name";
+            Reject(source, $"has an unknown option {position}, which is not shown because it may be part of a "
+                + $"password; the settings are {keys}");
         }
     }
+
+    private string? FindNearest(string key) =>
+        Spelling.FindNearest(key, _knownKeys, known => known)
+        ?? Spelling.FindNearest(key, _knownKeys, GroupList.GetOptionName);
 }

@@ -32,14 +32,16 @@ internal static class CommandLine
         List<(string Flag, string? Value)> given = [];
         var remaining = new Queue<string>(arguments);
         bool hasEnded = false;
+        bool followsFlagWithoutValue = false;
         while (remaining.TryDequeue(out string? argument))
         {
+            // Errors name an argument by its position if it may be a value, because a value may be a password.
+            string position = $"Argument {arguments.Count - remaining.Count}";
             hasEnded |= argument is "--";
             if (argument is "--") continue;
             if (!argument.StartsWith('-'))
             {
-                errors.Add($"'{SecretRedactor.Redact(argument)}' belongs to no flag; a value follows its flag, as in "
-                    + "--memory 256MB.");
+                errors.Add($"{position} belongs to no flag; a value follows its flag, as in --memory 256MB.");
                 continue;
             }
 
@@ -52,9 +54,8 @@ internal static class CommandLine
 
             if (!Flags.Contains(flag))
             {
-                string? nearest = Spelling.FindNearest(flag, Flags, name => name);
-                string hint = nearest is null ? HelpText.Hint : $"did you mean {nearest}?";
-                errors.Add($"{SecretRedactor.Redact(flag)} is not a flag; {hint}");
+                bool mayBeValue = followsFlagWithoutValue || !IsFlag(flag);
+                errors.Add(DescribeUnknownFlag(flag, mayBeValue ? position : null));
             }
             else if (hasEnded)
             {
@@ -64,9 +65,22 @@ internal static class CommandLine
             {
                 given.Add((flag, value));
             }
+
+            followsFlagWithoutValue = value is null;
         }
 
         return given.ToLookup(pair => pair.Flag, pair => pair.Value, StringComparer.Ordinal);
+    }
+
+    /// <summary>Returns the error for an unknown flag.</summary>
+    /// <param name="flag">The flag as it was written, up to an equals sign.</param>
+    /// <param name="substitute">The text to show for a flag that resembles no known flag, or null to quote it.</param>
+    private static string DescribeUnknownFlag(string flag, string? substitute)
+    {
+        string name = SecretRedactor.RedactName(flag);
+        return Spelling.FindNearest(name, Flags, known => known) is { } nearest
+            ? $"{name} is not a flag; did you mean {nearest}?"
+            : $"{substitute ?? name} is not a flag; {HelpText.Hint}";
     }
 
     private static bool IsFlag(string argument) =>

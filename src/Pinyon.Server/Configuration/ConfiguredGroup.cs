@@ -126,8 +126,11 @@ internal sealed partial class ConfiguredGroup
                 break;
             default:
                 Origin = OriginUrlTemplate.TryParse(text);
-                if (Origin is null) return Invalid($"takes {OriginForm}, not '{SecretRedactor.Redact(text)}'");
-                break;
+                if (Origin is not null) break;
+
+                // Quote only a URL. Other text may be the value in a connection string's password=VALUE.
+                bool isUrl = text.Contains("://", StringComparison.Ordinal);
+                return Invalid($"takes {OriginForm}" + (isUrl ? $", not '{SecretRedactor.Redact(text)}'" : ""));
         }
 
         return Parsed<string>.Valid(text);

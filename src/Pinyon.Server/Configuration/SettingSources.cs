@@ -1,6 +1,7 @@
 using System.Diagnostics.CodeAnalysis;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration.Values;
+using Pinyon.Text;
 
 namespace Pinyon.Server.Configuration;
 
@@ -110,7 +111,7 @@ internal sealed class SettingSources
             if (text is "") continue;
             if (!variable.StartsWith(Setting.VariablePrefix, StringComparison.OrdinalIgnoreCase)) continue;
             string key = variable[Setting.VariablePrefix.Length..].Replace("__", ":", StringComparison.Ordinal);
-            string origin = $"environment variable {variable}";
+            string origin = $"environment variable {SecretRedactor.RedactName(variable)}";
             Add(source, key, FindSetting(key)?.Flag is { } flag ? $"{flag} ({origin})" : $"The {origin}", text);
         }
 
@@ -143,7 +144,9 @@ internal sealed class SettingSources
         string GetSubject(string[] keys)
         {
             string key = string.Join(':', keys.SelectMany(each => each.Split(':')).Skip(section.Length));
-            return FindSetting(key)?.Flag is { } flag ? $"{flag} ({key} in {name})" : $"The key {key} in {name}";
+            return FindSetting(key)?.Flag is { } flag
+                ? $"{flag} ({key} in {name})"
+                : $"The key {SecretRedactor.RedactKeyPath(key)} in {name}";
         }
     }
 

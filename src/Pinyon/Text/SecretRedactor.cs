@@ -22,6 +22,27 @@ internal static partial class SecretRedactor
             : Redact(text);
 
     /// <summary>
+    /// Returns the name of a flag or key without a value that a mistake has attached to it, as in <c>--name VALUE</c>
+    /// in one argument. The omitted text is replaced by "...".
+    /// </summary>
+    public static string RedactName(string text)
+    {
+        string name = LeadingName().Match(text).Value;
+        return name.Length == text.Length ? text : $"{name}...";
+    }
+
+    /// <summary>Redacts a path of keys, such as <c>Etcd:Endpoints</c>, from the first key that is not a name.</summary>
+    public static string RedactKeyPath(string path)
+    {
+        string[] keys = path.Split(':');
+        int first = Array.FindIndex(keys, key => RedactName(key) != key);
+        return first < 0 ? path : string.Join(':', keys[..first].Append(RedactName(keys[first])));
+    }
+
+    /// <summary>Returns true if a name is a URL, an address with a password, or a connection string.</summary>
+    public static bool IsConnectionText(string name) => ConnectionText().IsMatch(name);
+
+    /// <summary>
     /// Returns true if the value of a setting that names a file looks like the file's contents instead: a PEM block,
     /// several lines, a hexadecimal or Base64 key, or a URL.
     /// </summary>
@@ -32,6 +53,13 @@ internal static partial class SecretRedactor
     /// <c>NAME=HOST:PORT@ZONE</c>, does not count.
     /// </summary>
     public static bool MayHaveCommaInCredentials(string list) => CommaInCredentials().IsMatch(list);
+
+    /// <summary>Matches the name at the start of a text, unless it is user information or contains a token.</summary>
+    [GeneratedRegex(@"^(?![\w.-]*(?:@|[A-Za-z0-9]{32}))[\w.-]*", RegexOptions.None, TimeoutMilliseconds)]
+    private static partial Regex LeadingName();
+
+    [GeneratedRegex("://|:.*@|=", RegexOptions.None, TimeoutMilliseconds)]
+    private static partial Regex ConnectionText();
 
     [GeneratedRegex(@"\?.*,|://[^@]*,.*@|,[^=,]*@", RegexOptions.None, TimeoutMilliseconds)]
     private static partial Regex CommaInCredentials();

@@ -1,5 +1,7 @@
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
+using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server.Tests.Configuration;
@@ -51,6 +53,58 @@ public sealed class CredentialsTests
     public void Flag_WithCredentialsThatItCannotUse_IsRefusedWithoutThem(string flag, string value) =>
         new TestMachine().ErrorsOf($"{flag}={value}").ShouldHaveSingleItem().ShouldNotContain(Secret);
 
+    [Theory]
+    [InlineData($"--peer-secrte={Secret}")]
+    [InlineData("--peer-secrte", Secret)]
+    [InlineData("--peer-secrte", $"--{Secret}")]
+    [InlineData("--peer-secrte", "my", Secret)]
+    [InlineData("--peer-secrte=", Secret)]
+    [InlineData($"--peer-secrte {Secret}")]
+    [InlineData($"--peer-secrte:{Secret}")]
+    [InlineData($"--{Key}")]
+    [InlineData($"-p{Secret}")]
+    [InlineData($"peer-secret:{Secret}")]
+    public void Flag_ThatIsUnknown_IsRefusedWithoutItsValue(params string[] arguments) =>
+        ShouldHaveNoCredentials(new TestMachine().ErrorsOf(arguments));
+
+    [Theory]
+    [InlineData($"a;conection=Host=db;Passwd=x;{Secret}")]
+    [InlineData($"a;conection=Host=db;Passwd=x;{Secret}=y")]
+    [InlineData($"a;passwd=x,{Secret};y=z")]
+    [InlineData($"a;passwd:{Secret}")]
+    [InlineData($"a;passwd {Secret}")]
+    [InlineData($"a=http://127.0.0.1/{{key}}?token=x;{Secret}")]
+    [InlineData($"db:6379,password={Secret}")]
+    [InlineData($"jay:{Secret}@db")]
+    [InlineData($"jay:{Secret}@db;ttl=x")]
+    [InlineData($$$"""{"redis://jay:{{{Secret}}}@db": {}}""")]
+    [InlineData($$$"""{"Host=db;Password={{{Secret}}}": {"ttl": "x"}}""")]
+    [InlineData($$$"""{"a": {"Password {{{Secret}}}": "x"}}""")]
+    public void Groups_WithMisplacedCredentials_AreRefusedWithoutThem(string groups)
+    {
+        ShouldHaveNoCredentials(new TestMachine().ErrorsOf("--groups", groups));
+        ShouldHaveNoCredentials(new TestMachine().WithVariable("PINYON__GROUPS", groups).ErrorsOf());
+        ShouldHaveNoCredentials(BindInApplication("Groups", groups));
+    }
+
+    [Theory]
+    [InlineData("PeerSecrte")]
+    [InlineData($"PeerSecrte {Secret}")]
+    [InlineData($"jay:{Secret}@db")]
+    [InlineData($"Groups:jay:{Secret}@db")]
+    [InlineData($"Groups:Password={Secret}:TimeToLive")]
+    [InlineData($"Groups:a:Password={Secret}")]
+    [InlineData($"PeerCertificate:{Key}")]
+    public void Key_ThatIsUnknown_IsRefusedWithoutCredentials(string key)
+    {
+        string variable = $"PINYON__{key.Replace(":", "__")}";
+
+        ShouldHaveNoCredentials(new TestMachine().WithVariable(variable, Secret).ErrorsOf());
+        ShouldHaveNoCredentials(
+            new TestMachine().WithFile("c.json", $$"""{"{{key}}": "{{Secret}}"}""").ErrorsOf("--config", "c.json"));
+        ShouldHaveNoCredentials(BindInApplication(key, Secret));
+    }
+
     [Fact]
     public void CollectorHeaders_ThatAreMalformed_AreRefusedWithoutTheirValue() =>
         new TestMachine().WithVariable("OTEL_EXPORTER_OTLP_HEADERS", $"Bearer {Secret}")
@@ -71,5 +125,19 @@ public sealed class CredentialsTests
         error.Message.ShouldContain("no user, password");
         error.Message.ShouldNotContain(Secret);
         Should.Throw<ArgumentException>(() => new Member("a", Url)).Message.ShouldNotContain(Secret);
+    }
+
+    private static List<string> BindInApplication(string key, string value)
+    {
+        var options = new PinyonOptions();
+        PinyonOptionsBinder.Bind(new ConfigurationBuilder().AddInMemoryCollection([new(key, value)]).Build(), options);
+        return options.ConfigurationErrors;
+    }
+
+    private static void ShouldHaveNoCredentials(IEnumerable<string> errors)
+    {
+        string text = string.Join('\n', errors);
+        text.ShouldNotBeEmpty();
+        text.ShouldNotContain(Secret);
     }
 }
