@@ -46,7 +46,8 @@ internal static class ServerHost
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
         var connections = new ClientConnectionLimiter(options.MaxConnections);
         var startupFilter = new StartupLogFilter(options.LogLevel);
-        ConfigureLogging(builder.Logging, options);
+        string nodeName = ResolveNodeName(builder.Services, options.Node);
+        ConfigureLogging(builder.Logging, options, nodeName);
         startupFilter.AddTo(builder.Logging);
         ConfigureServices(builder.Services, options, time);
         builder.WebHost.UseKestrelCore();
@@ -188,7 +189,19 @@ internal static class ServerHost
         });
     }
 
-    private static void ConfigureLogging(ILoggingBuilder logging, ServerOptions options)
+    /// <summary>
+    /// Returns the name that the node will have. If the peer port is 0, the name ends with the chosen port, so this
+    /// method opens the port and registers it for the node.
+    /// </summary>
+    private static string ResolveNodeName(IServiceCollection services, PinyonOptions node)
+    {
+        if (node.PeerEndpoint is not { Port: 0 } endpoint) return node.Name;
+        var port = FreePeerPort.Open(endpoint.Address, node);
+        services.AddSingleton(port);
+        return port.MakeUnique(node.Name);
+    }
+
+    private static void ConfigureLogging(ILoggingBuilder logging, ServerOptions options, string nodeName)
     {
         logging.SetMinimumLevel(options.LogLevel);
         logging.AddFilter("Microsoft", LogLevel.Warning);
@@ -197,7 +210,7 @@ internal static class ServerHost
         // other than None it still creates an activity and a logging scope per request.
         logging.AddFilter("Microsoft.AspNetCore.Hosting.Diagnostics", LogLevel.None);
         AddConsole(logging, options.LogsJson);
-        if (options.Otlp is { } otlp) OtlpExportService.Add(logging, otlp, options.Node.Name);
+        if (options.Otlp is { } otlp) OtlpExportService.Add(logging, otlp, nodeName);
 
         // Wrap every logger provider in a rate limiter, so that clients cannot flood the log.
         foreach (var provider in logging.Services.Where(each => each.ServiceType == typeof(ILoggerProvider)).ToList())

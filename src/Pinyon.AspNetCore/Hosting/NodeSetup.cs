@@ -18,6 +18,7 @@ namespace Pinyon.AspNetCore.Hosting;
 internal sealed class NodeSetup : IDisposable
 {
     private readonly LocalInstanceRegistry? _localRegistry;
+    private readonly FreePeerPort? _freePort;
 
     public NodeSetup(IServiceProvider services, string? key)
     {
@@ -29,7 +30,9 @@ internal sealed class NodeSetup : IDisposable
         bool hasDefaultCluster = Options.ClusterName == new PinyonOptions().ClusterName;
         if (Options.PeerEndpoint is { Port: 0 } endpoint)
         {
-            ListenOnFreePort(endpoint.Address, makeNameUnique: true);
+            // The server has already opened the port, because its log exporter needs the node's final name.
+            FreePeerPort port = services.GetService<FreePeerPort>() ?? FreePeerPort.Open(endpoint.Address, Options);
+            _freePort = UsePort(port, makeNameUnique: true);
 
             // Use the local instances as seeds only if nothing else leads to them. A node that joined a local instance
             // while its configured seeds were down would never join the cluster of those seeds.
@@ -42,12 +45,12 @@ internal sealed class NodeSetup : IDisposable
         else if (Options.JoinLocal is true || (isUnconfigured && IsRunByDeveloper(host)))
         {
             if (hasDefaultCluster) Options.ClusterName = CreateLocalClusterName(host, key);
-            ListenOnFreePort(IPAddress.Loopback, makeNameUnique: HasDefaultName);
+            _freePort = UsePort(FreePeerPort.Open(IPAddress.Loopback, Options), makeNameUnique: HasDefaultName);
             _localRegistry = JoinLocalInstances(Options.ClusterName);
         }
         else if (IsLiteMemberOfLocalCluster)
         {
-            ListenOnFreePort(IPAddress.Loopback, makeNameUnique: HasDefaultName);
+            _freePort = UsePort(FreePeerPort.Open(IPAddress.Loopback, Options), makeNameUnique: HasDefaultName);
         }
         else if (isUnconfigured && host?.IsDevelopment() is false)
         {
@@ -59,11 +62,8 @@ internal sealed class NodeSetup : IDisposable
 
     public ILogger Logger { get; }
 
-    /// <summary>
-    /// The socket of an automatically chosen peer port, or null if no port was chosen automatically. The socket is
-    /// opened early so that no other process can take the port before the peer server starts.
-    /// </summary>
-    public Socket? Listener { get; private set; }
+    /// <summary>The socket of an automatically chosen peer port, or null if no port was chosen automatically.</summary>
+    public Socket? Listener => _freePort?.Listener;
 
     /// <summary>Whether the node's seeds are the other instances that were running on this machine.</summary>
     public bool JoinsLocalInstances => _localRegistry is not null;
@@ -81,7 +81,7 @@ internal sealed class NodeSetup : IDisposable
     public void Dispose()
     {
         _localRegistry?.Dispose();
-        Listener?.Dispose();
+        _freePort?.Dispose();
     }
 
     /// <summary>
@@ -143,28 +143,11 @@ internal sealed class NodeSetup : IDisposable
         }
     }
 
-    private void ListenOnFreePort(IPAddress address, bool makeNameUnique)
+    private FreePeerPort UsePort(FreePeerPort port, bool makeNameUnique)
     {
-        try
-        {
-            Listener = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-            if (address.Equals(IPAddress.IPv6Any)) Listener.DualMode = true;
-            Listener.Bind(new IPEndPoint(address, 0));
-            Listener.Listen();
-        }
-        catch (SocketException exception)
-        {
-            Listener?.Dispose();
-            throw new StartupException(
-                $"No peer port can be opened at {address} ({exception.Message}); give "
-                + $"{Options.Describe(nameof(Options.PeerEndpoint))} a local address.",
-                exception);
-        }
-
-        Options.PeerEndpoint = (IPEndPoint)Listener.LocalEndPoint!;
-        if (!makeNameUnique) return;
-        string suffix = $"-{Options.OwnPort}";
-        Options.Name = Options.Name[..Math.Min(Options.Name.Length, Member.MaxNameLength - suffix.Length)] + suffix;
+        Options.PeerEndpoint = port.EndPoint;
+        if (makeNameUnique) Options.Name = port.MakeUnique(Options.Name);
+        return port;
     }
 
     /// <summary>Registers this node, and adds the instances that have the same registry key to its seeds.</summary>

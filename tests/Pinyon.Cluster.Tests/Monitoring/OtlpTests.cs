@@ -57,6 +57,26 @@ public sealed class OtlpTests
     }
 
     [Fact]
+    public async Task Node_WithAnAutomaticPort_ExportsUnderItsUniqueName()
+    {
+        int http = Ports.Next();
+        await using WebApplication collector = await CollectAsync(http, Ports.Next());
+        await using var node = ServerNode.Run([
+            "--name", "auto", "--cluster", $"otlp{http}", "--http", $"{Ports.Next()}", "--peer-listen", "0",
+            "--memory", "64MB", "--otlp", $"http://127.0.0.1:{http}",
+        ]);
+        string ready = await node.LineAsync("is ready", Cancellation);
+
+        Signals.SendTerminate(node.Id);
+        await node.ExitAsync(Cancellation);
+
+        string name = NodesThatSent("logs", " is ready").ShouldHaveSingleItem();
+        name.ShouldStartWith("auto-");
+        ready.ShouldContain(name);
+        NodesThatSent("metrics", "pinyon.").ShouldBe([name]);
+    }
+
+    [Fact]
     public async Task Collector_ThatIsAway_CostsNoRequestAndIsNamedInAStructuredLog()
     {
         string collector = $"http://127.0.0.1:{Ports.Next()}/";
