@@ -46,11 +46,13 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
     private readonly IMemberProbe _probe;
     private readonly TaskCompletionSource _registered = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly TaskCompletionSource _listed = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly CancellationTokenSource _nameTaken = new();
     private readonly CancellationTokenSource _stopping = new();
     private readonly Task _running;
     private long _leaseId;
     private volatile bool _isRegistered;
+
+    /// <summary>The running node that is registered under this node's name, or null.</summary>
+    private volatile Member? _conflictingMember;
 
     // True if this member's etcd key was deleted, or was overwritten by another node with the same name that started at
     // the same time.
@@ -91,12 +93,16 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
     public MembershipSnapshot Current => _members.Current;
 
     /// <inheritdoc/>
-    public CancellationToken NameConflict => _nameTaken.Token;
-
-    /// <inheritdoc/>
-    public string? Problem => _isRegistered
-        ? null
-        : "This node is not registered in etcd, so it may not know all members. Check that etcd is reachable.";
+    public string? Problem
+    {
+        get
+        {
+            if (_conflictingMember is { } other) return NameConflictException.DescribeSeparation(other);
+            return _isRegistered
+                ? null
+                : "This node is not registered in etcd, so it may not know all members. Check that etcd is reachable.";
+        }
+    }
 
     /// <inheritdoc/>
     public IAsyncEnumerable<MembershipSnapshot> WatchAsync(CancellationToken cancellationToken) =>
@@ -216,7 +222,7 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
         _isRegistrationLost = false;
         if (await FindNameConflictAsync(etcd, cancellationToken) is { } conflictingMember)
         {
-            Stop(new NameConflictException(conflictingMember));
+            YieldName(conflictingMember);
             return;
         }
 
@@ -225,6 +231,8 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
         await etcd.PutAsync(_codec.GetKey(_self), entry, _leaseId, cancellationToken);
         backoff.Reset();
         _isRegistered = true;
+        _conflictingMember = null;
+        _members.SetSeparated(false);
         EtcdLog.Registered(_logger, etcd.Endpoint);
         _registered.TrySetResult();
         do
@@ -251,16 +259,27 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
         return isRegistered && responder.RunId != _self.RunId ? responder : null;
     }
 
-    private void Stop(NameConflictException conflict)
+    /// <summary>
+    /// Fails the join after a name conflict. If this node has already joined and may be serving clients, it continues
+    /// as a cluster of its own instead, until a later attempt to register finds the name free.
+    /// </summary>
+    private void YieldName(Member conflictingMember)
     {
-        // Cancel the name conflict token before completing the tasks that JoinAsync waits for, so that the caller of
-        // JoinAsync already sees the token as canceled.
-        _ = _nameTaken.CancelAsync();
-        if (!_registered.TrySetException(conflict)) EtcdLog.NameConflict(_logger, conflict.Message);
-        // Stop waiting for the first member list from etcd too. JoinAsync waits for both that list and the
-        // registration, and would otherwise not report the name conflict until it times out.
-        _listed.TrySetResult();
-        _stopping.Cancel();
+        // Forget the etcd lease, so that leaving does not mark the other node's registration as left.
+        _leaseId = 0;
+        if (_registered.TrySetException(new NameConflictException(conflictingMember)))
+        {
+            // Stop waiting for the first member list from etcd too. JoinAsync waits for both that list and the
+            // registration, and would otherwise not report the name conflict until it times out.
+            _listed.TrySetResult();
+            _stopping.Cancel();
+            return;
+        }
+
+        bool isNew = _conflictingMember is null;
+        _conflictingMember = conflictingMember;
+        _members.SetSeparated(true);
+        if (isNew) EtcdLog.NameConflict(_logger, NameConflictException.DescribeSeparation(conflictingMember));
     }
 
     private async Task WatchMembersAsync(EtcdConnection etcd, Backoff backoff, CancellationToken cancellationToken)

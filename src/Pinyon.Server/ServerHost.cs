@@ -92,10 +92,7 @@ internal static class ServerHost
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         await app.Services.GetRequiredService<NodeHostedService>().LeaveAsync();
         await app.StopAsync();
-        var node = app.Services.GetRequiredService<PinyonNode>();
-        return node.Membership is IJoinableMembershipProvider { NameConflict.IsCancellationRequested: true }
-            ? ExitCodes.BadConfiguration
-            : ExitCodes.Ok;
+        return ExitCodes.Ok;
     }
 
     private static RequestDelegate CreateRequestHandler(IServiceProvider services, ServerOptions options)

@@ -77,7 +77,7 @@ public sealed class JoinTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Node_ReplacedWhileItWasFrozen_MigratesNoSlots()
+    public async Task Node_ReplacedWhileItWasFrozen_SeparatesAndMigratesNoSlots()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
         (ServerNode stays, ServerNode hangs) = (cluster.Nodes[0], cluster.Nodes[1]);
@@ -91,7 +91,9 @@ public sealed class JoinTests(ITestOutputHelper output)
         await next.LineAsync("is ready", Cancellation);
 
         Signals.Thaw(hangs.Process.Id);
-        (await hangs.Process.ExitAsync(Cancellation)).ShouldBe(2, hangs.Process.Output);
+        await hangs.Process.LineAsync("has separated from the cluster", Cancellation);
+        await cluster.SeesAsync(hangs, members: 1);
+        await cluster.SeesAsync(stays, members: 2);
 
         string log = hangs.Process.Output;
         log.ShouldContain($"Another node named '{hangs.Name}' is running at ", customMessage: log);

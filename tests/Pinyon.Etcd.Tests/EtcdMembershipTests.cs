@@ -83,24 +83,23 @@ public sealed class EtcdMembershipTests : MembershipTests, IAsyncLifetime
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
 
         await Should.ThrowAsync<NameConflictException>(a.JoinAsync(Cancellation));
-        a.NameConflict.IsCancellationRequested.ShouldBeTrue();
     }
 
     [Fact]
-    public async Task Name_ThatAnotherOneTookAtTheSameMoment_StopsTheOneWithoutAnEntry()
+    public async Task Name_ThatAnotherOneTookAtTheSameMoment_SeparatesTheOneWithoutAnEntry()
     {
         EtcdMembership a = _members.Join("a", _etcd.Endpoint);
         await a.JoinAsync(Cancellation);
-        var ended = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        await using CancellationTokenRegistration end = a.NameConflict.Register(() => ended.TrySetResult());
+        await _members.Join("b", _etcd.Endpoint).JoinAsync(Cancellation);
         _members.MarkAlive(new Member("a", "rival.test:7946") { RunId = 7 });
 
         await _etcd.ControlAsync("put", KeyOf("a"), """{"address":"rival.test:7946","runId":"7"}""");
 
-        await ended.Task.WaitAsync(WaitTimeout, Cancellation);
         string conflict = await _members.Log.WaitForAsync("This node's name is already registered in etcd");
         conflict.ShouldContain("Another node named 'a' is running");
         conflict.ShouldContain("rival.test:7946");
+        a.Current.Members.ShouldHaveSingleItem().Name.ShouldBe("a");
+        a.Problem.ShouldNotBeNull().ShouldContain("has separated from the cluster");
     }
 
     protected override async Task<IMembershipProvider> StartAsync(params Member[] members)

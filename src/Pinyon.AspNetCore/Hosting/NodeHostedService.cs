@@ -131,12 +131,7 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
         _isMember = true;
         try
         {
-            if (Membership is not null)
-            {
-                await Membership.JoinAsync(cancellationToken);
-                Membership.NameConflict.Register(() => Lifetime?.StopApplication());
-            }
-
+            if (Membership is not null) await Membership.JoinAsync(cancellationToken);
             if (Node is not null) await Node.JoinAsync(cancellationToken);
         }
         catch (NameConflictException)

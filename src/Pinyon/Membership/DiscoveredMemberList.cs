@@ -20,6 +20,7 @@ internal sealed class DiscoveredMemberList(Member self, IMemberProbe probe, Time
     private readonly MutableMembership _published = new([self]);
     private readonly CancellationTokenSource _disposed = new();
     private readonly Lock _lock = new();
+    private bool _isSeparated;
 
     /// <inheritdoc/>
     public MembershipSnapshot Current => _published.Current;
@@ -35,7 +36,11 @@ internal sealed class DiscoveredMemberList(Member self, IMemberProbe probe, Time
     public void Replace(IEnumerable<Member> listed)
     {
         Dictionary<string, Member?> changes = [];
-        foreach (Member member in Current.Members) changes[member.Name] = null;
+        lock (_lock)
+        {
+            foreach (string name in _members.Keys) changes[name] = null;
+        }
+
         foreach (Member member in listed) changes[member.Name] = member;
         ApplyChanges(changes);
     }
@@ -81,6 +86,16 @@ internal sealed class DiscoveredMemberList(Member self, IMemberProbe probe, Time
         lock (_lock)
         {
             if (_members.Count > 1 && _members.Remove(self.Name)) Publish();
+        }
+    }
+
+    /// <summary>Sets whether the published list contains only this node, as during a name conflict.</summary>
+    public void SetSeparated(bool isSeparated)
+    {
+        lock (_lock)
+        {
+            _isSeparated = isSeparated;
+            Publish();
         }
     }
 
@@ -132,7 +147,7 @@ internal sealed class DiscoveredMemberList(Member self, IMemberProbe probe, Time
         // Keep the previous snapshot if no members remain, because a snapshot cannot be empty. No members remain when
         // this node and all others have left.
         if (_members.Count == 0) return;
-        var snapshot = new MembershipSnapshot(_members.Values);
+        MembershipSnapshot snapshot = _isSeparated ? new([self]) : new(_members.Values);
         if (!snapshot.Members.SequenceEqual(Current.Members)) _published.Set(snapshot);
     }
 }

@@ -6,14 +6,11 @@ namespace Pinyon;
 /// </summary>
 /// <remarks>
 /// The host calls <see cref="JoinAsync"/> after opening the peer port, and <see cref="LeaveAsync"/> before closing it.
+/// A name conflict stops only a node that is still joining. If a provider finds the conflict later, and the other node
+/// keeps the name, the provider must publish a member list that contains only this node.
 /// </remarks>
 public interface IJoinableMembershipProvider : IMembershipProvider
 {
-    /// <summary>
-    /// A token that is cancelled when another running node is found to have this node's name. This node must then stop.
-    /// </summary>
-    CancellationToken NameConflict { get; }
-
     /// <summary>
     /// Waits up to 5 seconds for the other members to be discovered. After that, this node continues with the members
     /// that it knows, and discovery goes on in the background.

@@ -95,11 +95,6 @@ internal sealed class SlotMigrator(
         }
     }
 
-    // True in a name conflict. This node must not migrate slots then, because members would conclude that the other
-    // node with this name is leaving.
-    private bool HasNameConflict =>
-        views.Membership is IJoinableMembershipProvider { NameConflict.IsCancellationRequested: true };
-
     /// <summary>
     /// Triggers a check for slots to migrate, for example after a membership change or an import request.
     /// </summary>
@@ -113,7 +108,6 @@ internal sealed class SlotMigrator(
     {
         bool isFirst = !node.IsLeaving;
         node.IsLeaving = true;
-        if (HasNameConflict) return;
         Interlocked.Increment(ref _activeLeaveCount);
         try
         {
@@ -262,7 +256,6 @@ internal sealed class SlotMigrator(
     /// </summary>
     private async Task<WorkRoundResult> MigrateAsync()
     {
-        if (HasNameConflict) return WorkRoundResult.Done;
         if (Volatile.Read(ref _activeLeaveCount) > 0) await RescueSlotsOfDownOwnersAsync();
         ClusterView view = views.Current;
         Dictionary<MemberLink, SlotSet> due = MigrationPlan.GetPendingMigrations(view, node.IsLeaving);

@@ -312,13 +312,30 @@ public sealed class DnsMembershipTests : MembershipTests, IMemberIntroducer, IAs
     [Theory]
     [InlineData(Older, true)]
     [InlineData("10.0.0.3", false)]
-    public void Name_ThatAnotherNodeTurnsOutToHave_IsLeftToTheOlderOne(string address, bool stops)
+    public void Name_ThatAnotherNodeTurnsOutToHave_IsLeftToTheOlderOne(string address, bool separates)
     {
         _living[address] = "a";
 
-        Answer("10.0.0.1", address);
+        Answer("10.0.0.1", "10.0.0.2", address);
 
-        _source.NameConflict.IsCancellationRequested.ShouldBe(stops);
+        _source.Current.Members.Length.ShouldBe(separates ? 1 : 2);
+        (_source.Problem?.Contains("has separated from the cluster") ?? false).ShouldBe(separates);
+
+        _living.Remove(address);
+        Answer("10.0.0.1", "10.0.0.2");
+
+        _source.Current.Members.Length.ShouldBe(2);
+        _source.Problem.ShouldBeNull();
+    }
+
+    [Fact]
+    public void Name_ThatTwoOtherNodesHave_LeadsToTheOlderOne()
+    {
+        _living[Older] = _living["10.0.1.1"] = "c";
+
+        Answer("10.0.0.1", Older, "10.0.1.1");
+
+        _source.Current.Members[1].Address.Host.ShouldBe(Older);
     }
 
     [Fact]

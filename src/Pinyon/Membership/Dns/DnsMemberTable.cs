@@ -32,13 +32,15 @@ internal sealed class DnsMemberTable(Member self)
     {
         get
         {
-            // Prefer a listed address. The stable order prevents a member with two addresses from alternating between
-            // them. Clear the run IDs, because a member can restart at its address before the next probe.
+            // Prefer a listed address, and then the older process, which keeps the name in a name conflict. The stable
+            // order prevents a member with two addresses from alternating between them. Clear the run IDs, because a
+            // member can restart at its address before the next probe.
             lock (_lock)
             {
                 return [.. _members.Values
                     .Where(member => member.Name != self.Name)
                     .OrderByDescending(member => _listed.Contains(member.Address))
+                    .ThenBy(member => member.RunId)
                     .ThenByDescending(member => member.Address.Host, StringComparer.Ordinal)
                     .DistinctBy(member => member.Name, StringComparer.Ordinal)
                     .Select(member => member with
@@ -78,6 +80,19 @@ internal sealed class DnsMemberTable(Member self)
                 IEnumerable<HostPort> listed = _members.Keys.Where(_listed.Contains);
                 return [.. FindUnlisted().Take(MaxUnlistedAddresses).Concat(listed).Take(MaxKnownAddresses)];
             }
+        }
+    }
+
+    /// <summary>Returns whether a member has this node's name, and has started before this node.</summary>
+    public bool IsOlderNamesake(Member member) =>
+        member.Name == self.Name && member.RunId != 0 && member.RunId < self.RunId;
+
+    /// <summary>Returns the older node that has this node's name and a listed address, or null.</summary>
+    public Member? FindOlderNamesake()
+    {
+        lock (_lock)
+        {
+            return _members.Values.FirstOrDefault(each => IsOlderNamesake(each) && _listed.Contains(each.Address));
         }
     }
 

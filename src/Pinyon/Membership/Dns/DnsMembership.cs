@@ -70,12 +70,14 @@ internal sealed class DnsMembership
     private readonly Lock _publishLock = new();
     private readonly TaskCompletionSource _joined = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly CancellationTokenSource _disposed = new();
-    private readonly CancellationTokenSource _nameConflict = new();
     private Task? _pollTask;
     private volatile TaskCompletionSource _pollRequested = new();
 
     /// <summary>The reason why the latest DNS lookup failed, or null if it succeeded.</summary>
     private volatile string? _lookupFailure;
+
+    /// <summary>The older node that has this node's name, or null. While it is listed, this node is alone.</summary>
+    private volatile Member? _conflictingMember;
 
     private long _unlistedProbedAt;
     private long _allProbedAt;
@@ -113,7 +115,7 @@ internal sealed class DnsMembership
         _time = time;
         _logger = new NonThrowingLogger((loggerFactory ?? NullLoggerFactory.Instance).CreateLogger<DnsMembership>());
         // Use the start time as this node's run ID. If two nodes have the same name, comparing their run IDs then shows
-        // which node started later and must stop.
+        // which node started later and must yield the name.
         _self = self with { RunId = (ulong)_time.GetUtcNow().UtcTicks };
         _table = new DnsMemberTable(_self);
         _members = new MutableMembership([_self]);
@@ -123,13 +125,11 @@ internal sealed class DnsMembership
     public MembershipSnapshot Current => _members.Current;
 
     /// <inheritdoc/>
-    public CancellationToken NameConflict => _nameConflict.Token;
-
-    /// <inheritdoc/>
     public string? Problem
     {
         get
         {
+            if (_conflictingMember is { } other) return NameConflictException.DescribeSeparation(other);
             if (_lookupFailure is { } reason)
             {
                 return $"The DNS name {_name.Host} cannot be resolved ({reason}), so this node may not know all "
@@ -204,10 +204,8 @@ internal sealed class DnsMembership
                 await ProbeAsync(ChooseScope());
                 if (Problem is null) _joined.TrySetResult();
             }
-            catch (NameConflictException conflict)
+            catch (NameConflictException)
             {
-                if (!_joined.TrySetException(conflict)) DnsLog.NameConflict(_logger, conflict.Message);
-                _nameConflict.Cancel();
                 return;
             }
             catch (Exception exception)
@@ -290,9 +288,11 @@ internal sealed class DnsMembership
     private async Task<IntroductionReply?> IntroduceAsync(HostPort address)
     {
         IntroductionReply? reply = await _introducer.IntroduceAsync(_self, address, _disposed.Token);
-        if (reply?.Member is { RunId: not 0 } member && member.Name == _self.Name && member.RunId < _self.RunId)
+        if (reply is not null && _table.IsOlderNamesake(reply.Member))
         {
-            throw new NameConflictException(member);
+            // Stop discovery only if the conflict fails the join. A node that has joined separates in Publish.
+            var conflict = new NameConflictException(reply.Member);
+            if (_joined.TrySetException(conflict)) throw conflict;
         }
 
         return reply;
@@ -302,8 +302,16 @@ internal sealed class DnsMembership
     {
         lock (_publishLock)
         {
+            Member? namesake = _table.FindOlderNamesake();
+            if (namesake is not null && _conflictingMember is null)
+            {
+                DnsLog.NameConflict(_logger, NameConflictException.DescribeSeparation(namesake));
+            }
+
+            _conflictingMember = namesake;
+
             // Keep this node after it has left if no other member remains, because a snapshot cannot be empty.
-            Member[] others = _table.OtherMembers;
+            Member[] others = namesake is null ? _table.OtherMembers : [];
             var snapshot = new MembershipSnapshot(_hasLeft && others.Length > 0 ? others : others.Append(_self));
             if (!snapshot.Members.SequenceEqual(Current.Members)) _members.Set(snapshot);
         }

@@ -20,8 +20,9 @@ internal sealed class ClusterJoiner(
     // 1. Each node has the other as a seed.
     // 2. This node has not joined yet, and the other node is one of its seeds. This is the ordinary join. A seed
     //    address may have passed to another cluster, so the node prefers a cluster that has the same seeds or
-    //    remembers it, and otherwise gives its other seeds a moment to answer. Once it serves clients, it does not
-    //    join any other cluster that has one of its members' names, because a serving node would have to exit.
+    //    remembers it, and otherwise gives its other seeds a moment to answer. Once it may be serving clients,
+    //    because it has met another node or has stopped waiting, it does not join any other cluster that has one of
+    //    its members' names.
     // 3. This node is a seed that has restarted. The other node has it as a seed, remembers its name, and knows all of
     //    its seeds. A founder (a node without seeds) that is still alone also qualifies if it has merely started late.
     // 4. This node has restarted while its seeds are down. The other node remembers it, and knows all of its seeds.
@@ -41,6 +42,7 @@ internal sealed class ClusterJoiner(
     private GossipMessage? _candidate;
     private long _candidateDeadline;
     private long? _reachedSeedAt;
+    private long _joinTimeout = GossipParameters.JoinTimeout;
     private bool _hasMetEstablishedMember;
     private GossipPeer? _foreignNode;
 
@@ -94,7 +96,7 @@ internal sealed class ClusterJoiner(
     {
         if (_candidate is not { } candidate)
         {
-            if (now >= _reachedSeedAt + GossipParameters.JoinTimeout) identity.HasJoined = true;
+            if (now >= _reachedSeedAt + _joinTimeout) identity.HasJoined = true;
         }
         else if (now >= _candidateDeadline)
         {
@@ -139,6 +141,7 @@ internal sealed class ClusterJoiner(
 
         if (decision is MergeDecision.Refuse)
         {
+            _joinTimeout = GossipParameters.TakenNameTimeout;
             Refuse(other.From);
             return;
         }
@@ -156,6 +159,7 @@ internal sealed class ClusterJoiner(
 
     private void Refuse(GossipPeer node)
     {
+        if (_candidate?.From == node) _candidate = null;
         _foreignNode = node;
         outbox.SendWithoutGossip(node, new GossipMessage(GossipMessageType.Refusal));
     }
@@ -187,8 +191,8 @@ internal sealed class ClusterJoiner(
         if (isNewSeed && !identity.HasJoined)
         {
             if (isRemembered || other.SeedHashes.SequenceEqual(seeds.Hashes)) return MergeDecision.Merge;
-            bool isServing = now >= GossipParameters.JoinTimeout;
-            if (isServing && other.Rumors.Any(HasNameOfAnotherMember)) return MergeDecision.Refuse;
+            bool mayBeServing = !IsAlone || now >= GossipParameters.JoinTimeout;
+            if (mayBeServing && SharesNameWith(other)) return MergeDecision.Refuse;
             return seeds.AllBelongTo(other.ClusterId) ? MergeDecision.Merge : MergeDecision.Wait;
         }
 
@@ -220,10 +224,21 @@ internal sealed class ClusterJoiner(
         return known.IsSupersetOf(other.SeedHashes);
     }
 
-    private bool HasNameOfAnotherMember(Rumor rumor)
+    /// <summary>Returns whether a running node of the other cluster has the name of a member of this one.</summary>
+    private bool SharesNameWith(GossipMessage other)
     {
-        Member? member = rumor.Name == self.Name ? self : table.Find(rumor.Name)?.Member;
-        return member is { IsLive: true } && member.Address != rumor.Member.Address;
+        // A starting sender is not in its own member table yet. A suspect member may be the killed process that a
+        // member of this cluster replaces.
+        return IsNameOfAnotherMember(other.From.Name, other.From.Address)
+            || other.Rumors.Any(rumor => rumor.State is MemberState.Alive && HasNameOfAnotherMember(rumor));
+    }
+
+    private bool HasNameOfAnotherMember(Rumor rumor) => IsNameOfAnotherMember(rumor.Name, rumor.Member.Address);
+
+    private bool IsNameOfAnotherMember(string name, HostPort address)
+    {
+        Member? member = name == self.Name ? self : table.Find(name)?.Member;
+        return member is { IsLive: true } && member.Address != address;
     }
 
     /// <summary>
@@ -231,6 +246,7 @@ internal sealed class ClusterJoiner(
     /// </summary>
     private void Consider(GossipMessage other, long now)
     {
+        if (_candidate?.From == other.From) _candidate = other;
         if (_candidate is not null && (seeds.Contains(_candidate.From) || !seeds.Contains(other.From))) return;
         _candidate = other;
         _candidateDeadline = now + GossipParameters.SeedChoiceTimeout;

@@ -44,7 +44,6 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     private readonly ThrottledCounterLog _dropLog;
     private readonly ThrottledCounterLog _failureLog;
     private readonly TaskCompletionSource _joined = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly CancellationTokenSource _nameConflict = new();
     private readonly CancellationTokenSource _disposed = new();
     private readonly ITimer _timer;
 
@@ -53,6 +52,9 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
 
     /// <summary>Whether this node has received its own message, because a seed's host name leads to it.</summary>
     private volatile bool _hasReachedItself;
+
+    /// <summary>The node to which this node has yielded its name, or null.</summary>
+    private volatile Member? _conflictingMember;
 
     private GossipError _lastDecodeError;
     private long _droppedCount;
@@ -114,13 +116,11 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     public MembershipSnapshot Current => _members.Current;
 
     /// <inheritdoc/>
-    public CancellationToken NameConflict => _nameConflict.Token;
-
-    /// <inheritdoc/>
     public string? Problem
     {
         get
         {
+            if (_conflictingMember is { } other) return NameConflictException.DescribeSeparation(other);
             bool isAlone = Current.Members.All(member => member.Name == _options.Self.Name);
             bool expectsOthers = !_options.HasTemporarySeeds && _options.Seeds.Any(IsOtherAddress);
             if (!isAlone || !expectsOthers) return null;
@@ -311,7 +311,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
         }
 
         foreach (OutgoingGossip outgoing in messages) _ = SendAsync(outgoing);
-        if (_node.ConflictingMember is { } conflictingMember) ReportNameConflict(conflictingMember);
+        if (_node.ConflictingMember is { } conflictingMember) YieldName(conflictingMember);
         else if (_node.HasJoined) _joined.TrySetResult();
     }
 
@@ -354,13 +354,20 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
         }
     }
 
-    private void ReportNameConflict(Member conflictingMember)
+    /// <summary>
+    /// Fails the join after a name conflict. If this node has already joined and may be serving clients, it continues
+    /// as a cluster of its own instead.
+    /// </summary>
+    private void YieldName(Member conflictingMember)
     {
-        if (_nameConflict.IsCancellationRequested) return;
-        var conflict = new NameConflictException(conflictingMember);
-        // Cancel the NameConflict token before making JoinAsync throw, so that the token is already cancelled when the
-        // caller handles the exception.
-        _ = _nameConflict.CancelAsync();
-        if (!_joined.TrySetException(conflict)) GossipLog.NameConflict(_logger, conflict.Message);
+        lock (_lock)
+        {
+            if (_conflictingMember is not null) return;
+            _conflictingMember = conflictingMember;
+            if (_joined.TrySetException(new NameConflictException(conflictingMember))) return;
+            _members.Set(new MembershipSnapshot([_options.Self]));
+        }
+
+        GossipLog.NameConflict(_logger, NameConflictException.DescribeSeparation(conflictingMember));
     }
 }

@@ -338,7 +338,9 @@ internal sealed class GossipNode
             else _outbox.Send(peer, GossipMessageType.Pull);
         }
 
-        if (!HasJoined && _time < GossipParameters.JoinTimeout)
+        // Keep asking while this node may still join a seed's cluster, so that it decides on a recent introduction.
+        bool isJoining = !HasJoined || !_identity.HasJoined;
+        if (isJoining && _time < GossipParameters.JoinTimeout)
         {
             _nextReconnectAt = _time + GossipParameters.JoinRetryInterval;
             return;

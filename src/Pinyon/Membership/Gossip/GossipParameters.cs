@@ -73,6 +73,12 @@ internal static class GossipParameters
     public const long JoinTimeout = 5_000;
 
     /// <summary>
+    /// How long new nodes remain willing to join a seed's cluster in which one of their names is taken, in
+    /// milliseconds. The name may belong to a killed process whose failure that cluster has not detected yet.
+    /// </summary>
+    public const long TakenNameTimeout = 30_000;
+
+    /// <summary>
     /// The interval at which a starting node contacts its seeds until it has joined, in milliseconds.
     /// </summary>
     public const long JoinRetryInterval = 500;

@@ -18,8 +18,8 @@ internal sealed class LocalMemberRecord(Rumor self, MemberTable table, RumorQueu
     // 2. An earlier process of this node: one that is dead, has left, or had this same address. This node supersedes
     //    the rumor with a higher incarnation.
     // 3. Another node with the same name. This node pings it. If there is no reply, it is treated as an earlier
-    //    process. If it replies, one of the two nodes stops: the node that has not announced itself yet or, if both
-    //    have, the node whose entry is superseded by the other's.
+    //    process. If it replies, one of the two nodes yields the name and stops gossiping: the node that has not
+    //    announced itself yet or, if both have, the node whose entry is superseded by the other's.
 
     private const int MaxConflictPings = 3;
 
@@ -35,7 +35,7 @@ internal sealed class LocalMemberRecord(Rumor self, MemberTable table, RumorQueu
     public bool IsAnnounced { get; private set; }
 
     /// <summary>
-    /// Another running node that has the same name as this node, or null if there is none. If set, this node must stop.
+    /// The running node to which this node has yielded its name, or null. If set, this node no longer gossips.
     /// </summary>
     public Member? ConflictingMember { get; private set; }
 
@@ -71,7 +71,7 @@ internal sealed class LocalMemberRecord(Rumor self, MemberTable table, RumorQueu
         {
             // The rumor describes another live node with this node's name. Record it, so that Tick pings that node to
             // confirm the conflict. Skip this if this node is announced and its own entry takes precedence over the
-            // rumor: the other node will then receive that entry and stop by itself.
+            // rumor: the other node will then receive that entry and yield the name.
             if (!IsAnnounced || rumor.Supersedes(Rumor)) _possibleConflict ??= rumor;
             return false;
         }

@@ -143,6 +143,40 @@ public sealed class GossipIdentityTests
     });
 
     [Theory]
+    [InlineData(2, 0)]
+    [InlineData(3, 0)]
+    [InlineData(2, 300)]
+    [InlineData(3, 700)]
+    public void Clusters_ThatStartTogetherWithEqualNamesAndAForeignSeed_StayApart(int size, int pause) =>
+        ForEachSeed(world =>
+        {
+            var a = new TestCluster(world, SeedStyle.All, "n");
+            var b = new TestCluster(world, SeedStyle.All, "n", size + 1);
+            b.Addresses[size] = a.Addresses[2];
+
+            b.Start([.. Enumerable.Range(0, size)]);
+            world.Run(pause);
+            a.Start(2, 1, 0);
+            world.Run(60_000);
+
+            ShouldStayApart(world, a, b);
+        });
+
+    [Fact]
+    public void Restart_OfTwoKilledNodesAtNewAddressesWithEachOtherAsSeeds_RejoinsTheCluster() => ForEachSeed(world =>
+    {
+        world.StartMany(3);
+        world.Kill(world.Running[2]);
+        world.Kill(world.Running[1]);
+        HostPort[] seeds = [world.Running[0].Address, world.NextAddress(), world.NextAddress()];
+
+        world.Start("n1", seeds[1], seeds);
+        world.Start("n2", seeds[2], seeds);
+
+        ShouldConverge(world);
+    });
+
+    [Theory]
     [MemberData(nameof(Styles))]
     public void Start_InAnyOrderAndWithAnyPauses_FormsOneCluster(SeedStyle style) => ForEachSeed(world =>
     {

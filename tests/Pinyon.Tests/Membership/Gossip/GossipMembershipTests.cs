@@ -111,7 +111,7 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
     }
 
     [Fact]
-    public async Task Name_ThatTurnsOutToBeTakenAfterTheJoin_IsLogged()
+    public async Task Name_ThatTurnsOutToBeTakenAfterTheJoin_SeparatesTheNodeAndIsReported()
     {
         var log = new RecordedLog();
         var other = new GossipPeer(B.Address, B.Name, 99);
@@ -122,13 +122,15 @@ public sealed class GossipMembershipTests : MembershipTests, IGossipTransport
         await join;
 
         var conflicting = new Member(A.Name, "rival.test:1") { RunId = 7 };
-        Receive(source,
-            new GossipMessage(GossipMessageType.PushPull) { From = other, Rumors = [new Rumor(conflicting, 1)] });
+        Rumor[] table = [new(conflicting, 1), new(B with { RunId = other.RunId }, 1)];
+        Receive(source, new GossipMessage(GossipMessageType.PushPull) { From = other, Rumors = table });
+        source.Current.Members.Length.ShouldBe(2);
         Receive(
             source,
             new GossipMessage(GossipMessageType.Ack) { From = GossipPeer.FromMember(conflicting), Subject = A.Name });
 
-        source.NameConflict.IsCancellationRequested.ShouldBeTrue();
+        source.Current.Members.ShouldBe([options.Self]);
+        source.Problem.ShouldNotBeNull().ShouldContain("rival.test:1, so this node has separated");
         log.Texts.ShouldContain(text => text.Contains("rival.test"));
     }
 
