@@ -28,9 +28,9 @@ public static class PinyonEndpointRouteBuilderExtensions
     /// <param name="builder">The builder of the node.</param>
     /// <returns>The same builder, for chaining.</returns>
     /// <remarks>
-    /// The check is unhealthy while the node is joining or draining. It is degraded while another member is unreachable
-    /// or uses a different member list, while discovery fails, and while the node reaches fewer than
-    /// <see cref="PinyonOptions.MinMembers"/>.
+    /// The check is unhealthy while the node is joining or draining, and while another node has taken its name. It is
+    /// degraded while another member is unreachable or uses a different member list, while discovery fails, and while
+    /// the node reaches fewer than <see cref="PinyonOptions.MinMembers"/>.
     /// </remarks>
     public static PinyonBuilder AddHealthCheck(this PinyonBuilder builder)
     {
@@ -44,7 +44,8 @@ public static class PinyonEndpointRouteBuilderExtensions
 
     /// <summary>
     /// Maps a liveness probe and a readiness probe. <c>PREFIX/live</c> always responds with 200. <c>PREFIX/ready</c>
-    /// responds with 503 while the node is joining or draining, and with 200 otherwise.
+    /// responds with 503 while the node is joining or draining or has lost its name to another node, and with 200
+    /// otherwise.
     /// </summary>
     /// <param name="endpoints">The application's route builder.</param>
     /// <param name="prefix">The path under which both probes are mapped.</param>

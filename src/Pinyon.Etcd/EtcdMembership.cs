@@ -93,6 +93,9 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
     public MembershipSnapshot Current => _members.Current;
 
     /// <inheritdoc/>
+    public bool IsSeparated => _conflictingMember is not null;
+
+    /// <inheritdoc/>
     public string? Problem
     {
         get

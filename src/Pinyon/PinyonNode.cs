@@ -236,6 +236,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// <inheritdoc cref="MembershipMonitor.Problem"/>
     internal string? MembershipProblem => _membershipMonitor.Problem;
 
+    /// <inheritdoc cref="IDiscoveryHealth.IsSeparated"/>
+    internal bool IsSeparated => Membership is IDiscoveryHealth { IsSeparated: true };
+
     /// <summary>The membership provider that supplies the member list.</summary>
     internal IMembershipProvider Membership => _views.Membership;
 

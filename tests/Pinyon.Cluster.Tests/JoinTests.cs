@@ -1,3 +1,5 @@
+using System.Net;
+
 namespace Pinyon.Cluster.Tests;
 
 /// <summary>Nodes in processes of their own that find each other by gossip.</summary>
@@ -93,6 +95,8 @@ public sealed class JoinTests(ITestOutputHelper output)
         Signals.Thaw(hangs.Process.Id);
         await hangs.Process.LineAsync("has separated from the cluster", Cancellation);
         await cluster.SeesAsync(hangs, members: 1);
+        using HttpResponseMessage readiness = await cluster.GetAsync(hangs, "healthz/ready");
+        readiness.StatusCode.ShouldBe(HttpStatusCode.ServiceUnavailable);
         await cluster.SeesAsync(stays, members: 2);
 
         string log = hangs.Process.Output;

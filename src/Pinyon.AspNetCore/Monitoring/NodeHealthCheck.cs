@@ -6,16 +6,17 @@ namespace Pinyon.AspNetCore.Monitoring;
 
 /// <summary>
 /// Reports whether a node should receive traffic, for health checks and for liveness and readiness probes. The status
-/// changes from joining to ready to draining, and never goes back.
+/// changes from joining to ready to draining. It is separated while another node has taken this node's name.
 /// </summary>
 /// <remarks>
-/// A node serves every key in all three states. It reports joining until it has imported its slots for the first time,
+/// A node serves every key in every state. It reports joining until it has imported its slots for the first time,
 /// which makes a rolling upgrade wait for the import. Problems with other members never make a node unready, because
 /// all nodes would then leave the load balancer at the same time.
 /// </remarks>
 internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime? lifetime) : IHealthCheck
 {
     private const string Ready = "ready";
+    private const string Separated = "separated";
 
     private bool _hasJoined;
 
@@ -25,6 +26,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         {
             bool isHostStopping = lifetime is { ApplicationStopping.IsCancellationRequested: true };
             if (node.IsLeaving || isHostStopping) return "draining";
+            if (node.IsSeparated) return Separated;
             return HasJoined() ? Ready : "joining";
         }
     }
@@ -66,6 +68,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         {
             (Ready, null) => HealthCheckResult.Healthy(),
             (Ready, var problem) => HealthCheckResult.Degraded(problem),
+            (Separated, var problem) => new HealthCheckResult(context.Registration.FailureStatus, problem),
             (var status, _) => new HealthCheckResult(context.Registration.FailureStatus, $"The node is {status}."),
         });
 

@@ -7,4 +7,7 @@ internal interface IDiscoveryHealth
     /// A health message that says why this node may not know all members and what to check, or null if discovery works.
     /// </summary>
     string? Problem { get; }
+
+    /// <summary>Whether this node continues without its cluster, because another node has its name.</summary>
+    bool IsSeparated { get; }
 }

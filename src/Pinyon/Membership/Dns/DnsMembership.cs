@@ -125,6 +125,9 @@ internal sealed class DnsMembership
     public MembershipSnapshot Current => _members.Current;
 
     /// <inheritdoc/>
+    public bool IsSeparated => _conflictingMember is not null;
+
+    /// <inheritdoc/>
     public string? Problem
     {
         get

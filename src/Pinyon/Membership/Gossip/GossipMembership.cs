@@ -116,6 +116,9 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     public MembershipSnapshot Current => _members.Current;
 
     /// <inheritdoc/>
+    public bool IsSeparated => _conflictingMember is not null;
+
+    /// <inheritdoc/>
     public string? Problem
     {
         get
