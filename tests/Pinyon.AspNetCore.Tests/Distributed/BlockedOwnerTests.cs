@@ -68,7 +68,7 @@ public sealed class BlockedOwnerTests
         byte[] value = Segments.Bytes(LargeValueBytes);
         await Task.WhenAll(keys.Select(key => cache.SetAsync(key, value, Token)));
 
-        Task writers = Task.WhenAll(keys.Select(async key =>
+        var writers = Task.WhenAll(keys.Select(async key =>
         {
             while (node.Statistics.LinksDown == 0) await cache.SetAsync(key, value, Token);
         }));
