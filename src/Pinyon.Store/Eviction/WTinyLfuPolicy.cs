@@ -34,9 +34,15 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     // changes, each request moves at most four entries between queues, so there is no pause.
     //
     // Frequencies and tuning react too slowly when the workload shifts to another working set. StaleEntryDetector
-    // recognizes a shift, and the entries of the previous working set are then evicted without an admission check.
+    // recognizes a shift, and the entries of the previous working set are then evicted without an admission check. If
+    // the new working set is larger than the cache, the policy switches to strict admission and a minimal window at
+    // once, so that most of the working set stays cached.
     //
-    // Cost: 1.5 bytes of sketch per entry, plus at most 124 KB per shard for the shadow caches and the detector.
+    // A large window helps new keys to get their first hits, but exposes its entries to scans. The tuner cannot see
+    // that risk before a scan comes, and it favors a large window after a shift. The window is therefore minimal while
+    // StabilityDetector finds that no new keys need it, which moves the working set to the protected queue.
+    //
+    // Cost: 1.5 bytes of sketch per entry, plus at most 126 KB per shard for the shadow caches and the detector.
     //
     // Source: Einziger, Eytan, Friedman & Manes, "Adaptive Software Cache Management", Middleware 2018. For the
     // differences from Caffeine's W-TinyLFU and their reasons, see docs/decisions/0005-default-eviction-policy.md.
@@ -57,6 +63,7 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     private const int ProtectedQueue = 2;
     private const int MaxMovesPerRequest = 4;
     private const int MinEntriesForAverage = 64;
+    private const double MinWindowFraction = 0.005;
 
     // The LRU window counts as full when its size is within (cache capacity / SlackDivisor) of its target size. Only
     // when the window is full does its oldest entry compete for admission to the main region. The margin is needed
@@ -79,6 +86,7 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     private long _protectedCapacity;
     private long _requestsUntilTuning = 1;
     private AdmissionPolicy _admission;
+    private StabilityDetector _stability;
 
     /// <summary>Creates an empty W-TinyLFU policy.</summary>
     /// <param name="entries">The accessor for the shard's entries.</param>
@@ -106,7 +114,7 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         set
         {
             _capacity = value;
-            _windowCapacity = Math.Max((long)Math.Round(_tuner.Parameters.WindowFraction * value), 1);
+            _windowCapacity = Math.Max((long)Math.Round(WindowFraction * value), 1);
             _slack = value / SlackDivisor;
             _protectedCapacity = (long)(ProtectedFraction * (value - _windowCapacity));
         }
@@ -117,7 +125,8 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     public long OverheadBytes => _sketch.Bytes + _tuner.Bytes + _staleDetector.Bytes;
 
     /// <summary>The fraction of the capacity that is currently assigned to the LRU window, from 0 to 1.</summary>
-    public double WindowFraction => _tuner.Parameters.WindowFraction;
+    public double WindowFraction =>
+        _stability.IsStable || _staleDetector.IsOverloaded ? MinWindowFraction : _tuner.Parameters.WindowFraction;
 
     /// <summary>
     /// Whether the <see cref="AdmissionPolicy"/> currently uses strict mode, in which a new entry replaces an existing
@@ -137,7 +146,7 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         int charge = _entries.GetCharge(entry);
         RecordRequest(fingerprint);
         _tuner.OnAdded(fingerprint);
-        _staleDetector.OnAdding(fingerprint, charge, _capacity);
+        if (_staleDetector.OnAdding(hash, charge, _capacity)) RecordRefault();
         _sketch.EnsureCapacity(Count + 1);
         _entries.SetBits(
             entry, EncodeBits(WindowQueue, Math.Min(_sketch.Estimate(fingerprint) + 1, FrequencySketch.MaxFrequency)));
@@ -149,7 +158,16 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     {
         RecordRequest(FrequencySketch.GetFingerprint(hash));
         int bits = _entries.GetBits(entry);
-        if ((bits & FrequencyMask) < FrequencySketch.MaxFrequency) _entries.SetBits(entry, ++bits);
+        if ((bits & FrequencyMask) < FrequencySketch.MaxFrequency)
+        {
+            _entries.SetBits(entry, ++bits);
+            _stability.OnNewEntryHit();
+        }
+        else
+        {
+            _stability.OnPopularEntryHit();
+        }
+
         if (TotalCharge < _capacity / 2) return;
         switch (bits >> QueueShift)
         {
@@ -198,10 +216,9 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
 
     public void Remove(uint entry, ulong hash)
     {
-        uint fingerprint = FrequencySketch.GetFingerprint(hash);
         int charge = _entries.GetCharge(entry);
-        _tuner.OnRemoved(fingerprint);
-        _staleDetector.OnRemoved(fingerprint, charge, _capacity);
+        _tuner.OnRemoved(FrequencySketch.GetFingerprint(hash));
+        _staleDetector.OnRemoved(hash, charge, _capacity);
         GetQueue(entry).Remove(entry, charge);
     }
 
@@ -308,17 +325,29 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         if (--_requestsUntilTuning == 0) Tune();
     }
 
+    private void RecordRefault()
+    {
+        _stability.OnRefault();
+        ApplyParameters();
+    }
+
     private void Tune()
     {
         // Estimate how many entries the cache can hold, by dividing its capacity by the average size of the current
-        // entries. Use the initial estimate while there are too few entries for an average.
-        long entryCapacity = Count < MinEntriesForAverage
+        // entries. Use the initial estimate while a mostly empty cache has too few entries for an average.
+        long entryCapacity = Count < MinEntriesForAverage && TotalCharge < _capacity / 2
             ? _expectedEntries
             : (long)((double)_capacity * Count / Math.Max(TotalCharge, 1));
         _requestsUntilTuning = Math.Max(Math.Min(entryCapacity, Count) / 4, 16);
         _tuner.Resize(entryCapacity);
         _tuner.Tune();
-        _admission.IsStrict = _tuner.Parameters.IsStrict;
+        _stability.Update(Count);
+        ApplyParameters();
+    }
+
+    private void ApplyParameters()
+    {
+        _admission.IsStrict = _tuner.Parameters.IsStrict || _staleDetector.IsOverloaded;
         Capacity = _capacity;
     }
 

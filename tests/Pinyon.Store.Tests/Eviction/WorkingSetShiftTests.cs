@@ -12,11 +12,7 @@ public sealed class WorkingSetShiftTests : IDisposable
     private const int MixedSizes = 0;
 
     private readonly byte[] _value = new byte[MaxValueBytes];
-    private readonly EntryStore _store = new(
-        new StoreOptions { BudgetBytes = BudgetBytes },
-        new SharedBudget(BudgetBytes, reservedBytes: 0, [1]).AddShare(1),
-        fraction: 1);
-
+    private EntryStore _store = CreateStore(StoreOptions.MaxValueBytesLimit);
     private long _nextKey;
 
     // An old loop that is larger than the budget puts the policy in strict mode.
@@ -39,7 +35,54 @@ public sealed class WorkingSetShiftTests : IDisposable
         Loop(CreateKeys(newValueBytes, newShare), passes: 5).ShouldBeGreaterThanOrEqualTo(0.9, "second shift");
     }
 
+    [Theory]
+    [InlineData(200_000)]
+    [InlineData(30_000)]
+    public void Loop_SlightlyLargerThanTheShard_MostlyHitsByTheFifthPass(int valueBytes)
+    {
+        Loop(CreateKeys(valueBytes, share: 0.75), passes: 5);
+
+        Loop(CreateKeys(valueBytes, share: 1.05), passes: 5).ShouldBeGreaterThanOrEqualTo(0.7);
+    }
+
+    // Each of the four shards holds about 20 values, so some shards get more keys than fit. The keys' shards depend on
+    // the hash, which differs per process, so the test averages many shifts.
+    [Fact]
+    public void Loop_SpreadUnevenlyOverShards_HitsByTheFifthPass()
+    {
+        const int ValueBytes = 200_000;
+        _store.Dispose();
+        _store = CreateStore(ValueBytes);
+
+        double[] hitRatios = [.. Enumerable.Range(0, 60).Select(_ => Loop(CreateKeys(ValueBytes, 0.75), passes: 5))];
+
+        hitRatios.Average().ShouldBeGreaterThanOrEqualTo(0.9);
+    }
+
+    [Theory]
+    [InlineData(0.3, 30_000)]
+    [InlineData(0.4, 200)]
+    [InlineData(0.4, 30_000)]
+    [InlineData(0.75, 200)]
+    [InlineData(0.75, 30_000)]
+    public void OneTimeWrites_RightAfterAShift_LeaveTheNewWorkingSet(double share, int scanValueBytes)
+    {
+        Loop(CreateKeys(8000, share: 0.9), passes: 5);
+        List<(long Key, int Bytes)> workingSet = CreateKeys(8000, share);
+        Loop(workingSet, passes: 8);
+
+        Loop(CreateKeys(scanValueBytes, share: 3), passes: 1);
+
+        Loop(workingSet, passes: 1).ShouldBeGreaterThanOrEqualTo(0.9);
+    }
+
     public void Dispose() => _store.Dispose();
+
+    // The store gets more shards if its largest value is small.
+    private static EntryStore CreateStore(int maxValueBytes) => new(
+        new StoreOptions { BudgetBytes = BudgetBytes, MaxValueBytes = maxValueBytes },
+        new SharedBudget(BudgetBytes, reservedBytes: 0, [1]).AddShare(1),
+        fraction: 1);
 
     // Returns unused keys whose entries add up to the given share of the budget. Mixed sizes are 50 B to 100 KB.
     private List<(long Key, int Bytes)> CreateKeys(int valueBytes, double share)
