@@ -364,7 +364,8 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         long mainCapacity = _capacity - _windowCapacity;
         for (int i = 0; i < MaxMovesPerRequest && _window.TotalCharge > _windowCapacity; i++)
         {
-            if (MainCharge >= mainCapacity - _slack) break;
+            // Keep the last entry, however large. With an empty window, the next eviction has no admission check.
+            if (_window.Count == 1 || MainCharge >= mainCapacity - _slack) break;
             MoveBackEntry(_window, ProbationQueue);
         }
 

@@ -36,6 +36,7 @@ public sealed class WorkingSetShiftTests : IDisposable
     }
 
     [Theory]
+    [InlineData(MaxValueBytes)]
     [InlineData(200_000)]
     [InlineData(30_000)]
     public void Loop_SlightlyLargerThanTheShard_MostlyHitsByTheFifthPass(int valueBytes)
