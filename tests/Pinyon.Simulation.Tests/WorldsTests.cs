@@ -37,6 +37,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
     // a new node served as fallback with a clock that was behind
     [InlineData(20_740, "gossip and a kill during a join")]
     [InlineData(21_557, "expiring values")] // a fallback returned a value that had expired at its owner
+    [InlineData(975, "members, replicas and copies")] // a thread pool check repeated without waiting
     public void Seed_ThatHasFailedBefore_SatisfiesTheGuarantees(int seed, string kind) =>
         Simulation.Run(Worlds.Of(seed, kind), seed);
 

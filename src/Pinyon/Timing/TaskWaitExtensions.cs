@@ -12,7 +12,10 @@ internal static class TaskWaitExtensions
     public static async ValueTask<bool> CompletesWithinAsync(
         this Task task, TimeSpan timeout, TimeProvider time, CancellationToken cancellationToken)
     {
-        await task.WaitAsync(timeout, time, cancellationToken)
+        // WaitAsync rounds down to whole milliseconds. A caller that waits in a loop until a deadline would then spin
+        // during the last millisecond.
+        var roundedUp = TimeSpan.FromMilliseconds((long)Math.Ceiling(timeout.TotalMilliseconds));
+        await task.WaitAsync(roundedUp, time, cancellationToken)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         if (!task.IsCompleted) cancellationToken.ThrowIfCancellationRequested();
         return task.IsCompleted;
