@@ -22,7 +22,7 @@ internal sealed class Peer : IPeer
     /// </summary>
     private const int MaxSmallRequestBytes = 64 << 10;
 
-    /// <summary>The minimum encoded size of an item in bytes, excluding its key, value and tags.</summary>
+    /// <summary>The minimum encoded size of an item in bytes, excluding its fields of variable length.</summary>
     private const int ItemOverheadBytes = 16;
 
     /// <summary>How often the member is asked about its thread pool while a large transfer waits for it.</summary>
@@ -118,7 +118,7 @@ internal sealed class Peer : IPeer
         {
             PeerItem item = items[i];
             if (item.Stream is not null) return false; // Only large values are streamed.
-            bytes += item.Key.Bytes.Length + item.Value.Length;
+            bytes += item.Key.Bytes.Length + item.Value.Length + (item.ContentType?.Length ?? 0);
             if (i > 0) bytes += ItemOverheadBytes;
             if (item.Tags.IsDefaultOrEmpty) continue;
             foreach (ReadOnlyMemory<byte> tag in item.Tags) bytes += tag.Length;

@@ -210,11 +210,24 @@ internal sealed class EntryStore : IDisposable
     /// <see cref="StoreOptions.MaxValueBytesLimit"/>.
     /// </exception>
     public WriteResult Write(
-        scoped EntryKey key, scoped ReadOnlySpan<byte> value, scoped in WriteOptions options, long now)
+        scoped EntryKey key, scoped ReadOnlySpan<byte> value, scoped in WriteOptions options, long now) =>
+        Write(key, prefix: default, value, in options, now);
+
+    /// <summary>
+    /// Stores the concatenation of <paramref name="prefix"/> and <paramref name="value"/> as one value, so that the
+    /// caller need not copy the two into one buffer. Otherwise behaves like the overload without a prefix.
+    /// </summary>
+    public WriteResult Write(
+        scoped EntryKey key,
+        scoped ReadOnlySpan<byte> prefix,
+        scoped ReadOnlySpan<byte> value,
+        scoped in WriteOptions options,
+        long now)
     {
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(value.Length, StoreOptions.MaxValueBytesLimit, nameof(value));
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(
+            value.Length, StoreOptions.MaxValueBytesLimit - prefix.Length, nameof(value));
         ThrowIfInvalid(now, options.ExpiresAt, options.TimeToIdle, options.When);
-        return GetShard(key).Write(key, value, in options, now);
+        return GetShard(key).Write(key, prefix, value, in options, now);
     }
 
     /// <summary>

@@ -1,13 +1,24 @@
 namespace Pinyon;
 
-/// <summary>The result for one key of <see cref="CacheGroup.SetManyAsync"/>.</summary>
+/// <summary>
+/// The result for one key of <see cref="CacheGroup.SetManyAsync"/> or <see cref="CacheGroup.TrySetManyAsync"/>.
+/// </summary>
 /// <param name="Key">The key that was written.</param>
 /// <param name="Error">
-/// The reason why the write failed, or null if the value was stored. After some failures, such as a timeout, the value
-/// may have been stored anyway.
+/// The reason why the write failed, or null if the value was stored or the write's condition did not hold. After some
+/// failures, such as a timeout, the value may have been stored anyway.
 /// </param>
 public readonly record struct BatchSetResult(CacheKey Key, CacheException? Error)
 {
     /// <summary>Whether the key's owner acknowledged the write.</summary>
-    public bool IsStored => Error is null;
+    public bool IsStored => Error is null && !IsConditionFailed;
+
+    /// <summary>Whether the value was not stored because the write's condition did not hold.</summary>
+    public bool IsConditionFailed { get; init; }
+
+    /// <summary>
+    /// The new version after a successful write, or the version of the conflicting entry if the condition did not hold.
+    /// It is 0 if the key has no entry or the write failed.
+    /// </summary>
+    public ulong Version { get; init; }
 }

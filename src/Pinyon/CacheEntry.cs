@@ -19,6 +19,12 @@ public readonly record struct CacheEntry(
     /// </summary>
     internal Stream? Stream { get; init; }
 
+    /// <inheritdoc cref="Entries.EntryLookupResult.OmittedLength"/>
+    internal int OmittedLength { get; init; }
+
+    /// <summary>The content type that was stored with the value, or null if there is none.</summary>
+    public string? ContentType { get; init; }
+
     /// <summary>The length of the value, in bytes.</summary>
-    public long Length => Stream?.Length ?? Value.Length;
+    public long Length => OmittedLength + (Stream?.Length ?? Value.Length);
 }

@@ -12,4 +12,8 @@ namespace Pinyon;
 /// <param name="TimeToIdle">The time without access after which the entry expires, or null for no idle limit.</param>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct CacheEntryInfo(
-    long Length, uint Flags, ulong Version, TimeSpan? TimeToLive, TimeSpan? TimeToIdle);
+    long Length, uint Flags, ulong Version, TimeSpan? TimeToLive, TimeSpan? TimeToIdle)
+{
+    /// <inheritdoc cref="CacheEntry.ContentType"/>
+    public string? ContentType { get; init; }
+}

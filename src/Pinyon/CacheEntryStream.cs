@@ -2,7 +2,7 @@ namespace Pinyon;
 
 /// <summary>
 /// A read-only, forward-only stream over the value of a cache entry, returned by
-/// <see cref="CacheGroup.OpenReadAsync"/>.
+/// <see cref="CacheGroup.OpenReadAsync(CacheKey, CancellationToken)"/>.
 /// </summary>
 /// <remarks>
 /// The stream behaves the same for values of every size. It supports only asynchronous reads, because the bytes may
@@ -15,7 +15,18 @@ public sealed class CacheEntryStream : Stream
     private long _position;
     private bool _isDisposed;
 
-    internal CacheEntryStream(CacheEntry entry) => _entry = entry;
+    // The key's owner has already skipped the bytes before the start of a streamed value. A value in memory may be
+    // complete, for example if it comes from the near cache, so this stream skips its first bytes.
+    internal CacheEntryStream(CacheEntry entry, Index start = default)
+    {
+        _entry = entry;
+        _position = entry.Stream is null
+            ? Math.Max(entry.OmittedLength, ValueStream.GetOffset(start, entry.Length))
+            : entry.OmittedLength;
+    }
+
+    /// <inheritdoc cref="CacheEntry.ContentType"/>
+    public string? ContentType => _entry.ContentType;
 
     /// <summary>The application-defined flags that were stored with the value.</summary>
     public uint Flags => _entry.Flags;
@@ -29,7 +40,7 @@ public sealed class CacheEntryStream : Stream
     /// <summary>The length of the whole value, in bytes.</summary>
     public override long Length => _entry.Length;
 
-    /// <summary>The number of bytes read so far.</summary>
+    /// <summary>The position within the whole value of the next byte to read.</summary>
     /// <exception cref="NotSupportedException">The property is set.</exception>
     public override long Position
     {
@@ -98,7 +109,7 @@ public sealed class CacheEntryStream : Stream
 
     private int ReadSmallValue(Span<byte> destination)
     {
-        ReadOnlySpan<byte> remaining = _entry.Value.Span[(int)_position..];
+        ReadOnlySpan<byte> remaining = _entry.Value.Span[(int)(_position - _entry.OmittedLength)..];
         int count = Math.Min(remaining.Length, destination.Length);
         remaining[..count].CopyTo(destination);
         return count;

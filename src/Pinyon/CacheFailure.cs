@@ -16,7 +16,9 @@ public enum CacheFailure
     /// </summary>
     TimedOut,
 
-    /// <summary>The value exceeds the size limit of the owner's store or of a message between members.</summary>
+    /// <summary>
+    /// The value exceeds the size limit of the owner's store, of a message between members, or of a batch read.
+    /// </summary>
     TooLarge,
 
     /// <summary>

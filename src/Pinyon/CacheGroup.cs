@@ -29,6 +29,8 @@ public sealed class CacheGroup
     private readonly KeyExplainer _explainer;
     private readonly AtomicUpdateClient _updater;
     private readonly ClusterScanner _scanner;
+    private readonly BatchReader _batchReader;
+    private readonly BatchWriter _batchWriter;
 
     internal CacheGroup(RequestRouter router, Broadcaster broadcaster, KeyExplainer explainer, ClusterScanner scanner)
     {
@@ -37,6 +39,8 @@ public sealed class CacheGroup
         _explainer = explainer;
         _scanner = scanner;
         _updater = new AtomicUpdateClient(router);
+        _batchReader = new BatchReader(router);
+        _batchWriter = new BatchWriter(router);
     }
 
     /// <summary>The group's name, which is the same on every member.</summary>
@@ -83,11 +87,51 @@ public sealed class CacheGroup
         await OpenAsync(key, cancellationToken) is { } entry ? new CacheEntryStream(entry) : null;
 
     /// <summary>
-    /// Reads a key like <see cref="OpenReadAsync"/>, but allocates no stream for a small value. A value above 64 KB is
-    /// returned in <see cref="CacheEntry.Stream"/>, which the caller must dispose.
+    /// Opens the value of a key as a stream that begins at <paramref name="start"/>, and loads a missing key. The key's
+    /// owner does not send the skipped bytes of a large value.
+    /// </summary>
+    /// <param name="key">The key to read.</param>
+    /// <param name="start">
+    /// The position of the first byte to read, such as <c>1000</c>, or <c>^1000</c> for the last 1,000 bytes. A
+    /// position outside the value means the value's start or end. Use <c>^0</c> to get only the entry's metadata.
+    /// </param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
+    /// <returns>
+    /// A stream that the caller must dispose, or null if the key has no value. The stream's
+    /// <see cref="CacheEntryStream.Length"/> and <see cref="CacheEntryStream.Position"/> refer to the whole value.
+    /// </returns>
+    /// <exception cref="CacheException">The owner is unreachable, or the load failed.</exception>
+    public ValueTask<CacheEntryStream?> OpenReadAsync(
+        CacheKey key, Index start, CancellationToken cancellationToken = default) =>
+        OpenAtAsync(key, load: true, start, cancellationToken);
+
+    /// <summary>Opens the value of a key as a stream if the key is cached. Never calls the loader.</summary>
+    /// <inheritdoc cref="OpenReadAsync(CacheKey, Index, CancellationToken)" path="/param"/>
+    /// <inheritdoc cref="OpenReadAsync(CacheKey, Index, CancellationToken)" path="/returns"/>
+    /// <exception cref="CacheException">The request to the key's owner failed.</exception>
+    public ValueTask<CacheEntryStream?> OpenReadIfPresentAsync(
+        CacheKey key, Index start = default, CancellationToken cancellationToken = default) =>
+        OpenAtAsync(key, load: false, start, cancellationToken);
+
+    private async ValueTask<CacheEntryStream?> OpenAtAsync(
+        CacheKey key, bool load, Index start, CancellationToken cancellationToken)
+    {
+        var options = new PeerReadOptions(start);
+        return await _router.ReadAsync(key, load, streamLargeValue: true, options, cancellationToken) is { } entry
+            ? new CacheEntryStream(entry, start)
+            : null;
+    }
+
+    /// <summary>
+    /// Reads a key like <see cref="GetAsync"/>, but returns a value above 64 KB in <see cref="CacheEntry.Stream"/>,
+    /// which the caller must dispose. No stream is allocated for a small value.
     /// </summary>
     internal ValueTask<CacheEntry?> OpenAsync(CacheKey key, CancellationToken cancellationToken = default) =>
         _router.ReadAsync(key, load: true, streamLargeValue: true, cancellationToken);
+
+    /// <summary>Reads a key like <see cref="OpenAsync"/>, but never calls the loader.</summary>
+    internal ValueTask<CacheEntry?> OpenIfPresentAsync(CacheKey key, CancellationToken cancellationToken = default) =>
+        _router.ReadAsync(key, load: false, streamLargeValue: true, cancellationToken);
 
     /// <summary>Gets the entry for <paramref name="key"/> if it is cached. Never calls the loader.</summary>
     /// <returns>The entry, or null if the key is not cached.</returns>
@@ -103,13 +147,29 @@ public sealed class CacheGroup
     /// fails does not affect the other keys; check <see cref="BatchGetResult.Error"/>.
     /// </remarks>
     /// <returns>One result for each element of <paramref name="keys"/>, in the same order.</returns>
-    public async ValueTask<IReadOnlyList<BatchGetResult>> GetManyAsync(
-        IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default)
-    {
-        ItemOutcome[] outcomes = await _router.ReadManyAsync([.. keys.Select(ItemMapper.ToItem)], cancellationToken);
-        return [.. outcomes.Select((outcome, i) => new BatchGetResult(
-            keys[i], outcome.Error is null ? ItemMapper.ToEntry(outcome.Result) : null, outcome.Error))];
-    }
+    public ValueTask<IReadOnlyList<BatchGetResult>> GetManyAsync(
+        IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default) =>
+        _batchReader.ReadAsync(keys, cancellationToken);
+
+    /// <summary>Gets several entries, up to a total size, and loads the missing keys.</summary>
+    /// <remarks>
+    /// A value that does not fit is neither copied nor transferred; see <see cref="BatchGetResult.OmittedLength"/>.
+    /// Values that exceed an equal share of the limit need a second request, and are preferred in the order of their
+    /// keys.
+    /// </remarks>
+    /// <param name="keys">The keys to read.</param>
+    /// <param name="maxBytes">The maximum total length of the returned values, in bytes.</param>
+    /// <param name="cancellationToken">Cancels waiting for the results.</param>
+    /// <returns>One result for each element of <paramref name="keys"/>, in the same order.</returns>
+    public ValueTask<IReadOnlyList<BatchGetResult>> GetManyAsync(
+        IReadOnlyList<CacheKey> keys, long maxBytes, CancellationToken cancellationToken = default) =>
+        _batchReader.ReadAsync(PeerOperation.Load, keys, maxBytes, cancellationToken);
+
+    /// <summary>Gets the cached entries of several keys, up to a total size. Never calls the loader.</summary>
+    /// <inheritdoc cref="GetManyAsync(IReadOnlyList{CacheKey}, long, CancellationToken)"/>
+    public ValueTask<IReadOnlyList<BatchGetResult>> GetManyIfPresentAsync(
+        IReadOnlyList<CacheKey> keys, long maxBytes, CancellationToken cancellationToken = default) =>
+        _batchReader.ReadAsync(PeerOperation.Get, keys, maxBytes, cancellationToken);
 
     /// <summary>Stores <paramref name="value"/> under <paramref name="key"/>, replacing any existing entry.</summary>
     /// <exception cref="CacheException">
@@ -122,6 +182,7 @@ public sealed class CacheGroup
     /// Stores <paramref name="value"/> only if <paramref name="condition"/> holds. The key's owner checks the condition
     /// and writes in one atomic step.
     /// </summary>
+    /// <remarks>Pass <see cref="WriteCondition.Always"/> to learn the version of a plain write.</remarks>
     /// <returns>Whether the value was stored, and the entry's current version.</returns>
     /// <exception cref="CacheException">
     /// The write failed or its outcome is unknown. A request that was sent but got no reply fails with
@@ -130,8 +191,7 @@ public sealed class CacheGroup
     public async ValueTask<SetResult> TrySetAsync(
         CacheKey key, CacheValue value, WriteCondition condition, CancellationToken cancellationToken = default)
     {
-        PeerItem item =
-            ItemMapper.ToItem(key, value) with { When = condition.When, ExpectedVersion = condition.ExpectedVersion };
+        PeerItem item = ItemMapper.WithCondition(ItemMapper.ToItem(key, value), condition);
         PeerResult result = await _router.ExecuteAsync(PeerOperation.Set, item, cancellationToken);
         return new SetResult(result.Status is PeerStatus.Stored, result.Version);
     }
@@ -154,28 +214,25 @@ public sealed class CacheGroup
     public async ValueTask<IReadOnlyList<BatchSetResult>> SetManyAsync(
         IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> values, CancellationToken cancellationToken = default)
     {
-        // If a key occurs more than once, send only its last value. Two values for one key could travel on different
-        // connections and be applied in the wrong order.
-        KeyValuePair<CacheKey, CacheValue>[] last = [.. values.Reverse().DistinctBy(pair => pair.Key).Reverse()];
-        PeerItem[] items = [.. last.Select(pair => ItemMapper.ToItem(pair.Key, pair.Value))];
-        ItemOutcome[] outcomes = await _router.ExecuteAsync(PeerOperation.Set, items, cancellationToken);
+        PeerItem[] items = [.. values.Select(pair => ItemMapper.ToItem(pair.Key, pair.Value))];
+        return await _batchWriter.WriteAsync(items, cancellationToken);
+    }
 
-        Dictionary<CacheKey, CacheException>? errors = null;
-        for (int i = 0; i < outcomes.Length; i++)
-        {
-            if (outcomes[i].Error is not { } error) continue;
-            errors ??= [];
-            errors[last[i].Key] = error;
-        }
-
-        var results = new BatchSetResult[values.Count];
-        for (int i = 0; i < results.Length; i++)
-        {
-            CacheKey key = values[i].Key;
-            results[i] = new BatchSetResult(key, errors?.GetValueOrDefault(key));
-        }
-
-        return results;
+    /// <summary>
+    /// Stores several values, each only if its own condition holds, with one request to each owner. The batch is not
+    /// atomic.
+    /// </summary>
+    /// <remarks>
+    /// If a key occurs more than once, only one of its writes is attempted: the last one without a condition, or else
+    /// the first one. The key's other conditional writes report <see cref="BatchSetResult.IsConditionFailed"/>.
+    /// </remarks>
+    /// <returns>One result for each element of <paramref name="writes"/>, in the same order.</returns>
+    public async ValueTask<IReadOnlyList<BatchSetResult>> TrySetManyAsync(
+        IReadOnlyList<BatchWrite> writes, CancellationToken cancellationToken = default)
+    {
+        PeerItem[] items = [.. writes.Select(
+            write => ItemMapper.WithCondition(ItemMapper.ToItem(write.Key, write.Value), write.Condition))];
+        return await _batchWriter.WriteAsync(items, cancellationToken);
     }
 
     /// <summary>Removes the entry for <paramref name="key"/>.</summary>
@@ -212,8 +269,8 @@ public sealed class CacheGroup
     }
 
     // The following methods are atomic updates: the key's owner reads, modifies and writes the entry in one step. An
-    // existing entry retains its flags, tags and expiration unless the method replaces them. Updates never call the
-    // loader, so a key that is not cached counts as absent.
+    // existing entry retains its content type, flags, tags and expiration unless the method replaces them. Updates
+    // never call the loader, so a key that is not cached counts as absent.
 
     /// <summary>
     /// Atomically adds <paramref name="delta"/> to a value that holds a 64-bit integer as decimal text, such as
@@ -327,6 +384,31 @@ public sealed class CacheGroup
         _updater.SetExpirationAsync(key, PeerUpdateKind.Persist, null, null, cancellationToken);
 
     /// <summary>
+    /// Sets or removes the entry's time to live, its time to idle, or both, if <paramref name="condition"/> holds. The
+    /// entry gets a new version, and its idle timer is reset.
+    /// </summary>
+    /// <returns>
+    /// Whether the entry was changed, and its current version. The version is 0 if the key has no entry.
+    /// </returns>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="change"/> changes nothing, or has a duration that is not positive.
+    /// </exception>
+    /// <exception cref="CacheException">
+    /// The update failed or its outcome is unknown (<see cref="CacheFailure.OutcomeUnknown"/>).
+    /// </exception>
+    /// <example>
+    /// <code>
+    /// await group.ChangeExpirationAsync("session:7", new ExpirationChange { TimeToIdle = ExpirationChange.Never });
+    /// </code>
+    /// </example>
+    public ValueTask<SetResult> ChangeExpirationAsync(
+        CacheKey key,
+        ExpirationChange change,
+        WriteCondition condition = default,
+        CancellationToken cancellationToken = default) =>
+        _updater.ChangeExpirationAsync(key, change, condition, cancellationToken);
+
+    /// <summary>
     /// Resets the entry's idle timer and returns its metadata without the value. Never calls the loader.
     /// </summary>
     /// <returns>The entry's metadata, or null if the key has no entry.</returns>
@@ -361,6 +443,23 @@ public sealed class CacheGroup
         KeyPattern pattern = default,
         CancellationToken cancellationToken = default) =>
         _scanner.ListAsync(cursor, count, pattern, cancellationToken);
+
+    /// <summary>
+    /// Returns one page of the group's entries, with their metadata and their values of up to 64 KB. The page ends
+    /// early when it reaches <see cref="EntryScanPage.MaxBytes"/>.
+    /// </summary>
+    /// <remarks>
+    /// The guarantees are those of <see cref="ScanAsync"/>. The call does not count as a read of the entries, so it
+    /// neither resets their idle timers nor protects them from eviction.
+    /// </remarks>
+    /// <inheritdoc cref="ScanAsync" path="/param"/>
+    /// <inheritdoc cref="ScanAsync" path="/exception"/>
+    public ValueTask<EntryScanPage> ScanEntriesAsync(
+        ScanCursor cursor,
+        int count,
+        KeyPattern pattern = default,
+        CancellationToken cancellationToken = default) =>
+        _scanner.ExportAsync(cursor, count, pattern, cancellationToken);
 
     /// <summary>
     /// Enumerates the group's keys across the whole cluster by calling <see cref="ScanAsync"/> for 1,000 entries at a

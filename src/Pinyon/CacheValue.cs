@@ -1,6 +1,6 @@
 namespace Pinyon;
 
-/// <summary>A value to store in the cache, with its flags, expiration settings and tags.</summary>
+/// <summary>A value to store in the cache, with its content type, flags, expiration settings and tags.</summary>
 /// <param name="Bytes">
 /// The value, from 0 bytes up to the size limit of the owner's store. Do not modify the bytes until the write
 /// completes.
@@ -15,6 +15,13 @@ public readonly record struct CacheValue(
     uint Flags = 0,
     TimeSpan? TimeToLive = null)
 {
+    /// <summary>
+    /// The media type of the value, such as <c>application/json</c>, or null for none. It is stored with the value and
+    /// returned with it, and must have 1 to 255 printable ASCII characters. A common type adds up to 2 bytes to the
+    /// entry's size, and any other type its length plus 3 bytes.
+    /// </summary>
+    public string? ContentType { get; init; }
+
     /// <summary>
     /// The time without access after which the entry expires. Null uses the group's default; without a default, there
     /// is no idle limit.

@@ -29,6 +29,9 @@ public sealed record LoadResult
     /// <summary>Application-defined flags, stored with the value and returned with it.</summary>
     public uint Flags { get; init; }
 
+    /// <inheritdoc cref="CacheValue.ContentType"/>
+    public string? ContentType { get; init; }
+
     /// <summary>
     /// Tags for removing related entries together. An entry can have up to 16 tags of 1 to 255 UTF-8 bytes each.
     /// </summary>

@@ -25,6 +25,16 @@ internal abstract class ValueStream(long length) : Stream
         set => throw new NotSupportedException("A value stream does not support seeking.");
     }
 
+    /// <summary>
+    /// Converts <paramref name="start"/> to an offset in a value of <paramref name="valueLength"/> bytes. A position
+    /// outside the value becomes the value's start or end.
+    /// </summary>
+    public static int GetOffset(Index start, long valueLength)
+    {
+        long offset = start.IsFromEnd ? valueLength - start.Value : start.Value;
+        return (int)Math.Clamp(offset, 0, valueLength);
+    }
+
     public sealed override async ValueTask<int> ReadAsync(
         Memory<byte> buffer, CancellationToken cancellationToken = default)
     {

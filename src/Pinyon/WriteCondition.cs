@@ -13,6 +13,12 @@ public readonly record struct WriteCondition
         ExpectedVersion = expectedVersion;
     }
 
+    /// <summary>
+    /// Writes regardless of the key's entry. This is the default value. Like any plain write, such a write fails over
+    /// while the key's owner is down.
+    /// </summary>
+    public static WriteCondition Always => default;
+
     /// <summary>Writes only if the key has no entry. A cached "not found" result counts as no entry.</summary>
     public static WriteCondition IfAbsent { get; } = new(Condition.IfAbsent);
 

@@ -133,6 +133,41 @@ public sealed class LargeValueTests : IAsyncDisposable
         transport.Budgets.RepliesReceived.Statistics.Waited.ShouldBeGreaterThan(0);
     }
 
+    [Fact]
+    public async Task Set_ValueThatExceeds64KBOnlyWithItsMetadata_IsReplicated()
+    {
+        (PinyonNode replicaNode, Member replica) = await StartAsync("b", A);
+        PinyonNode node = Start("a", A, replica);
+        CacheKey key = Keys().First(key => node.GetOwner(key).Name == "a");
+
+        await node.GetGroup(Replicated).SetAsync(key, new CacheValue(new byte[64 << 10]) { Tags = ["t"] }, Token);
+
+        replicaNode.GetGroup(Replicated).Statistics.Store.Entries.ShouldBe(1);
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(10)]
+    [InlineData(100_000)]
+    public async Task OpenRead_AtTheEndOfALargeValue_TransfersOnlyTheEnd(int count)
+    {
+        (PinyonNode ownerNode, Member owner) = await StartAsync("b");
+        PinyonNode node = Start("a", A, owner);
+        CacheKey key = Keys().First(key => node.GetOwner(key).Name == "b");
+        byte[] value = new byte[LargeLength];
+        new Random(1).NextBytes(value);
+        await ownerNode.GetGroup(Replicated).SetAsync(key, new CacheValue(value) { ContentType = "video/mp4" }, Token);
+
+        await using CacheEntryStream stream =
+            (await node.GetGroup(Replicated).OpenReadAsync(key, ^count, Token)).ShouldNotBeNull();
+        using var rest = new MemoryStream();
+        await stream.CopyToAsync(rest, Token);
+
+        (stream.Length, stream.ContentType).ShouldBe((LargeLength, "video/mp4"));
+        rest.ToArray().AsSpan().SequenceEqual(value.AsSpan(^count..)).ShouldBeTrue();
+        node.Budgets.RepliesReceived.Statistics.Bytes.ShouldBeLessThanOrEqualTo(count + 1000);
+    }
+
     private static IEnumerable<CacheKey> Keys() => Enumerable.Range(0, 10_000).Select(i => new CacheKey($"key-{i}"));
 
     private async Task<(PinyonNode Node, Member Member)> StartAsync(string name, params Member[] others)

@@ -193,9 +193,13 @@ internal sealed class BulkClient : IDisposable
             Math.Min(length, StreamWindow),
             timeouts.Remaining);
         MessageBudgets requestBudgets = isUrgent ? MessageBudgets.Unbounded : _budgets;
-        ValueStream? value = request.Items is [{ Length: > PeerResult.MaxInlineValueLength } only]
-            ? only.Stream ?? new MemoryValueStream(only.Value)
-            : null;
+        ValueStream? value = request.Items switch
+        {
+            // A replicated value of up to 64 KB is a stream too if the entry exceeds that size with its metadata.
+            [{ Stream: { } stream }] => stream,
+            [{ Length: > PeerResult.MaxInlineValueLength } only] => new MemoryValueStream(only.Value),
+            _ => null,
+        };
         using BudgetReservation reservation = await timeouts.ReserveAsync(
             requestBudgets.RequestsSent, length - (value?.Length ?? 0), timeouts.Remaining);
 

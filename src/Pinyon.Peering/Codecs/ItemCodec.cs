@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-using System.Runtime.InteropServices;
 using Pinyon.Messages;
 using Pinyon.Store;
 
@@ -21,7 +19,9 @@ internal static class ItemCodec
     //   entry state       version u64 | flags u8 | refresh ms i64 | stale-if-error ms i64 | idle ms i64
     //                     (bits 3 and 4 of the flags are the access frequency)
     //   update            kind u8 | amount i64
-    //   scan              cursor u64 | count u32 | count only u8 | pattern length u16 | pattern
+    //   scan              cursor u64 | count u32 | mode u8 | pattern length u16 | pattern
+    //   read options      start u32 (the highest bit means "from the end") | maximum length u32
+    //   content type      length u16 | ASCII
 
     /// <summary>
     /// The encoded size in bytes of an item with no key and no fields, such as the item of a clear request.
@@ -33,6 +33,8 @@ internal static class ItemCodec
     private const int FrequencyMask = 3;
     private const int UpdateSize = 1 + sizeof(long);
     private const int ScanSize = sizeof(ulong) + sizeof(uint) + 1 + sizeof(ushort);
+    private const int ReadOptionsSize = 2 * sizeof(uint);
+    private const uint FromEndBit = 1u << 31;
 
     [Flags]
     private enum Fields : ushort
@@ -49,8 +51,17 @@ internal static class ItemCodec
         State = 1 << 8,
         Update = 1 << 9,
         Scan = 1 << 10,
-        Details = State | Update | Scan,
-        All = (Scan << 1) - 1,
+        ReadOptions = 1 << 11,
+        ContentType = 1 << 12,
+        Details = State | Update | Scan | ReadOptions,
+        All = (ContentType << 1) - 1,
+    }
+
+    private enum ScanMode : byte
+    {
+        Keys,
+        Count,
+        Entries,
     }
 
     [Flags]
@@ -78,12 +89,9 @@ internal static class ItemCodec
         size += fields.HasFlag(Fields.State) ? StateSize : 0;
         size += fields.HasFlag(Fields.Update) ? UpdateSize : 0;
         size += fields.HasFlag(Fields.Scan) ? ScanSize + item.Scan!.Pattern.Length : 0;
-        if (fields.HasFlag(Fields.Tags))
-        {
-            size++;
-            foreach (ReadOnlyMemory<byte> tag in item.Tags) size += 1 + tag.Length;
-        }
-
+        size += fields.HasFlag(Fields.Tags) ? TagsCodec.SizeOf(item.Tags) : 0;
+        size += fields.HasFlag(Fields.ReadOptions) ? ReadOptionsSize : 0;
+        size += fields.HasFlag(Fields.ContentType) ? MessageWriter.SizeOf(item.ContentType!) : 0;
         return size;
     }
 
@@ -101,7 +109,7 @@ internal static class ItemCodec
         if (fields.HasFlag(Fields.When)) message.Write(ToWire(item.When));
         if (fields.HasFlag(Fields.Expected)) message.Write(item.ExpectedVersion);
         if (fields.HasFlag(Fields.TimeToIdle)) message.Write(item.TimeToIdle);
-        if (fields.HasFlag(Fields.Tags)) WriteTags(item.Tags, ref message);
+        if (fields.HasFlag(Fields.Tags)) TagsCodec.Write(item.Tags, ref message);
         if (item.State is { } state) Write(state, ref message);
         if (item.Update is { } update)
         {
@@ -110,6 +118,8 @@ internal static class ItemCodec
         }
 
         if (item.Scan is { } scan) Write(scan, ref message);
+        if (item.ReadOptions is { } options) Write(options, ref message);
+        if (item.ContentType is { } contentType) message.Write(contentType);
     }
 
     /// <summary>
@@ -147,10 +157,15 @@ internal static class ItemCodec
         {
             Stream = stream,
             TimeToIdle = fields.HasFlag(Fields.TimeToIdle) ? message.ReadInt64() : 0,
-            Tags = fields.HasFlag(Fields.Tags) ? ReadTags(ref message, out error) : default,
+            Tags = fields.HasFlag(Fields.Tags) ? TagsCodec.Read(ref message, out error) : default,
             IsHot = fields.HasFlag(Fields.Hot),
         };
         error = error is ProtocolError.None ? ReadDetail(fields, ref message, ref item) : error;
+        if (error is ProtocolError.None && fields.HasFlag(Fields.ContentType))
+        {
+            item = item with { ContentType = message.ReadContentType() };
+        }
+
         if (message.IsMalformed) return ProtocolError.Malformed;
         if (error is not ProtocolError.None) return error;
         if ((item.TimeToLive | item.TimeToIdle) < 0) return ProtocolError.BadDuration;
@@ -168,21 +183,13 @@ internal static class ItemCodec
         | (item.IsHot ? Fields.Hot : Fields.None)
         | (item.State is null ? Fields.None : Fields.State)
         | (item.Update is null ? Fields.None : Fields.Update)
-        | (item.Scan is null ? Fields.None : Fields.Scan);
+        | (item.Scan is null ? Fields.None : Fields.Scan)
+        | (item.ReadOptions is null ? Fields.None : Fields.ReadOptions)
+        | (item.ContentType is null ? Fields.None : Fields.ContentType);
 
     private static byte ToWire(Condition condition) => condition <= Condition.IfVersion
         ? (byte)condition
         : throw new ArgumentOutOfRangeException(nameof(condition), condition, "Peers do not accept this condition.");
-
-    private static void WriteTags(ImmutableArray<ReadOnlyMemory<byte>> tags, ref MessageWriter message)
-    {
-        message.Write(checked((byte)tags.Length));
-        foreach (ReadOnlyMemory<byte> tag in tags)
-        {
-            message.Write(checked((byte)tag.Length));
-            message.Write(tag.Span);
-        }
-    }
 
     private static void Write(PeerEntryState state, ref MessageWriter message)
     {
@@ -198,27 +205,23 @@ internal static class ItemCodec
 
     private static void Write(PeerScan scan, ref MessageWriter message)
     {
+        ScanMode mode = scan switch
+        {
+            { CountOnly: true } => ScanMode.Count,
+            { ReturnsEntries: true } => ScanMode.Entries,
+            _ => ScanMode.Keys,
+        };
         message.Write(scan.Cursor);
         message.Write((uint)scan.Count);
-        message.Write(scan.CountOnly ? (byte)1 : (byte)0);
+        message.Write((byte)mode);
         message.Write((ushort)scan.Pattern.Length);
         message.Write(scan.Pattern.Span);
     }
 
-    private static ImmutableArray<ReadOnlyMemory<byte>> ReadTags(ref MessageReader message, out ProtocolError error)
+    private static void Write(PeerReadOptions options, ref MessageWriter message)
     {
-        int count = message.ReadByte();
-        error = count > PeerItem.MaxTags ? ProtocolError.TooManyTags : ProtocolError.None;
-        if (count == 0 || error is not ProtocolError.None) return default;
-
-        var tags = new ReadOnlyMemory<byte>[count];
-        for (int i = 0; i < tags.Length && error is ProtocolError.None; i++)
-        {
-            tags[i] = message.ReadBytes(message.ReadByte());
-            error = tags[i].IsEmpty ? ProtocolError.BadTag : ProtocolError.None;
-        }
-
-        return ImmutableCollectionsMarshal.AsImmutableArray(tags);
+        message.Write((uint)options.Start.Value | (options.Start.IsFromEnd ? FromEndBit : 0));
+        message.Write((uint)options.MaxLength);
     }
 
     private static ProtocolError ReadDetail(Fields fields, ref MessageReader message, ref PeerItem item)
@@ -240,11 +243,18 @@ internal static class ItemCodec
                     ? ProtocolError.BadUpdate
                     : ProtocolError.None;
             case Fields.Scan:
-                PeerScan scan = ReadScan(ref message);
+                PeerScan scan = ReadScan(ref message, out ScanMode mode);
                 item = item with { Scan = scan };
+                if (mode > ScanMode.Entries) return ProtocolError.Unsupported;
                 return scan.Count == 0 || scan.Pattern.Length > KeyPattern.MaxLength
                     ? ProtocolError.BadScan
                     : ProtocolError.None;
+            case Fields.ReadOptions:
+                uint start = message.ReadUInt32();
+                var index = new Index((int)(start & ~FromEndBit), fromEnd: (start & FromEndBit) != 0);
+                int maxLength = (int)Math.Min(message.ReadUInt32(), int.MaxValue);
+                item = item with { ReadOptions = new PeerReadOptions(index, maxLength) };
+                return ProtocolError.None;
             default:
                 return ProtocolError.Malformed;
         }
@@ -266,12 +276,15 @@ internal static class ItemCodec
         };
     }
 
-    private static PeerScan ReadScan(ref MessageReader message)
+    private static PeerScan ReadScan(ref MessageReader message, out ScanMode mode)
     {
         ulong cursor = message.ReadUInt64();
         int count = (int)Math.Min(message.ReadUInt32(), int.MaxValue);
-        bool countOnly = message.ReadByte() != 0;
-        return new PeerScan(cursor, count, message.ReadBytes(message.ReadUInt16()), countOnly);
+        mode = (ScanMode)message.ReadByte();
+        return new PeerScan(cursor, count, message.ReadBytes(message.ReadUInt16()), CountOnly: mode is ScanMode.Count)
+        {
+            ReturnsEntries = mode is ScanMode.Entries,
+        };
     }
 
     private static ProtocolError ValidateKey(PeerOperation operation, int length) => operation switch

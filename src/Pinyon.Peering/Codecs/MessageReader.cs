@@ -69,7 +69,7 @@ internal ref struct MessageReader
         return length > int.MaxValue ? 0 : (int)length;
     }
 
-    /// <summary>Whether the reader has encountered a truncated field or invalid UTF-8.</summary>
+    /// <summary>Whether the reader has encountered a truncated field or an invalid string.</summary>
     public bool IsMalformed { get; private set; }
 
     /// <summary>Whether the message's header is non-empty.</summary>
@@ -149,6 +149,18 @@ internal ref struct MessageReader
         string? name = IsMalformed ? null : NameCache.GetOrDecode(_bytes.Slice(start, length));
         if (name is null) MarkMalformed();
         return name ?? "";
+    }
+
+    /// <summary>
+    /// Reads a content type, or returns null if the string is empty. An invalid content type sets
+    /// <see cref="IsMalformed"/>.
+    /// </summary>
+    public string? ReadContentType()
+    {
+        string contentType = ReadName();
+        if (ContentTypes.IsValid(contentType)) return contentType;
+        if (contentType.Length > 0) MarkMalformed();
+        return null;
     }
 
     /// <summary>

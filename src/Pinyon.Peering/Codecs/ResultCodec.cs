@@ -16,14 +16,16 @@ internal static class ResultCodec
     //   near-cache time ms i64
     //   entry metadata  length i64 | old version u64 | time to idle ms i64
     //   scan page       next cursor u64 | count i64 | number of keys u32 | for each key: length u16 | key
+    //                   | number of entries u32 | entries (see ScanEntryCodec)
     //   expired         no data
     //   not loaded      no data
+    //   content type    length u16 | ASCII
 
     /// <summary>The encoded size in bytes of a result that has only a status.</summary>
     public const int MinSize = 1 + sizeof(ushort);
 
     private const int MetadataSize = 3 * sizeof(ulong);
-    private const int PageSize = 2 * sizeof(ulong) + sizeof(uint);
+    private const int PageSize = 2 * sizeof(ulong) + 2 * sizeof(uint);
 
     [Flags]
     private enum Fields : ushort
@@ -40,8 +42,9 @@ internal static class ResultCodec
         Page = 1 << 8,
         Expired = 1 << 9,
         NotLoaded = 1 << 10,
+        ContentType = 1 << 11,
         Details = Metadata | Page,
-        All = (NotLoaded << 1) - 1,
+        All = (ContentType << 1) - 1,
     }
 
     /// <summary>Returns the encoded size of a result in bytes, excluding its value.</summary>
@@ -54,7 +57,8 @@ internal static class ResultCodec
             + (fields.HasFlag(Fields.Version) ? sizeof(ulong) : 0)
             + (fields.HasFlag(Fields.TimeToLive) ? sizeof(long) : 0)
             + (fields.HasFlag(Fields.NearCacheTime) ? sizeof(long) : 0)
-            + (fields.HasFlag(Fields.Metadata) ? MetadataSize : 0);
+            + (fields.HasFlag(Fields.Metadata) ? MetadataSize : 0)
+            + (fields.HasFlag(Fields.ContentType) ? MessageWriter.SizeOf(result.ContentType!) : 0);
         if (result.Owner is { } owner)
         {
             size += MessageWriter.SizeOf(owner.Name) + MessageWriter.SizeOf(owner.Address.ToString()) + 1;
@@ -63,6 +67,7 @@ internal static class ResultCodec
         if (result.Page is { } page)
         {
             size += PageSize + page.Keys.Sum(static key => sizeof(ushort) + key.Length);
+            size += page.Entries.Sum(ScanEntryCodec.SizeOf);
         }
 
         return size;
@@ -93,6 +98,7 @@ internal static class ResultCodec
         }
 
         if (result.Page is { } page) Write(page, ref message);
+        if (result.ContentType is { } contentType) message.Write(contentType);
     }
 
     /// <summary>Decodes and validates one result. Returns <see cref="ProtocolError.None"/> on success.</summary>
@@ -123,6 +129,11 @@ internal static class ResultCodec
             NearCacheMilliseconds = fields.HasFlag(Fields.NearCacheTime) ? message.ReadInt64() : 0,
         };
         ProtocolError error = ReadDetail(fields, ref message, ref result);
+        if (error is ProtocolError.None && fields.HasFlag(Fields.ContentType))
+        {
+            result = result with { ContentType = message.ReadContentType() };
+        }
+
         if (message.IsMalformed) return ProtocolError.Malformed;
         if (error is not ProtocolError.None) return error;
         if ((result.TimeToLive | result.NearCacheMilliseconds) < 0) return ProtocolError.BadDuration;
@@ -145,7 +156,8 @@ internal static class ResultCodec
         | (result.IsNotLoaded ? Fields.NotLoaded : Fields.None)
         | (result.NearCacheMilliseconds == 0 ? Fields.None : Fields.NearCacheTime)
         | (result.Metadata is null ? Fields.None : Fields.Metadata)
-        | (result.Page is null ? Fields.None : Fields.Page);
+        | (result.Page is null ? Fields.None : Fields.Page)
+        | (result.ContentType is null ? Fields.None : Fields.ContentType);
 
     private static void Write(PeerScanPage page, ref MessageWriter message)
     {
@@ -157,6 +169,9 @@ internal static class ResultCodec
             message.Write((ushort)key.Length);
             message.Write(key.Span);
         }
+
+        message.Write((uint)page.Entries.Count);
+        foreach (PeerScanEntry entry in page.Entries) ScanEntryCodec.Write(entry, ref message);
     }
 
     private static Member? ReadOwner(ref MessageReader message)
@@ -208,7 +223,14 @@ internal static class ResultCodec
             if (keys[i].IsEmpty) return ProtocolError.EmptyKey;
         }
 
-        page = new PeerScanPage(nextCursor, count, keys);
-        return ProtocolError.None;
+        error = message.ReadCount(RequestCodec.MaxItems, ScanEntryCodec.MinSize, out length);
+        var entries = length == 0 ? [] : new PeerScanEntry[length];
+        for (int i = 0; i < entries.Length && error is ProtocolError.None; i++)
+        {
+            error = ScanEntryCodec.Read(ref message, out entries[i]);
+        }
+
+        page = new PeerScanPage(nextCursor, count, keys) { Entries = entries };
+        return error;
     }
 }

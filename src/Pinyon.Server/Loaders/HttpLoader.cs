@@ -11,7 +11,7 @@ internal sealed class HttpLoader : IDisposable
 {
     // The origin's status code determines the result of a load:
     //
-    //   200             the body is the value, cached for the response's freshness lifetime
+    //   200             the body is the value, cached with its content type for the response's freshness lifetime
     //   404, 410        not found, cached for the response's freshness lifetime
     //   a redirect      followed only if it stays at the scheme, host and port of the URL template
     //   anything else   the load fails, and the error message contains the status
@@ -174,7 +174,12 @@ internal sealed class HttpLoader : IDisposable
             buffer = larger;
         }
 
-        return LoadResult.Found(buffer.AsMemory(0, length));
+        // Drop a content type that cannot be stored, instead of failing the load.
+        string? contentType = response.Content.Headers.ContentType?.ToString();
+        return LoadResult.Found(buffer.AsMemory(0, length)) with
+        {
+            ContentType = ContentTypes.IsValid(contentType) ? contentType : null,
+        };
     }
 
     private LoadResult TooLarge() => LoadResult.Failed($"The origin's response has more than {_maxBytes} bytes.");

@@ -33,19 +33,29 @@ internal sealed unsafe class EntryBlocks(EntryMemory entries, SlabAllocator allo
         return entry;
     }
 
-    /// <summary>Copies the key and the value into an entry whose header has already been written.</summary>
-    public void Fill(uint entry, in EntryShape shape, scoped ReadOnlySpan<byte> key, scoped ReadOnlySpan<byte> value)
+    /// <summary>
+    /// Copies the key, <paramref name="valuePrefix"/> and the value, in that order, into an entry whose header has
+    /// already been written.
+    /// </summary>
+    public void Fill(
+        uint entry,
+        in EntryShape shape,
+        scoped ReadOnlySpan<byte> key,
+        scoped ReadOnlySpan<byte> value,
+        scoped ReadOnlySpan<byte> valuePrefix = default)
     {
         byte* start = entries.GetAddress(entry) + shape.PayloadOffset;
         if (!shape.Has(EntryLayout.ExtendedSection))
         {
             key.CopyTo(new(start, key.Length));
-            value.CopyTo(new(start + key.Length, value.Length));
+            if (!valuePrefix.IsEmpty) valuePrefix.CopyTo(new(start + key.Length, valuePrefix.Length));
+            value.CopyTo(new(start + key.Length + valuePrefix.Length, value.Length));
             return;
         }
 
         var payload = new PayloadReader(entries, entry, in shape);
         Fill(ref payload, key);
+        Fill(ref payload, valuePrefix);
         Fill(ref payload, value);
     }
 

@@ -78,15 +78,19 @@ internal sealed class Shard : IDisposable
     }
 
     /// <summary>
-    /// Stores a value if it fits and the write's condition is met. Otherwise returns a result with the reason for the
-    /// rejection.
+    /// Stores <paramref name="prefix"/> followed by <paramref name="value"/>, if they fit and the write's condition is
+    /// met. Otherwise returns a result with the reason for the rejection.
     /// </summary>
     public WriteResult Write(
-        scoped EntryKey key, scoped ReadOnlySpan<byte> value, scoped in WriteOptions options, long now)
+        scoped EntryKey key,
+        scoped ReadOnlySpan<byte> prefix,
+        scoped ReadOnlySpan<byte> value,
+        scoped in WriteOptions options,
+        long now)
     {
         lock (_lock)
         {
-            bool canHold = TryRequestPagesLocked(key.Bytes.Length, value.Length);
+            bool canHold = TryRequestPagesLocked(key.Bytes.Length, prefix.Length + value.Length);
             uint existing = _registry.Find(key, now);
             uint entry = _preconditions.ExcludeTombstone(existing);
             if (!canHold)
@@ -95,12 +99,12 @@ internal sealed class Shard : IDisposable
                 return new(WriteStatus.TooLarge, _preconditions.GetVersion(entry) ?? 0);
             }
 
-            bool winsTie = _preconditions.IsTie(in options, entry) && IsValueGreater(value, entry);
+            bool winsTie = _preconditions.IsTie(in options, entry) && IsValueGreater(prefix, value, entry);
             if (_preconditions.GetRejection(in options, key, existing, winsTie) is { } rejection) return rejection;
             long expirationTime = Expiry.Compute(options.ExpiresAt, options.InitialIdleTime, now);
             if (expirationTime <= now) return _writer.ApplyExpiredWrite(entry, key, in options);
 
-            StoreOutcome outcome = _writer.Store(existing, key, value, in options, expirationTime, now);
+            StoreOutcome outcome = _writer.Store(existing, key, prefix, value, in options, expirationTime, now);
             return _writer.RecordOutcome(outcome, key, in options);
         }
     }
@@ -307,13 +311,19 @@ internal sealed class Shard : IDisposable
         return entry == 0 ? 0 : _memory.ReadShape(entry).ValueLength;
     }
 
-    private bool IsValueGreater(scoped ReadOnlySpan<byte> value, uint entry)
+    private bool IsValueGreater(scoped ReadOnlySpan<byte> prefix, scoped ReadOnlySpan<byte> value, uint entry)
     {
         EntryShape shape = _memory.ReadShape(entry);
         var payload = new PayloadReader(_memory, entry, in shape);
         payload.Skip(shape.KeyLength);
-        int order = payload.CompareWith(value[..Math.Min(value.Length, shape.ValueLength)]);
-        return order > 0 || (order == 0 && value.Length > shape.ValueLength);
+        int comparedLength = Math.Min(prefix.Length, shape.ValueLength);
+        int order = payload.CompareWith(prefix[..comparedLength]);
+        if (order == 0)
+        {
+            order = payload.CompareWith(value[..Math.Min(value.Length, shape.ValueLength - comparedLength)]);
+        }
+
+        return order == 0 ? prefix.Length + value.Length > shape.ValueLength : order > 0;
     }
 
     /// <summary>
@@ -338,7 +348,7 @@ internal sealed class Shard : IDisposable
         byte[] copy = ArrayPool<byte>.Shared.Rent(shape.ValueLength);
         Span<byte> value = copy.AsSpan(0, shape.ValueLength);
         _memory.TryCopyValue(entry, in shape, value);
-        StoreOutcome outcome = _writer.Store(entry, key, value, in updated, expirationTime, now);
+        StoreOutcome outcome = _writer.Store(entry, key, prefix: default, value, in updated, expirationTime, now);
         ArrayPool<byte>.Shared.Return(copy);
         // Count a write if the old entry was evicted to make space for its own copy. That eviction was counted, so
         // without the write, the entry count would no longer equal writes minus removals.

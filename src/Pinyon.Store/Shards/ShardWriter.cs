@@ -46,6 +46,7 @@ internal sealed class ShardWriter(
     /// <summary>Stores a value, replacing the key's current entry or tombstone if there is one.</summary>
     /// <param name="existing">The key's current entry or tombstone, or 0 if it has neither.</param>
     /// <param name="key">The key to write.</param>
+    /// <param name="prefix">Bytes to store in front of <paramref name="value"/>, as part of the entry's value.</param>
     /// <param name="value">The value. It must be small enough to fit in an empty shard.</param>
     /// <param name="options">The new entry's version, flags and expiration.</param>
     /// <param name="expirationTime">
@@ -56,19 +57,20 @@ internal sealed class ShardWriter(
     public StoreOutcome Store(
         uint existing,
         scoped EntryKey key,
+        scoped ReadOnlySpan<byte> prefix,
         scoped ReadOnlySpan<byte> value,
         scoped in WriteOptions options,
         long expirationTime,
         long now)
     {
-        var shape = EntryShape.Create(key.Bytes.Length, value.Length, in options, _memory.Classes);
+        var shape = EntryShape.Create(key.Bytes.Length, prefix.Length + value.Length, in options, _memory.Classes);
         BlockPlan plan = shape.PlanBlocks(_memory.Classes);
         if (existing != 0 && CanOverwriteInPlace(existing, in plan))
         {
             _registry.UnscheduleExpiration(existing);
             _sequence.BeginWrite();
             _memory.WriteHeader(existing, in shape, in options, expirationTime);
-            _blocks.Fill(existing, in shape, key.Bytes, value);
+            _blocks.Fill(existing, in shape, key.Bytes, value, prefix);
             _sequence.EndWrite();
             _registry.ScheduleExpiration(existing);
             _registry.Policy.RecordHit(existing, key.Hash, now);
@@ -87,7 +89,7 @@ internal sealed class ShardWriter(
         // cannot reach the entry yet, and it keeps a slow copy from forcing lock-free readers to retry.
         uint target = _blocks.Allocate(in shape, in plan);
         _memory.WriteHeader(target, in shape, in options, expirationTime);
-        _blocks.Fill(target, in shape, key.Bytes, value);
+        _blocks.Fill(target, in shape, key.Bytes, value, prefix);
         return Publish(target, key, replaces, in options, now);
     }
 

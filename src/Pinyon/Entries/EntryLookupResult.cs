@@ -29,6 +29,15 @@ internal readonly record struct EntryLookupResult(
     /// </summary>
     public ValueStream? Stream { get; init; }
 
+    /// <inheritdoc cref="CacheEntry.ContentType"/>
+    public string? ContentType { get; init; }
+
+    /// <summary>
+    /// The number of bytes that are missing from the start of the value, because the reader asked for a later position
+    /// or the whole value exceeds the reader's size limit.
+    /// </summary>
+    public int OmittedLength { get; init; }
+
     /// <summary>
     /// The time in milliseconds for which another member may serve this entry from its near cache, or 0 if the entry
     /// must not be near-cached.

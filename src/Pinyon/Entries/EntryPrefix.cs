@@ -3,30 +3,32 @@ using System.Buffers.Binary;
 namespace Pinyon.Entries;
 
 /// <summary>
-/// Optional entry metadata for which the store has no fields: tags, refresh times and the "not found" marker. It is
-/// stored in front of the value. The store's mark bit (<see cref="Store.EntryInfo.IsMarked"/>) shows whether an entry
-/// has a prefix.
+/// Optional entry metadata for which the store has no fields: the content type, tags, refresh times and the "not found"
+/// marker. It is stored in front of the value. The store's mark bit (<see cref="Store.EntryInfo.IsMarked"/>) shows
+/// whether an entry has a prefix.
 /// </summary>
 internal readonly ref struct EntryPrefix
 {
     // The layout, with sizes in bytes:
     //
-    //   kind (1)   [ refresh at (8)   expires at (8) ]   [ count (1)   { length (1)   tag } … ]   value
+    //   kind (1)   [ refresh at (8)   expires at (8) ]   [ content type ]   [ count (1)   { length (1)   tag } … ]   value
     //     bit 0: a negative cache entry (a cached "not found")
     //     bit 1: the two times are present, in milliseconds on this node's clock
     //     bit 2: tags are present
     //     bit 3: the entry was loaded by a fallback node
+    //     bit 4: a content type is present
     //
     // The store removes the entry at its own expiration time, which is later than "expires at" by the group's
     // stale-if-error period.
 
     /// <summary>The maximum size of a prefix, in bytes.</summary>
-    public const int MaxLength = 1 + TimesLength + TagList.MaxLength;
+    public const int MaxLength = 1 + TimesLength + ContentTypeCodec.MaxLength + TagList.MaxLength;
 
     private const byte NegativeBit = 1;
     private const byte TimesBit = 2;
     private const byte TagsBit = 4;
     private const byte ProvisionalBit = 8;
+    private const byte ContentTypeBit = 16;
     private const int TimesLength = 16;
 
     /// <summary>
@@ -52,13 +54,16 @@ internal readonly ref struct EntryPrefix
     /// </summary>
     public long ExpiresAt { get; init; }
 
+    /// <summary>The content type in <see cref="ContentTypeCodec"/> format, or an empty span if there is none.</summary>
+    public ReadOnlySpan<byte> ContentType { get; init; }
+
     /// <summary>The entry's tags in <see cref="TagList"/> format, or an empty span if the entry has no tags.</summary>
     public ReadOnlySpan<byte> Tags { get; init; }
 
     /// <summary>Whether the prefix contains any information and must therefore be stored with the value.</summary>
-    public bool IsNeeded => IsNegative || IsProvisional || RefreshAt != 0 || !Tags.IsEmpty;
+    public bool IsNeeded => IsNegative || IsProvisional || Length > 1;
 
-    public int Length => 1 + (RefreshAt == 0 ? 0 : TimesLength) + Tags.Length;
+    public int Length => 1 + (RefreshAt == 0 ? 0 : TimesLength) + ContentType.Length + Tags.Length;
 
     /// <summary>
     /// Parses the metadata prefix at the start of an entry's stored bytes. Call it only for an entry that has a prefix
@@ -77,6 +82,9 @@ internal readonly ref struct EntryPrefix
             rest = rest[TimesLength..];
         }
 
+        int contentTypeLength = (kind & ContentTypeBit) == 0 ? 0 : ContentTypeCodec.GetEncodedLength(rest);
+        ReadOnlySpan<byte> contentType = rest[..contentTypeLength];
+        rest = rest[contentTypeLength..];
         ReadOnlySpan<byte> tags = (kind & TagsBit) == 0 ? default : rest[..TagList.GetEncodedLength(rest)];
         return new EntryPrefix
         {
@@ -84,6 +92,7 @@ internal readonly ref struct EntryPrefix
             IsProvisional = (kind & ProvisionalBit) != 0,
             RefreshAt = refreshAt,
             ExpiresAt = expiresAt,
+            ContentType = contentType,
             Tags = tags,
         };
     }
@@ -98,12 +107,22 @@ internal readonly ref struct EntryPrefix
     public byte[] Encode(ReadOnlySpan<byte> value)
     {
         var stored = new byte[Length + value.Length];
+        WriteTo(stored);
+        value.CopyTo(stored.AsSpan(Length));
+        return stored;
+    }
+
+    /// <summary>Encodes the prefix into the first <see cref="Length"/> bytes of <paramref name="stored"/>.</summary>
+    public void WriteTo(scoped Span<byte> stored)
+    {
         bool hasTimes = RefreshAt != 0;
+        stored[0] = 0;
         if (IsNegative) stored[0] |= NegativeBit;
         if (hasTimes) stored[0] |= TimesBit;
         if (!Tags.IsEmpty) stored[0] |= TagsBit;
         if (IsProvisional) stored[0] |= ProvisionalBit;
-        Span<byte> rest = stored.AsSpan(1);
+        if (!ContentType.IsEmpty) stored[0] |= ContentTypeBit;
+        Span<byte> rest = stored[1..];
         if (hasTimes)
         {
             BinaryPrimitives.WriteInt64LittleEndian(rest, RefreshAt);
@@ -111,8 +130,7 @@ internal readonly ref struct EntryPrefix
             rest = rest[TimesLength..];
         }
 
-        Tags.CopyTo(rest);
-        value.CopyTo(rest[Tags.Length..]);
-        return stored;
+        ContentType.CopyTo(rest);
+        Tags.CopyTo(rest[ContentType.Length..]);
     }
 }

@@ -135,6 +135,22 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public EntryLookupResult Peek(in CacheKey key, out EntryMetadata metadata) =>
         ReadMetadata(key, isAccess: false, out metadata);
 
+    /// <summary>Looks up a key's state, metadata and value without counting as an access.</summary>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="maxLength">The length of the longest value to return. A longer value is returned as empty.</param>
+    /// <param name="metadata">The entry's expiration times and tags, or <c>default</c> if nothing is stored.</param>
+    public EntryLookupResult PeekValue(in CacheKey key, int maxLength, out EntryMetadata metadata)
+    {
+        if (ReadStored(key, out EntryInfo info, maxLength + EntryPrefix.MaxLength) is not { } stored)
+        {
+            return Peek(key, out metadata);
+        }
+
+        metadata = EntryMetadata.From(info, stored);
+        EntryLookupResult lookup = Evaluate(key, new CopySink(stored, info), time.Now);
+        return metadata.Length > maxLength ? lookup with { Value = default } : lookup;
+    }
+
     /// <summary>Looks up a key's state and metadata without returning the value, and counts as an access.</summary>
     /// <inheritdoc cref="Peek"/>
     public EntryLookupResult Touch(in CacheKey key, out EntryMetadata metadata) =>
@@ -276,6 +292,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
             ExpirationPolicy.ToRemaining(expiresAt, now),
             isRefreshDue && !isStale)
         {
+            ContentType = ContentTypeCodec.Decode(prefix.ContentType),
             IsExpired = info.Version <= watermarks.Expired,
             NearCacheLifetime = isRefreshDue
                 ? 0

@@ -39,9 +39,21 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
         }
 
         WriteOptions marked = options with { IsMarked = prefix.IsNeeded };
-        return received is not null
-            ? store.Write(received, marked, time.Now)
-            : WriteStored(key, marked.IsMarked ? prefix.Encode(value) : value, marked);
+        if (received is not null) return store.Write(received, marked, time.Now);
+        return marked.IsMarked ? WriteWithPrefix(key, prefix, value, marked) : WriteStored(key, value, marked);
+    }
+
+    private WriteResult WriteWithPrefix(
+        in CacheKey key, in EntryPrefix prefix, ReadOnlySpan<byte> value, in WriteOptions options)
+    {
+        if (value.Length > StoreOptions.MaxValueBytesLimit - prefix.Length)
+        {
+            return new WriteResult(WriteStatus.TooLarge, 0);
+        }
+
+        Span<byte> encodedPrefix = stackalloc byte[prefix.Length];
+        prefix.WriteTo(encodedPrefix);
+        return store.Write(key.StoreKey, encodedPrefix, value, options, time.Now);
     }
 
     /// <summary>Stores raw bytes that already include the entry's prefix, if it has one.</summary>

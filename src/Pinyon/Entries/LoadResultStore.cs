@@ -59,7 +59,7 @@ internal sealed class LoadResultStore(
     }
 
     private static LoadOutcome ToOutcome(in EntryLookupResult lookup) =>
-        new(LoadStatus.Found, lookup.Value, lookup.Flags, lookup.Version, lookup.TimeToLive);
+        new(LoadStatus.Found, lookup.Value, lookup.Flags, lookup.Version, lookup.TimeToLive, lookup.ContentType);
 
     private LoadOutcome StoreValue(in CacheKey key, ulong version, LoadResult result, bool shouldStore)
     {
@@ -73,6 +73,7 @@ internal sealed class LoadResultStore(
                 IsProvisional = WouldBeProvisional(key),
                 RefreshAt = GetRefreshTime(now, expiresAt),
                 ExpiresAt = expiresAt,
+                ContentType = ContentTypeCodec.Encode(result.ContentType),
                 Tags = TagList.Encode(result.Tags),
             };
             WriteIfNewer(key, prefix, result.Bytes.Span, new WriteOptions(
@@ -86,7 +87,7 @@ internal sealed class LoadResultStore(
             RemoveSuperseded(key, version);
         }
 
-        return new LoadOutcome(LoadStatus.Found, result.Bytes, result.Flags, version, timeToLive);
+        return new LoadOutcome(LoadStatus.Found, result.Bytes, result.Flags, version, timeToLive, result.ContentType);
     }
 
     private void StoreNotFound(in CacheKey key, ulong version, LoadResult result, bool shouldStore)

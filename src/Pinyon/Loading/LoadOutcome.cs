@@ -8,12 +8,14 @@ namespace Pinyon.Loading;
 /// <param name="Flags">The application-defined flags that the loader returned.</param>
 /// <param name="Version">The version of the loaded entry.</param>
 /// <param name="TimeToLive">The remaining time to live in milliseconds, or 0 if the entry does not expire.</param>
+/// <param name="ContentType">The content type that the loader returned, or null.</param>
 internal sealed record LoadOutcome(
     LoadStatus Status,
     ReadOnlyMemory<byte> Value = default,
     uint Flags = 0,
     ulong Version = 0,
-    long TimeToLive = 0)
+    long TimeToLive = 0,
+    string? ContentType = null)
 {
     /// <summary>
     /// The maximum length of a loader's error message, in characters. Longer messages, such as a server's whole error

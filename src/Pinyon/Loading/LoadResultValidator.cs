@@ -5,7 +5,8 @@ using Pinyon.Text;
 namespace Pinyon.Loading;
 
 /// <summary>
-/// Validates the size, expiration times and tags of a loader's result. The tag rules also apply to written values.
+/// Validates the size, expiration times, content type and tags of a loader's result. The tag rules also apply to
+/// written values.
 /// </summary>
 internal static class LoadResultValidator
 {
@@ -20,6 +21,7 @@ internal static class LoadResultValidator
             $"The loader returned {result.Bytes.Length} bytes; the limit is {StoreOptions.MaxValueBytesLimit}.",
         { TimeToLive: { } time } when time <= TimeSpan.Zero => $"The loader's time to live is not positive: {time}.",
         { TimeToIdle: { } time } when time <= TimeSpan.Zero => $"The loader's time to idle is not positive: {time}.",
+        { ContentType: { } type } when !ContentTypes.IsValid(type) => ContentTypes.InvalidMessage,
         { Tags: null } => "The loader's tags are null.",
         _ => Validate(result.Tags),
     };

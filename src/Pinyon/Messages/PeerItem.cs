@@ -45,6 +45,9 @@ internal readonly record struct PeerItem(
     /// </summary>
     public long TimeToIdle { get; init; }
 
+    /// <summary>The content type to store with the value, or null. It satisfies <see cref="ContentTypes"/>.</summary>
+    public string? ContentType { get; init; }
+
     /// <summary>
     /// The tags by which the entry can be invalidated together with other entries. The default value means no tags.
     /// </summary>
@@ -74,6 +77,13 @@ internal readonly record struct PeerItem(
     public PeerScan? Scan
     {
         get => _detail as PeerScan;
+        init => _detail = value;
+    }
+
+    /// <summary>In a get or a load, the part of the value that the sender needs, or null for all of it.</summary>
+    public PeerReadOptions? ReadOptions
+    {
+        get => _detail as PeerReadOptions;
         init => _detail = value;
     }
 

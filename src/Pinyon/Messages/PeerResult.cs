@@ -41,6 +41,9 @@ internal readonly record struct PeerResult(
 
     private readonly PeerDetail? _detail;
 
+    /// <summary>The entry's content type, or null if it has none.</summary>
+    public string? ContentType { get; init; }
+
     /// <summary>
     /// Whether the key is among the most frequently read keys of its owner. Set in results of
     /// <see cref="PeerOperation.Explain"/>.
@@ -76,7 +79,7 @@ internal readonly record struct PeerResult(
 
     /// <summary>
     /// Additional entry metadata in results of <see cref="PeerOperation.Touch"/> and
-    /// <see cref="PeerOperation.Update"/>; otherwise null.
+    /// <see cref="PeerOperation.Update"/>, and of a read that returns only part of the value; otherwise null.
     /// </summary>
     public PeerEntryMetadata? Metadata
     {
@@ -84,11 +87,34 @@ internal readonly record struct PeerResult(
         init => _detail = value;
     }
 
+    /// <summary>
+    /// In the result of a get or a load, the number of bytes that are missing from the start of the value because of
+    /// the item's <see cref="PeerReadOptions"/>.
+    /// </summary>
+    public int OmittedLength => Metadata is { } whole ? (int)Math.Clamp(whole.Length - Length, 0, int.MaxValue) : 0;
+
     /// <summary>The page of keys in a result of <see cref="PeerOperation.Scan"/>; otherwise null.</summary>
     public PeerScanPage? Page
     {
         get => _detail as PeerScanPage;
         init => _detail = value;
+    }
+
+    /// <summary>
+    /// Returns a copy of a result whose whole value is in memory, without the bytes that <paramref name="options"/>
+    /// exclude.
+    /// </summary>
+    public PeerResult Trim(PeerReadOptions? options)
+    {
+        if (options is null || Status is not PeerStatus.Found) return this;
+        int omitted = Value.Length > options.MaxLength
+            ? Value.Length
+            : ValueStream.GetOffset(options.Start, Value.Length);
+        if (omitted == 0) return this;
+
+        // Do not return an empty slice, which would keep the whole value in memory.
+        ReadOnlyMemory<byte> rest = omitted == Value.Length ? default : Value[omitted..];
+        return this with { Value = rest, Metadata = new PeerEntryMetadata(Value.Length), NearCacheMilliseconds = 0 };
     }
 
     /// <summary>

@@ -10,4 +10,8 @@ namespace Pinyon.Messages;
 /// <param name="Pattern">The <see cref="KeyPattern"/> that keys must match, or empty to match all keys.</param>
 /// <param name="CountOnly">Whether to return only the number of matching keys instead of the keys.</param>
 internal sealed record PeerScan(
-    ulong Cursor, int Count, ReadOnlyMemory<byte> Pattern = default, bool CountOnly = false) : PeerDetail;
+    ulong Cursor, int Count, ReadOnlyMemory<byte> Pattern = default, bool CountOnly = false) : PeerDetail
+{
+    /// <summary>Whether to return the entries with their values and metadata instead of only the keys.</summary>
+    public bool ReturnsEntries { get; init; }
+}

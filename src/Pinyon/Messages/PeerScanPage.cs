@@ -3,6 +3,10 @@ namespace Pinyon.Messages;
 /// <summary>One page of the result of scanning a member's keys.</summary>
 /// <param name="NextCursor">The cursor for the next page, or zero if this is the last page.</param>
 /// <param name="Count">The number of matching keys in this page.</param>
-/// <param name="Keys">The matching keys. Empty if only the count was requested.</param>
+/// <param name="Keys">The matching keys. Empty if the count or the entries were requested.</param>
 internal sealed record PeerScanPage(ulong NextCursor, long Count, IReadOnlyList<ReadOnlyMemory<byte>> Keys)
-    : PeerDetail;
+    : PeerDetail
+{
+    /// <summary>The matching entries, if the scan has <see cref="PeerScan.ReturnsEntries"/>; otherwise empty.</summary>
+    public IReadOnlyList<PeerScanEntry> Entries { get; init; } = [];
+}

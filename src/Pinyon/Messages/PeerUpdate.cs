@@ -13,7 +13,7 @@ internal sealed record PeerUpdate(PeerUpdateKind Kind, long Amount = 0) : PeerDe
 
     /// <summary>Whether the update changes only the entry's expiration and leaves its value unchanged.</summary>
     public bool ChangesExpiration =>
-        Kind is PeerUpdateKind.Expire or PeerUpdateKind.ExpireAndIdle or PeerUpdateKind.Persist;
+        Kind is PeerUpdateKind.Expire or PeerUpdateKind.ExpireAndIdle or PeerUpdateKind.Persist or PeerUpdateKind.Idle;
 
     /// <summary>Whether the update applies only to an existing entry, and does nothing if the key is missing.</summary>
     public bool NeedsEntry => ChangesExpiration || Kind is PeerUpdateKind.GetAndRemove;

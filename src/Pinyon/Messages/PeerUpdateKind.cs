@@ -2,9 +2,8 @@ namespace Pinyon.Messages;
 
 /// <summary>The atomic read-modify-write operations that an owner can apply to an entry.</summary>
 /// <remarks>
-/// If the key is missing, operations that store a value create the entry with the item's expiration, tags and flags. An
-/// existing entry retains its own expiration, tags and flags, except that <see cref="GetAndSet"/> replaces the whole
-/// entry.
+/// If the key is missing, operations that store a value create the entry with the item's expiration, tags, content type
+/// and flags. An existing entry retains its own, except that <see cref="GetAndSet"/> replaces the whole entry.
 /// </remarks>
 internal enum PeerUpdateKind : byte
 {
@@ -39,4 +38,7 @@ internal enum PeerUpdateKind : byte
     /// Removes the entry's time to live. Returns <see cref="PeerStatus.ConditionFailed"/> if the entry has none.
     /// </summary>
     Persist,
+
+    /// <summary>Sets the entry's time to idle, where zero means no limit. The time to live is unchanged.</summary>
+    Idle,
 }

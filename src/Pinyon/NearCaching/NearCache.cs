@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
 using Pinyon.Store;
@@ -13,6 +14,8 @@ internal sealed class NearCache : IDisposable
     // The near cache has its own EntryStore, which provides memory accounting, eviction and expiration. An entry is
     // valid only while this node holds the read lease under which the entry was granted. Each read checks the lease, so
     // losing a lease invalidates all its entries at once, without a scan.
+    //
+    // An entry consists of a NearCacheHeader, the content type if the store's mark bit is set, and the value.
     //
     // An invalidation can overtake the reply that grants an entry:
     //
@@ -110,8 +113,19 @@ internal sealed class NearCache : IDisposable
 
         lease.MarkUsed(now);
         ReadOnlyMemory<byte> value = sink.Bytes.AsMemory(NearCacheHeader.Length);
+        string? contentType = null;
+        if (sink.Info.IsMarked)
+        {
+            int encodedLength = ContentTypeCodec.GetEncodedLength(value.Span);
+            contentType = ContentTypeCodec.Decode(value.Span[..encodedLength]);
+            value = value[encodedLength..];
+        }
+
         long remaining = header.ExpiresAt == 0 ? 0 : Math.Max(1, header.ExpiresAt - entryTime);
-        result = new PeerResult(PeerStatus.Found, value, sink.Info.Flags, sink.Info.Version, remaining);
+        result = new PeerResult(PeerStatus.Found, value, sink.Info.Flags, sink.Info.Version, remaining)
+        {
+            ContentType = contentType,
+        };
         return true;
     }
 
@@ -127,17 +141,19 @@ internal sealed class NearCache : IDisposable
     /// <param name="now">The current time in monotonic milliseconds.</param>
     public void Add(scoped EntryKey key, in PeerResult entry, in NearCacheHeader header, long expiresAt, long now)
     {
-        if (entry.Value.Length > _maxEntryBytes - NearCacheHeader.Length) return;
+        ReadOnlySpan<byte> contentType = ContentTypeCodec.Encode(entry.ContentType);
+        Span<byte> prefix = stackalloc byte[NearCacheHeader.Length + contentType.Length];
+        if (entry.Value.Length > _maxEntryBytes - prefix.Length) return;
 
-        byte[] bytes = new byte[NearCacheHeader.Length + entry.Value.Length];
-        MemoryMarshal.Write(bytes, header);
-        entry.Value.Span.CopyTo(bytes.AsSpan(NearCacheHeader.Length));
+        MemoryMarshal.Write(prefix, header);
+        contentType.CopyTo(prefix[NearCacheHeader.Length..]);
+        var options = new WriteOptions(entry.Version, entry.Flags, expiresAt) { IsMarked = !contentType.IsEmpty };
         Stripe stripe = GetStripe(key);
         lock (stripe.Lock)
         {
             if (stripe.LastInvalidation <= header.LastInvalidation)
             {
-                _store.Write(key, bytes, new WriteOptions(entry.Version, entry.Flags, expiresAt), now);
+                _store.Write(key, prefix, entry.Value.Span, options, now);
             }
         }
     }

@@ -105,7 +105,7 @@ internal sealed class AtomicUpdater(
         WriteOptions options = WriteRules.CompareAndSet(lookup.Version, clock.Next(lookup.Version));
         if (options.Version > notAfter) return WriteRules.DeadlineExceeded(options.Version);
 
-        EntryPrefix prefix = exists ? new EntryPrefix { Tags = metadata.Tags.Span } : EntryMutator.CreatePrefix(item);
+        EntryPrefix prefix = exists ? CreateRetainedPrefix(lookup, metadata) : EntryMutator.CreatePrefix(item);
         byte[] prefixBytes = prefix.IsNeeded ? prefix.Encode([]) : [];
         if (largeValues.TryWriteRange(item.Key, lookup.VisibleVersion, prefixBytes, offset, item.Value.Span)
             is not { } uncommitted)
@@ -181,6 +181,9 @@ internal sealed class AtomicUpdater(
                 return writer.Remove(item.Key, options with { ExpiresAt = tombstoneExpiresAt }).Status;
             case PeerUpdateKind.Expire or PeerUpdateKind.ExpireAndIdle or PeerUpdateKind.Persist:
                 return SetExpiration(item, lookup, metadata, options);
+            case PeerUpdateKind.Idle:
+                WriteOptions idleOptions = options with { ExpiresAt = metadata.RemoveAt, TimeToIdle = item.TimeToIdle };
+                return writer.Expire(item.Key, idleOptions).Status;
             case PeerUpdateKind.GetAndSet:
                 return WriteNew(item, value, options);
             default:
@@ -201,7 +204,11 @@ internal sealed class AtomicUpdater(
         }, uncommitted).Status;
     }
 
-    // Writes the modified value with the entry's existing flags, tags and expiration. If a loader created the entry, it
+    // Returns the prefix with the content type and the tags of an existing entry, which an update retains.
+    private static EntryPrefix CreateRetainedPrefix(in EntryLookupResult lookup, in EntryMetadata metadata) =>
+        new() { ContentType = ContentTypeCodec.Encode(lookup.ContentType), Tags = metadata.Tags.Span };
+
+    // Writes the modified value with the entry's existing metadata and expiration. If a loader created the entry, it
     // now counts as written by a caller: it is no longer reloaded in the background, nor served after it has expired.
     private WriteStatus WriteChanged(
         in CacheKey key,
@@ -210,7 +217,7 @@ internal sealed class AtomicUpdater(
         ReadOnlyMemory<byte> value,
         in WriteOptions options,
         UncommittedEntry? uncommitted = null) =>
-        writer.Write(key, new EntryPrefix { Tags = metadata.Tags.Span }, value.Span, options with
+        writer.Write(key, CreateRetainedPrefix(lookup, metadata), value.Span, options with
         {
             Flags = lookup.Flags,
             ExpiresAt = metadata.ExpiresAt,
@@ -236,11 +243,10 @@ internal sealed class AtomicUpdater(
         if (stored is null || info.Version != lookup.Version) return WriteStatus.ConditionFailed;
         bool keepsRefresh = expiresAt == 0 || metadata.RefreshAt < expiresAt;
         long staleIfError = metadata.RemoveAt == 0 ? 0 : metadata.RemoveAt - metadata.ExpiresAt;
-        var prefix = new EntryPrefix
+        EntryPrefix prefix = CreateRetainedPrefix(lookup, metadata) with
         {
             RefreshAt = keepsRefresh ? metadata.RefreshAt : 0,
             ExpiresAt = keepsRefresh ? expiresAt : 0,
-            Tags = metadata.Tags.Span,
         };
         return writer.Write(item.Key, prefix, stored.AsSpan(EntryPrefix.Read(stored).Length), newOptions with
         {
@@ -269,6 +275,7 @@ internal sealed class AtomicUpdater(
         returned = update.ReturnsOldValue ? lookup.Value : returned;
         return new PeerResult(PeerStatus.Found, returned, lookup.Flags, version, lookup.TimeToLive)
         {
+            ContentType = lookup.ContentType,
             Metadata = resultMetadata,
             Stream = lookup.Stream,
         };

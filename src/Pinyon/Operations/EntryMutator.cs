@@ -43,13 +43,14 @@ internal sealed class EntryMutator(
         };
 
     /// <summary>
-    /// Returns the metadata that is stored in front of a value that a caller writes. It contains the item's tags, and
-    /// marks a negative cache entry that the caller has loaded.
+    /// Returns the metadata that is stored in front of a value that a caller writes. It contains the item's content
+    /// type and tags, and marks a negative cache entry that the caller has loaded.
     /// </summary>
     public static EntryPrefix CreatePrefix(in PeerItem item) =>
         new()
         {
             IsNegative = item.State is { IsNegative: true },
+            ContentType = ContentTypeCodec.Encode(item.ContentType),
             Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags),
         };
 

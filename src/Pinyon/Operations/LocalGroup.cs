@@ -244,6 +244,25 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     }
 
     /// <summary>
+    /// Looks up an item's key like <see cref="Lookup"/>, but omits the value if it is longer than the item's
+    /// <see cref="PeerReadOptions.MaxLength"/>.
+    /// </summary>
+    public EntryLookupResult LookupWithinLimit(in PeerItem item, int maxBytes = int.MaxValue)
+    {
+        if (item.ReadOptions is not { HasMaxLength: true, MaxLength: int maxLength }) return Lookup(item.Key, maxBytes);
+
+        EntryLookupResult lookup = Lookup(item.Key, Math.Min(maxBytes, maxLength));
+        if (lookup.State is not EntryState.TooLarge) return lookup;
+
+        // The first lookup counted the entry's prefix too, so check the length of the value alone.
+        lookup = _reader.Peek(item.Key, out EntryMetadata metadata);
+        if (lookup.State is EntryState.Found && metadata.Length <= maxLength) return Lookup(item.Key, maxBytes);
+
+        RecordHit(item.Key, lookup);
+        return lookup with { OmittedLength = (int)metadata.Length };
+    }
+
+    /// <summary>
     /// Returns whether the store has any bytes for <paramref name="key"/>, without copying the value.
     /// </summary>
     public bool Contains(in CacheKey key) => _reader.GetLength(key) > 0;
@@ -273,12 +292,18 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <inheritdoc cref="ReadThroughLoader.InvokeAsync"/>
     public Task<LoadResult> InvokeLoaderAsync(CacheKey key) => _readThrough!.InvokeAsync(key);
 
-    /// <summary>Looks up a large value and returns it as a stream that reads directly from the store.</summary>
-    public EntryLookupResult Open(in CacheKey key)
+    /// <summary>
+    /// Looks up a large value and returns it as a stream that reads directly from the store, from the item's
+    /// <see cref="PeerReadOptions.Start"/>. The result has no stream if no bytes follow that position.
+    /// </summary>
+    public EntryLookupResult Open(in PeerItem item)
     {
-        EntryLookupResult lookup = _largeValues.Reader.Open(key);
-        RecordHit(key, lookup);
-        return lookup;
+        EntryLookupResult lookup = _largeValues.Reader.Open(item.Key, item.ReadOptions?.Start ?? Index.Start);
+        RecordHit(item.Key, lookup);
+        if (lookup.Stream is not { Length: 0 }) return lookup;
+
+        lookup.Stream.Dispose();
+        return lookup with { Stream = null };
     }
 
     /// <summary>Resets the idle timer of a key's entry and returns the entry's metadata without the value.</summary>

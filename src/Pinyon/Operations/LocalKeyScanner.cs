@@ -6,7 +6,7 @@ using Pinyon.Timing;
 
 namespace Pinyon.Operations;
 
-/// <summary>Lists and counts the keys of a group that this node owns, one page at a time.</summary>
+/// <summary>Lists, counts and exports the entries of a group that this node owns, one page at a time.</summary>
 /// <remarks>
 /// An entry that exists during the whole scan is visited at least once. The scan skips invalidated and stale entries,
 /// cached "not found" results, and entries that this node stores for other owners.
@@ -29,7 +29,7 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
     private const int MaxPageKeyBytes = 256 << 10;
 
     /// <summary>
-    /// Scans the next page of local entries, and returns the matching keys or their count, and the next position.
+    /// Scans the next page of local entries, and returns the matching keys, entries or count, and the next position.
     /// </summary>
     /// <param name="view">The cluster view that decides which keys this node owns.</param>
     /// <param name="scan">The start position, the number of entries to examine, and the key pattern.</param>
@@ -44,15 +44,61 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
             position = store.Scan(
                 position, isBounded ? 1 : maxEntries - collector.Examined, time.Now, ref collector, ref collector);
         }
-        while (position != 0 && collector.Examined < maxEntries && (!isBounded || collector.Bytes < MaxPageKeyBytes));
+        while (position != 0 && collector.Examined < maxEntries && (!isBounded || !collector.IsFull));
 
-        return new PeerScanPage(position, collector.Count, collector.Keys);
+        return scan.ReturnsEntries
+            ? Export(collector.Keys, position)
+            : new PeerScanPage(position, collector.Count, collector.Keys);
+    }
+
+    // Reads the entries of the collected keys until the page is full. The store scans about 90 keys at once, whose
+    // values could take several megabytes, so a page must be able to end at any key. A scan position is a key hash, and
+    // the entries are therefore read in hash order.
+    private PeerScanPage Export(List<ReadOnlyMemory<byte>> collectedKeys, ulong nextPosition)
+    {
+        CacheKey[] keys = [.. collectedKeys.Select(key => new CacheKey(key).WithHashTags(reader.UsesHashTags))];
+        Array.Sort(Array.ConvertAll(keys, static key => key.Hash), keys);
+        var entries = new List<PeerScanEntry>(keys.Length);
+        long bytes = 0;
+        for (int i = 0; i < keys.Length; i++)
+        {
+            if (ReadEntry(keys[i]) is not { } entry) continue;
+            bytes += entry.Bytes;
+            if (bytes > EntryScanPage.MaxBytes && keys[i].Hash != keys[0].Hash)
+            {
+                nextPosition = keys[i].Hash;
+                break;
+            }
+
+            entries.Add(entry);
+        }
+
+        return new PeerScanPage(nextPosition, entries.Count, Keys: []) { Entries = entries };
+    }
+
+    private PeerScanEntry? ReadEntry(in CacheKey key)
+    {
+        EntryLookupResult lookup = reader.PeekValue(key, PeerResult.MaxInlineValueLength, out EntryMetadata metadata);
+        if (lookup.State is not EntryState.Found) return null;
+
+        return new PeerScanEntry(
+            key.Bytes,
+            lookup.Value,
+            (int)metadata.Length,
+            lookup.Version,
+            lookup.Flags,
+            lookup.TimeToLive,
+            metadata.TimeToIdle,
+            lookup.ContentType,
+            metadata.Tags.IsEmpty ? default : TagList.Decode(metadata.Tags.Span));
     }
 
     private struct PageCollector(EntryReader reader, ClusterView view, PeerScan scan, bool hasNoLoader)
         : IEntryFilter, IScanSink
     {
         private readonly KeyPattern _pattern = new(scan.Pattern);
+        private long _keyBytes;
+        private long _estimatedExportBytes;
 
         public List<ReadOnlyMemory<byte>> Keys { get; } = [];
 
@@ -60,14 +106,14 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
 
         public int Count { get; private set; }
 
-        public long Bytes { get; private set; }
+        public readonly bool IsFull => _keyBytes >= MaxPageKeyBytes || _estimatedExportBytes >= EntryScanPage.MaxBytes;
 
         // Selects the live entries that this node owns. This filter runs under a store lock, so the slower pattern
         // matching is left to Visit.
         public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info)
         {
             Examined++;
-            Bytes += key.Length;
+            _keyBytes += key.Length;
             return !info.IsTombstone && view.IsServing(reader.GetSlot(key)) ? 1u : 0;
         }
 
@@ -78,6 +124,10 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
 
             Count++;
             if (!scan.CountOnly) Keys.Add(entry.Key.ToArray());
+            if (!scan.ReturnsEntries) return;
+
+            long valueBytes = Math.Min(entry.Info.Length, PeerResult.MaxInlineValueLength);
+            _estimatedExportBytes += PeerScanEntry.OverheadBytes + entry.Key.Length + valueBytes;
         }
     }
 }

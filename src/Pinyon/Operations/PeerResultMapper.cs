@@ -14,7 +14,9 @@ internal static class PeerResultMapper
         EntryState.Found =>
             new PeerResult(PeerStatus.Found, lookup.Value, lookup.Flags, lookup.Version, lookup.TimeToLive)
             {
-                NearCacheMilliseconds = lookup.NearCacheLifetime,
+                ContentType = lookup.ContentType,
+                NearCacheMilliseconds = lookup.OmittedLength == 0 ? lookup.NearCacheLifetime : 0,
+                Metadata = lookup.OmittedLength == 0 ? null : new(lookup.OmittedLength + (lookup.Stream?.Length ?? 0)),
                 IsExpired = lookup.IsExpired,
                 Stream = lookup.Stream,
             },
@@ -24,8 +26,11 @@ internal static class PeerResultMapper
 
     public static PeerResult ToResult(LoadOutcome outcome) => outcome.Status switch
     {
-        LoadStatus.Found => new PeerResult(
-            PeerStatus.Found, outcome.Value, outcome.Flags, outcome.Version, outcome.TimeToLive),
+        LoadStatus.Found =>
+            new PeerResult(PeerStatus.Found, outcome.Value, outcome.Flags, outcome.Version, outcome.TimeToLive)
+            {
+                ContentType = outcome.ContentType,
+            },
         LoadStatus.NotFound => new PeerResult(PeerStatus.NotFound),
         LoadStatus.Failed => new PeerResult(PeerStatus.LoadFailed, outcome.Value),
         LoadStatus.TimedOut => new PeerResult(PeerStatus.TimedOut),

@@ -230,6 +230,7 @@ internal sealed class ReplicaStore(
             write.Key, value, info.Flags, ExpirationPolicy.ToRemaining(expiresAt, now), ExpectedVersion: knownUntil)
         {
             TimeToIdle = info.TimeToIdle,
+            ContentType = ContentTypeCodec.Decode(prefix.ContentType),
             Tags = prefix.Tags.IsEmpty ? default : TagList.Decode(prefix.Tags),
             State = new PeerEntryState(info.Version)
             {
@@ -245,7 +246,7 @@ internal sealed class ReplicaStore(
     }
 
     /// <summary>
-    /// Builds the entry prefix (flags, refresh time, expiration and tags) that is stored before a replicated value.
+    /// Builds the entry prefix (marks, times, content type and tags) that is stored before a replicated value.
     /// </summary>
     public EntryPrefix CreatePrefix(in PeerItem item) => new()
     {
@@ -253,6 +254,7 @@ internal sealed class ReplicaStore(
         IsProvisional = item.State.IsProvisional,
         RefreshAt = item.State.RefreshIn == 0 ? 0 : ExpirationPolicy.ToAbsolute(item.State.RefreshIn, time.Now),
         ExpiresAt = item.TimeToLive == 0 ? 0 : ExpirationPolicy.ToAbsolute(item.TimeToLive, time.Now),
+        ContentType = ContentTypeCodec.Encode(item.ContentType),
         Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags),
     };
 

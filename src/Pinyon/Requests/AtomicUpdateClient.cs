@@ -67,16 +67,27 @@ internal sealed class AtomicUpdateClient(RequestRouter router)
         TimeSpan? timeToIdle,
         CancellationToken cancellationToken)
     {
-        if (timeToLive <= TimeSpan.Zero) throw new ArgumentOutOfRangeException(nameof(timeToLive), NotPositiveMessage);
-        if (timeToIdle <= TimeSpan.Zero) throw new ArgumentOutOfRangeException(nameof(timeToIdle), NotPositiveMessage);
-
-        PeerItem item = ItemMapper.ToItem(key) with
-        {
-            TimeToLive = ExpirationPolicy.ToMilliseconds(timeToLive),
-            TimeToIdle = ExpirationPolicy.ToMilliseconds(timeToIdle),
-            Update = new(kind),
-        };
+        PeerItem item = CreateExpirationItem(key, kind, timeToLive, timeToIdle);
         return (await SendUpdateAsync(item, cancellationToken)).Status is PeerStatus.Found;
+    }
+
+    /// <inheritdoc cref="CacheGroup.ChangeExpirationAsync"/>
+    public async ValueTask<SetResult> ChangeExpirationAsync(
+        CacheKey key, ExpirationChange change, WriteCondition condition, CancellationToken cancellationToken)
+    {
+        PeerUpdateKind kind = change switch
+        {
+            { TimeToLive: null, TimeToIdle: null } =>
+                throw new ArgumentException("Set the time to live, the time to idle, or both.", nameof(change)),
+            { TimeToIdle: null } => PeerUpdateKind.Expire,
+            { TimeToLive: null } => PeerUpdateKind.Idle,
+            _ => PeerUpdateKind.ExpireAndIdle,
+        };
+        TimeSpan? timeToLive = change.TimeToLive == ExpirationChange.Never ? null : change.TimeToLive;
+        TimeSpan? timeToIdle = change.TimeToIdle == ExpirationChange.Never ? null : change.TimeToIdle;
+        PeerItem item = ItemMapper.WithCondition(CreateExpirationItem(key, kind, timeToLive, timeToIdle), condition);
+        PeerResult result = await SendUpdateAsync(item, cancellationToken);
+        return new SetResult(result.Status is PeerStatus.Found, result.Version);
     }
 
     public async ValueTask<CacheEntryInfo?> TouchAsync(CacheKey key, CancellationToken cancellationToken)
@@ -91,7 +102,24 @@ internal sealed class AtomicUpdateClient(RequestRouter router)
             result.Flags,
             result.Version,
             ItemMapper.ToTimeSpan(result.TimeToLive),
-            ItemMapper.ToTimeSpan(metadata.TimeToIdle));
+            ItemMapper.ToTimeSpan(metadata.TimeToIdle))
+        {
+            ContentType = result.ContentType,
+        };
+    }
+
+    private static PeerItem CreateExpirationItem(
+        CacheKey key, PeerUpdateKind kind, TimeSpan? timeToLive, TimeSpan? timeToIdle)
+    {
+        if (timeToLive <= TimeSpan.Zero) throw new ArgumentOutOfRangeException(nameof(timeToLive), NotPositiveMessage);
+        if (timeToIdle <= TimeSpan.Zero) throw new ArgumentOutOfRangeException(nameof(timeToIdle), NotPositiveMessage);
+
+        return ItemMapper.ToItem(key) with
+        {
+            TimeToLive = ExpirationPolicy.ToMilliseconds(timeToLive),
+            TimeToIdle = ExpirationPolicy.ToMilliseconds(timeToIdle),
+            Update = new(kind),
+        };
     }
 
     private ValueTask<PeerResult> SendUpdateAsync(in PeerItem item, CancellationToken cancellationToken) =>
@@ -100,6 +128,9 @@ internal sealed class AtomicUpdateClient(RequestRouter router)
     private static CacheEntry? ToPreviousEntry(in PeerResult result) => result.Status is PeerStatus.Found
         ? new CacheEntry(
             result.Value, result.Flags, GetMetadata(result).OldVersion, ItemMapper.ToTimeSpan(result.TimeToLive))
+        {
+            ContentType = result.ContentType,
+        }
         : null;
 
     private static PeerEntryMetadata GetMetadata(in PeerResult result) =>

@@ -6,7 +6,7 @@ using Pinyon.Operations;
 namespace Pinyon.Requests;
 
 /// <summary>
-/// Lists and counts the keys of a group across the cluster, by querying each member for the keys that it owns.
+/// Lists, counts and exports a group's entries across the cluster, by querying each member for the keys that it owns.
 /// </summary>
 internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, NodeContext node)
 {
@@ -16,6 +16,8 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
 
     private const int EnumerationPageSize = 1_000;
 
+    private static readonly PeerScanPage EmptyPage = new(NextCursor: 0, Count: 0, Keys: []);
+
     private readonly LocalGroup _localGroup = router.LocalGroup;
 
     /// <summary>Returns the next page of keys from the member that <paramref name="cursor"/> points to.</summary>
@@ -23,15 +25,33 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     public async ValueTask<ScanPage> ListAsync(
         ScanCursor cursor, int count, KeyPattern pattern, CancellationToken cancellationToken)
     {
+        (PeerScanPage page, ScanCursor next) =
+            await ScanAsync(cursor, count, pattern, returnsEntries: false, cancellationToken);
+        return new ScanPage([.. page.Keys.Select(key => new CacheKey(key))], next);
+    }
+
+    /// <summary>Returns the next page of entries from the member that <paramref name="cursor"/> points to.</summary>
+    /// <exception cref="CacheException">That member did not reply.</exception>
+    public async ValueTask<EntryScanPage> ExportAsync(
+        ScanCursor cursor, int count, KeyPattern pattern, CancellationToken cancellationToken)
+    {
+        (PeerScanPage page, ScanCursor next) =
+            await ScanAsync(cursor, count, pattern, returnsEntries: true, cancellationToken);
+        return new EntryScanPage(page.Entries.Select(ItemMapper.ToExportedEntry).ToArray(), next);
+    }
+
+    private async ValueTask<(PeerScanPage Page, ScanCursor Next)> ScanAsync(
+        ScanCursor cursor, int count, KeyPattern pattern, bool returnsEntries, CancellationToken cancellationToken)
+    {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
         await node.StartGate.WaitAsync(cancellationToken);
         ClusterView view = views.Current;
         int memberIndex = FindMemberIndex(view, cursor.Member);
-        if (memberIndex == view.Members.Length) return new ScanPage([], default);
+        if (memberIndex == view.Members.Length) return (EmptyPage, default);
 
         Member member = view.Members[memberIndex];
         ulong position = member.Name == cursor.Member ? cursor.Position : 0;
-        var scan = new PeerScan(position, count, pattern.Bytes);
+        var scan = new PeerScan(position, count, pattern.Bytes) { ReturnsEntries = returnsEntries };
         PeerScanPage page = await FetchPageAsync(view, member, scan, router.CreateDeadline(), cancellationToken);
 
         bool isMemberDone = page.NextCursor == 0;
@@ -46,7 +66,7 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
             next = new ScanCursor(view.Members[memberIndex + 1].Name, 0);
         }
 
-        return new ScanPage([.. page.Keys.Select(key => new CacheKey(key))], next);
+        return (page, next);
     }
 
     /// <summary>
@@ -110,7 +130,7 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
         {
             var request = new PeerRequest(PeerOperation.Scan, _localGroup.Name, header, [item]);
             PeerReply? reply = await link.SendUnlessLeftAsync(request, deadline, cancellationToken);
-            if (reply is null) return new PeerScanPage(NextCursor: 0, Count: 0, Keys: []);
+            if (reply is null) return EmptyPage;
             outcome = FailureMapper.ResolveStatus(FailureMapper.ToOutcome(reply.Results[0], PeerOperation.Scan, item));
         }
         catch (PeerException exception)

@@ -1,3 +1,4 @@
+using System.Text;
 using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Messages;
@@ -32,6 +33,11 @@ internal static class ItemMapper
                 nameof(value), "The time to live and the time to idle must be positive or null.");
         }
 
+        if (value.ContentType is not null && !ContentTypes.IsValid(value.ContentType))
+        {
+            throw new ArgumentException(ContentTypes.InvalidMessage, nameof(value));
+        }
+
         IReadOnlyList<string> tags = value.Tags ?? [];
         if (LoadResultValidator.Validate(tags) is { } error)
         {
@@ -42,6 +48,7 @@ internal static class ItemMapper
         {
             Value = value.Bytes,
             Flags = value.Flags,
+            ContentType = value.ContentType,
             IsHot = value.IsHot,
             TimeToLive = ExpirationPolicy.ToMilliseconds(value.TimeToLive),
             TimeToIdle = ExpirationPolicy.ToMilliseconds(value.TimeToIdle),
@@ -50,6 +57,9 @@ internal static class ItemMapper
                 : [.. tags.Select(tag => (ReadOnlyMemory<byte>)StrictUtf8.GetBytes(tag))],
         };
     }
+
+    public static PeerItem WithCondition(in PeerItem item, in WriteCondition condition) =>
+        item with { When = condition.When, ExpectedVersion = condition.ExpectedVersion };
 
     public static PeerItem ToTagItem(string tag)
     {
@@ -64,12 +74,30 @@ internal static class ItemMapper
     public static CacheEntry? ToEntry(in PeerResult result) => result.Status is PeerStatus.Found
         ? new CacheEntry(result.Value, result.Flags, result.Version, ToTimeSpan(result.TimeToLive))
         {
+            ContentType = result.ContentType,
+            OmittedLength = result.OmittedLength,
             Stream = result.Stream,
         }
         : null;
 
     public static CacheEntry ToEntry(in EntryLookupResult lookup) =>
-        new(lookup.Value, lookup.Flags, lookup.Version, ToTimeSpan(lookup.TimeToLive));
+        new(lookup.Value, lookup.Flags, lookup.Version, ToTimeSpan(lookup.TimeToLive))
+        {
+            ContentType = lookup.ContentType,
+        };
+
+    public static ExportedEntry ToExportedEntry(PeerScanEntry entry) => new()
+    {
+        Key = new CacheKey(entry.Key),
+        Value = entry.Value,
+        Length = entry.Length,
+        Version = entry.Version,
+        Flags = entry.Flags,
+        ContentType = entry.ContentType,
+        Tags = entry.Tags.IsDefault ? [] : [.. entry.Tags.Select(static tag => Encoding.UTF8.GetString(tag.Span))],
+        TimeToLive = ToTimeSpan(entry.TimeToLive),
+        TimeToIdle = ToTimeSpan(entry.TimeToIdle),
+    };
 
     /// <summary>
     /// Converts a remaining time in milliseconds to a <see cref="TimeSpan"/>. Zero means "no expiration" and becomes

@@ -38,7 +38,7 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
                 int index = missing[next];
                 try
                 {
-                    PeerResult result = await LoadAsync(call, call.Items[index].Key, cancellationToken);
+                    PeerResult result = await LoadAsync(call, call.Items[index], cancellationToken);
                     call.Outcomes[index] = FailureMapper.ResolveStatus(new ItemOutcome(result));
                 }
                 catch (CacheException exception)
@@ -49,8 +49,9 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
         }
     }
 
-    private async Task<PeerResult> LoadAsync(RoutedRequest call, CacheKey key, CancellationToken cancellationToken)
+    private async Task<PeerResult> LoadAsync(RoutedRequest call, PeerItem missing, CancellationToken cancellationToken)
     {
+        CacheKey key = missing.Key;
         for (int attempt = 0; attempt < MaxAttempts; attempt++)
         {
             // 1. Acquire the load lease. The owner delays its reply while another caller is loading the key.
@@ -65,11 +66,11 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
                 Task<PeerResult> load = LoadAndStoreAsync(key, grant);
                 TimeSpan timeout = call.Deadline.Remaining;
                 if (!await load.CompletesWithinAsync(timeout, node.TimeProvider, cancellationToken)) break;
-                return await load;
+                return (await load).Trim(missing.ReadOptions);
             }
 
             // 3. Another caller has loaded the key, so read its result.
-            var read = new RoutedRequest(views.Current, PeerOperation.Load, [new PeerItem(key)], call.Deadline)
+            var read = new RoutedRequest(views.Current, PeerOperation.Load, [missing], call.Deadline)
             {
                 StreamsLargeValue = call.StreamsLargeValue,
                 LoadsOnlyAtOwner = true,
@@ -115,6 +116,9 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
 
         return isFound
             ? new PeerResult(PeerStatus.Found, result.Bytes, result.Flags, grant.Version, entry.TimeToLive)
+            {
+                ContentType = result.ContentType,
+            }
             : new PeerResult(PeerStatus.NotFound);
     }
 
@@ -123,7 +127,7 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
     {
         ExpirationPolicy expiration = Group.Expiration;
         long timeToLive = ExpirationPolicy.ToMilliseconds(result.TimeToLive);
-        var value = new CacheValue(result.Bytes) { Flags = result.Flags, Tags = result.Tags };
+        var value = new CacheValue(result.Bytes, result.Flags) { ContentType = result.ContentType, Tags = result.Tags };
         PeerItem entry = ItemMapper.ToItem(lease.Key, value) with { ExpectedVersion = lease.ExpectedVersion };
         return result.Status is LoadStatus.Found
             ? entry with

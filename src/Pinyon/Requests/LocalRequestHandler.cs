@@ -78,22 +78,44 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher v
         if (call.StreamsLargeValue
             && localGroup.Lookup(items[0].Key, PeerResult.MaxInlineValueLength).State is EntryState.TooLarge)
         {
-            EntryLookupResult lookup = localGroup.Open(items[0].Key);
+            EntryLookupResult lookup = localGroup.Open(items[0]);
             if (!lookup.IsMissing) return [PeerResultMapper.ToResult(lookup)];
         }
 
         if (call.Operation is PeerOperation.Get || !localGroup.HasLoader)
         {
-            return [.. items.Select(
-                item => localGroup.CheckUnchanged(item) ?? PeerResultMapper.ToResult(localGroup.Lookup(item.Key)))];
+            return [.. items.Select(item =>
+                localGroup.CheckUnchanged(item) ?? PeerResultMapper.ToResult(localGroup.LookupWithinLimit(item)))];
         }
 
+        if (items[0].ReadOptions is not { HasMaxLength: true }) return await LoadAsync(call, items, cancellationToken);
+
+        // Load only the missing keys, because a load copies the whole value of a key that is already cached.
+        var results = new PeerResult[items.Length];
+        List<int> missing = [];
+        for (int i = 0; i < items.Length; i++)
+        {
+            EntryLookupResult lookup = localGroup.LookupWithinLimit(items[i]);
+            if (lookup.IsMissing) missing.Add(i);
+            else results[i] = PeerResultMapper.ToResult(lookup);
+        }
+
+        if (missing.Count == 0) return results;
+        PeerResult[] loaded = await LoadAsync(call, [.. missing.Select(index => items[index])], cancellationToken);
+        for (int i = 0; i < loaded.Length; i++) results[missing[i]] = loaded[i];
+        return results;
+    }
+
+    private async ValueTask<PeerResult[]> LoadAsync(
+        RoutedRequest call, PeerItem[] items, CancellationToken cancellationToken)
+    {
         ValueTask<LoadOutcome[]> load = localGroup.LoadAsync(
             [.. items.Select(item => item.Key)], call.Deadline.Remaining, cancellationToken);
         bool isAsynchronous = !load.IsCompleted;
         try
         {
-            return [.. (await load).Select(PeerResultMapper.ToResult)];
+            LoadOutcome[] outcomes = await load;
+            return [.. outcomes.Select((outcome, i) => PeerResultMapper.ToResult(outcome).Trim(items[i].ReadOptions))];
         }
         finally
         {

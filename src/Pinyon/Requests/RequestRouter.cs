@@ -71,17 +71,26 @@ internal sealed class RequestRouter(
     /// <param name="streamLargeValue">Whether to return a large value as a stream instead of copying it.</param>
     /// <param name="cancellationToken">Cancels waiting for the result.</param>
     public ValueTask<CacheEntry?> ReadAsync(
-        CacheKey key, bool load, bool streamLargeValue, CancellationToken cancellationToken)
+        CacheKey key, bool load, bool streamLargeValue, CancellationToken cancellationToken) =>
+        ReadAsync(key, load, streamLargeValue, options: null, cancellationToken);
+
+    /// <summary>
+    /// Reads one key, and lets its owner omit the bytes that <paramref name="options"/> exclude; see
+    /// <see cref="CacheEntry.OmittedLength"/>.
+    /// </summary>
+    public ValueTask<CacheEntry?> ReadAsync(
+        CacheKey key, bool load, bool streamLargeValue, PeerReadOptions? options, CancellationToken cancellationToken)
     {
         ItemMapper.ThrowIfEmpty(key);
         key = key.WithHashTags(LocalGroup.UsesHashTags);
         return node.Meter.StartRequest(load ? "get" : "get_if_present", LocalGroup.Name) is { } watch
-            ? watch.CompleteAsync(ReadCoreAsync(key, load, streamLargeValue, cancellationToken), ResultTags.ForEntry)
-            : ReadCoreAsync(key, load, streamLargeValue, cancellationToken);
+            ? watch.CompleteAsync(
+                ReadCoreAsync(key, load, streamLargeValue, options, cancellationToken), ResultTags.ForEntry)
+            : ReadCoreAsync(key, load, streamLargeValue, options, cancellationToken);
     }
 
     private ValueTask<CacheEntry?> ReadCoreAsync(
-        CacheKey key, bool load, bool streamLargeValue, CancellationToken cancellationToken)
+        CacheKey key, bool load, bool streamLargeValue, PeerReadOptions? options, CancellationToken cancellationToken)
     {
         LocalGroup.Counters.Gets.Add(1);
         ClusterView view = views.Current;
@@ -103,20 +112,17 @@ internal sealed class RequestRouter(
         }
 
         PeerOperation operation = load ? PeerOperation.Load : PeerOperation.Get;
-        var call = new RoutedRequest(view, operation, [new PeerItem(key)], CreateDeadline())
+        var call = new RoutedRequest(view, operation, [new PeerItem(key) { ReadOptions = options }], CreateDeadline())
         {
             StreamsLargeValue = streamLargeValue,
         };
         return RouteSingleAsync(call, static result => ItemMapper.ToEntry(result), cancellationToken);
     }
 
-    /// <summary>
-    /// Reads a batch of keys with one request per owner. Each owner loads the keys that it is missing.
-    /// </summary>
-    public ValueTask<ItemOutcome[]> ReadManyAsync(PeerItem[] items, CancellationToken cancellationToken)
+    /// <summary>Executes a get or a load on a batch of keys, with one request per owner.</summary>
+    public ValueTask<ItemOutcome[]> ReadManyAsync(RoutedRequest call, CancellationToken cancellationToken)
     {
-        LocalGroup.Counters.Gets.Add(items.Length);
-        RoutedRequest call = CreateRequest(PeerOperation.Load, items);
+        LocalGroup.Counters.Gets.Add(call.Items.Length);
         return node.Meter.StartRequest("get_many", LocalGroup.Name) is { } watch
             ? watch.CompleteAsync(RouteBatchAsync(call, cancellationToken), ResultTags.ForBatch)
             : RouteBatchAsync(call, cancellationToken);
@@ -274,7 +280,7 @@ internal sealed class RequestRouter(
         if (readsNearCache && target is { Rank: 0, Link: { } link } && _nearCache is not null
             && _nearCache.TryRead(call.View, link, key, out PeerResult cached))
         {
-            call.Outcomes[index] = new ItemOutcome(cached);
+            call.Outcomes[index] = new ItemOutcome(cached.Trim(call.Items[index].ReadOptions));
             return null;
         }
 

@@ -409,5 +409,19 @@ internal static class LimitTable
             WhenFull = "The remaining keys are returned in the next page",
             Test = "ScanTests.Scan_OfLongKeys_EndsItsPageByBytes",
         },
+        new()
+        {
+            Resource = "One page of an entry scan",
+            Bound = "{LocalKeyScanner.MaxListedPerPage} entries, {EntryScanPage.MaxBytes:bytes}",
+            WhenFull = "The remaining entries are returned in the next page",
+            Test = "EntryScanTests.Scan_OfManyBytes_EndsItsPagesAtTheLimit",
+        },
+        new()
+        {
+            Resource = "The content type of an entry",
+            Bound = "{ContentTypes.MaxLength} characters",
+            WhenFull = "The write is refused; an HTTP origin's value is stored without its content type",
+            Test = "ContentTypeTests.Set_WithAType_AcceptsOnlyPrintableAscii",
+        },
     ];
 }

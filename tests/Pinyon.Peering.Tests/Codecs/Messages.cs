@@ -64,6 +64,7 @@ internal static class Messages
             text.Append($"\n{HexOf(item.Key.Bytes)} = {HexOf(item.Value)} tags {string.Join(',', tags)} ");
             text.Append(item with { Key = default, Value = default, Tags = default, Scan = null });
             text.Append($" {item.State} {item.Update} {scan?.Cursor} {scan?.Count} {scan?.CountOnly} ");
+            text.Append($"{scan?.ReturnsEntries} {item.ReadOptions} ");
             text.Append(HexOf(scan?.Pattern ?? default));
         }
 
@@ -80,6 +81,11 @@ internal static class Messages
             PeerScanPage? page = result.Page;
             text.Append($"\n{HexOf(result.Value)} {result with { Value = default, Page = null }} {result.Metadata} ");
             text.Append($"{page?.NextCursor} {page?.Count} {string.Join(',', page?.Keys.Select(HexOf) ?? [])}");
+            foreach (PeerScanEntry entry in page?.Entries ?? [])
+            {
+                text.Append($" {HexOf(entry.Key)} {HexOf(entry.Value)} {entry with { Tags = default }} ");
+                text.AppendJoin(',', entry.Tags.IsDefault ? [] : entry.Tags.Select(HexOf));
+            }
         }
 
         return text.ToString();
@@ -99,10 +105,13 @@ internal static class Messages
             TimeToIdle = AnyTime(random),
             Tags = IsYes(random) ? default : [.. AnyByteStrings(random, random.Next(1, 17))],
             IsHot = IsYes(random),
+            ContentType = AnyContentType(random),
         };
         return operation switch
         {
             PeerOperation.Get or PeerOperation.Load when IsYes(random) => new PeerItem(item.Key),
+            PeerOperation.Get =>
+                item with { ReadOptions = new(new Index(random.Next(), IsYes(random)), random.Next()) },
             PeerOperation.Update => item with { Update = AnyUpdate(random) },
             PeerOperation.Scan => item with { Scan = AnyScan(random) },
             PeerOperation.Replicate or PeerOperation.ReportReads or PeerOperation.Clear =>
@@ -117,8 +126,11 @@ internal static class Messages
         return new PeerUpdate(kind, kind is PeerUpdateKind.SetRange ? AnyTime(random) : (long)AnyNumber(random));
     }
 
-    private static PeerScan AnyScan(Random random) => new(
-        AnyNumber(random), random.Next(1, int.MaxValue), AnyBytes(random, 0, 512), IsYes(random));
+    private static PeerScan AnyScan(Random random)
+    {
+        var scan = new PeerScan(AnyNumber(random), random.Next(1, int.MaxValue), AnyBytes(random, 0, 512));
+        return IsYes(random) ? scan with { CountOnly = true } : scan with { ReturnsEntries = IsYes(random) };
+    }
 
     private static PeerEntryState AnyState(Random random) => new(AnyNumber(random) | 1)
     {
@@ -145,6 +157,7 @@ internal static class Messages
         {
             IsHot = IsYes(random),
             NearCacheMilliseconds = AnyTime(random),
+            ContentType = AnyContentType(random),
         };
         return random.Next(4) switch
         {
@@ -155,7 +168,29 @@ internal static class Messages
     }
 
     private static PeerScanPage AnyPage(Random random) =>
-        new(AnyNumber(random), random.Next(), [.. AnyByteStrings(random, random.Next(9))]);
+        new(AnyNumber(random), random.Next(), [.. AnyByteStrings(random, random.Next(9))])
+        {
+            Entries = [.. Enumerable.Range(0, random.Next(3)).Select(_ => AnyScanEntry(random))],
+        };
+
+    private static PeerScanEntry AnyScanEntry(Random random)
+    {
+        bool isLarge = IsYes(random);
+        byte[] value = isLarge ? [] : AnyBytes(random, 0, 50);
+        return new PeerScanEntry(
+            AnyBytes(random, 1, 50),
+            value,
+            isLarge ? random.Next(PeerResult.MaxInlineValueLength + 1, int.MaxValue) : value.Length,
+            AnyNumber(random),
+            (uint)AnyNumber(random),
+            AnyTime(random),
+            AnyTime(random),
+            AnyContentType(random),
+            IsYes(random) ? default : [.. AnyByteStrings(random, random.Next(1, 4))]);
+    }
+
+    private static string? AnyContentType(Random random) =>
+        IsYes(random) ? null : new string(random.GetItems<char>("abc/+; =~", random.Next(1, 40)));
 
     private static bool IsYes(Random random) => random.Next(2) == 0;
 

@@ -72,6 +72,7 @@ public sealed class ReplyCodecTests
 
         Validate(found).ShouldBe(ProtocolError.None);
         Validate(found with { Status = (PeerStatus)99 }).ShouldBe(ProtocolError.UnknownStatus);
+        Validate(found with { ContentType = "a\r\nb" }).ShouldBe(ProtocolError.Malformed);
         Validate(found with { TimeToLive = -1 }).ShouldBe(ProtocolError.BadDuration);
         Validate(found with { NearCacheMilliseconds = -1 }).ShouldBe(ProtocolError.BadDuration);
         Validate(found with { Metadata = new PeerEntryMetadata(-1) }).ShouldBe(ProtocolError.BadDuration);

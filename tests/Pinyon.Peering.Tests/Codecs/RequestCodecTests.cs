@@ -59,6 +59,7 @@ public sealed class RequestCodecTests
         Enum.GetNames<PeerUpdateKind>().ShouldBe(
         [
             "Increment", "Append", "SetRange", "GetAndSet", "GetAndRemove", "Expire", "ExpireAndIdle", "Persist",
+            "Idle",
         ]);
         Enum.GetNames<Condition>().ShouldBe(["Always", "IfAbsent", "IfPresent", "IfVersion", "IfNewer"]);
     }
@@ -123,7 +124,7 @@ public sealed class RequestCodecTests
 
         foreach ((int place, byte value) in new (int, byte)[]
         {
-            (2, (byte)Messages.Operations.Length), (2, 255), (3, 64), (3, 128), (fields + 1, 8), (fields + 1, 128),
+            (2, (byte)Messages.Operations.Length), (2, 255), (3, 64), (3, 128), (fields + 1, 64), (fields + 1, 128),
         })
         {
             RequestCodec.Read(Damage.Put(bytes, place, value), out PeerRequest? read)
@@ -199,6 +200,9 @@ public sealed class RequestCodecTests
         JudgeSet(item with { Tags = [.. Enumerable.Repeat(tag, 16)] }).ShouldBe(ProtocolError.None);
         JudgeSet(item with { Tags = [.. Enumerable.Repeat(tag, 17)] }).ShouldBe(ProtocolError.TooManyTags);
         JudgeSet(item with { Tags = [tag, default] }).ShouldBe(ProtocolError.BadTag);
+        JudgeSet(item with { ContentType = new string('a', 255) }).ShouldBe(ProtocolError.None);
+        JudgeSet(item with { ContentType = new string('a', 256) }).ShouldBe(ProtocolError.Malformed);
+        JudgeSet(item with { ContentType = "a\r\nb" }).ShouldBe(ProtocolError.Malformed);
         JudgeSet(item with { Update = new PeerUpdate(PeerUpdateKind.Append) }).ShouldBe(ProtocolError.BadUpdate);
         JudgeSet(item with { Scan = new PeerScan(0, 1) }).ShouldBe(ProtocolError.BadScan);
 

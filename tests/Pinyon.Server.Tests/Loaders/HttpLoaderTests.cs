@@ -37,6 +37,22 @@ public sealed class HttpLoaderTests : IAsyncLifetime
 
     public ValueTask DisposeAsync() => _origin.DisposeAsync();
 
+    [Theory]
+    [InlineData(0, "text/html; charset=utf-8")]
+    [InlineData(300, null)]
+    public async Task Load_WithAContentType_StoresItUnlessItIsTooLong(int padding, string? expected)
+    {
+        _respond = context =>
+        {
+            context.Response.ContentType = "text/html; charset=utf-8" + new string('x', padding);
+            return context.Response.WriteAsync("value", context.RequestAborted);
+        };
+
+        LoadResult result = await LoadAsync("page");
+
+        (result.Status, result.ContentType).ShouldBe((LoadStatus.Found, expected));
+    }
+
     [Fact]
     public async Task Load_Found_ReturnsTheBody()
     {

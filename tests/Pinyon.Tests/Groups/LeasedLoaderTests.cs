@@ -53,6 +53,23 @@ public sealed class LeasedLoaderTests
     });
 
     [Fact]
+    public void PartialReads_OfAKeyThatIsBeingLoaded_GetTheirPartsAndTheContentType() => Run(async cluster =>
+    {
+        _result = LoadResult.Found(new byte[100_000]) with { ContentType = "image/png" };
+
+        Task<CacheEntryStream?>[] opened =
+            [.. "bc".Select(name => cluster.UsersOn(name).OpenReadAsync(Keys[0], ^10).AsTask())];
+        IReadOnlyList<BatchGetResult> batch = await cluster.UsersOn('b').GetManyAsync([Keys[1]], maxBytes: 10);
+
+        batch[0].OmittedLength.ShouldBe(100_000);
+        foreach (CacheEntryStream? each in await Task.WhenAll(opened))
+        {
+            await using CacheEntryStream stream = each.ShouldNotBeNull();
+            (stream.Position, stream.Length, stream.ContentType).ShouldBe((99_990, 100_000, "image/png"));
+        }
+    });
+
+    [Fact]
     public void Write_DuringTheLoad_Wins() => Run(async cluster =>
     {
         Task<string?> load = GetAsync(cluster, 'b');

@@ -1,7 +1,7 @@
 namespace Pinyon.Tests.Operations;
 
 /// <summary>
-/// Tests <see cref="CacheGroup.OpenReadAsync"/> on a node that was created without a host or a transport.
+/// Tests <see cref="CacheEntryStream"/> on a node that was created without a host or a transport.
 /// </summary>
 public sealed class CacheEntryStreamTests : IAsyncDisposable
 {

@@ -24,10 +24,12 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
     /// Opens a key's value as a stream, without waiting. The value is pinned if possible, but can be unpinned later to
     /// make space for other readers.
     /// </summary>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="start">The position in the value at which the stream starts.</param>
     /// <returns>The lookup result, which includes a stream if the entry was found.</returns>
-    public EntryLookupResult Open(in CacheKey key)
+    public EntryLookupResult Open(in CacheKey key, Index start)
     {
-        if (TryOpenPinned(key, out EntryLookupResult lookup))
+        if (TryOpenPinned(key, out EntryLookupResult lookup, start))
         {
             if (lookup.Stream is not PinnedValueStream stream) return lookup;
             // Add the stream to the list of streams that may be unpinned, with a callback that removes it when it is
@@ -38,9 +40,11 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
         }
 
         lookup = reader.Locate(key, out EntryInfo info, out int valueOffset);
-        return lookup.State is EntryState.Found
-            ? lookup with { Stream = new PinnedValueStream(reader, key, info, valueOffset) }
-            : lookup;
+        if (lookup.State is not EntryState.Found) return lookup;
+
+        int skipped = ValueStream.GetOffset(start, info.Length - valueOffset);
+        var unpinned = new PinnedValueStream(reader, key, info, valueOffset + skipped);
+        return lookup with { Stream = unpinned, OmittedLength = skipped };
     }
 
     /// <summary>
@@ -48,7 +52,7 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
     /// the entry is replaced.
     /// </summary>
     /// <returns>False if the limit on pinned memory is reached and no stream can be unpinned.</returns>
-    public bool TryOpenPinned(in CacheKey key, out EntryLookupResult lookup)
+    public bool TryOpenPinned(in CacheKey key, out EntryLookupResult lookup, Index start = default)
     {
         EntryPin? pin;
         int valueOffset;
@@ -57,10 +61,16 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
             if (!UnpinOldest()) return false;
         }
 
-        // Return the pinned value as a stream. If there is none, wake any caller that waits for pinned memory, because
-        // TryPin may have briefly pinned an invalid or stale entry.
-        if (pin is not null) lookup = lookup with { Stream = CreateStream(key, pin, valueOffset) };
-        else Queue.SignalRelease();
+        if (pin is null)
+        {
+            // Wake any caller that waits for pinned memory, because TryPin may have briefly pinned an invalid or stale
+            // entry.
+            Queue.SignalRelease();
+            return true;
+        }
+
+        int skipped = ValueStream.GetOffset(start, pin.Info.Length - valueOffset);
+        lookup = lookup with { Stream = CreateStream(key, pin, valueOffset + skipped), OmittedLength = skipped };
         return true;
     }
 

@@ -10,7 +10,7 @@ namespace Pinyon.Entries.LargeValues;
 /// <param name="reader">Reads from the store while the value is not pinned.</param>
 /// <param name="key">The entry's key.</param>
 /// <param name="info">The store's metadata for the entry.</param>
-/// <param name="valueOffset">The offset of the value in the stored bytes, after the prefix.</param>
+/// <param name="valueOffset">The offset of the stream's first byte in the stored bytes, including the prefix.</param>
 internal sealed class PinnedValueStream(EntryReader reader, CacheKey key, EntryInfo info, int valueOffset)
     : ValueStream(info.Length - valueOffset)
 {

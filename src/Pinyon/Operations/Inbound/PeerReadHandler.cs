@@ -96,7 +96,7 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
             if (reply.Results[0].Status is PeerStatus.NotSent)
             {
                 bool isGranted = request.Items[0].IsHot && TryGrant(group, readLease, request.Items[0]);
-                EntryLookupResult lookup = group.Open(request.Items[0].Key);
+                EntryLookupResult lookup = group.Open(request.Items[0]);
                 reply.SetFirst(ToResult(group, request, lookup, isGranted));
             }
 
@@ -106,7 +106,7 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
             {
                 if (request.Header.FallbackRank > 0) FallbackWritePolicy.StartProbingPredecessors(view, request);
                 share.Dispose();
-                reply.AddLoaded(missing, await LoadAsync(group, request, missing, cancellationToken));
+                reply.AddLoaded(request.Items, missing, await LoadAsync(group, request, missing, cancellationToken));
                 share = await budget.ReserveAsync(reply.Bytes, request.BudgetTimeout, cancellationToken)
                     ?? reply.RejectValues();
             }
@@ -171,7 +171,7 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
         // to find the record and invalidate the requester's copy (see TrackingTable).
         bool isGranted = TryGrant(group, readLease, item);
         if (group.CheckUnchanged(item) is { } unchanged) return WithNearCacheGrant(unchanged, isGranted);
-        return ToResult(group, request, group.Lookup(key, maxValueBytes), isGranted);
+        return ToResult(group, request, group.LookupWithinLimit(item, maxValueBytes), isGranted);
     }
 
     private static bool TryGrant(LocalGroup group, GrantedLease? readLease, in PeerItem item) =>
@@ -232,19 +232,20 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
         public void Set(int index, in PeerResult result)
         {
             Results[index] = result;
-            Bytes += result.Value.Length;
+            Bytes += result.Value.Length + (result.ContentType?.Length ?? 0);
         }
 
         /// <summary>
         /// Stores the outcomes of the loads as results. Once the reply is full, the remaining items are marked as "not
         /// sent".
         /// </summary>
-        public void AddLoaded(List<int> indexes, LoadOutcome[] loaded)
+        public void AddLoaded(PeerItem[] items, List<int> indexes, LoadOutcome[] loaded)
         {
             for (int i = 0; i < loaded.Length; i++)
             {
                 bool isFull = indexes[i] > 0 && Bytes > MaxReplyBytes;
-                Set(indexes[i], isFull ? new PeerResult(PeerStatus.NotSent) : PeerResultMapper.ToResult(loaded[i]));
+                PeerResult result = PeerResultMapper.ToResult(loaded[i]).Trim(items[indexes[i]].ReadOptions);
+                Set(indexes[i], isFull ? new PeerResult(PeerStatus.NotSent) : result);
             }
         }
 

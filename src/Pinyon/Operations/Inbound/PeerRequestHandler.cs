@@ -155,7 +155,7 @@ internal sealed class PeerRequestHandler(
                 results[i] = request.Operation is PeerOperation.Touch ? group.Touch(key) : group.Explain(key);
             }
 
-            bytes += results[i].Value.Length;
+            bytes += results[i].Value.Length + (results[i].ContentType?.Length ?? 0);
             if (BatchYield.IsDueAfter(i) && await BatchYield.YieldAsync(cancellationToken))
             {
                 throw new OperationCanceledException(cancellationToken);
@@ -171,7 +171,7 @@ internal sealed class PeerRequestHandler(
         LocalGroup group, ClusterView view, PeerRequest request, CancellationToken cancellationToken)
     {
         PeerScanPage page = group.KeyScanner.ScanNextPage(view, request.Items[0].Scan!);
-        long bytes = page.Keys.Sum(static key => (long)key.Length);
+        long bytes = page.Keys.Sum(static key => (long)key.Length) + page.Entries.Sum(static entry => entry.Bytes);
         return await budget.ReserveAsync(bytes, request.BudgetTimeout, cancellationToken) is { } share
             ? ([new PeerResult(PeerStatus.Found) { Page = page }], share)
             : ([new PeerResult(PeerStatus.Busy)], BudgetReservation.None);

@@ -1,0 +1,15 @@
+namespace Pinyon.Messages;
+
+/// <summary>Lets a get or a load ask for less than the whole value.</summary>
+/// <remarks>
+/// A result that lacks some of the value has the value's whole length in its <see cref="PeerResult.Metadata"/>. The
+/// missing bytes are always those at the start; see <see cref="PeerResult.OmittedLength"/>.
+/// </remarks>
+/// <param name="Start">
+/// The position of the first byte that the sender needs. The receiver may still return all of a small value.
+/// </param>
+/// <param name="MaxLength">The length of the longest value to return. A longer value is omitted completely.</param>
+internal sealed record PeerReadOptions(Index Start = default, int MaxLength = int.MaxValue) : PeerDetail
+{
+    public bool HasMaxLength => MaxLength != int.MaxValue;
+}

@@ -1,0 +1,138 @@
+using static Pinyon.Tests.GroupCluster;
+
+namespace Pinyon.Tests;
+
+/// <summary>Tests batch reads with a size limit, and batch writes with conditions.</summary>
+public sealed class BatchTests
+{
+    [Theory]
+    [InlineData(false, false)]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    public void GetMany_WithALimit_OmitsTheValuesThatDoNotFit(bool hasLoader, bool isMissing) => Run(
+        options => options.Loader = hasLoader ? (_, _, _) => new(LoadResult.Found(new byte[100_000])) : null,
+        async cluster =>
+        {
+            CacheKey[] keys = CreateKeys(12);
+            CacheGroup group = cluster.GetGroups()[0];
+            await group.SetAsync(keys[^1], new CacheValue(new byte[10]));
+            foreach (CacheKey key in isMissing ? [] : keys[..^1])
+            {
+                await group.SetAsync(key, new CacheValue(new byte[100_000]) { ContentType = "image/png" });
+            }
+
+            IReadOnlyList<BatchGetResult> results = await group.GetManyAsync(keys, maxBytes: 300_010);
+
+            results.Select(result => result.Entry?.Value.Length ?? 0)
+                .ShouldBe([100_000, 100_000, 100_000, 0, 0, 0, 0, 0, 0, 0, 0, 10]);
+            foreach (BatchGetResult omitted in results.Where(result => result.Entry is null))
+            {
+                (omitted.Error?.Failure, omitted.OmittedLength).ShouldBe((CacheFailure.TooLarge, 100_000));
+            }
+        });
+
+    [Fact]
+    public void GetMany_OfLargeValues_DoesNotCopyTheOmittedOnes() => Run(async cluster =>
+    {
+        CacheKey[] keys = CreateKeys(12);
+        CacheGroup group = cluster.GetGroups()[0];
+        foreach (CacheKey key in keys) await group.SetAsync(key, new CacheValue(new byte[1 << 20]));
+
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        IReadOnlyList<BatchGetResult> results = await group.GetManyAsync(keys, maxBytes: 1000);
+
+        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(1 << 20);
+        results.ShouldAllBe(result => result.OmittedLength == 1 << 20);
+    });
+
+    [Fact]
+    public void GetMany_OfAKeyInTheNearCache_ObeysTheLimit() => Run(
+        options => options.NearCacheMinReadsPerSecond = 0,
+        async cluster =>
+        {
+            CacheGroup group = cluster.GetRemoteGroup("k");
+            await group.SetAsync("k", new CacheValue(new byte[100]));
+            (await group.GetManyAsync(["k"], maxBytes: 99))[0].OmittedLength.ShouldBe(100);
+            (await group.GetAsync("k")).ShouldNotBeNull().Length.ShouldBe(100, "an omitted value is not cached");
+
+            IReadOnlyList<BatchGetResult> results = await group.GetManyAsync(["k", "k", "k"], maxBytes: 250);
+
+            results.Select(result => result.OmittedLength).ShouldBe([0L, 0L, 100L]);
+            group.Statistics.NearCache.Hits.ShouldBeGreaterThan(0);
+        });
+
+    [Fact]
+    public void GetManyIfPresent_OfMissingKeys_DoesNotLoad() => Run(
+        options => options.Loader = (key, _, _) => new(LoadResult.Found(key.Bytes)),
+        async cluster =>
+        {
+            CacheKey[] keys = CreateKeys(12);
+            CacheGroup group = cluster.GetGroups()[0];
+            await group.GetAsync(keys[0]);
+
+            IReadOnlyList<BatchGetResult> results = await group.GetManyIfPresentAsync(keys, maxBytes: 1000);
+
+            results.Where(result => result.Entry is not null).Select(result => result.Key).ShouldBe([keys[0]]);
+            results.ShouldAllBe(result => result.Error == null);
+        });
+
+    [Fact]
+    public void TrySetMany_WithConditions_ReportsEachOutcomeWithItsVersion() => Run(async cluster =>
+    {
+        CacheGroup group = cluster.GetGroups()[0];
+        var old = new CacheValue(new byte[1]);
+        var value = new CacheValue(new byte[2]);
+        ulong version = (await group.TrySetAsync("a", old, WriteCondition.Always)).Version;
+        await group.SetManyAsync([new("b", old), new("c", old)]);
+
+        IReadOnlyList<BatchSetResult> results = await group.TrySetManyAsync(
+        [
+            new("a", value, WriteCondition.IfVersion(version)),
+            new("b", value, WriteCondition.IfAbsent),
+            new("c", value, WriteCondition.IfVersion(1)),
+            new("d", value, WriteCondition.IfAbsent),
+            new("e", value, WriteCondition.IfPresent),
+            new("f", value),
+        ]);
+
+        results.Select(result => result.IsStored).ShouldBe([true, false, false, true, false, true]);
+        foreach (BatchSetResult result in results)
+        {
+            CacheEntry? entry = await group.GetAsync(result.Key);
+            (result.IsConditionFailed, result.Version).ShouldBe((!result.IsStored, entry?.Version ?? 0));
+            (entry?.Length == 2).ShouldBe(result.IsStored);
+        }
+    });
+
+    [Fact]
+    public void TrySetMany_WithRepeatedKeys_WritesEachKeyOnce() => Run(async cluster =>
+    {
+        CacheGroup group = cluster.GetGroups()[0];
+
+        IReadOnlyList<BatchSetResult> results = await group.TrySetManyAsync(
+        [
+            new("a", new CacheValue(new byte[1]), WriteCondition.IfAbsent),
+            new("a", new CacheValue(new byte[2]), WriteCondition.IfAbsent),
+            new("b", new CacheValue(new byte[3]), WriteCondition.IfAbsent),
+            new("b", new CacheValue(new byte[4])),
+            new("b", new CacheValue(new byte[5])),
+        ]);
+
+        results.Select(result => result.IsStored).ShouldBe([true, false, false, true, true]);
+        (await group.GetManyAsync(["a", "b"])).Select(result => result.Entry?.Length).ShouldBe([1L, 5L]);
+    });
+
+    [Fact]
+    public void TrySetMany_WhileAnOwnerIsDown_FailsOverOnlyThePlainWrites() => Run(async cluster =>
+    {
+        CacheGroup group = cluster.GetGroups()[0];
+        CacheKey[] keys = [.. CreateKeys(100).Where(key => group.GetOwner(key).Name == cluster.Nodes[2].Name)];
+        cluster.Kill(cluster.Nodes[2]);
+
+        IReadOnlyList<BatchSetResult> results = await group.TrySetManyAsync(
+            [new(keys[0], default, WriteCondition.IfAbsent), new(keys[1], default)]);
+
+        (results[0].Error?.Failure, results[0].IsConditionFailed).ShouldBe((CacheFailure.OwnerUnreachable, false));
+        results[1].IsStored.ShouldBeTrue();
+    });
+}

@@ -1,0 +1,158 @@
+using Pinyon.Testing;
+using Pinyon.Tests.NearCaching;
+using static Pinyon.Tests.GroupCluster;
+
+namespace Pinyon.Tests;
+
+/// <summary>Tests that an entry's content type stays with its value, wherever the entry goes.</summary>
+public sealed class ContentTypeTests
+{
+    private const string Common = "application/json";
+    private const string Custom = "application/vnd.pinyon.nut+json; version=2";
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData(null, 10)]
+    [InlineData(Common, 0)]
+    [InlineData(Common, 10)]
+    [InlineData(Custom, 10)]
+    [InlineData(Common, 64 << 10)]
+    [InlineData(Custom, 200_000)]
+    public void Read_ThroughAnyNode_ReturnsTheTypeAndOnlyTheValue(string? type, int length) => Run(async cluster =>
+    {
+        byte[] bytes = CreateBytes(length);
+        await cluster.GetRemoteGroup("k").SetAsync("k", new CacheValue(bytes) { ContentType = type, Tags = ["t"] });
+
+        foreach (CacheGroup group in cluster.GetGroups())
+        {
+            CacheEntry entry = (await group.GetAsync("k")).ShouldNotBeNull();
+            (entry.ContentType, entry.Value.Span.SequenceEqual(bytes)).ShouldBe((type, true));
+            await using CacheEntryStream stream = (await group.OpenReadAsync("k")).ShouldNotBeNull();
+            (stream.ContentType, stream.Length).ShouldBe((type, length));
+            CacheEntryInfo info = (await group.TouchAsync("k")).ShouldNotBeNull();
+            (info.ContentType, info.Length).ShouldBe((type, length));
+            (await group.GetManyAsync(["k"]))[0].Entry.ShouldNotBeNull().ContentType.ShouldBe(type);
+        }
+
+        await cluster.GetGroups()[0].RemoveByTagAsync("t");
+        (await cluster.GetGroups()[0].GetAsync("k")).ShouldBeNull();
+    });
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(200_000)]
+    public void Update_OfAnEntry_RetainsItsTypeUntilTheEntryIsReplaced(int length) => Run(async cluster =>
+    {
+        CacheGroup group = cluster.GetRemoteGroup("k");
+        var other = new CacheValue("7"u8.ToArray()) { ContentType = Common };
+        await group.AppendAsync("k", new CacheValue(new byte[length]) { ContentType = Custom });
+
+        await group.SetRangeAsync("k", 0, other);
+        if (length == 1) await group.IncrementAsync("k");
+        await group.AppendAsync("k", other);
+        await group.ExpireAsync("k", TimeSpan.FromHours(1));
+
+        CacheEntry replaced = (await group.GetAndSetAsync("k", other)).ShouldNotBeNull();
+        (replaced.ContentType, replaced.Length).ShouldBe((Custom, length + 1));
+        (await group.GetAsync("k")).ShouldNotBeNull().ContentType.ShouldBe(Common);
+        await group.SetAsync("k", new CacheValue(other.Bytes));
+        (await group.GetAsync("k")).ShouldNotBeNull().ContentType.ShouldBeNull();
+    });
+
+    [Theory]
+    [InlineData(Common)]
+    [InlineData(Custom)]
+    public async Task Read_FromTheNearCache_ReturnsTheType(string type)
+    {
+        await using var cluster = new NearCacheCluster();
+        await cluster.On('a').SetAsync(cluster.Key, new CacheValue("nut"u8.ToArray()) { ContentType = type }, Token);
+        await cluster.NearCacheAsync('b');
+
+        CacheEntry entry = (await cluster.On('b').GetAsync(cluster.Key, Token)).ShouldNotBeNull();
+
+        entry.ContentType.ShouldBe(type);
+        entry.Value.ToArray().ShouldBe("nut"u8.ToArray());
+        cluster.NearCacheStatisticsOf('b').Hits.ShouldBe(2);
+    }
+
+    [Theory]
+    [InlineData(10)]
+    [InlineData(100_000)]
+    public void Entries_ThroughHintsMigrationAndAKill_RetainTheirType(int length) => Run(
+        options => options.ReplicaCount = 1,
+        async cluster =>
+        {
+            CacheKey[] keys = CreateKeys(20);
+            var value = new CacheValue(new byte[length]) { ContentType = Custom };
+            VirtualNode absent = cluster.Nodes[2];
+            cluster.Partition(absent);
+            foreach (CacheKey key in keys) await cluster.GetGroups()[0].GetAsync(key); // Detects the partition.
+            foreach (CacheKey key in keys) await cluster.GetGroups()[0].SetAsync(key, value);
+
+            await cluster.HealAsync();
+            await cluster.AddAsync();
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
+            cluster.Kill(cluster.Nodes[0]);
+
+            foreach (BatchGetResult result in await cluster.GetGroups()[0].GetManyAsync(keys))
+            {
+                (result.Entry?.ContentType, result.Entry?.Length).ShouldBe((Custom, length));
+            }
+        });
+
+    [Fact]
+    public void Load_WithAType_ReturnsAndStoresIt() => Run(
+        options =>
+        {
+            options.RefreshAfter = TimeSpan.FromMinutes(1);
+            options.Loader = (key, _, _) => new(LoadResult.Found(key.Bytes) with { ContentType = key.ToString() });
+        },
+        async cluster =>
+        {
+            CacheGroup group = cluster.GetRemoteGroup(Custom);
+
+            (await group.GetAsync(Custom)).ShouldNotBeNull().ContentType.ShouldBe(Custom);
+            await group.ExpireAsync(Custom, TimeSpan.FromHours(1)); // Rewrites the entry's refresh time.
+            (await group.GetIfPresentAsync(Custom)).ShouldNotBeNull().ContentType.ShouldBe(Custom);
+
+            CacheException error = await Assert.ThrowsAsync<CacheException>(() => group.GetAsync("a\nb").AsTask());
+            error.Failure.ShouldBe(CacheFailure.LoadFailed);
+        });
+
+    [Theory]
+    [InlineData("", 1, false)]
+    [InlineData("a", 255, true)]
+    [InlineData("a", 256, false)]
+    [InlineData("text/html\r\nSet-Cookie: a", 1, false)]
+    [InlineData("text/ü", 1, false)]
+    [InlineData("\u007f", 1, false)]
+    public void Set_WithAType_AcceptsOnlyPrintableAscii(string text, int repeats, bool isValid) => Run(async cluster =>
+    {
+        var value = new CacheValue { ContentType = string.Concat(Enumerable.Repeat(text, repeats)) };
+        CacheGroup group = cluster.GetRemoteGroup("k");
+
+        Exception? error = await Record.ExceptionAsync(() => group.SetAsync("k", value).AsTask());
+
+        (error is ArgumentException).ShouldBe(!isValid);
+        ((await group.GetAsync("k"))?.ContentType).ShouldBe(isValid ? value.ContentType : null);
+    });
+
+    [Fact]
+    public async Task SetAndGet_WithACommonType_CopyNeitherTheValueNorTheType()
+    {
+        await using var node = new PinyonNode(new PinyonNodeOptions { Name = "alone", MemoryBytes = 16 << 20 });
+        CacheGroup group = node.GetGroup(PinyonNodeOptions.DefaultGroup);
+        var value = new CacheValue(new byte[1 << 20]) { ContentType = Common };
+
+        long before = GC.GetAllocatedBytesForCurrentThread();
+        ValueTask set = group.SetAsync("k", value, Token);
+        long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+
+        set.IsCompleted.ShouldBeTrue();
+        await set;
+        allocated.ShouldBeLessThan(value.Bytes.Length / 2);
+        string? first = (await group.GetAsync("k", Token))?.ContentType;
+        first.ShouldNotBeNull().ShouldBeSameAs((await group.GetAsync("k", Token))?.ContentType);
+    }
+}
