@@ -51,6 +51,23 @@ public abstract class ConditionKit(StoreSetup setup) : StoreKit(setup)
         store.Get("key").ShouldBe(wins ? value : "old");
     }
 
+    [Theory]
+    [InlineData("o", "le", true)]
+    [InlineData("p", "", true)]
+    [InlineData("olda", "a", true)]
+    [InlineData("ol", "d", false)]
+    [InlineData("n", "zzz", false)]
+    public void IfNewer_EqualVersions_ComparesThePrefixAndTheValueAsOne(string prefix, string value, bool wins)
+    {
+        EntryStore store = WithVersionFive();
+        var options = new WriteOptions(5, When: Condition.IfNewer);
+
+        store.Write(new EntryKey("key"u8), prefix.Bytes(), value.Bytes(), options, now: 0).Status
+            .ShouldBe(wins ? WriteStatus.Stored : WriteStatus.ConditionFailed);
+
+        store.Get("key").ShouldBe(wins ? prefix + value : "old");
+    }
+
     [Fact]
     public void IfNewer_EqualVersions_LetsARemovalWinAndAChangeOfExpiryLose()
     {
