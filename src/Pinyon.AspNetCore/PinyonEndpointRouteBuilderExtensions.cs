@@ -112,16 +112,13 @@ public static class PinyonEndpointRouteBuilderExtensions
     {
         RouteGroupBuilder ui = endpoints.MapGroup(prefix);
         IServiceProvider services = endpoints.ServiceProvider;
-        var api = new DashboardApi(
-            services.GetPinyonNode(key),
-            GetHealthCheck(services, key),
-            services.GetTimeProvider(),
-            context => DashboardAccess.SatisfiesPolicyAsync(context, removePolicy));
-        ui.MapMethods("api/state", ReadMethods, DashboardAccess.RequireSameOriginAccess(api.HandleStateAsync));
+        PinyonNode node = services.GetPinyonNode(key);
+        var api = new DashboardApi(node, GetHealthCheck(services, key), services.GetTimeProvider());
+        ui.MapMethods("api/state", ReadMethods, DashboardAccess.RequireApiAccess(api.HandleStateAsync, removePolicy));
         ui.MapMethods(
             "api/key",
             [.. ReadMethods, HttpMethods.Delete],
-            DashboardAccess.RequireSameOriginAccess(api.HandleKeyAsync));
+            DashboardAccess.RequireApiAccess(api.HandleKeyAsync, removePolicy));
         foreach (string name in DashboardFiles.Names)
         {
             ui.MapMethods(

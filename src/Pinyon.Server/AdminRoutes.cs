@@ -13,14 +13,14 @@ namespace Pinyon.Server;
 /// the dashboard.
 /// </summary>
 /// <param name="node">The node that the routes report on.</param>
-/// <param name="keyspaces">The node's cache groups by name.</param>
+/// <param name="keyspaces">The node's cache groups.</param>
 /// <param name="connections">The limiter that tracks client connections, for the statistics.</param>
 /// <param name="bodies">The reader that tracks the memory of request bodies, for the statistics.</param>
 /// <param name="access">Determines the permissions of each request.</param>
 /// <param name="services">The server's services.</param>
 internal sealed class AdminRoutes(
     PinyonNode node,
-    IReadOnlyDictionary<string, Keyspace> keyspaces,
+    KeyspaceDirectory keyspaces,
     ClientConnectionLimiter connections,
     RequestBodyReader bodies,
     TokenAuthenticator access,
@@ -30,7 +30,7 @@ internal sealed class AdminRoutes(
 
     public HttpRoute[] All =>
     [
-        new("healthz", new HealthApi(CreateHealthReport, access).HandleAsync)
+        new("healthz", new HealthApi(CreateHealthReport).HandleAsync)
         {
             IsReadOnly = true,
             Access = RouteAccess.Anonymous,
@@ -40,7 +40,12 @@ internal sealed class AdminRoutes(
             IsReadOnly = true,
             Access = RouteAccess.Admin,
         },
-        new("explainz/", new ExplainApi(keyspaces).HandleAsync) { IsReadOnly = true, Access = RouteAccess.Admin },
+        new("explainz/", new ExplainApi(keyspaces).HandleAsync)
+        {
+            IsReadOnly = true,
+            Access = RouteAccess.Admin,
+            IsPerGroup = true,
+        },
         new("leavez", new LeaveApi(AllowsLeave, Lifetime).HandleAsync) { Access = RouteAccess.Admin },
         .. MonitoringRoutes.Create(node, _health, access, services),
     ];
@@ -54,6 +59,7 @@ internal sealed class AdminRoutes(
 
     private StatisticsReport CreateStatisticsReport() => new(
         node.Statistics,
-        keyspaces.ToDictionary(group => group.Key, group => group.Value.Statistics, StringComparer.Ordinal),
+        keyspaces.GetVisible(ClientGrant.Unlimited)
+            .ToDictionary(group => group.Key, group => group.Value.Statistics, StringComparer.Ordinal),
         new ClientStatistics(connections.Count, connections.Evicted, connections.Rejected, bodies.ReservedBytes));
 }

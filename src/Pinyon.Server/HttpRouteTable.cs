@@ -25,41 +25,54 @@ internal sealed class HttpRouteTable
 
     public HttpRouteTable(
         CompatibilityApiOptions options,
-        IReadOnlyDictionary<string, Keyspace> keyspaces,
+        KeyspaceDirectory keyspaces,
         MemberList members,
         AdminRoutes adminRoutes,
         RequestBodyReader bodies,
         BatchLimiter batches,
         StreamingResponse streaming)
     {
-        Keyspace defaultKeyspace = keyspaces[PinyonNodeOptions.DefaultGroup];
-        Keyspace apiKeyspace = keyspaces[options.ApiGroup];
+        // These two groups are opened once, not per request. Each route that uses one must name it in HttpRoute.Group.
+        IReadOnlyDictionary<string, Keyspace> allKeyspaces = keyspaces.GetVisible(ClientGrant.Unlimited);
+        Keyspace defaultKeyspace = allKeyspaces[PinyonNodeOptions.DefaultGroup];
+        Keyspace apiKeyspace = allKeyspaces[options.ApiGroup];
         var sdcs = new SdcsApi(defaultKeyspace, bodies, batches, streaming);
         var gee = new GeecacheApi(apiKeyspace, keyspaces, streaming);
         var python = new PythonCacheApi(keyspaces, streaming);
         var documents = new DocumentsApi(defaultKeyspace, bodies, streaming);
         var spring = new SpringcacheApi(apiKeyspace, members, bodies, streaming);
-        HttpRoute geeApi = new("api", gee.GetByQueryAsync) { IsReadOnly = true };
+        HttpRoute sdcsRoot = new("", (context, path, _) => sdcs.HandleAsync(context, path))
+        {
+            Group = PinyonNodeOptions.DefaultGroup,
+        };
+        HttpRoute documentsRoot = new("", documents.HandleAsync) { Group = PinyonNodeOptions.DefaultGroup };
+        HttpRoute geeApi = new("api", gee.GetByQueryAsync) { IsReadOnly = true, Group = options.ApiGroup };
+        HttpRoute geePaths = new("_geecache/", gee.GetByPathAsync) { IsReadOnly = true, IsPerGroup = true };
+        HttpRoute pythonPaths = new("cache/", python.GetAsync) { IsReadOnly = true, IsPerGroup = true };
         HttpRoute[] routes =
         [
             .. adminRoutes.All,
-            new("sdcs", sdcs.HandleAsync),
-            new("sdcs/", sdcs.HandleAsync),
-            .. WithPrefixedAliases("gee/", geeApi, new("_geecache/", gee.GetByPathAsync) { IsReadOnly = true }),
-            new("cache/", python.GetAsync) { IsReadOnly = true },
-            new("documents", documents.HandleAsync),
-            new("documents/", documents.HandleAsync),
+            sdcsRoot with { Path = "sdcs" },
+            sdcsRoot with { Path = "sdcs/" },
+            .. WithPrefixedAliases("gee/", geeApi, geePaths),
+            pythonPaths,
+            documentsRoot with { Path = "documents" },
+            documentsRoot with { Path = "documents/" },
             .. WithPrefixedAliases(
                 "spring/",
-                new("api/get", spring.GetAsync) { IsReadOnly = true },
-                new("api/set", spring.SetAsync) { Access = RouteAccess.Write },
+                new("api/get", spring.GetAsync) { IsReadOnly = true, Group = options.ApiGroup },
+                new("api/set", spring.SetAsync) { Access = RouteAccess.Write, Group = options.ApiGroup },
                 new("setpeer", spring.SetPeerAsync) { Access = RouteAccess.Write }),
-            new(options.GeecachePath, gee.GetByPathAsync) { IsReadOnly = true },
-            new(options.PythonPath, python.GetAsync) { IsReadOnly = true },
-            options.Root is RootApi.Sdcs ? new("", sdcs.HandleAsync) : new("", documents.HandleAsync),
+            geePaths with { Path = options.GeecachePath },
+            pythonPaths with { Path = options.PythonPath },
+            options.Root is RootApi.Sdcs ? sdcsRoot : documentsRoot,
         ];
         Routes = [.. routes.DistinctBy(route => route.Path)];
-        ApiPortRoutes = [geeApi, new("", context => HttpResponses.WriteErrorAsync(context, NotFoundOnApiPort))];
+        ApiPortRoutes =
+        [
+            geeApi,
+            new("", context => HttpResponses.WriteErrorAsync(context, NotFoundOnApiPort)) { IsPerGroup = true },
+        ];
     }
 
     /// <summary>

@@ -1,4 +1,3 @@
-using System.Collections.Frozen;
 using System.Runtime.InteropServices;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging.Console;
@@ -117,11 +116,11 @@ internal static class ServerHost
 
     private static void AddFrontEnds(IServiceCollection services, ServerOptions options, TimeProvider time)
     {
-        services.AddSingleton<IReadOnlyDictionary<string, Keyspace>>(provider =>
-            provider.GetRequiredService<ServerGroups>().All.ToFrozenDictionary(
+        services.AddSingleton(provider => new KeyspaceDirectory(
+            provider.GetRequiredService<ServerGroups>().All.ToDictionary(
                 group => group.Name,
                 group => new Keyspace(provider.GetRequiredService<PinyonNode>().GetGroup(group.Name)),
-                StringComparer.Ordinal));
+                StringComparer.Ordinal)));
         services.AddSingleton(options.CompatibilityApis);
         services.AddSingleton(new RequestBodyReader((int)options.MaxBodyBytes, GetRequestBodyBudget(options), time));
         services.AddSingleton(new BatchLimiter(options.Node.MemoryPlan.BatchBytes, time));
@@ -147,8 +146,9 @@ internal static class ServerHost
         // in order of registration, and the node's startup can take seconds.
         services.AddHostedService<LifetimeLog>();
         AddNode(services, options, time);
+        string[] groups = [.. options.Node.Groups.Select(group => group.Name)];
         services.AddSingleton(provider => new TokenAuthenticator(
-            options.HttpSecurity.TokensFile, provider.GetRequiredService<ILogger<TokenAuthenticator>>(), time));
+            options.HttpSecurity.TokensFile, groups, provider.GetRequiredService<ILogger<TokenAuthenticator>>(), time));
         if (options.HttpSecurity.Certificate is { } certificate)
         {
             services.AddSingleton(provider => new HttpsCertificateProvider(

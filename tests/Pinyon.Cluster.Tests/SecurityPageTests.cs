@@ -22,7 +22,11 @@ public sealed class SecurityPageTests : IAsyncDisposable
     public async Task Page_CertificateAndToken_LetAClientIn()
     {
         await RunAsync(Scripts());
-        string made = await RunAsync(Lines("pinyon-server --new-token").ShouldHaveSingleItem());
+        string[] newTokenCommands = Lines("pinyon-server --new-token");
+        string made = await RunAsync(newTokenCommands[0]);
+        await RunAsync(newTokenCommands[1]);
+        (await File.ReadAllLinesAsync(PathOf("tokens"), TestContext.Current.CancellationToken))[1]
+            .ShouldStartWith("checkout read,write:carts,users ");
         string token = made.Split('\n').Single(line => line.StartsWith("  ", StringComparison.Ordinal)).Trim();
         await _node.StartAsync(
             "--http-cert", PathOf("http.pem"), "--http-key", PathOf("http.key"), "--tokens", PathOf("tokens"),

@@ -30,21 +30,27 @@ internal static class DashboardAccess
             : DashboardApi.WriteErrorAsync(context, StatusCodes.Status403Forbidden, AccessNotConfiguredMessage);
 
     /// <summary>
-    /// Wraps a request handler like <see cref="RequireAccess"/>, and also responds with 403 to requests from the pages
-    /// of other web sites. A browser can attach the user's cookies to such requests.
+    /// Wraps a handler of the dashboard's API like <see cref="RequireAccess"/>, and also responds with 403 to requests
+    /// from the pages of other web sites. A browser can attach the user's cookies to such requests.
     /// </summary>
-    public static RequestDelegate RequireSameOriginAccess(RequestDelegate handler) => RequireAccess(context =>
-        CrossSiteDetector.IsCrossSite(context.Request.Headers)
-            ? DashboardApi.WriteErrorAsync(context, StatusCodes.Status403Forbidden, CrossSiteDetector.RefusalMessage)
-            : handler(context));
-
-    /// <summary>
-    /// Returns true if the request's user satisfies the authorization policy. Returns false if
-    /// <paramref name="policy"/> is null.
-    /// </summary>
-    public static async ValueTask<bool> SatisfiesPolicyAsync(HttpContext context, string? policy)
+    /// <param name="handler">The handler, which receives the user's permissions.</param>
+    /// <param name="removePolicy">The authorization policy for removing keys, or null to allow no removal.</param>
+    public static RequestDelegate RequireApiAccess(
+        Func<HttpContext, DashboardPermissions, Task> handler, string? removePolicy) => RequireAccess(async context =>
     {
-        if (policy is null) return false;
+        if (CrossSiteDetector.IsCrossSite(context.Request.Headers))
+        {
+            await DashboardApi.WriteErrorAsync(
+                context, StatusCodes.Status403Forbidden, CrossSiteDetector.RefusalMessage);
+            return;
+        }
+
+        bool mayRemove = removePolicy is not null && await SatisfiesPolicyAsync(context, removePolicy);
+        await handler(context, new DashboardPermissions(SeesNode: true, _ => true, _ => mayRemove));
+    });
+
+    private static async Task<bool> SatisfiesPolicyAsync(HttpContext context, string policy)
+    {
         var authorization = context.RequestServices.GetRequiredService<IAuthorizationService>();
         return (await authorization.AuthorizeAsync(context.User, context, policy)).Succeeded;
     }

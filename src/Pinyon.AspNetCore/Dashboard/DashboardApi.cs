@@ -12,9 +12,7 @@ namespace Pinyon.AspNetCore.Dashboard;
 /// <param name="node">The node that the dashboard shows.</param>
 /// <param name="health">Provides the node's health status.</param>
 /// <param name="time">The clock that timestamps the counters. The dashboard computes rates from the timestamps.</param>
-/// <param name="mayRemove">Returns whether a request is authorized to remove keys.</param>
-internal sealed class DashboardApi(
-    PinyonNode node, NodeHealthCheck health, TimeProvider time, Func<HttpContext, ValueTask<bool>> mayRemove)
+internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, TimeProvider time)
 {
     private const string JsonContentType = "application/json";
 
@@ -26,27 +24,28 @@ internal sealed class DashboardApi(
     /// slots. The <c>ring</c> parameter is the checksum of the member list that the dashboard last saw. If that
     /// checksum is still current, the owners have not changed and are omitted.
     /// </summary>
-    public Task HandleStateAsync(HttpContext context) => _limiter.SendAsync(context, JsonContentType, () =>
-    {
-        JsonObject state = DashboardReports.ToJson(node, context.Request.Query["ring"]);
-        state["seconds"] = time.GetElapsedTime(_startTimestamp).TotalSeconds;
-        state["status"] = health.Status;
-        state["problem"] = health.Problem;
-        return state.ToJsonString();
-    });
+    public Task HandleStateAsync(HttpContext context, DashboardPermissions user) =>
+        _limiter.SendAsync(context, JsonContentType, () =>
+        {
+            JsonObject state = DashboardReports.ToJson(node, context.Request.Query["ring"], user);
+            state["seconds"] = time.GetElapsedTime(_startTimestamp).TotalSeconds;
+            state["status"] = health.Status;
+            state["problem"] = user.SeesNode ? health.Problem : null;
+            return state.ToJsonString();
+        });
 
     /// <summary>
     /// Handles <c>api/key?group=&amp;key=</c>. GET responds with the key's owner and cache state. DELETE removes the
     /// key and then responds in the same way. Removal uses DELETE because browsers do not let other sites send that
     /// method.
     /// </summary>
-    public async Task HandleKeyAsync(HttpContext context)
+    public async Task HandleKeyAsync(HttpContext context, DashboardPermissions user)
     {
         string name = $"{context.Request.Query["group"]}";
         string key = $"{context.Request.Query["key"]}";
         bool isRemoval = HttpMethods.IsDelete(context.Request.Method);
-        bool isAllowed = await mayRemove(context);
-        if (ValidateKeyRequest(name, key, isRemoval && !isAllowed) is var (status, reason))
+        bool isAllowed = user.MayRemove(name);
+        if (ValidateKeyRequest(name, key, isRemoval && !isAllowed, user) is var (status, reason))
         {
             await WriteErrorAsync(context, status, reason);
             return;
@@ -74,8 +73,10 @@ internal sealed class DashboardApi(
         return context.Response.WriteAsync($"{reason}\n", context.RequestAborted);
     }
 
-    private (int Status, string Reason)? ValidateKeyRequest(string group, string key, bool isForbidden)
+    private (int Status, string Reason)? ValidateKeyRequest(
+        string group, string key, bool isForbidden, DashboardPermissions user)
     {
+        if (!user.SeesGroup(group)) return (403, "You have no permission for this cache group.");
         if (isForbidden) return (403, "The dashboard is read-only for you.");
         if (!node.DeclaresGroup(group)) return (404, "There is no such group.");
 

@@ -17,19 +17,23 @@ internal static class DashboardReports
     private const int MaxHotKeys = 6;
     private const int MaxKeyLength = 1024;
 
-    public static JsonObject ToJson(PinyonNode node, string? knownRingChecksum)
+    public static JsonObject ToJson(PinyonNode node, string? knownRingChecksum, DashboardPermissions user)
     {
         ClusterView view = node.View;
         string ring = $"{view.RingChecksum:x16}";
         KeyValuePair<string, GroupStatistics>[] groups =
-            [.. ((INodeStatisticsSource)node).Groups.OrderBy(group => group.Key, StringComparer.Ordinal)];
+        [
+            .. ((INodeStatisticsSource)node).Groups
+                .Where(group => user.SeesGroup(group.Key))
+                .OrderBy(group => group.Key, StringComparer.Ordinal),
+        ];
         return new JsonObject
         {
             ["name"] = view.Self.Name,
             ["ring"] = ring,
             ["owners"] = ring == knownRingChecksum ? null : CountSlotsByOwner(view),
             ["members"] = ToJsonArray(node.Membership.Current.Members
-                .Where(member => member.State is not MemberState.Left).Select(member => ToJson(member, view))),
+                .Where(member => member.State is not MemberState.Left).Select(member => ToJson(member, view, user))),
             ["groups"] = ToJsonArray(groups.Select(group => ToJson(group.Key, group.Value))),
             ["hotKeys"] = ToJsonArray(groups
                 .Where(group => node.DeclaresGroup(group.Key))
@@ -37,7 +41,7 @@ internal static class DashboardReports
                     group => node.GetLocalGroup(group.Key).GetHottestKeys(MaxHotKeys), (group, hot) => (group.Key, hot))
                 .OrderByDescending(each => each.hot.ReadsPerSecond).Take(MaxHotKeys)
                 .Select(each => ToJson(each.Key, each.hot))),
-            ["migration"] = ToJson(node.Statistics.Migration),
+            ["migration"] = ToJson(node.Statistics.Migration, user),
         };
     }
 
@@ -73,10 +77,10 @@ internal static class DashboardReports
         }));
     }
 
-    private static JsonObject ToJson(Member member, ClusterView view) => new()
+    private static JsonObject ToJson(Member member, ClusterView view, DashboardPermissions user) => new()
     {
         ["name"] = member.Name,
-        ["address"] = $"{member.Address}",
+        ["address"] = user.SeesNode ? $"{member.Address}" : "",
         ["state"] = view.FindLink(member.Name) switch
         {
             { IsLeaving: true } => "leaving",
@@ -107,13 +111,13 @@ internal static class DashboardReports
         ["rate"] = hot.ReadsPerSecond,
     };
 
-    private static JsonObject ToJson(MigrationStatistics migration) => new()
+    private static JsonObject ToJson(MigrationStatistics migration, DashboardPermissions user) => new()
     {
         ["importing"] = migration.SlotsImporting,
         ["migrating"] = migration.SlotsMigrating,
         ["migrated"] = migration.SlotsMigrated,
-        ["entries"] = migration.Entries,
-        ["bytes"] = migration.Bytes,
+        ["entries"] = user.SeesNode ? migration.Entries : null,
+        ["bytes"] = user.SeesNode ? migration.Bytes : null,
     };
 
     private static JsonArray ToJsonArray(IEnumerable<JsonNode> items) => new(items.ToArray());

@@ -5,7 +5,7 @@ using Pinyon.Text;
 namespace Pinyon.Server.Access;
 
 /// <summary>
-/// The output of the <c>--new-token NAME:PERMISSIONS</c> command, which generates a bearer token for a client.
+/// The output of the <c>--new-token NAME:PERMISSIONS[:GROUPS]</c> command, which generates a client's bearer token.
 /// </summary>
 /// <param name="Line">The line to add to the token file. It contains only the hash of the token.</param>
 /// <param name="Note">
@@ -14,17 +14,19 @@ namespace Pinyon.Server.Access;
 /// </param>
 internal sealed record GeneratedToken(string Line, string Note)
 {
-    private const string ExpectedFormat =
-        "NAME:PERMISSIONS, such as shop:read,write; the permissions are read, write and admin, "
-        + "and none implies another";
+    private const string ExpectedFormat = "NAME:PERMISSIONS[:GROUPS], such as shop:read,write or shop:read:carts,users";
 
     public static Parsed<GeneratedToken> Generate(string argument)
     {
-        string[] parts = argument.Split(':');
-        if (parts is not [{ } name, { } permissions]
-            || !StaticList.IsName(name) || TokenList.ParsePermissions(permissions) is null)
+        string[] parts = argument.Split(':', count: 2);
+        string name = parts[0];
+        string permissions = parts.ElementAtOrDefault(1) ?? "";
+        Parsed<TokenScope> scope = TokenScope.Parse(permissions);
+        if (!scope.IsValid || !StaticList.IsName(name))
         {
-            return Parsed<GeneratedToken>.Invalid($"takes {ExpectedFormat}, not '{SecretRedactor.Redact(argument)}'");
+            string rule = scope.IsValid ? $"NAME is {StaticList.NameForm}" : scope.Errors[0];
+            return Parsed<GeneratedToken>.Invalid(
+                $"takes {ExpectedFormat}, not '{SecretRedactor.Redact(argument)}'; {rule}");
         }
 
         (string token, string line) = TokenList.Generate(name, permissions);

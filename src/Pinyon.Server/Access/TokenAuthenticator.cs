@@ -8,41 +8,69 @@ namespace Pinyon.Server.Access;
 /// Authenticates HTTP requests by their bearer token (RFC 6750), and determines their permissions. If no token file is
 /// configured, every request has all permissions.
 /// </summary>
-internal sealed class TokenAuthenticator : IDisposable
+internal sealed partial class TokenAuthenticator : IDisposable
 {
     private const string Scheme = "Bearer ";
+    private const int MaxListedGroups = 10;
 
+    private readonly IReadOnlyCollection<string> _groups;
+    private readonly ILogger _logger;
     private readonly FileReloader<TokenList>? _tokens;
 
     /// <summary>Loads the token file and starts polling it for changes.</summary>
     /// <param name="file">
     /// The path of the token file, which is reloaded every second, or null to disable authentication.
     /// </param>
-    /// <param name="logger">Receives one message each time the file changes.</param>
+    /// <param name="groups">The names of the node's cache groups.</param>
+    /// <param name="logger">Receives a message each time the file changes.</param>
     /// <param name="time">The clock for the reload timer.</param>
     /// <exception cref="InvalidDataException">The token file cannot be read or is invalid.</exception>
-    public TokenAuthenticator(string? file, ILogger logger, TimeProvider time) =>
-        _tokens = file is null
-            ? null
-            : new FileReloader<TokenList>(
-                [file], SmallFile.Load, contents => TokenList.Parse(contents[0]), logger, time);
+    public TokenAuthenticator(string? file, IReadOnlyCollection<string> groups, ILogger logger, TimeProvider time)
+    {
+        _groups = groups;
+        _logger = logger;
+        if (file is not null) _tokens = new FileReloader<TokenList>([file], SmallFile.Load, Parse, logger, time);
+    }
 
     /// <summary>Whether a token file is configured, so that clients must authenticate.</summary>
     public bool IsEnabled => _tokens is not null;
 
-    /// <summary>
-    /// Returns the permissions of a request, or null if authentication is enabled and the request's bearer token is
-    /// missing or unknown.
-    /// </summary>
+    /// <summary>A warning about groups that the token file names but the node does not have, or null.</summary>
+    public string? UnknownGroupsWarning => _tokens is null ? null : DescribeUnknownGroups(_tokens.Current);
+
+    /// <summary>Returns the permissions of a request, which are empty if its token is missing or unknown.</summary>
     /// <param name="authorization">The request's <c>Authorization</c> header.</param>
-    public ClientPermissions? GetPermissions(StringValues authorization)
+    public ClientGrant Authenticate(StringValues authorization)
     {
-        if (_tokens is null) return ClientPermissions.All;
+        if (_tokens is null) return ClientGrant.Unlimited;
+        if (authorization.Count == 0) return ClientGrant.MissingToken;
         return authorization is [{ } text] && text.StartsWith(Scheme, StringComparison.OrdinalIgnoreCase)
-            ? _tokens.Current.GetPermissions(text[Scheme.Length..].Trim())
-            : null;
+            ? _tokens.Current.GetGrant(text[Scheme.Length..].Trim())
+            : ClientGrant.UnknownToken;
     }
 
     /// <summary>Stops polling the token file.</summary>
     public void Dispose() => _tokens?.Dispose();
+
+    private TokenList Parse(byte[][] files)
+    {
+        var tokens = TokenList.Parse(files[0]);
+
+        // Log only after a reload. At startup, the warning is reported with those about the other settings.
+        bool isReload = _tokens is not null;
+        if (isReload && DescribeUnknownGroups(tokens) is { } warning) LogUnknownGroups(_logger, warning);
+        return tokens;
+    }
+
+    // An unknown group is not an error, because a token file can be deployed before the group that it names.
+    private string? DescribeUnknownGroups(TokenList tokens)
+    {
+        string[] unknown = [.. tokens.Groups.Except(_groups, StringComparer.Ordinal).Take(MaxListedGroups)];
+        if (unknown.Length == 0) return null;
+        return $"The token file names cache groups that this node does not have: '{string.Join("', '", unknown)}'. "
+            + "Correct the names, which are case-sensitive, or add the groups.";
+    }
+
+    [LoggerMessage(1, LogLevel.Warning, "{Warning}")]
+    private static partial void LogUnknownGroups(ILogger logger, string warning);
 }

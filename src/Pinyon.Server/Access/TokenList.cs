@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Text;
+using Pinyon.AspNetCore.Configuration;
 
 namespace Pinyon.Server.Access;
 
@@ -12,14 +13,16 @@ internal sealed class TokenList
     // A token file has one token per line, with its name, permissions and SHA-256 hash (64 hexadecimal digits):
     //
     //   # shops
-    //   shop    read,write  0a1b…
-    //   grafana admin       2c3d…   # until May
+    //   shop    read,write:carts,users  0a1b…
+    //   shop    read:prices             0a1b…
+    //   grafana admin                   2c3d…   # until May
     //
     // Tokens are 256 random bits, so a fast hash is sufficient. A name may occur twice while its token is being
-    // rotated.
+    // rotated. The permissions of lines with the same hash add up. The groups precede the hash, so that a truncated
+    // line is an error and not a token for all groups.
 
     private const string ExpectedFormat =
-        "NAME PERMISSIONS HASH, as 'pinyon-server --new-token NAME:PERMISSIONS' prints it";
+        "NAME PERMISSIONS[:GROUPS] HASH, as 'pinyon-server --new-token' prints it";
     private const int TokenBytes = 32;
 
     /// <summary>
@@ -33,56 +36,41 @@ internal sealed class TokenList
     /// </summary>
     private const int MaxTokenLength = 256;
 
-    private readonly (byte[] Hash, ClientPermissions Permissions)[] _tokens;
+    private readonly (byte[] Hash, ClientGrant Grant)[] _tokens;
 
-    private TokenList((byte[] Hash, ClientPermissions Permissions)[] tokens) => _tokens = tokens;
+    private TokenList(List<(string Hash, TokenScope Scope)> lines)
+    {
+        _tokens =
+        [
+            .. lines.GroupBy(line => line.Hash, line => line.Scope, StringComparer.OrdinalIgnoreCase)
+                .Select(token => (Convert.FromHexString(token.Key), new ClientGrant(token))),
+        ];
+        Groups = [.. lines.SelectMany(line => line.Scope.Groups).Distinct(StringComparer.Ordinal)];
+    }
 
-    public int Count => _tokens.Length;
+    /// <summary>The names of the cache groups to which any token is limited.</summary>
+    public IReadOnlyList<string> Groups { get; }
 
     /// <summary>Parses the contents of a token file.</summary>
     /// <exception cref="InvalidDataException">A line is malformed, or the file has too many tokens.</exception>
     public static TokenList Parse(byte[] file)
     {
         string[] lines = Encoding.UTF8.GetString(file).Split('\n');
-        List<(byte[], ClientPermissions)> tokens = [];
+        List<(string Hash, TokenScope Scope)> tokens = [];
         for (int i = 0; i < lines.Length; i++)
         {
             string[] fields = lines[i].Split('#')[0].Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
-            if (fields.Length == 0) continue;
-            tokens.Add(ParseLine(fields) ?? throw new InvalidDataException($"line {i + 1} is not {ExpectedFormat}"));
+            if (fields.Length > 0) tokens.Add(ParseLine(fields, lineNumber: i + 1));
         }
 
         return tokens.Count <= MaxTokens
-            ? new TokenList([.. tokens])
+            ? new TokenList(tokens)
             : throw new InvalidDataException($"it has {tokens.Count} tokens, more than {MaxTokens}");
-    }
-
-    /// <summary>
-    /// Parses a comma-separated list of permissions, such as <c>read,write</c>. Returns null if the list contains an
-    /// unknown permission.
-    /// </summary>
-    public static ClientPermissions? ParsePermissions(string text)
-    {
-        ClientPermissions permissions = ClientPermissions.None;
-        foreach (string word in text.Split(','))
-        {
-            ClientPermissions permission = word switch
-            {
-                "read" => ClientPermissions.Read,
-                "write" => ClientPermissions.Write,
-                "admin" => ClientPermissions.Admin,
-                _ => ClientPermissions.None,
-            };
-            if (permission is ClientPermissions.None) return null;
-            permissions |= permission;
-        }
-
-        return permissions;
     }
 
     /// <summary>Generates a random bearer token.</summary>
     /// <param name="name">The name that identifies the token in the token file.</param>
-    /// <param name="permissions">The token's permissions, as a comma-separated list.</param>
+    /// <param name="permissions">The token's permissions, in the text form of <see cref="TokenScope"/>.</param>
     /// <returns>The token, which is not stored anywhere, and the line with its hash to add to the token file.</returns>
     public static (string Token, string Line) Generate(string name, string permissions)
     {
@@ -91,28 +79,35 @@ internal sealed class TokenList
         return (token, $"{name} {permissions} {hash}");
     }
 
-    /// <summary>Returns the permissions of a bearer token, or null if the token is unknown.</summary>
+    /// <summary>Returns the permissions of a bearer token, or <see cref="ClientGrant.UnknownToken"/>.</summary>
     /// <remarks>
     /// To prevent timing attacks, the lookup takes the same time regardless of which token matches, or whether any
     /// does.
     /// </remarks>
-    public ClientPermissions? GetPermissions(string token)
+    public ClientGrant GetGrant(string token)
     {
-        if (token.Length > MaxTokenLength) return null;
+        ClientGrant result = ClientGrant.UnknownToken;
+        if (token.Length > MaxTokenLength) return result;
         byte[] hash = SHA256.HashData(Encoding.UTF8.GetBytes(token));
-        ClientPermissions permissions = ClientPermissions.None;
-        foreach ((byte[] knownHash, ClientPermissions granted) in _tokens)
+        foreach ((byte[] knownHash, ClientGrant grant) in _tokens)
         {
-            if (CryptographicOperations.FixedTimeEquals(knownHash, hash)) permissions |= granted;
+            if (CryptographicOperations.FixedTimeEquals(knownHash, hash)) result = grant;
         }
 
-        return permissions is ClientPermissions.None ? null : permissions;
+        return result;
     }
 
-    private static (byte[] Hash, ClientPermissions Permissions)? ParseLine(string[] fields) =>
-        fields is [_, { } permissions, { Length: 2 * SHA256.HashSizeInBytes } hash]
-        && ParsePermissions(permissions) is { } granted
-        && hash.All(char.IsAsciiHexDigit)
-            ? (Convert.FromHexString(hash), granted)
-            : null;
+    private static (string Hash, TokenScope Scope) ParseLine(string[] fields, int lineNumber)
+    {
+        if (fields is not [_, { } scopeText, { } hash]) throw Malformed("a line has three fields, separated by spaces");
+        if (hash.Length != 2 * SHA256.HashSizeInBytes || !hash.All(char.IsAsciiHexDigit))
+        {
+            throw Malformed("the hash has 64 hexadecimal digits");
+        }
+
+        Parsed<TokenScope> scope = TokenScope.Parse(scopeText);
+        return scope.IsValid ? (hash, scope.Value) : throw Malformed(scope.Errors[0]);
+
+        InvalidDataException Malformed(string rule) => new($"line {lineNumber} is not {ExpectedFormat}; {rule}");
+    }
 }

@@ -1,3 +1,4 @@
+using Pinyon.Server.Access;
 using Pinyon.Server.Http.Requests;
 using Pinyon.Server.Http.Responses;
 
@@ -7,11 +8,13 @@ namespace Pinyon.Server.Admin;
 /// Handles <c>GET /explainz/{group}/{key}</c>, which reports the member that owns a key and the state of the key's
 /// entry on that member.
 /// </summary>
-/// <param name="keyspaces">The node's cache groups by name.</param>
-internal sealed class ExplainApi(IReadOnlyDictionary<string, Keyspace> keyspaces)
+/// <param name="keyspaces">The node's cache groups.</param>
+internal sealed class ExplainApi(KeyspaceDirectory keyspaces)
 {
-    public Task HandleAsync(HttpContext context, ReadOnlySpan<char> path) =>
-        GroupKeyPathParser.Decode(path, keyspaces, out Keyspace keyspace, out CacheKey key) is { } error
+    private readonly GroupKeyPathParser _paths = new(keyspaces, ClientPermissions.Admin);
+
+    public Task HandleAsync(HttpContext context, ReadOnlySpan<char> path, ClientGrant grant) =>
+        _paths.Decode(path, grant, out Keyspace keyspace, out CacheKey key) is { } error
             ? HttpResponses.WriteErrorAsync(context, error)
             : ExplainAsync(context, keyspace, key);
 

@@ -5,20 +5,17 @@ namespace Pinyon.Server.Admin;
 
 /// <summary>
 /// Handles <c>GET /healthz</c>, which reports that the node is ready, along with its name and its view of the cluster.
-/// If tokens are configured, a client without the admin permission receives only the status.
+/// If tokens are configured, only a client with the admin permission for the whole node receives more than the status.
 /// </summary>
 /// <param name="createReport">Creates a report of the node's current health.</param>
-/// <param name="access">Determines the permissions of each request.</param>
-internal sealed class HealthApi(Func<HealthReport> createReport, TokenAuthenticator access)
+internal sealed class HealthApi(Func<HealthReport> createReport)
 {
-    public Task HandleAsync(HttpContext context)
+    public Task HandleAsync(HttpContext context, ReadOnlySpan<char> path, ClientGrant grant)
     {
-        bool isAdmin = access.GetPermissions(context.Request.Headers.Authorization) is { } granted
-            && granted.HasFlag(ClientPermissions.Admin);
         HealthReport fullReport = createReport();
         return HttpResponses.WriteJsonAsync(
             context,
-            isAdmin ? fullReport : new HealthReport(fullReport.Status),
+            grant.AllowsNode(ClientPermissions.Admin) ? fullReport : new HealthReport(fullReport.Status),
             ReportJsonContext.Default.HealthReport);
     }
 }

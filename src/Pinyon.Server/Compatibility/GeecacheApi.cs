@@ -1,3 +1,4 @@
+using Pinyon.Server.Access;
 using Pinyon.Server.Http.Requests;
 using Pinyon.Server.Http.Responses;
 
@@ -8,11 +9,11 @@ namespace Pinyon.Server.Compatibility;
 /// <c>/api</c> or through the path that GeeCache nodes use to call each other.
 /// </summary>
 /// <param name="apiKeyspace">The cache group for requests that do not name a group.</param>
-/// <param name="keyspaces">The node's cache groups by name.</param>
+/// <param name="keyspaces">The node's cache groups.</param>
 /// <param name="streaming">Streams large values to the client.</param>
-internal sealed class GeecacheApi(
-    Keyspace apiKeyspace, IReadOnlyDictionary<string, Keyspace> keyspaces, StreamingResponse streaming)
+internal sealed class GeecacheApi(Keyspace apiKeyspace, KeyspaceDirectory keyspaces, StreamingResponse streaming)
 {
+    private readonly GroupKeyPathParser _paths = new(keyspaces, ClientPermissions.Read);
     private readonly ValueResponder _value = new(streaming, "application/octet-stream");
 
     /// <summary>Handles <c>GET /api?key={key}</c>, which responds with the key's raw value.</summary>
@@ -22,9 +23,8 @@ internal sealed class GeecacheApi(
     /// Handles <c>GET /_geecache/{group}/{key}</c>, which responds with the key's raw value. The group and key are
     /// encoded as in a query string, so <c>+</c> means a space.
     /// </summary>
-    public Task GetByPathAsync(HttpContext context, ReadOnlySpan<char> path) =>
-        GroupKeyPathParser.Decode(path, keyspaces, out Keyspace keyspace, out CacheKey key, plusIsSpace: true)
-            is { } error
+    public Task GetByPathAsync(HttpContext context, ReadOnlySpan<char> path, ClientGrant grant) =>
+        _paths.Decode(path, grant, out Keyspace keyspace, out CacheKey key, plusIsSpace: true) is { } error
             ? HttpResponses.WriteErrorAsync(context, error)
             : _value.GetAsync(context, keyspace, key);
 }

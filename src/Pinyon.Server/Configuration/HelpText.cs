@@ -37,10 +37,11 @@ internal static class HelpText
           --version        Prints the version.
           --health         Exits with code 0 if the node that runs with the same
                            settings is ready, and with 1 otherwise.
-          --new-token NAME:PERMISSIONS
+          --new-token NAME:PERMISSIONS[:GROUPS]
                            Creates a client token, and prints its line for the
                            --tokens file. The permissions are read, write and admin,
-                           for example shop:read,write
+                           for example shop:read,write. With shop:read:carts,users the
+                           token is limited to the groups carts and users.
 
         Sources of a setting, highest priority first
           1. the command line:  --memory 1GB  or  --memory=1GB

@@ -292,10 +292,17 @@ internal sealed class ServerOptionsReader
         if (files is not null) TryLoad("--http-cert", () => new HttpsCertificateProvider(files, logger, time));
         else if (certificate is not null) _errors.Add($"{_settings.Describe("--http-cert")} needs --http-key too.");
         else if (key is not null) _errors.Add($"{_settings.Describe("--http-key")} needs --http-cert too.");
-        TryLoad("--tokens", () => new TokenAuthenticator(tokens, logger, time));
+        TryLoad("--tokens", LoadTokens);
         bool allowsAnonymousLeave = _settings.Read("--allow-leave", Switch);
         if (tokens is not null) WarnAboutTokenSettings(allowsAnonymousLeave);
         return new HttpSecurity(files, tokens, ReadAllowedHosts(), tokens is not null || allowsAnonymousLeave);
+
+        TokenAuthenticator LoadTokens()
+        {
+            var access = new TokenAuthenticator(tokens, [.. _node.Groups.Select(group => group.Name)], logger, time);
+            if (access.UnknownGroupsWarning is { } warning) _warnings.Add(warning);
+            return access;
+        }
 
         void TryLoad(string flag, Func<IDisposable> load)
         {

@@ -90,8 +90,8 @@ internal static class Settings
             { DefaultText = "none, HTTP is not encrypted" },
         new("--http-key FILE", "The private key (PEM) of --http-cert. Anyone who can read it can act as this node."),
         new("--tokens FILE", "A file that lists up to 1,000 client access tokens, each as a hash with its permissions "
-            + "(read, write or admin). Clients must then send the header Authorization: Bearer TOKEN. Create a token "
-            + "with --new-token. The file is reloaded every second.")
+            + "(read, write or admin) for the whole node or for some cache groups. Clients must then send the header "
+            + "Authorization: Bearer TOKEN. Create a token with --new-token. The file is reloaded every second.")
             { DefaultText = "none, every client may use every path except /leavez" },
         new("--allowed-hosts NAME,...", "The names that clients may use in the Host header, in addition to localhost "
             + "and IP addresses. *.example.com allows all subdomains, and * allows every name. Requests with another "

@@ -68,17 +68,15 @@ internal sealed partial class HttpFrontEnd(
             return HttpResponses.WriteErrorAsync(context, new RequestError(StatusCodes.Status403Forbidden, reason));
         }
 
-        ClientPermissions? granted = requiredPermissions is ClientPermissions.None
-            ? ClientPermissions.None
-            : access.GetPermissions(context.Request.Headers.Authorization);
-        if (granted is not { } permissions || !permissions.HasFlag(requiredPermissions))
+        ClientGrant grant = access.Authenticate(context.Request.Headers.Authorization);
+        if (route.Authorize(grant, requiredPermissions) is { } denial)
         {
-            return HttpResponses.WriteAccessDeniedAsync(context, granted, requiredPermissions);
+            return HttpResponses.WriteErrorAsync(context, RequestError.Denied(denial));
         }
 
         return route.IsReadOnly && !isRead
             ? HttpResponses.WriteMethodNotAllowedAsync(context, ReadMethods)
-            : route.Handler(context, path[route.Path.Length..]);
+            : route.Handler(context, path[route.Path.Length..], grant);
     }
 
     /// <summary>Returns the reason for refusing a request that a foreign web page may have caused, or null.</summary>

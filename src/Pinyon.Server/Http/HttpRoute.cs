@@ -3,6 +3,10 @@ using Pinyon.Server.Access;
 namespace Pinyon.Server.Http;
 
 /// <summary>Maps an HTTP path, or all paths with a given prefix, to a request handler.</summary>
+/// <remarks>
+/// A route refuses tokens that are limited to cache groups, unless it sets <see cref="Group"/> or
+/// <see cref="IsPerGroup"/>.
+/// </remarks>
 /// <param name="Path">
 /// The path without its leading slash. If it is empty or ends with a slash, it matches as a prefix; otherwise it must
 /// match exactly.
@@ -10,9 +14,9 @@ namespace Pinyon.Server.Http;
 /// <param name="Handler">The handler for matching requests.</param>
 internal sealed record HttpRoute(string Path, HttpHandler Handler)
 {
-    /// <summary>Creates a route whose handler does not need the remainder of the path.</summary>
+    /// <summary>Creates a route whose handler needs neither the remainder of the path nor the grant.</summary>
     public HttpRoute(string path, RequestDelegate handler)
-        : this(path, (context, _) => handler(context))
+        : this(path, (context, _, _) => handler(context))
     {
     }
 
@@ -21,6 +25,15 @@ internal sealed record HttpRoute(string Path, HttpHandler Handler)
 
     /// <summary>Specifies which permission a client's token needs for this route.</summary>
     public RouteAccess Access { get; init; }
+
+    /// <summary>The only cache group that the handler uses. A token needs its permission for that group.</summary>
+    public string? Group { get; init; }
+
+    /// <summary>
+    /// Whether a permission for any cache group admits a request, because the handler itself limits the request to the
+    /// groups of its <see cref="ClientGrant"/>.
+    /// </summary>
+    public bool IsPerGroup { get; init; }
 
     /// <summary>Returns true if this route handles the given request path, which has no leading slash.</summary>
     public bool Matches(ReadOnlySpan<char> path) =>
@@ -35,4 +48,14 @@ internal sealed record HttpRoute(string Path, HttpHandler Handler)
         RouteAccess.Write => ClientPermissions.Write,
         _ => isRead ? ClientPermissions.Read : ClientPermissions.Write,
     };
+
+    /// <summary>Returns the reason for refusing a client's request to this route, or null if it is allowed.</summary>
+    /// <param name="grant">The permissions of the request's token.</param>
+    /// <param name="required">The result of <see cref="GetRequiredPermission"/> for the request.</param>
+    public AccessDenial? Authorize(ClientGrant grant, ClientPermissions required)
+    {
+        if (required is ClientPermissions.None) return null;
+        if (Group is not null) return grant.CheckGroup(Group, required);
+        return IsPerGroup ? grant.CheckAnyGroup(required) : grant.CheckNode(required);
+    }
 }

@@ -1,13 +1,13 @@
 using System.Text;
+using Pinyon.Server.Access;
 
 namespace Pinyon.Server.Shell;
 
 /// <summary>Parses and executes the commands of the interactive shell, and returns their output as text.</summary>
-/// <param name="keyspaces">The node's cache groups by name.</param>
+/// <param name="directory">The node's cache groups. The shell needs no token for them.</param>
 /// <param name="members">The members of the cluster.</param>
 /// <param name="time">The clock that measures the round-trip time of pings.</param>
-internal sealed class ShellInterpreter(
-    IReadOnlyDictionary<string, Keyspace> keyspaces, MemberList members, TimeProvider time)
+internal sealed class ShellInterpreter(KeyspaceDirectory directory, MemberList members, TimeProvider time)
 {
     private static readonly (string Usage, string Meaning)[] Help =
     [
@@ -22,13 +22,14 @@ internal sealed class ShellInterpreter(
         ("quit", "migrates the entries and stops this node, as Ctrl-D does"),
     ];
 
+    private readonly IReadOnlyDictionary<string, Keyspace> _keyspaces = directory.GetVisible(ClientGrant.Unlimited);
     private string _group = PinyonNodeOptions.DefaultGroup;
 
     public string Prompt => $"{members.LocalName}{(_group is PinyonNodeOptions.DefaultGroup ? "" : $" {_group}")}> ";
 
     public bool ShowsHeartbeats { get; private set; }
 
-    private Keyspace Keyspace => keyspaces[_group];
+    private Keyspace Keyspace => _keyspaces[_group];
 
     /// <summary>Executes one command line.</summary>
     /// <returns>The text to print, or null if the command is <c>quit</c> or <c>exit</c>.</returns>
@@ -94,7 +95,7 @@ internal sealed class ShellInterpreter(
 
     private string SelectGroup(string group)
     {
-        if (!keyspaces.ContainsKey(group)) return $"The groups are {string.Join(", ", keyspaces.Keys.Order())}.";
+        if (!_keyspaces.ContainsKey(group)) return $"The groups are {string.Join(", ", _keyspaces.Keys.Order())}.";
         _group = group;
         return "";
     }

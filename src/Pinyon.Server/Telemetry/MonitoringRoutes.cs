@@ -19,7 +19,7 @@ internal static class MonitoringRoutes
         var time = services.GetRequiredService<TimeProvider>();
         var metrics =
             new PrometheusEndpoint(services.GetRequiredService<IMeterFactory>(), time, lifetime.ApplicationStopped);
-        var dashboard = new DashboardApi(node, health, time, MayRemove);
+        var dashboard = new DashboardApi(node, health, time);
         return
         [
             new("healthz/live", NodeHealthCheck.HandleLivenessAsync)
@@ -29,19 +29,28 @@ internal static class MonitoringRoutes
             },
             new("healthz/ready", health.HandleReadinessAsync) { IsReadOnly = true, Access = RouteAccess.Anonymous },
             new("metrics", metrics.HandleAsync) { IsReadOnly = true, Access = RouteAccess.Admin },
-            new("ui/api/state", dashboard.HandleStateAsync) { IsReadOnly = true, Access = RouteAccess.Admin },
-            new("ui/api/key", dashboard.HandleKeyAsync) { Access = RouteAccess.Admin },
+            new("ui/api/state", (context, _, grant) => dashboard.HandleStateAsync(context, GetPermissions(grant)))
+            {
+                IsReadOnly = true,
+                Access = RouteAccess.Admin,
+                IsPerGroup = true,
+            },
+            new("ui/api/key", (context, _, grant) => dashboard.HandleKeyAsync(context, GetPermissions(grant)))
+            {
+                Access = RouteAccess.Admin,
+                IsPerGroup = true,
+            },
             new("ui", SendFileAsync) { IsReadOnly = true, Access = RouteAccess.Anonymous },
             new("ui/", SendFileAsync) { IsReadOnly = true, Access = RouteAccess.Anonymous },
         ];
 
-        ValueTask<bool> MayRemove(HttpContext context) => new(
-            access.IsEnabled
-                && access.GetPermissions(context.Request.Headers.Authorization)?.HasFlag(ClientPermissions.Write)
-                    is true);
+        DashboardPermissions GetPermissions(ClientGrant grant) => new(
+            SeesNode: grant.AllowsNode(ClientPermissions.Admin),
+            SeesGroup: group => grant.AllowsGroup(group, ClientPermissions.Admin),
+            MayRemove: group => access.IsEnabled && grant.AllowsGroup(group, ClientPermissions.Write));
     }
 
-    private static Task SendFileAsync(HttpContext context, ReadOnlySpan<char> path)
+    private static Task SendFileAsync(HttpContext context, ReadOnlySpan<char> path, ClientGrant grant)
     {
         string name = path.ToString();
         return DashboardFiles.Names.Contains(name)

@@ -19,10 +19,10 @@ internal static class RequestTracing
     /// as probes and metric scrapes, are returned unchanged.
     /// </summary>
     public static HttpRoute Wrap(HttpRoute route) => route.Access is RouteAccess.ReadOrWrite or RouteAccess.Write
-        ? route with { Handler = (context, path) => HandleWithSpanAsync(route, context, path.ToString()) }
+        ? route with { Handler = (context, path, grant) => HandleWithSpanAsync(route, context, path.ToString(), grant) }
         : route;
 
-    private static async Task HandleWithSpanAsync(HttpRoute route, HttpContext context, string path)
+    private static async Task HandleWithSpanAsync(HttpRoute route, HttpContext context, string path, ClientGrant grant)
     {
         HttpRequest request = context.Request;
         _ = ActivityContext.TryParse(
@@ -32,7 +32,7 @@ internal static class RequestTracing
         span?.SetTag("http.request.method", method);
         try
         {
-            await route.Handler(context, path);
+            await route.Handler(context, path, grant);
             span?.SetTag("http.response.status_code", context.Response.StatusCode);
         }
         catch (Exception exception)

@@ -99,6 +99,17 @@ public sealed class RequestSourceTests
         machine.OptionsOf("--tokens", "tokens", "--peer-secret-file", "secret").Warnings.ShouldBeEmpty();
     }
 
+    [Fact]
+    public void Tokens_ForAnUnknownGroup_AreAWarning()
+    {
+        using TestMachine machine = new TestMachine().WithFile("secret", new string('a', 64));
+        machine.WithFile("tokens", machine.Read("--new-token", "shop:read:default,carts").Text!);
+        string[] flags = ["--tokens", "tokens", "--peer-secret-file", "secret"];
+
+        machine.OptionsOf(flags).Warnings.ShouldHaveSingleItem().ShouldContain("does not have: 'carts'.");
+        machine.OptionsOf([.. flags, "--groups", "carts"]).Warnings.ShouldBeEmpty();
+    }
+
     /// <summary>Passes a request from a loopback client to port 8080 of a server that opens no HTTP port.</summary>
     private static async Task<(int Status, bool IsStopping)> SendAsync(string flags, string request, string headers)
     {

@@ -20,22 +20,22 @@ public sealed class TokenAuthenticatorTests : IDisposable
     [InlineData("Bearer{0}", false)]
     [InlineData("{0}", false)]
     [InlineData("Bearer ", false)]
-    public void GetPermissions_Header_AreThoseOfItsBearerToken(string header, bool isKnown)
+    public void Authenticate_Header_GrantsThePermissionsOfItsBearerToken(string header, bool isKnown)
     {
         using TokenAuthenticator access = Open(_one.Line);
 
-        access.GetPermissions(string.Format(null, header, _one.Token))
+        access.Authenticate(string.Format(null, header, _one.Token)).Permissions()
             .ShouldBe(isKnown ? ClientPermissions.Read : null);
-        access.GetPermissions(default).ShouldBeNull();
-        access.GetPermissions(new([$"Bearer {_one.Token}", $"Bearer {_one.Token}"])).ShouldBeNull();
+        access.Authenticate(default).Permissions().ShouldBeNull();
+        access.Authenticate(new([$"Bearer {_one.Token}", $"Bearer {_one.Token}"])).Permissions().ShouldBeNull();
     }
 
     [Fact]
-    public void GetPermissions_WithoutAFile_AreAll()
+    public void Authenticate_WithoutAFile_GrantsAll()
     {
-        using var access = new TokenAuthenticator(null, _log, _time);
+        using var access = new TokenAuthenticator(null, [], _log, _time);
 
-        access.GetPermissions(default).ShouldBe(ClientPermissions.All);
+        access.Authenticate(default).Permissions().ShouldBe(ClientPermissions.All);
     }
 
     [Fact]
@@ -45,8 +45,8 @@ public sealed class TokenAuthenticatorTests : IDisposable
 
         Write(_other.Line);
 
-        access.GetPermissions($"Bearer {_one.Token}").ShouldBeNull();
-        access.GetPermissions($"Bearer {_other.Token}").ShouldBe(ClientPermissions.Admin);
+        access.Authenticate($"Bearer {_one.Token}").Permissions().ShouldBeNull();
+        access.Authenticate($"Bearer {_other.Token}").Permissions().ShouldBe(ClientPermissions.Admin);
         _log.Lines.ShouldBe([$"Information: Reloaded the changed credential files {_file}."]);
     }
 
@@ -57,7 +57,7 @@ public sealed class TokenAuthenticatorTests : IDisposable
 
         Write("");
 
-        access.GetPermissions($"Bearer {_one.Token}").ShouldBeNull();
+        access.Authenticate($"Bearer {_one.Token}").Permissions().ShouldBeNull();
     }
 
     [Fact]
@@ -67,17 +67,31 @@ public sealed class TokenAuthenticatorTests : IDisposable
 
         Write($"{_other.Token} is the token\n");
 
-        access.GetPermissions($"Bearer {_one.Token}").ShouldBe(ClientPermissions.Read);
+        access.Authenticate($"Bearer {_one.Token}").Permissions().ShouldBe(ClientPermissions.Read);
         _log.Lines.ShouldHaveSingleItem().ShouldStartWith(
             "Warning: A changed credential file cannot be used; the previous credentials stay in effect until it is "
             + $"fixed. {_file}: line 1 is not NAME ");
         _log.Lines[0].ShouldNotContain(_other.Token);
     }
 
+    [Fact]
+    public void File_ThatLimitsATokenToAnUnknownGroup_TakesEffectWithOneWarning()
+    {
+        using TokenAuthenticator access = Open(_one.Line);
+
+        Write(_one.Line.Replace(" read ", " read:carts,Users ", StringComparison.Ordinal));
+
+        ClientGrant grant = access.Authenticate($"Bearer {_one.Token}");
+        grant.Permissions("carts").ShouldBe(ClientPermissions.Read);
+        grant.Permissions("default").ShouldBeNull();
+        _log.Lines.Where(line => line.StartsWith("Warning", StringComparison.Ordinal)).ShouldHaveSingleItem()
+            .ShouldContain("cache groups that this node does not have: 'Users'.");
+    }
+
     private TokenAuthenticator Open(string content)
     {
         File.WriteAllText(_file, content);
-        return new TokenAuthenticator(_file, _log, _time);
+        return new TokenAuthenticator(_file, ["default", "carts"], _log, _time);
     }
 
     private void Write(string content)

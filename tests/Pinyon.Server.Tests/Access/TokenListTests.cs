@@ -12,34 +12,62 @@ public sealed class TokenListTests
     [InlineData($"a read,write {Hash}", ClientPermissions.Read | ClientPermissions.Write)]
     [InlineData($"# ours\r\n\r\n\ta  admin  {Hash}  # until May\r\n", ClientPermissions.Admin)]
     [InlineData($"old read {Hash}\nnew write {Hash}", ClientPermissions.Read | ClientPermissions.Write)]
-    public void GetPermissions_TokenOfTheFile_AreThoseOfItsLines(string file, object permissions)
+    public void GetGrant_TokenOfTheFile_HasThePermissionsOfItsLines(string file, object permissions)
     {
         TokenList list = Parse(file);
 
-        list.GetPermissions("secret").ShouldBe((ClientPermissions)permissions);
-        list.GetPermissions("Secret").ShouldBeNull();
-        list.GetPermissions("").ShouldBeNull();
-        list.GetPermissions(new string('a', 1 << 20)).ShouldBeNull();
+        list.GetGrant("secret").Permissions().ShouldBe((ClientPermissions)permissions);
+        list.GetGrant("Secret").Permissions().ShouldBeNull();
+        list.GetGrant("").Permissions().ShouldBeNull();
+        list.GetGrant(new string('a', 1 << 20)).Permissions().ShouldBeNull();
+    }
+
+    [Fact]
+    public void GetGrant_SeveralLinesWithGroups_AddUpForEachGroupSeparately()
+    {
+        string file = $"a read {Hash}\na write:carts,a%2Cb%20c,x:y {Hash}\na admin:users {Hash.ToUpperInvariant()}";
+
+        ClientGrant grant = Parse(file).GetGrant("secret");
+
+        grant.Permissions().ShouldBe(ClientPermissions.Read);
+        grant.Permissions("Carts").ShouldBe(ClientPermissions.Read);
+        grant.Permissions("users").ShouldBe(ClientPermissions.Read | ClientPermissions.Admin);
+        foreach (string group in (string[])["carts", "a,b c", "x:y"])
+        {
+            grant.Permissions(group).ShouldBe(ClientPermissions.Read | ClientPermissions.Write);
+        }
+
+        grant.CheckGroup("carts", ClientPermissions.Read | ClientPermissions.Write).ShouldBeNull();
+        grant.CheckAnyGroup(ClientPermissions.Write | ClientPermissions.Admin).ShouldNotBeNull().Status.ShouldBe(403);
     }
 
     [Theory]
-    [InlineData("a")]
-    [InlineData($"a read,everything {Hash}")]
-    [InlineData($"a , {Hash}")]
-    [InlineData($"a read {Hash}0")]
-    [InlineData("a read 2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a2")]
-    [InlineData("a read zbb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b")]
-    [InlineData($"a read {Hash} b")]
-    public void Parse_LineOfAnotherForm_IsNamed(string line) =>
-        Should.Throw<InvalidDataException>(() => Parse($"\n{line}\n")).Message
-            .ShouldBe("line 2 is not NAME PERMISSIONS HASH, as 'pinyon-server --new-token NAME:PERMISSIONS' prints it");
+    [InlineData("a", "three fields")]
+    [InlineData($"a read {Hash} b", "three fields")]
+    [InlineData($"a read:carts, users {Hash}", "three fields")]
+    [InlineData($"a read:carts#1 {Hash}", "three fields")]
+    [InlineData($"a read,everything {Hash}", "read, write and admin")]
+    [InlineData($"a , {Hash}", "read, write and admin")]
+    [InlineData($"a :carts {Hash}", "read, write and admin")]
+    [InlineData($"a read: {Hash}", "must not be empty")]
+    [InlineData($"a read:carts, {Hash}", "must not be empty")]
+    [InlineData($"a read {Hash}0", "64 hexadecimal")]
+    [InlineData("a read 2bb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a2", "64 hexadecimal")]
+    [InlineData("a read zbb80d537b1da3e38bd30361aa855686bde0eacd7162fef6a25fe97bf527a25b", "64 hexadecimal")]
+    public void Parse_LineOfAnotherForm_IsNamedWithTheRule(string line, string rule)
+    {
+        string message = Should.Throw<InvalidDataException>(() => Parse($"\n{line}\n")).Message;
+
+        message.ShouldStartWith("line 2 is not NAME PERMISSIONS[:GROUPS] HASH, as 'pinyon-server --new-token' prints");
+        message.ShouldContain(rule);
+    }
 
     [Fact]
     public void Parse_MoreTokensThanAllowed_IsRefused()
     {
         string[] lines = [.. Enumerable.Repeat($"a read {Hash}", 1_001)];
 
-        Parse(string.Join('\n', lines[1..])).GetPermissions("secret").ShouldBe(ClientPermissions.Read);
+        Parse(string.Join('\n', lines[1..])).GetGrant("secret").Permissions().ShouldBe(ClientPermissions.Read);
         Should.Throw<InvalidDataException>(() => Parse(string.Join('\n', lines))).Message.ShouldContain("1000");
     }
 
@@ -48,7 +76,7 @@ public sealed class TokenListTests
     {
         (string token, string line) = TokenList.Generate("shop", "read,write");
 
-        Parse(line).GetPermissions(token).ShouldBe(ClientPermissions.Read | ClientPermissions.Write);
+        Parse(line).GetGrant(token).Permissions().ShouldBe(ClientPermissions.Read | ClientPermissions.Write);
         line.ShouldStartWith("shop read,write ");
         line.ShouldNotContain(token);
         TokenList.Generate("shop", "read").Token.ShouldNotBe(token);

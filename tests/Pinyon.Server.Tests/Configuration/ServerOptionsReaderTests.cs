@@ -5,6 +5,7 @@ using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Server.Access;
 using Pinyon.Server.Configuration;
+using Pinyon.Server.Tests.Access;
 using Pinyon.TestKit;
 
 namespace Pinyon.Server.Tests.Configuration;
@@ -257,13 +258,15 @@ public sealed class ServerOptionsReaderTests
     [InlineData("shop:")]
     [InlineData("shop:read,all")]
     [InlineData("my shop:read")]
+    [InlineData("shop:read:")]
+    [InlineData("shop:read:carts, users")]
+    [InlineData("shop:read:carts#1")]
     public void Read_NewTokenWithoutNameOrPermissions_IsRefused(string wanted)
     {
         using var scene = new TestMachine();
 
         scene.ErrorsOf("--new-token", wanted).ShouldHaveSingleItem()
-            .ShouldStartWith(
-                "--new-token takes NAME:PERMISSIONS, such as shop:read,write; the permissions are read, write and ");
+            .ShouldStartWith("--new-token takes NAME:PERMISSIONS[:GROUPS], such as shop:read,write or shop:read:");
     }
 
     [Fact]
@@ -275,7 +278,7 @@ public sealed class ServerOptionsReaderTests
 
         result.Text.ShouldNotBeNull().Split(' ')[..2].ShouldBe(["shop", "read,write"]);
         string token = result.Note.ShouldNotBeNull().Split('\n')[2].Trim();
-        TokenList.Parse(Encoding.UTF8.GetBytes(result.Text)).GetPermissions(token)
+        TokenList.Parse(Encoding.UTF8.GetBytes(result.Text)).GetGrant(token).Permissions()
             .ShouldBe(ClientPermissions.Read | ClientPermissions.Write);
     }
 

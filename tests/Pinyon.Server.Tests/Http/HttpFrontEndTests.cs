@@ -15,7 +15,7 @@ public sealed class HttpFrontEndTests : IDisposable
     private const string Secret = "node7 (10.9.8.7:7946)";
 
     private readonly LogLines _log = new();
-    private readonly TokenAuthenticator _access = new(null, NullLogger.Instance, TimeProvider.System);
+    private readonly TokenAuthenticator _access = new(null, [], NullLogger.Instance, TimeProvider.System);
     private readonly HttpFrontEnd _frontEnd;
 
     public HttpFrontEndTests() => _frontEnd = new(
@@ -106,5 +106,6 @@ public sealed class HttpFrontEndTests : IDisposable
         return (context.Response.StatusCode, System.Text.Encoding.UTF8.GetString(body.ToArray()));
     }
 
-    private static HttpHandler Echo(string name) => (context, path) => context.Response.WriteAsync($"{name}:{path}");
+    private static HttpHandler Echo(string name) =>
+        (context, path, _) => context.Response.WriteAsync($"{name}:{path}");
 }

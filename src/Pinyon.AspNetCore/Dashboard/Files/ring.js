@@ -36,7 +36,7 @@ export function showRing({ name, members, owners, migration }) {
         Importing: whole(migration.importing),
         Migrating: whole(migration.migrating),
         "Slots migrated": whole(migration.migrated),
-        "Entries sent": `${whole(migration.entries)} · ${bytes(migration.bytes)}`,
+        ...migration.entries !== null && { "Entries sent": `${whole(migration.entries)} · ${bytes(migration.bytes)}` },
     });
 }
 

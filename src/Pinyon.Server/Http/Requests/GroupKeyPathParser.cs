@@ -1,15 +1,20 @@
+using Pinyon.Server.Access;
+
 namespace Pinyon.Server.Http.Requests;
 
 /// <summary>Parses the <c>{group}/{key}</c> suffix of a request path.</summary>
-internal static class GroupKeyPathParser
+/// <param name="keyspaces">The node's cache groups.</param>
+/// <param name="required">The permission that a client needs for the group in the path.</param>
+internal sealed class GroupKeyPathParser(KeyspaceDirectory keyspaces, ClientPermissions required)
 {
-    /// <summary>Decodes a <c>{group}/{key}</c> path, and looks up the group in <paramref name="keyspaces"/>.</summary>
+    /// <summary>Decodes a <c>{group}/{key}</c> path, and opens the group with the client's grant.</summary>
     /// <returns>
-    /// The error to send if the path is malformed, the key is invalid or the group does not exist; null on success.
+    /// The error to send if the path is malformed, the client may not use the group, the group does not exist or the
+    /// key is invalid; null on success.
     /// </returns>
-    public static RequestError? Decode(
+    public RequestError? Decode(
         ReadOnlySpan<char> path,
-        IReadOnlyDictionary<string, Keyspace> keyspaces,
+        ClientGrant grant,
         out Keyspace keyspace,
         out CacheKey key,
         bool plusIsSpace = false)
@@ -23,8 +28,13 @@ internal static class GroupKeyPathParser
             return RequestError.BadRequest("bad request: the path must end with {group}/{key}");
         }
 
-        return keyspaces.TryGetValue(group.ToString(), out keyspace!)
-            ? KeyPathParser.Decode(path[(slash + 1)..], out key, plusIsSpace)
-            : RequestError.NotFound($"no such group: {group}");
+        if (keyspaces.Open(grant, group.ToString(), required, out Keyspace? opened) is { } denial)
+        {
+            return RequestError.Denied(denial);
+        }
+
+        if (opened is null) return RequestError.NotFound($"no such group: {group}");
+        keyspace = opened;
+        return KeyPathParser.Decode(path[(slash + 1)..], out key, plusIsSpace);
     }
 }

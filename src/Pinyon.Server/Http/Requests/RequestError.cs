@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Pinyon.Server.Access;
 
 namespace Pinyon.Server.Http.Requests;
 
@@ -8,6 +9,12 @@ namespace Pinyon.Server.Http.Requests;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct RequestError(int Status, string Reason)
 {
+    /// <summary>The <c>WWW-Authenticate</c> header of a request that is refused because of its token.</summary>
+    public string? Challenge { get; init; }
+
+    public static RequestError Denied(AccessDenial denial) =>
+        new(denial.Status, denial.Message) { Challenge = denial.Challenge };
+
     public static RequestError BadRequest(string reason) => new(StatusCodes.Status400BadRequest, reason);
 
     public static RequestError NotFound(string reason) => new(StatusCodes.Status404NotFound, reason);

@@ -1,6 +1,5 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
-using Pinyon.Server.Access;
 using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Http.Responses;
@@ -30,6 +29,7 @@ internal static class HttpResponses
     public static Task WriteErrorAsync(HttpContext context, RequestError error)
     {
         context.Response.StatusCode = error.Status;
+        if (error.Challenge is not null) context.Response.Headers.WWWAuthenticate = error.Challenge;
         string reason = error.Reason.Length > MaxReasonLength
             ? $"{error.Reason[..(MaxReasonLength / 2)]}…{error.Reason[^(MaxReasonLength / 2)..]}"
             : error.Reason;
@@ -76,32 +76,6 @@ internal static class HttpResponses
 
         writer.WriteEndArray();
         writer.WriteEndObject();
-    }
-
-    /// <summary>
-    /// Rejects a request with 401 if its bearer token is missing or invalid, or with 403 if the token lacks a
-    /// permission, as RFC 6750 specifies.
-    /// </summary>
-    /// <param name="context">The HTTP request and response.</param>
-    /// <param name="granted">
-    /// The permissions of the request's token, or null if the token is missing or unknown.
-    /// </param>
-    /// <param name="requiredPermission">The permission that the request requires.</param>
-    public static Task WriteAccessDeniedAsync(
-        HttpContext context, ClientPermissions? granted, ClientPermissions requiredPermission)
-    {
-        string permission = requiredPermission.ToString().ToLowerInvariant();
-        bool hasAuthorizationHeader = context.Request.Headers.Authorization.Count > 0;
-        (int status, string challenge, string reason) = (granted, hasAuthorizationHeader) switch
-        {
-            (null, false) => (401, "Bearer", $"This request needs a token with the permission '{permission}'. "
-                + "Send it in the header 'Authorization: Bearer TOKEN'."),
-            (null, true) => (401, "Bearer error=\"invalid_token\"", "The token is not valid."),
-            _ => (403, $"Bearer error=\"insufficient_scope\", scope=\"{permission}\"",
-                $"The token is valid, but lacks the permission '{permission}'."),
-        };
-        context.Response.Headers.WWWAuthenticate = challenge;
-        return WriteErrorAsync(context, new RequestError(status, reason));
     }
 
     /// <summary>Returns the error message that is sent to a client for a kind of cache failure.</summary>

@@ -1,0 +1,38 @@
+namespace Pinyon.Server.Access;
+
+/// <summary>The reason for refusing a request because of its bearer token, as RFC 6750 specifies.</summary>
+/// <param name="Status">401 if the token is missing or unknown, or 403 if the token lacks a permission.</param>
+/// <param name="Challenge">The value of the <c>WWW-Authenticate</c> header.</param>
+/// <param name="Message">The explanation for the client. It never names a cache group.</param>
+internal sealed record AccessDenial(int Status, string Challenge, string Message)
+{
+    public static AccessDenial UnknownToken { get; } =
+        new(StatusCodes.Status401Unauthorized, "Bearer error=\"invalid_token\"", "The token is not valid.");
+
+    public static AccessDenial MissingToken(ClientPermissions required) => new(
+        StatusCodes.Status401Unauthorized,
+        "Bearer",
+        $"This request needs a token with {Describe(required)}. Send it in the header 'Authorization: Bearer TOKEN'.");
+
+    /// <summary>Creates the denial for a valid token that lacks a permission.</summary>
+    /// <param name="required">The permissions that the request needs.</param>
+    /// <param name="suffix">The end of the message, which says where the permissions are needed.</param>
+    public static AccessDenial MissingPermission(ClientPermissions required, string suffix)
+    {
+        string scope = required is ClientPermissions.None ? "" : $", scope=\"{string.Join(' ', GetNames(required))}\"";
+        return new AccessDenial(
+            StatusCodes.Status403Forbidden,
+            $"Bearer error=\"insufficient_scope\"{scope}",
+            $"The token is valid, but lacks {Describe(required)}{suffix}.");
+    }
+
+    private static string Describe(ClientPermissions permissions) => GetNames(permissions) switch
+    {
+        [] => "a permission",
+        [var name] => $"the permission '{name}'",
+        var names => $"the permissions '{string.Join(',', names)}'",
+    };
+
+    private static string[] GetNames(ClientPermissions permissions) =>
+        permissions is ClientPermissions.None ? [] : permissions.ToString().ToLowerInvariant().Split(", ");
+}

@@ -1,0 +1,81 @@
+namespace Pinyon.Server.Access;
+
+/// <summary>
+/// The permissions of one client: those for the whole node, which include every cache group, and those for single
+/// groups.
+/// </summary>
+/// <remarks>
+/// A check for several permissions needs all of them. A check for <see cref="ClientPermissions.None"/> needs any one
+/// permission, so it still refuses a client without a valid token. No check depends on whether a group exists.
+/// </remarks>
+internal sealed class ClientGrant
+{
+    private readonly ClientPermissions _nodePermissions;
+    private readonly Dictionary<string, ClientPermissions> _groupPermissions = new(StringComparer.Ordinal);
+
+    /// <summary>Creates the grant of a token, which is the sum of the token's lines in the token file.</summary>
+    public ClientGrant(IEnumerable<TokenScope> scopes)
+    {
+        foreach (TokenScope scope in scopes)
+        {
+            if (scope.Groups.IsEmpty) _nodePermissions |= scope.Permissions;
+            foreach (string group in scope.Groups)
+            {
+                _groupPermissions[group] = _groupPermissions.GetValueOrDefault(group) | scope.Permissions;
+            }
+        }
+    }
+
+    /// <summary>All permissions. Every client of a node without a token file has this grant.</summary>
+    public static ClientGrant Unlimited { get; } = new([new TokenScope(ClientPermissions.All, [])]);
+
+    /// <summary>The empty grant of a client that sent no token.</summary>
+    public static ClientGrant MissingToken { get; } = new([]);
+
+    /// <summary>The empty grant of a client whose token is not in the token file.</summary>
+    public static ClientGrant UnknownToken { get; } = new([]);
+
+    /// <summary>Returns true if the client has the permissions for the whole node.</summary>
+    public bool AllowsNode(ClientPermissions required) => Includes(_nodePermissions, required);
+
+    /// <summary>Returns true if the client has the permissions for a cache group.</summary>
+    public bool AllowsGroup(ReadOnlySpan<char> group, ClientPermissions required)
+    {
+        if (AllowsNode(required)) return true;
+        return _groupPermissions.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(group, out var granted)
+            && Includes(_nodePermissions | granted, required);
+    }
+
+    /// <summary>Checks a request that concerns the whole node, such as for its statistics.</summary>
+    /// <returns>The reason for refusing the request, or null if the request is allowed.</returns>
+    public AccessDenial? CheckNode(ClientPermissions required) =>
+        AllowsNode(required) ? null : Deny(required, " for the whole node; it is limited to cache groups");
+
+    /// <summary>Checks a request that concerns one cache group.</summary>
+    /// <returns>The reason for refusing the request, or null if the request is allowed.</returns>
+    public AccessDenial? CheckGroup(ReadOnlySpan<char> group, ClientPermissions required) =>
+        AllowsGroup(group, required) ? null : Deny(required, " for this cache group");
+
+    /// <summary>Checks that the client has the permissions for at least one cache group.</summary>
+    /// <returns>The reason for refusing the request, or null if the request is allowed.</returns>
+    public AccessDenial? CheckAnyGroup(ClientPermissions required)
+    {
+        if (AllowsNode(required)) return null;
+        foreach (ClientPermissions granted in _groupPermissions.Values)
+        {
+            if (Includes(_nodePermissions | granted, required)) return null;
+        }
+
+        return Deny(required, "");
+    }
+
+    private static bool Includes(ClientPermissions granted, ClientPermissions required) =>
+        granted is not ClientPermissions.None && (granted & required) == required;
+
+    private AccessDenial Deny(ClientPermissions required, string suffixIfLimited)
+    {
+        if (this == MissingToken) return AccessDenial.MissingToken(required);
+        if (this == UnknownToken) return AccessDenial.UnknownToken;
+        return AccessDenial.MissingPermission(required, _groupPermissions.Count > 0 ? suffixIfLimited : "");
+    }
+}
