@@ -48,8 +48,9 @@ public enum CacheFailure
 
     /// <summary>
     /// The request was rejected because of overload: the group's limit on concurrent loads stayed exhausted until the
-    /// request timed out, too many requests are already queued for the owner, or the message budget of this node or the
-    /// owner had no space in time. A write was not applied.
+    /// request timed out, too many requests are already queued for the owner, the message budget of this node or the
+    /// owner had no space in time, or there are too many load leases or callers that wait for them. A write was not
+    /// applied.
     /// </summary>
     Busy,
 

@@ -1,3 +1,4 @@
+using Pinyon.Loading.Leases;
 using Pinyon.Messages;
 using Pinyon.Requests;
 
@@ -8,9 +9,10 @@ namespace Pinyon;
 /// routed to the member that owns the key.
 /// </summary>
 /// <remarks>
-/// Every operation completes within <see cref="PinyonNodeOptions.RequestTimeout"/>, either with a result or with a
-/// <see cref="CacheException"/>. After a write has succeeded, no node returns an older value, as long as the members
-/// agree on the member list and can reach each other. All members of this class are thread-safe.
+/// Every operation except <see cref="GetOrLeaseAsync"/> completes within
+/// <see cref="PinyonNodeOptions.RequestTimeout"/>, either with a result or with a <see cref="CacheException"/>. After a
+/// write has succeeded, no node returns an older value, as long as the members agree on the member list and can reach
+/// each other. All members of this class are thread-safe.
 /// </remarks>
 /// <example>
 /// <code>
@@ -24,6 +26,9 @@ namespace Pinyon;
 /// </example>
 public sealed class CacheGroup
 {
+    /// <summary>The maximum length of the prefix in <see cref="RemoveByPrefixAsync"/>, in bytes.</summary>
+    public const int MaxPrefixLength = 255;
+
     private readonly RequestRouter _router;
     private readonly Broadcaster _broadcaster;
     private readonly KeyExplainer _explainer;
@@ -31,17 +36,30 @@ public sealed class CacheGroup
     private readonly ClusterScanner _scanner;
     private readonly BatchReader _batchReader;
     private readonly BatchWriter _batchWriter;
+    private readonly LoadLeaseClient _leases;
 
-    internal CacheGroup(RequestRouter router, Broadcaster broadcaster, KeyExplainer explainer, ClusterScanner scanner)
+    internal CacheGroup(
+        RequestRouter router,
+        Broadcaster broadcaster,
+        KeyExplainer explainer,
+        ClusterScanner scanner,
+        LoadLeaseClient leases)
     {
         _router = router;
         _broadcaster = broadcaster;
         _explainer = explainer;
         _scanner = scanner;
+        _leases = leases;
         _updater = new AtomicUpdateClient(router);
         _batchReader = new BatchReader(router);
         _batchWriter = new BatchWriter(router);
     }
+
+    /// <summary>The shortest lease that <see cref="GetOrLeaseAsync"/> grants: 100 milliseconds.</summary>
+    public static TimeSpan MinLeaseDuration { get; } = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>The longest lease that <see cref="GetOrLeaseAsync"/> grants: 60 seconds.</summary>
+    public static TimeSpan MaxLeaseDuration { get; } = TimeSpan.FromMilliseconds(LoadLease.MaxFixedDuration);
 
     /// <summary>The group's name, which is the same on every member.</summary>
     public string Name => _router.LocalGroup.Name;
@@ -192,7 +210,9 @@ public sealed class CacheGroup
         CacheKey key, CacheValue value, WriteCondition condition, CancellationToken cancellationToken = default)
     {
         PeerItem item = ItemMapper.WithCondition(ItemMapper.ToItem(key, value), condition);
-        PeerResult result = await _router.ExecuteAsync(PeerOperation.Set, item, cancellationToken);
+        PeerResult result = await (condition.Lease is { } lease
+            ? _leases.SetAsync(item, lease, cancellationToken)
+            : _router.ExecuteAsync(PeerOperation.Set, item, cancellationToken));
         return new SetResult(result.Status is PeerStatus.Stored, result.Version);
     }
 
@@ -267,6 +287,59 @@ public sealed class CacheGroup
         return [.. outcomes.Select((outcome, i) => new BatchRemoveResult(
             keys[i], outcome.Error is null && outcome.Result.Status is PeerStatus.Found, outcome.Error))];
     }
+
+    // The following methods use load leases, which let one caller in the cluster compute a missing value.
+
+    /// <summary>
+    /// Gets the entry for <paramref name="key"/> like <see cref="GetAsync"/>. If there is none, grants one caller in
+    /// the cluster a lease to compute the value. The other callers wait until the value is stored, or until the lease
+    /// ends and one of them is granted the next lease.
+    /// </summary>
+    /// <remarks>
+    /// The holder of the lease stores the value with <see cref="WriteCondition.IfLeased"/>, or calls
+    /// <see cref="ReleaseLeaseAsync"/>. It may do so on any node. A lease cannot be renewed.
+    /// </remarks>
+    /// <param name="key">The key to read.</param>
+    /// <param name="leaseDuration">
+    /// The time after which the lease passes to another caller, from <see cref="MinLeaseDuration"/> to
+    /// <see cref="MaxLeaseDuration"/>.
+    /// </param>
+    /// <param name="cancellationToken">Cancels waiting. A cancelled call holds no lease.</param>
+    /// <exception cref="CacheException">
+    /// The caller has waited for two minutes (<see cref="CacheFailure.TimedOut"/>), there are too many leases or
+    /// waiting callers (<see cref="CacheFailure.Busy"/>), or a request to the key's owner failed.
+    /// </exception>
+    /// <example>
+    /// <code>
+    /// GetOrLeaseResult result = await group.GetOrLeaseAsync("report", TimeSpan.FromSeconds(10));
+    /// if (result.Lease is { } lease)
+    /// {
+    ///     byte[] report = await CreateReportAsync();
+    ///     await group.TrySetAsync("report", new CacheValue(report), WriteCondition.IfLeased(lease));
+    /// }
+    /// </code>
+    /// </example>
+    public ValueTask<GetOrLeaseResult> GetOrLeaseAsync(
+        CacheKey key, TimeSpan leaseDuration, CancellationToken cancellationToken = default) =>
+        _leases.GetOrLeaseAsync(key, leaseDuration, load: true, streamLargeValue: false, cancellationToken);
+
+    /// <summary>
+    /// Works like <see cref="GetOrLeaseAsync"/>, but returns a value above 64 KB in <see cref="CacheEntry.Stream"/>,
+    /// which the caller must dispose. Calls the group's loader only if <paramref name="load"/> is true.
+    /// </summary>
+    internal ValueTask<GetOrLeaseResult> OpenOrLeaseAsync(
+        CacheKey key, TimeSpan leaseDuration, bool load, CancellationToken cancellationToken = default) =>
+        _leases.GetOrLeaseAsync(key, leaseDuration, load, streamLargeValue: true, cancellationToken);
+
+    /// <summary>
+    /// Ends a lease from <see cref="GetOrLeaseAsync"/> without storing a value, so that a waiting caller is granted the
+    /// next lease at once.
+    /// </summary>
+    /// <returns>True if the lease was still valid.</returns>
+    /// <exception cref="CacheException">The request to the key's owner failed.</exception>
+    public ValueTask<bool> ReleaseLeaseAsync(
+        CacheKey key, LoadLeaseToken lease, CancellationToken cancellationToken = default) =>
+        _leases.ReleaseAsync(key, lease, cancellationToken);
 
     // The following methods are atomic updates: the key's owner reads, modifies and writes the entry in one step. An
     // existing entry retains its content type, flags, tags and expiration unless the method replaces them. Updates
@@ -483,6 +556,18 @@ public sealed class CacheGroup
     public ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default) =>
         _broadcaster.BroadcastAsync(
             PeerOperation.RemoveTag, ItemMapper.ToTagItem(tag), _router.CreateDeadline(), cancellationToken);
+
+    /// <summary>Removes all entries whose keys start with <paramref name="prefix"/>, on every member.</summary>
+    /// <remarks>
+    /// The time that the call takes does not depend on the number of entries, whose memory is freed in the background.
+    /// </remarks>
+    /// <exception cref="ArgumentException">
+    /// <paramref name="prefix"/> is empty or longer than <see cref="MaxPrefixLength"/> bytes.
+    /// </exception>
+    /// <exception cref="CacheException">The removal failed on some members, which the message lists.</exception>
+    public ValueTask RemoveByPrefixAsync(CacheKey prefix, CancellationToken cancellationToken = default) =>
+        _broadcaster.BroadcastAsync(
+            PeerOperation.RemovePrefix, ItemMapper.ToPrefixItem(prefix), _router.CreateDeadline(), cancellationToken);
 
     /// <summary>Removes all entries of the group, on every member.</summary>
     /// <exception cref="CacheException">The clear failed on some members, which the message lists.</exception>

@@ -60,6 +60,18 @@ public readonly record struct GroupStatistics
     public long TagWatermarksMerged { get; init; }
 
     /// <summary>
+    /// The number of recently removed key prefixes that this node remembers, in order to invalidate older entries with
+    /// those prefixes. Each record (watermark) is retained for at least ten minutes.
+    /// </summary>
+    public long PrefixWatermarks { get; init; }
+
+    /// <summary>
+    /// The number of records of removed key prefixes (watermarks) that were merged because their table was full. A
+    /// merged record has a shorter prefix, so it also invalidates older entries that were never removed.
+    /// </summary>
+    public long PrefixWatermarksMerged { get; init; }
+
+    /// <summary>
     /// The estimated number of entries in a hash slot that holds a tenth or more of the group's entries on this node,
     /// or 0 if there is no such slot. The usual cause is a hash tag that many keys share
     /// (<see cref="GroupOptions.UseHashTags"/>).

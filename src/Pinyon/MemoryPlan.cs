@@ -26,6 +26,7 @@ internal sealed record MemoryPlan
     //   large messages between members      1/8
     //   buffers of peer connections         1/8
     //   queues of keys, and load leases     1/32 each
+    //   watermarks of removed key prefixes  1/32
     //
     // docs/operations/memory.md lists the results for common container sizes.
 
@@ -34,6 +35,14 @@ internal sealed record MemoryPlan
 
     /// <summary>The highest value of <see cref="QueueBytes"/>.</summary>
     public const long MaxQueueBytes = 8 * Megabyte;
+
+    /// <summary>The highest value of <see cref="PrefixWatermarkBytes"/>.</summary>
+    public const long MaxPrefixWatermarkBytes = 4 * Megabyte;
+
+    /// <summary>
+    /// The highest value of <see cref="LeaseWaiters"/>: a quarter of the loads that may wait on one peer connection.
+    /// </summary>
+    public const int MaxLeaseWaiters = 4096;
 
     /// <summary>The highest value of <see cref="PeerBufferBytes"/>.</summary>
     public const long MaxPeerBufferBytes = 64 * Megabyte;
@@ -116,6 +125,12 @@ internal sealed record MemoryPlan
 
     /// <summary>The number of keys in one hint queue or replication queue.</summary>
     public int QueueKeys => (int)(QueueBytes / BytesPerQueuedKey);
+
+    /// <summary>The memory for one group's records of removed key prefixes (invalidation watermarks).</summary>
+    public long PrefixWatermarkBytes => Math.Min(WorkingBytes / 32, MaxPrefixWatermarkBytes);
+
+    /// <summary>The number of callers that may wait for the load leases of other callers.</summary>
+    public int LeaseWaiters => Math.Min(ClientConnections / 2, MaxLeaseWaiters);
 
     /// <summary>Returns the memory limit of this process's container, or else the memory of the machine.</summary>
     public static long ReadProcessLimit()

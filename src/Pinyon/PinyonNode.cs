@@ -50,6 +50,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     private readonly SlotImporter _importer;
     private readonly SlotMigrator _migrator;
     private readonly GroupRegistry _localGroups;
+    private readonly LeaseWaiterLimiter _leaseWaiters;
     private readonly FrozenDictionary<string, CacheGroup> _groups;
     private readonly NodeHealthLogger _monitor;
     private readonly MembershipMonitor _membershipMonitor;
@@ -110,6 +111,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             _localGroups = _components.Add(new GroupRegistry(
                 declared, group => CreateLocalGroup(group, options), hasJoined: !options.WaitForJoin, _views, _node));
             _node.Groups = _localGroups;
+            _leaseWaiters = new LeaseWaiterLimiter(options.MemoryPlan.LeaseWaiters);
             _groups = declared.ToFrozenDictionary(
                 localGroup => localGroup.Name,
                 localGroup => CreateCacheGroup(localGroup, options.RequestTimeout),
@@ -356,7 +358,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             router,
             new Broadcaster(localGroup, _views, _node),
             new KeyExplainer(router, _views, _node),
-            new ClusterScanner(router, _views, _node));
+            new ClusterScanner(router, _views, _node),
+            new LoadLeaseClient(router, _leaseWaiters, _node.TimeProvider));
     }
 
     private void CheckHealth()

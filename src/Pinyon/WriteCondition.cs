@@ -29,9 +29,24 @@ public readonly record struct WriteCondition
 
     internal ulong ExpectedVersion { get; }
 
+    /// <summary>The token of the load lease that the write requires, or null.</summary>
+    internal LoadLeaseToken? Lease { get; private init; }
+
     /// <summary>
     /// Returns a condition that holds only if the entry's <see cref="CacheEntry.Version"/> equals
     /// <paramref name="version"/> (compare-and-set).
     /// </summary>
     public static WriteCondition IfVersion(ulong version) => new(Condition.IfVersion, version);
+
+    /// <summary>
+    /// Returns a condition that holds only while a lease from <see cref="CacheGroup.GetOrLeaseAsync"/> is valid. The
+    /// write ends the lease. Only <see cref="CacheGroup.TrySetAsync"/> supports this condition; in any other operation
+    /// it never holds.
+    /// </summary>
+    /// <remarks>
+    /// A lease becomes invalid when the key is written or removed, including by a clear, by a prefix or by a tag of the
+    /// new value. It also becomes invalid when the key gets another owner. An expired lease stays valid for ten more
+    /// seconds, unless another caller requests it.
+    /// </remarks>
+    public static WriteCondition IfLeased(LoadLeaseToken lease) => IfVersion(0) with { Lease = lease };
 }

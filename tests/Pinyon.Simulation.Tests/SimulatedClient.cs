@@ -65,7 +65,8 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         < 0.85 => SetManyAsync(node),
         < 0.90 when world.HasOrigin => GetIfPresentAsync(node, key),
         < 0.92 when world.HasOrigin => RemoveAllAsync(node, () => node.Group.ClearAsync()),
-        < 0.94 when world.HasOrigin => RemoveAllAsync(node, () => node.Group.RemoveByTagAsync(Tag)),
+        < 0.93 when world.HasOrigin => RemoveAllAsync(node, () => node.Group.RemoveByTagAsync(Tag)),
+        < 0.94 when world.HasOrigin => RemoveAllAsync(node, () => node.Group.RemoveByPrefixAsync(World.KeyPrefix)),
         _ => DeleteAsync(node, key),
     };
 

@@ -9,6 +9,9 @@ namespace Pinyon.Simulation.Tests;
 /// <summary>Nodes in one process, in virtual time, whose messages are delayed and reordered.</summary>
 internal sealed class World : IAsyncDisposable
 {
+    /// <summary>The common prefix of all keys.</summary>
+    public const string KeyPrefix = "hot-";
+
     /// <summary>
     /// The max message delay with peer connections. A ping over a new connection takes six messages. With longer delays
     /// the ping would miss its one-second timeout, and every member would be considered lost.
@@ -39,7 +42,7 @@ internal sealed class World : IAsyncDisposable
         Random = new Random(seed);
         UsesConnections = seed % 2 != 0;
         Events = events;
-        Keys = [.. Enumerable.Range(1, scenario.Keys * (scenario.Rounds + 1) / 2).Select(i => $"hot-{i}")];
+        Keys = [.. Enumerable.Range(1, scenario.Keys * (scenario.Rounds + 1) / 2).Select(i => $"{KeyPrefix}{i}")];
         Scenario = scenario;
         HasOrigin = scenario.Origin is not null;
         HasOneVersion = scenario.HasOneVersion;

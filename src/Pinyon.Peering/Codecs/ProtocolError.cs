@@ -36,9 +36,7 @@ internal enum ProtocolError
 
     EmptyKey,
 
-    /// <summary>
-    /// A key is longer than <see cref="CacheKey.MaxLength"/> bytes, or the operation does not allow a key.
-    /// </summary>
+    /// <summary>A key is longer than the operation allows, or the operation does not allow a key.</summary>
     KeyTooLong,
 
     /// <summary>A duration in milliseconds does not fit in a signed 64-bit integer.</summary>

@@ -16,7 +16,7 @@ internal static class ProtocolErrorMessages
         ProtocolError.TooManyItems =>
             $"The message has more items than its operation allows, at most {RequestCodec.MaxItems}.",
         ProtocolError.EmptyKey => "A key is empty.",
-        ProtocolError.KeyTooLong => $"A key has more than {CacheKey.MaxLength} bytes, or the operation allows no key.",
+        ProtocolError.KeyTooLong => "A key is longer than the operation allows, or the operation allows no key.",
         ProtocolError.BadDuration => "A time in milliseconds is out of range.",
         ProtocolError.UnknownCondition => "An item has an unknown write condition.",
         ProtocolError.TooManyTags => $"An item has more than {PeerItem.MaxTags} tags.",

@@ -188,7 +188,8 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     }
 
     /// <inheritdoc cref="InvalidationWatermarks.IsSuperseded"/>
-    public bool IsSuperseded(ulong version, ReadOnlySpan<byte> tags) => watermarks.IsSuperseded(version, tags);
+    public bool IsSuperseded(ulong version, in CacheKey key, ReadOnlySpan<byte> tags) =>
+        watermarks.IsSuperseded(version, key, tags);
 
     /// <summary>
     /// Returns the stored length of an entry in bytes without copying it, or 0 if the key has no entry.
@@ -210,17 +211,17 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     {
         EntryInfo info = entry.Info;
         bool needsPrefix = info.IsMarked && !(hasNoLoader && info.Version > watermarks.Highest);
-        if (!needsPrefix) return !watermarks.IsInvalidated(info.Version, slot, tags: default);
+        if (!needsPrefix) return !watermarks.IsInvalidated(info.Version, entry.Key, slot, tags: default);
         if (!entry.TryReadValue(out ReadOnlySpan<byte> stored, out info))
         {
             return Peek(CreateKey(entry.Key), out _).State is EntryState.Found;
         }
 
-        if (!info.IsMarked) return !watermarks.IsInvalidated(info.Version, slot, tags: default);
+        if (!info.IsMarked) return !watermarks.IsInvalidated(info.Version, entry.Key, slot, tags: default);
         var prefix = EntryPrefix.Read(stored);
         bool isStale = prefix is { RefreshAt: not 0, ExpiresAt: not 0 }
             && time.Now >= Math.Max(prefix.RefreshAt, prefix.ExpiresAt);
-        return !prefix.IsNegative && !isStale && !watermarks.IsInvalidated(info.Version, slot, prefix.Tags);
+        return !prefix.IsNegative && !isStale && !watermarks.IsInvalidated(info.Version, entry.Key, slot, prefix.Tags);
     }
 
     /// <summary>
@@ -233,7 +234,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     {
         EntryInfo info = entry.Info;
         version = info.Version;
-        if (watermarks.IsInvalidated(version, slot, tags: default)) return true;
+        if (watermarks.IsInvalidated(version, entry.Key, slot, tags: default)) return true;
         if (!info.IsMarked) return false;
         if (!entry.TryReadValue(out ReadOnlySpan<byte> stored, out info))
         {
@@ -243,7 +244,8 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         }
 
         version = info.Version;
-        return watermarks.IsInvalidated(version, slot, info.IsMarked ? EntryPrefix.Read(stored).Tags : default);
+        ReadOnlySpan<byte> tags = info.IsMarked ? EntryPrefix.Read(stored).Tags : default;
+        return watermarks.IsInvalidated(version, entry.Key, slot, tags);
     }
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -251,7 +253,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     {
         EntryInfo info = sink.Info;
         if (info.IsMarked) return EvaluateWithPrefix(key, sink, now);
-        return watermarks.IsInvalidated(info.Version, key.Slot, tags: default)
+        return watermarks.IsInvalidated(info.Version, key, tags: default)
             ? new EntryLookupResult(EntryState.Absent, Version: info.Version)
             : new EntryLookupResult(EntryState.Found, sink.Value, info.Flags, info.Version)
             {
@@ -265,7 +267,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     {
         EntryInfo info = sink.Info;
         var prefix = EntryPrefix.Read(sink.Value!);
-        if (watermarks.IsInvalidated(info.Version, key.Slot, prefix.Tags))
+        if (watermarks.IsInvalidated(info.Version, key, prefix.Tags))
         {
             return new EntryLookupResult(EntryState.Absent, Version: info.Version);
         }

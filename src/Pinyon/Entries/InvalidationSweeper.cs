@@ -4,9 +4,9 @@ using Pinyon.Timing;
 namespace Pinyon.Entries;
 
 /// <summary>
-/// Frees the memory of invalidated entries. A clear or tag removal only records a watermark, the version up to which
-/// entries are invalid. This class scans the store incrementally, removes those entries, and drops the watermarks that
-/// are no longer needed.
+/// Frees the memory of invalidated entries. A clear, or a removal by tag or prefix, only records a watermark: the
+/// version up to which entries are invalid. This class scans the store incrementally, removes those entries, and drops
+/// the watermarks that are no longer needed.
 /// </summary>
 internal sealed class InvalidationSweeper(
     EntryStore store, EntryReader reader, InvalidationWatermarks watermarks, HybridClock clock, MonotonicTime time)
@@ -41,9 +41,9 @@ internal sealed class InvalidationSweeper(
             DropOldWatermarks();
             // Call BeginSweep before reading the version up to which this sweep removes entries. A slot watermark that
             // is raised after that read is then kept for the next sweep, instead of being dropped by EndSweep.
-            watermarks.BeginSweep();
+            bool hasUnswept = watermarks.BeginSweep();
             _targetVersion = watermarks.Highest;
-            if (_targetVersion == _sweptVersion && !watermarks.HasSlotWatermarks) return;
+            if (_targetVersion == _sweptVersion && !hasUnswept && !watermarks.HasSlotWatermarks) return;
         }
 
         var visitor = new SweepVisitor(this, _targetVersion);
@@ -58,7 +58,7 @@ internal sealed class InvalidationSweeper(
         long now = time.Now;
         if (_sweptVersion == 0 || RetainWatermarks || now - _lastDropAt < DropInterval) return;
         _lastDropAt = now;
-        watermarks.DropTagWatermarks(_sweptVersion, HybridClock.Subtract(clock.Now, TombstoneLifetime));
+        watermarks.DropWatermarks(_sweptVersion, HybridClock.Subtract(clock.Now, TombstoneLifetime));
     }
 
     private void Visit(scoped in ScannedEntry entry)

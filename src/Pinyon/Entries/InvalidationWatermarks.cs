@@ -6,7 +6,7 @@ namespace Pinyon.Entries;
 
 /// <summary>
 /// The invalidation watermarks of a group. An entry is invalid if its version is at or below the watermark of the
-/// group, of its slot, or of one of its tags.
+/// group, of its slot, of one of its tags, or of a prefix of its key.
 /// </summary>
 internal sealed class InvalidationWatermarks
 {
@@ -22,7 +22,8 @@ internal sealed class InvalidationWatermarks
     //             tagged entries. This invalidates too much rather than too little. Merges are counted, and the
     //             merged watermark ages out like the others.
     //
-    // A table of n watermarks is therefore exact for up to n removals of different tags within ten minutes.
+    // A table of n watermarks is therefore exact for up to n removals of different tags within ten minutes. The
+    // watermarks of key prefixes age in the same way, but have their own table and way of merging (PrefixWatermarks).
 
     /// <summary>
     /// The memory used to record one tag's watermark (the version up to which the tag was removed), in bytes: a
@@ -43,6 +44,7 @@ internal sealed class InvalidationWatermarks
     private readonly SlotWatermarks _slots = new();
     private SlotSet _slotsRaisedDuringSweep = SlotSet.Empty;
     private readonly ConcurrentDictionary<ulong, ulong> _tags = new();
+    private readonly PrefixWatermarks _prefixes;
     private int _maxTags;
     private ulong _group;
     private ulong _otherTags;
@@ -52,11 +54,22 @@ internal sealed class InvalidationWatermarks
     private long _mergedCount;
     private long _raiseCount;
 
+    /// <summary>
+    /// The lowest watermark of a tag or prefix that was raised after the last sweep began, or the highest possible
+    /// version if none was. A watermark that this node learns of late can be lower than those that were already swept.
+    /// </summary>
+    private ulong _lowestUnswept = ulong.MaxValue;
+
     /// <summary>Creates an empty set of invalidation watermarks.</summary>
     /// <param name="bytes">
     /// The memory budget for tag watermarks, in bytes. There is always space for at least one.
     /// </param>
-    public InvalidationWatermarks(long bytes) => SetBudget(bytes);
+    /// <param name="prefixBytes">The memory limit for the watermarks of key prefixes, in bytes.</param>
+    public InvalidationWatermarks(long bytes, long prefixBytes = MemoryPlan.MaxPrefixWatermarkBytes)
+    {
+        _prefixes = new PrefixWatermarks(prefixBytes);
+        SetBudget(bytes);
+    }
 
     /// <summary>
     /// The highest version that any watermark invalidates. An entry with a higher version is certainly not invalidated.
@@ -84,6 +97,12 @@ internal sealed class InvalidationWatermarks
     /// </summary>
     public long MergedCount => Interlocked.Read(ref _mergedCount);
 
+    /// <inheritdoc cref="PrefixWatermarks.Count"/>
+    public int PrefixCount => _prefixes.Count;
+
+    /// <inheritdoc cref="PrefixWatermarks.MergedCount"/>
+    public long MergedPrefixCount => _prefixes.MergedCount;
+
     /// <summary>
     /// The version at or below which all entries of the group count as removed, or 0 if the group has never been
     /// cleared.
@@ -106,6 +125,11 @@ internal sealed class InvalidationWatermarks
     /// </summary>
     public KeyValuePair<ulong, ulong>[] ToArray() =>
         Expired == 0 ? _tags.ToArray() : [.. _tags.ToArray(), new(ExpiredTag, Expired)];
+
+    /// <summary>Returns the watermarks of key prefixes as pairs of prefix and version.</summary>
+    /// <param name="includeMerged">Whether to include the watermarks that this node may have merged.</param>
+    public IEnumerable<KeyValuePair<byte[], ulong>> GetPrefixes(bool includeMerged) =>
+        _prefixes.GetWatermarks().Where(watermark => includeMerged || watermark.Value > _prefixes.HighestMerged);
 
     /// <summary>Invalidates all entries of the group whose version is at most <paramref name="version"/>.</summary>
     public void RaiseGroup(ulong version)
@@ -146,6 +170,21 @@ internal sealed class InvalidationWatermarks
     }
 
     /// <summary>
+    /// Invalidates all entries whose key starts with <paramref name="prefix"/> and whose version is at most
+    /// <paramref name="version"/>.
+    /// </summary>
+    public void RaisePrefix(ReadOnlySpan<byte> prefix, ulong version)
+    {
+        lock (_lock)
+        {
+            // A merge extends old watermarks to more keys, so those watermarks need another sweep too.
+            bool hasMerged = _prefixes.Raise(prefix, version);
+            _lowestUnswept = Math.Min(_lowestUnswept, hasMerged ? 1 : version);
+            RaiseHighestLocked(version);
+        }
+    }
+
+    /// <summary>
     /// Applies the clears and tag removals that another member knows of, by raising each local watermark (the version
     /// up to which entries count as removed) to that member's value.
     /// </summary>
@@ -156,6 +195,7 @@ internal sealed class InvalidationWatermarks
     {
         lock (_lock)
         {
+            if (otherTags > _otherTags) _lowestUnswept = Math.Min(_lowestUnswept, otherTags);
             Volatile.Write(ref _otherTags, Math.Max(_otherTags, otherTags));
             Volatile.Write(ref _group, Math.Max(_group, group));
             RaiseHighestLocked(Math.Max(group, otherTags));
@@ -188,9 +228,16 @@ internal sealed class InvalidationWatermarks
     /// Marks the start of a sweep, a scan of the store that removes invalidated entries. Slot watermarks that are
     /// raised from now on are retained by <see cref="EndSweep"/>, because this sweep may miss their entries.
     /// </summary>
-    public void BeginSweep()
+    /// <returns>True if the watermark of a tag or prefix was raised since the previous call.</returns>
+    public bool BeginSweep()
     {
-        lock (_lock) _slotsRaisedDuringSweep = SlotSet.Empty;
+        lock (_lock)
+        {
+            bool hasUnswept = _lowestUnswept != ulong.MaxValue;
+            _lowestUnswept = ulong.MaxValue;
+            _slotsRaisedDuringSweep = SlotSet.Empty;
+            return hasUnswept;
+        }
     }
 
     /// <summary>
@@ -210,18 +257,20 @@ internal sealed class InvalidationWatermarks
     public bool HasSlotWatermarks => _slots.Any;
 
     /// <summary>
-    /// Drops the tag watermarks (version thresholds of removed tags) that are no longer needed: those at or below both
-    /// <paramref name="sweptVersion"/> and <paramref name="agedVersion"/>.
+    /// Drops the watermarks of tags and key prefixes that are no longer needed: those at or below both
+    /// <paramref name="sweptVersion"/> and <paramref name="agedVersion"/>, unless they were raised after the last sweep
+    /// began. Call it only between sweeps.
     /// </summary>
     /// <param name="sweptVersion">
     /// The version up to which the sweep has removed all invalidated entries from this node.
     /// </param>
     /// <param name="agedVersion">The version up to which watermarks are older than the tombstone lifetime.</param>
-    public void DropTagWatermarks(ulong sweptVersion, ulong agedVersion)
+    public void DropWatermarks(ulong sweptVersion, ulong agedVersion)
     {
-        ulong limit = Math.Min(sweptVersion, agedVersion);
         lock (_lock)
         {
+            ulong limit = Math.Min(Math.Min(sweptVersion, agedVersion), _lowestUnswept - 1);
+            _prefixes.DropUpTo(limit);
             if (_otherTags <= limit) Volatile.Write(ref _otherTags, 0);
             foreach ((ulong tag, ulong watermark) in _tags)
             {
@@ -232,29 +281,35 @@ internal sealed class InvalidationWatermarks
 
     /// <summary>
     /// Returns whether an entry counts as removed, because its version is at or below the watermark (version threshold)
-    /// of the group, its slot or one of its tags.
+    /// of the group, its slot, one of its tags or a prefix of its key.
     /// </summary>
     /// <param name="version">The entry's version.</param>
-    /// <param name="slot">The slot of the entry's key.</param>
+    /// <param name="key">The entry's key.</param>
     /// <param name="tags">The entry's tags in <see cref="TagList"/> format, or an empty span.</param>
-    public bool IsInvalidated(ulong version, int slot, ReadOnlySpan<byte> tags) =>
-        version <= Highest && (version <= _slots.Get(slot) || IsCleared(version, tags));
+    public bool IsInvalidated(ulong version, in CacheKey key, ReadOnlySpan<byte> tags) =>
+        version <= Highest && IsInvalidated(version, key.Bytes.Span, key.Slot, tags);
+
+    /// <summary>Returns whether an entry counts as removed, given the bytes and the slot of its key.</summary>
+    public bool IsInvalidated(ulong version, ReadOnlySpan<byte> key, int slot, ReadOnlySpan<byte> tags) =>
+        version <= Highest && (version <= _slots.Get(slot) || IsCleared(version, key, tags));
 
     /// <summary>
-    /// Returns whether a clear or a tag removal has invalidated an entry. Ignores the per-slot version thresholds
-    /// (slot watermarks), which invalidate entries on this node only.
+    /// Returns whether a clear, or a removal by tag or prefix, has invalidated an entry. Ignores the per-slot version
+    /// thresholds (slot watermarks), which invalidate entries on this node only.
     /// </summary>
-    public bool IsCleared(ulong version, ReadOnlySpan<byte> tags) =>
-        version <= Volatile.Read(ref _group) || (!tags.IsEmpty && IsInvalidatedByTag(version, tags));
+    public bool IsCleared(ulong version, ReadOnlySpan<byte> key, ReadOnlySpan<byte> tags = default) =>
+        version <= Group || _prefixes.Covers(key, version) || IsInvalidatedByTag(version, tags);
 
     /// <summary>
     /// Returns whether the result of a load that started at <paramref name="version"/> is out of date, because a later
-    /// clear, tag removal or expiration of all entries (<see cref="Expired"/>) applies to it.
+    /// clear, removal by tag or prefix, or expiration of all entries (<see cref="Expired"/>) applies to it.
     /// </summary>
-    public bool IsSuperseded(ulong version, ReadOnlySpan<byte> tags) => version <= Expired || IsCleared(version, tags);
+    public bool IsSuperseded(ulong version, in CacheKey key, ReadOnlySpan<byte> tags) =>
+        version <= Expired || IsCleared(version, key.Bytes.Span, tags);
 
     private bool IsInvalidatedByTag(ulong version, ReadOnlySpan<byte> tags)
     {
+        if (tags.IsEmpty) return false;
         if (version <= Volatile.Read(ref _otherTags)) return true;
 
         ReadOnlySpan<byte> rest = tags[1..];
@@ -279,6 +334,7 @@ internal sealed class InvalidationWatermarks
             if (_tags.Count >= _maxTags && !_tags.ContainsKey(tag)) MergeLocked();
             _tags[tag] = Math.Max(_tags.GetValueOrDefault(tag), version);
             Volatile.Write(ref _anyTag, Math.Max(_anyTag, version));
+            _lowestUnswept = Math.Min(_lowestUnswept, version);
         }
 
         RaiseHighestLocked(version);

@@ -1,8 +1,8 @@
 namespace Pinyon.Messages;
 
 /// <summary>
-/// The invalidation watermarks of one group. A watermark is the version at which the group or a tag was last cleared.
-/// Entries with that version or a lower one count as removed and must not be returned.
+/// The invalidation watermarks of one group. A watermark is the version at which the group, a tag or a key prefix was
+/// last cleared. Entries with that version or a lower one count as removed and must not be returned.
 /// </summary>
 /// <param name="Group">The group's name.</param>
 /// <param name="All">The watermark for all entries of the group, or zero if there is none.</param>
@@ -18,4 +18,13 @@ internal sealed record GroupWatermarks(
     /// messages.
     /// </summary>
     public const int MaxTags = 32_768;
+
+    /// <summary>
+    /// The maximum number of prefix watermarks in one message (528 KB). A group with more prefixes is sent in several
+    /// messages, which have no tags.
+    /// </summary>
+    public const int MaxPrefixes = 2048;
+
+    /// <summary>The watermarks of key prefixes, keyed by the prefix.</summary>
+    public IReadOnlyList<KeyValuePair<byte[], ulong>> Prefixes { get; init; } = [];
 }

@@ -96,7 +96,8 @@ internal enum PeerOperation : byte
     /// <remarks>
     /// Each item's <see cref="PeerItem.ExpectedVersion"/> is the version of the cached entry that the sender
     /// wants to replace. The result <see cref="PeerStatus.Found"/> means that a different version is now cached, so no
-    /// load is needed. <see cref="PeerStatus.NotFound"/> means that the sender should retry.
+    /// load is needed. <see cref="PeerStatus.NotFound"/> means that the sender should retry. An item's
+    /// <see cref="PeerItem.TimeToLive"/> is the fixed duration of the lease, or zero if the sender renews the lease.
     /// </remarks>
     AcquireLoadLease,
 
@@ -132,4 +133,10 @@ internal enum PeerOperation : byte
     /// means that the receiver lacks the entry or has an older version.
     /// </summary>
     ReportReads,
+
+    /// <summary>
+    /// Invalidates the receiver's entries whose keys start with a prefix. Broadcast to every member. The single item's
+    /// key is the prefix.
+    /// </summary>
+    RemovePrefix,
 }

@@ -77,7 +77,7 @@ internal sealed class EntryMutator(
     // the key has been written or invalidated since.
     private PeerResult SetWithLease(in PeerItem item, UncommittedEntry? received)
     {
-        if (reader.IsSuperseded(item.ExpectedVersion, CreatePrefix(item).Tags))
+        if (reader.IsSuperseded(item.ExpectedVersion, item.Key, CreatePrefix(item).Tags))
         {
             return new PeerResult(PeerStatus.NotFound);
         }

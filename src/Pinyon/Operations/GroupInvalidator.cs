@@ -16,8 +16,8 @@ namespace Pinyon.Operations;
 /// which entries count as removed. <see cref="InvalidationSweeper"/> frees their memory later.
 /// </summary>
 /// <remarks>
-/// Entries are invalidated when the group is cleared on any member, when one of their tags is removed, or when this
-/// node is no longer responsible for their slot.
+/// Entries are invalidated when the group is cleared on any member, when one of their tags or a prefix of their key is
+/// removed, or when this node is no longer responsible for their slot.
 /// </remarks>
 /// <param name="group">The group's name.</param>
 /// <param name="watermarks">The group's invalidation watermarks.</param>
@@ -72,31 +72,33 @@ internal sealed class GroupInvalidator(
     {
         get
         {
-            // On a lite member (weight 0), report 0 instead of the watermark that covers all tagged entries. A node
-            // raises that watermark when it runs out of memory for individual tags, which may happen early on a lite
-            // member. Sharing it would invalidate entries with unrelated tags on the other members.
-            ulong all = watermarks.Group;
-            ulong otherTags = node.Self is { Weight: 0 } ? 0 : watermarks.OtherTags;
-            KeyValuePair<ulong, ulong>[] tags = watermarks.ToArray();
-            if (tags.Length > 0)
-            {
-                return tags.Chunk(GroupWatermarks.MaxTags)
-                    .Select(part => new GroupWatermarks(group, all, otherTags, part));
-            }
-
-            return all > 0 || otherTags > 0 ? [new GroupWatermarks(group, all, otherTags, [])] : [];
+            // A lite member (weight 0) does not report merged watermarks. A node merges watermarks when it runs out of
+            // memory for them, which may happen early on a lite member. Sharing the result would invalidate unrelated
+            // entries on the other members.
+            bool isLite = node.Self is { Weight: 0 };
+            var common = new GroupWatermarks(group, watermarks.Group, isLite ? 0 : watermarks.OtherTags, Tags: []);
+            GroupWatermarks[] messages =
+            [
+                .. watermarks.ToArray().Chunk(GroupWatermarks.MaxTags).Select(part => common with { Tags = part }),
+                .. watermarks.GetPrefixes(includeMerged: !isLite).Chunk(GroupWatermarks.MaxPrefixes)
+                    .Select(part => common with { Prefixes = part }),
+            ];
+            if (messages.Length > 0) return messages;
+            return common.All > 0 || common.OtherTags > 0 ? [common] : [];
         }
     }
 
     /// <summary>
-    /// Clears the group or removes a tag on this node, by raising the group's or the tag's invalidation watermark: the
-    /// version at or below which entries count as removed. Loads that are in progress will not store their results.
+    /// Clears the group, or removes a tag or a key prefix, on this node. Raises the corresponding invalidation
+    /// watermark: the version at or below which entries count as removed. Loads of the affected keys that are in
+    /// progress will not store their results.
     /// </summary>
-    /// <param name="item">The tag to remove, as the item's key. An item without a key clears the whole group.</param>
+    /// <param name="operation">A clear, a tag removal or a prefix removal.</param>
+    /// <param name="item">The tag or prefix to remove, as the item's key.</param>
     /// <param name="notAfter">
     /// The write deadline as a clock value. If the clock is already past it, no watermark is raised.
     /// </param>
-    public PeerResult Apply(in PeerItem item, ulong notAfter)
+    public PeerResult Apply(PeerOperation operation, in PeerItem item, ulong notAfter)
     {
         ulong version = node.Clock.Next();
         if (version > notAfter) return new PeerResult(PeerStatus.DeadlineExceeded, Version: version);
@@ -112,9 +114,19 @@ internal sealed class GroupInvalidator(
             version = credible > 0 ? credible : version;
         }
 
-        if (item.Key.IsEmpty) watermarks.RaiseGroup(version);
-        else watermarks.RaiseTag(item.Key.Bytes.Span, version);
-        flights?.DetachAll();
+        if (operation is PeerOperation.RemovePrefix)
+        {
+            ReadOnlyMemory<byte> prefix = item.Key.Bytes;
+            watermarks.RaisePrefix(prefix.Span, version);
+            flights?.DetachWhere(key => key.Bytes.Span.StartsWith(prefix.Span));
+        }
+        else
+        {
+            if (operation is PeerOperation.Clear) watermarks.RaiseGroup(version);
+            else watermarks.RaiseTag(item.Key.Bytes.Span, version);
+            flights?.DetachAll();
+        }
+
         return new PeerResult(PeerStatus.Stored, Version: version);
     }
 
@@ -132,12 +144,16 @@ internal sealed class GroupInvalidator(
         ulong all = CredibleOrZero(missed.All);
         ulong otherTags = CredibleOrZero(missed.OtherTags);
         KeyValuePair<ulong, ulong>[] tags = [.. missed.Tags.Where(watermark => CredibleOrZero(watermark.Value) > 0)];
-        node.Clock.Next(tags.Select(watermark => watermark.Value).Append(Math.Max(all, otherTags)).Max());
-        if (!watermarks.IsBehind(all, otherTags, tags)) return;
+        KeyValuePair<byte[], ulong>[] prefixes = [.. missed.Prefixes.Where(
+            watermark => CredibleOrZero(watermark.Value) > 0 && !watermarks.IsCleared(watermark.Value, watermark.Key))];
+        IEnumerable<ulong> versions = tags.Select(tag => tag.Value).Concat(prefixes.Select(prefix => prefix.Value));
+        node.Clock.Next(versions.Append(Math.Max(all, otherTags)).Max());
+        if (prefixes.Length == 0 && !watermarks.IsBehind(all, otherTags, tags)) return;
         using NearCacheWriteScope writeScope = nearCache is null
             ? default
             : await nearCache.Invalidator.BeginWriteAllAsync();
         watermarks.Raise(all, otherTags, tags);
+        foreach ((byte[] prefix, ulong version) in prefixes) watermarks.RaisePrefix(prefix, version);
         flights?.DetachAll();
     }
 

@@ -14,7 +14,7 @@ namespace Pinyon.Operations;
 /// </summary>
 /// <param name="mutator">Applies callers' writes to the store.</param>
 /// <param name="intake">Applies the entries that other members replicate to this node.</param>
-/// <param name="invalidator">Applies clears and tag removals.</param>
+/// <param name="invalidator">Applies clears, and removals by tag or prefix.</param>
 /// <param name="flights">The group's loads in progress, or null if the group has no loader.</param>
 /// <param name="hotKeys">The hot-key set, which records the keys that writers mark as hot.</param>
 /// <param name="views">The source of the current cluster view and the write barrier.</param>
@@ -44,7 +44,7 @@ internal sealed class KeyWriter(
     /// </returns>
     public PeerResult Apply(PeerRequest request, in PeerItem item, int epoch, UncommittedEntry? received)
     {
-        if (request.Operation.IsBroadcast()) return invalidator.Apply(item, request.Header.NotAfter);
+        if (request.Operation.IsBroadcast()) return invalidator.Apply(request.Operation, item, request.Header.NotAfter);
 
         if (ApplyUnderLoadLease(request, item, epoch, received) is { } applied) return applied;
         if (request.Operation is PeerOperation.SetWithLoadLease) return new PeerResult(PeerStatus.NotFound);

@@ -79,7 +79,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         double entryFraction = hasNearCache ? 1 - NearCacheCoordinator.CacheFraction : 1;
         long entryBytes = (long)((budgetBytes - GetTableBytes(budgetBytes)) * entryFraction);
         _store = GroupStoreFactory.Create(options, _share, entryFraction, entryBytes);
-        _watermarks = new InvalidationWatermarks(budgetBytes / WatermarkMemoryDivisor);
+        _watermarks =
+            new InvalidationWatermarks(budgetBytes / WatermarkMemoryDivisor, node.MemoryPlan.PrefixWatermarkBytes);
         _reader = new EntryReader(_store, _watermarks, node.EntryTime) { UsesHashTags = UsesHashTags };
         _oversizedSlots = new OversizedSlotDetector(options, _store, node);
         _largeValues = new LargeValueStore(
@@ -198,6 +199,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         ServerRequests = Counters.ServerRequests.Value,
         TagWatermarks = _watermarks.TagCount,
         TagWatermarksMerged = _watermarks.MergedCount,
+        PrefixWatermarks = _watermarks.PrefixCount,
+        PrefixWatermarksMerged = _watermarks.MergedPrefixCount,
         OversizedSlotEntries = _oversizedSlots.Entries,
         Store = _store.Statistics,
         NearCache = NearCache?.Statistics ?? default,

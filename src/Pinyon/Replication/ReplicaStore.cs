@@ -205,7 +205,7 @@ internal sealed class ReplicaStore(
     private bool IsReplicable(in ReplicaWrite write, in EntryInfo info, byte[] stored)
     {
         EntryPrefix prefix = info.IsMarked ? EntryPrefix.Read(stored) : default;
-        return info.Version != 0 && !watermarks.IsInvalidated(info.Version, write.Key.Slot, prefix.Tags)
+        return info.Version != 0 && !watermarks.IsInvalidated(info.Version, write.Key, prefix.Tags)
             && !(prefix.IsProvisional && write.IsFallbackWrite && info.Version != write.Version);
     }
 
@@ -262,7 +262,7 @@ internal sealed class ReplicaStore(
     {
         EntryPrefix prefix = CreatePrefix(item);
         long expiresAt = prefix.ExpiresAt;
-        if (watermarks.IsInvalidated(state.Version, item.Key.Slot, prefix.Tags))
+        if (watermarks.IsInvalidated(state.Version, item.Key, prefix.Tags))
         {
             return new WriteResult(WriteStatus.ConditionFailed, watermarks.Highest);
         }

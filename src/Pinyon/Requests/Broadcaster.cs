@@ -8,7 +8,7 @@ using Pinyon.Timing;
 
 namespace Pinyon.Requests;
 
-/// <summary>Sends a group-wide operation, either a clear or a tag removal, to every member.</summary>
+/// <summary>Sends a group-wide operation, a clear or a removal by tag or prefix, to every member.</summary>
 internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, NodeContext node)
 {
     // A clear or tag removal is broadcast in two rounds. In the first, each member raises its invalidation watermark

@@ -79,7 +79,7 @@ internal static class FailureMapper
             PeerStatus.Busy => Fail(
                 CacheFailure.Busy,
                 "The key's owner is overloaded: it could not start the load in time, "
-                    + "or has no free space for the value."),
+                    + "or has no free space for the value or the lease."),
             PeerStatus.TimedOut => Fail(
                 CacheFailure.TimedOut, "The key was not loaded within the request timeout or the load timeout."),
             PeerStatus.RejectedByFallback => Fail(CacheFailure.OwnerUnreachable, FallbackRefusedMessage),

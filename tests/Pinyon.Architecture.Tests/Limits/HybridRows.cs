@@ -24,8 +24,9 @@ internal static class HybridRows
         {
             Resource = "Load leases at an owner",
             Bound = "{MemoryPlan.MaxQueueBytes:bytes} for each group, or less in a small container",
-            Time = "12 s after the lease holder's last renewal",
-            WhenFull = "Factories for further keys run without a lease, and their results are not cached",
+            Time = "10 s after the lease has expired",
+            WhenFull = "Factories for further keys run without a lease, and their results are not cached. Clients "
+                + "that request a lease get 503",
             Test = "LoadLeaseTests.LoadLeases_BeyondTheirMemoryLimit_AreRefusedAndTheirFactoriesRunUncached",
         },
         new()

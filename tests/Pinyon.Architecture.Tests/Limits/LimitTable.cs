@@ -16,6 +16,7 @@ internal static class LimitTable
         ("Large messages and values", LargeMessages),
         ("HybridCache", HybridRows.All),
         ("Loads", ClientRows.Loads),
+        ("Leases and prefix removals", LeaseRows.All),
         ("The distributed cache and FusionCache", StoreRows.All),
         ("Entries, replication and migration", StoredData),
     ];

@@ -34,6 +34,23 @@ public sealed class L1CacheTests
         }
     });
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void RemovalByPrefix_InvalidatesOnlyTheObjectsWithThatPrefix(bool isPrivate) => Trio.Run(async trio =>
+    {
+        HybridCacheEntryOptions? options = isPrivate ? Private : null;
+        await trio.WarmAsync("old", options);
+        CacheGroup group = trio.Nodes[2].GetGroup("hybrid");
+
+        await group.RemoveByPrefixAsync("other");
+        await trio.WarmAsync("old", options);
+        trio.Loads.ShouldBe(isPrivate ? 3 : 1);
+        await group.RemoveByPrefixAsync(Key[..2]);
+
+        await trio.ShouldAllHaveAsync(null);
+    });
+
     [Fact]
     public void Set_WithAnUnreachableLeaseHolder_WaitsForItsReadLease() => Trio.Run(async trio =>
     {

@@ -54,7 +54,7 @@ public sealed class RequestCodecTests
         [
             "Get", "Load", "Set", "Delete", "Clear", "RemoveTag", "Explain", "Invalidate", "Replicate",
             "RenewReadLease", "Update", "Touch", "Scan", "ImportSlots", "MigrateSlots", "Publish", "AcquireLoadLease",
-            "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease", "ReportReads",
+            "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease", "ReportReads", "RemovePrefix",
         ]);
         Enum.GetNames<PeerUpdateKind>().ShouldBe(
         [
@@ -181,6 +181,9 @@ public sealed class RequestCodecTests
     [InlineData("RemoveTag", 0, ProtocolError.EmptyKey)]
     [InlineData("RemoveTag", 255, ProtocolError.None)]
     [InlineData("RemoveTag", 256, ProtocolError.BadTag)]
+    [InlineData("RemovePrefix", 0, ProtocolError.EmptyKey)]
+    [InlineData("RemovePrefix", 255, ProtocolError.None)]
+    [InlineData("RemovePrefix", 256, ProtocolError.KeyTooLong)]
     [InlineData("Explain", 0, ProtocolError.EmptyKey)]
     [InlineData(nameof(PeerOperation.ImportSlots), 0, ProtocolError.None)]
     [InlineData("Explain", 65_535, ProtocolError.None)]

@@ -1,19 +1,43 @@
 using System.Buffers;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
+using Pinyon.Peering.Connections;
 
 namespace Pinyon.Peering.Tests.Codecs;
 
 public sealed class WatermarksCodecTests
 {
-    private static readonly GroupWatermarks Watermarks = new("pine", 0x11, 0x22, [new(0x33, 0x44), new(0x55, 0x66)]);
+    private static readonly GroupWatermarks Watermarks = new("pine", 0x11, 0x22, [new(0x33, 0x44), new(0x55, 0x66)])
+    {
+        Prefixes = [new([0x77, 0x88], 0x99)],
+    };
 
     [Fact]
-    public void Write_TwoTags_IsTheseBytes() => Convert.ToHexString(BytesOf(Watermarks)).ShouldBe(string.Concat(
+    public void Write_TagsAndAPrefix_IsTheseBytes() => Convert.ToHexString(BytesOf(Watermarks)).ShouldBe(string.Concat(
         "1000", "1100000000000000", "2200000000000000", // header length, watermarks of the group and other tags
-        "2A000000", "0400", "70696E65", "02000000",              // length of the meta part, group, number of tags
+        "39000000", "0400", "70696E65", "02000000",              // length of the meta part, group, number of tags
         "3300000000000000", "4400000000000000",
-        "5500000000000000", "6600000000000000"));
+        "5500000000000000", "6600000000000000",
+        "01000000", "02", "7788", "9900000000000000")); // number of prefixes, length, prefix, watermark
+
+    [Fact]
+    public void Read_TheMostAndLongestPrefixes_FitsInAFrame()
+    {
+        KeyValuePair<byte[], ulong> longest = new(new byte[CacheGroup.MaxPrefixLength], 7);
+        byte[] bytes =
+            BytesOf(Watermarks with { Prefixes = [.. Enumerable.Repeat(longest, GroupWatermarks.MaxPrefixes)] });
+
+        WatermarksCodec.Read(bytes, out GroupWatermarks? read).ShouldBe(ProtocolError.None);
+
+        bytes.Length.ShouldBeLessThan(FrameHeader.MaxMessageLength);
+        read!.Prefixes.Count.ShouldBe(GroupWatermarks.MaxPrefixes);
+        read.Prefixes.ShouldAllBe(prefix => prefix.Key.Length == CacheGroup.MaxPrefixLength && prefix.Value == 7);
+    }
+
+    [Fact]
+    public void Read_EmptyPrefix_IsRefused() =>
+        WatermarksCodec.Read(BytesOf(Watermarks with { Prefixes = [new([], 7)] }), out _)
+            .ShouldBe(ProtocolError.EmptyKey);
 
     [Theory]
     [InlineData(0)]

@@ -79,6 +79,29 @@ public sealed class InvalidationSweeperTests : IDisposable
             .ShouldBe((EntryState.Absent, EntryState.Absent), "their time to idle was over");
     }
 
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Watermark_LearnedOfAfterAHigherOneWasSwept_IsSweptBeforeItIsDropped(bool isTag)
+    {
+        _writer.Write("tree", new EntryPrefix { Tags = TagList.Encode(["tree"]) }, [], new WriteOptions(_clock.Next()));
+        ulong missed = _clock.Next();
+        _watermarks.RaiseTag("bush"u8, _clock.Next());
+        _sweep.Step(count: 1000);
+        _time.Advance(TimeSpan.FromMinutes(11));
+
+        if (isTag) _watermarks.RaiseTag("tree"u8, missed);
+        else _watermarks.RaisePrefix("tr"u8, missed);
+        for (int minute = 0; minute < 2; minute++)
+        {
+            _sweep.Step(count: 1000);
+            _time.Advance(TimeSpan.FromMinutes(1));
+        }
+
+        (_watermarks.TagCount, _watermarks.PrefixCount).ShouldBe((0, 0));
+        _reader.Lookup("tree").State.ShouldBe(EntryState.Absent);
+    }
+
     [Fact]
     public async Task Watermarks_RaisedWhileAPassBegins_AreNotDroppedByIt()
     {

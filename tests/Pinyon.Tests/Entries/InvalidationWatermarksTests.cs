@@ -38,10 +38,10 @@ public sealed class InvalidationWatermarksTests
     {
         _watermarks.RaiseSlots(SlotSet.Of([7, 16_383]), 10);
 
-        _watermarks.IsInvalidated(10, slot: 7, tags: default).ShouldBeTrue();
-        _watermarks.IsInvalidated(10, slot: 16_383, tags: default).ShouldBeTrue();
-        _watermarks.IsInvalidated(11, slot: 7, tags: default).ShouldBeFalse();
-        _watermarks.IsInvalidated(10, slot: 8, tags: default).ShouldBeFalse();
+        _watermarks.IsInvalidated(10, "key"u8, slot: 7, tags: default).ShouldBeTrue();
+        _watermarks.IsInvalidated(10, "key"u8, slot: 16_383, tags: default).ShouldBeTrue();
+        _watermarks.IsInvalidated(11, "key"u8, slot: 7, tags: default).ShouldBeFalse();
+        _watermarks.IsInvalidated(10, "key"u8, slot: 8, tags: default).ShouldBeFalse();
     }
 
     [Fact]
@@ -68,12 +68,13 @@ public sealed class InvalidationWatermarksTests
         Raise(1, 10);
         Raise(2, 20);
         Raise(3, 30);
+        _watermarks.BeginSweep();
 
-        _watermarks.DropTagWatermarks(sweptVersion: 20, agedVersion: 10);
+        _watermarks.DropWatermarks(sweptVersion: 20, agedVersion: 10);
 
         IsInvalidated(1, TagOf(1)).ShouldBeFalse("it was swept, and a tombstone's life has passed");
         IsInvalidated(1, TagOf(2)).ShouldBeTrue("it is too young");
-        _watermarks.DropTagWatermarks(sweptVersion: 20, agedVersion: 30);
+        _watermarks.DropWatermarks(sweptVersion: 20, agedVersion: 30);
         IsInvalidated(1, TagOf(2)).ShouldBeFalse();
         IsInvalidated(1, TagOf(3)).ShouldBeTrue("it was not swept");
     }
@@ -83,8 +84,9 @@ public sealed class InvalidationWatermarksTests
     {
         for (int i = 1; i <= MaxTags + 1; i++) Raise(i, (ulong)i);
         IsInvalidated(1, TagOf(-1)).ShouldBeTrue();
+        _watermarks.BeginSweep();
 
-        _watermarks.DropTagWatermarks(sweptVersion: MaxTags / 4, agedVersion: ulong.MaxValue);
+        _watermarks.DropWatermarks(sweptVersion: MaxTags / 4, agedVersion: ulong.MaxValue);
 
         IsInvalidated(1, TagOf(-1)).ShouldBeFalse();
     }
@@ -93,8 +95,8 @@ public sealed class InvalidationWatermarksTests
 
     private static byte[] TagOf(int tag) => TagList.Encode([new ReadOnlyMemory<byte>(BitConverter.GetBytes(tag))]);
 
-    private bool IsInvalidated(ulong version, byte[] tags) => _watermarks.IsInvalidated(version, slot: 0, tags);
+    private bool IsInvalidated(ulong version, byte[] tags) => _watermarks.IsInvalidated(version, "key", tags);
 
     private bool IsInvalidated(ulong version, params string[] tags) =>
-        _watermarks.IsInvalidated(version, slot: 0, TagList.Encode(tags));
+        _watermarks.IsInvalidated(version, "key", TagList.Encode(tags));
 }

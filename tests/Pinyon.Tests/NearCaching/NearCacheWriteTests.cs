@@ -37,6 +37,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     [InlineData("set many")]
     [InlineData("remove at its owner")]
     [InlineData("remove by tag")]
+    [InlineData("remove by prefix")]
     [InlineData("clear")]
     [InlineData("clear at its owner")]
     [InlineData("set if it has its version")]
@@ -61,6 +62,9 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
                 break;
             case "remove by tag":
                 await _cluster.On('c').RemoveByTagAsync("tag", cancellation);
+                break;
+            case "remove by prefix":
+                await _cluster.On('c').RemoveByPrefixAsync(new CacheKey(_cluster.Key.Bytes[..1]), cancellation);
                 break;
             case "set if it has its version":
                 ulong version = (await _cluster.On('b').GetIfPresentAsync(_cluster.Key, cancellation))!.Value.Version;

@@ -269,7 +269,7 @@ internal sealed class HybridLoadOperation<T>(
         }
 
         _tiers.L1.ReportEvictions();
-        if (isCurrent && !_tiers.IsInvalidated(lifetime, version)) flight.ValidThroughSequence = lastSequence;
+        if (isCurrent && !_tiers.IsInvalidated(call.Key, lifetime, version)) flight.ValidThroughSequence = lastSequence;
         return new LocalFlightResult<T>(cachedValue, entry) { IsOmitted = isOmitted };
     }
 

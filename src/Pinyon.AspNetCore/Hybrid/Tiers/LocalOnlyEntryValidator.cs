@@ -4,15 +4,17 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
 /// <summary>
 /// Checks whether an entry that exists only in this instance's L1 cache has been invalidated, by a removal of one of
-/// its tags or by a clear of the whole cache. Every member is told about these invalidations, so the check needs no
-/// request to another node.
+/// its tags or of a prefix of its key, or by a clear of the whole cache. Every member is told about these
+/// invalidations, so the check needs no request to another node.
 /// </summary>
+/// <param name="key">The entry's key.</param>
 /// <param name="tags">The entry's tags, encoded as a <see cref="TagList"/>.</param>
 /// <param name="watermarks">
 /// The versions up to which the cache group and each of its tags have been invalidated.
 /// </param>
 /// <param name="checkedAt">The time at which the entry was created, in milliseconds on the node's clock.</param>
-internal sealed class LocalOnlyEntryValidator(byte[] tags, InvalidationWatermarks watermarks, long checkedAt)
+internal sealed class LocalOnlyEntryValidator(
+    ReadOnlyMemory<byte> key, byte[] tags, InvalidationWatermarks watermarks, long checkedAt)
 {
     // The number of invalidations that had occurred at the last full check of the entry, and the time of that check.
     // The time is needed because the record of a tag's invalidation is discarded after ten minutes. An entry that went
@@ -23,8 +25,8 @@ internal sealed class LocalOnlyEntryValidator(byte[] tags, InvalidationWatermark
     private long _checkedAt = checkedAt;
 
     /// <summary>
-    /// Returns true if neither the whole cache nor any of the entry's tags has been invalidated since
-    /// <paramref name="entry"/> was stored.
+    /// Returns true if no clear, and no removal by tag or prefix, has invalidated <paramref name="entry"/> since it
+    /// was stored.
     /// </summary>
     public bool IsValid(L1Entry entry, long now)
     {
@@ -36,7 +38,7 @@ internal sealed class LocalOnlyEntryValidator(byte[] tags, InvalidationWatermark
             return true;
         }
 
-        if (sinceLastCheck >= ExpirationPolicy.TombstoneLifetime || watermarks.IsCleared(entry.Version, tags))
+        if (sinceLastCheck >= ExpirationPolicy.TombstoneLifetime || watermarks.IsCleared(entry.Version, key.Span, tags))
         {
             return false;
         }

@@ -95,13 +95,14 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     /// </summary>
     public void StoreLocalOnly(HybridCall call, L1Entry entry, in EntryLifetime lifetime, ulong version)
     {
-        entry.LocalOnly = new LocalOnlyEntryValidator(TagList.Encode(lifetime.Tags), l2.Watermarks, NodeTime);
+        entry.LocalOnly =
+            new LocalOnlyEntryValidator(call.Key.Bytes, TagList.Encode(lifetime.Tags), l2.Watermarks, NodeTime);
         StoreInL1(call, entry, version);
     }
 
     /// <inheritdoc cref="InvalidationWatermarks.IsSuperseded"/>
-    public bool IsInvalidated(in EntryLifetime lifetime, ulong version) =>
-        version <= l2.Watermarks.Highest && l2.Watermarks.IsSuperseded(version, TagList.Encode(lifetime.Tags));
+    public bool IsInvalidated(in CacheKey key, in EntryLifetime lifetime, ulong version) =>
+        version <= l2.Watermarks.Highest && l2.Watermarks.IsSuperseded(version, key, TagList.Encode(lifetime.Tags));
 
     private static TieredLookupResult<T> Miss<T>(ulong version) =>
         new(null, default!, version, HybridCacheEventKind.Miss);

@@ -18,9 +18,14 @@ internal sealed class LoadLease(long loadTimeout)
     //   expired     The token was not renewed for two seconds, because the holder died or never received it.
     //   timed out   The token is still being renewed, but the load timeout has passed. It stays valid, because the
     //               slow load may still finish first. At most two tokens are valid at once, to protect a slow origin.
+    //
+    // A token with a fixed duration is not renewed. It expires after that duration, and never times out.
 
     /// <summary>The time after which a lease token expires unless its holder renews it, in milliseconds.</summary>
     public const long RenewalTimeout = 2000;
+
+    /// <summary>The longest duration of a lease token that is not renewed, in milliseconds.</summary>
+    public const long MaxFixedDuration = 60_000;
 
     private const int MaxTokens = 2;
 
@@ -56,8 +61,13 @@ internal sealed class LoadLease(long loadTimeout)
         };
     }
 
-    public void Grant(ulong version, long now) =>
-        _tokens.Add(new LeaseToken(version, now + RenewalTimeout, now + loadTimeout));
+    /// <summary>Adds the lease token <paramref name="version"/>.</summary>
+    /// <param name="version">The version that the loaded entry will have.</param>
+    /// <param name="fixedDuration">The token's duration in milliseconds, or 0 if its holder renews it.</param>
+    /// <param name="now">The current time in milliseconds.</param>
+    public void Grant(ulong version, long fixedDuration, long now) => _tokens.Add(fixedDuration == 0
+        ? new LeaseToken(version, now + RenewalTimeout, now + loadTimeout)
+        : new LeaseToken(version, now + Math.Min(fixedDuration, MaxFixedDuration), TimesOutAt: long.MaxValue));
 
     public bool HasToken(ulong version) => !IsRevoked && _tokens.Exists(token => token.Version == version);
 

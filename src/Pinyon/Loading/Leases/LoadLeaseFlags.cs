@@ -34,4 +34,10 @@ internal enum LoadLeaseFlags
     /// waiting.
     /// </summary>
     DoNotWait = 16,
+
+    /// <summary>
+    /// Sent when the lease is requested: the owner waits as usual, but replies "not found" instead of granting the
+    /// lease when it becomes available.
+    /// </summary>
+    WaitOnly = 32,
 }

@@ -28,9 +28,9 @@ internal sealed class LoadLeaseTable(
     //   renew 7, twice a second ──────►
     //   set with lease 7, the value ──► stored as version 7 ─────────► found: B reads the value
     //
-    // A write revokes the key's lease, so a value that was loaded before the write is not stored. Clears and tag
-    // removals need not revoke leases. They invalidate entries with earlier versions, and a loaded value gets its lease
-    // token, which was issued before the load started, as its version.
+    // A write revokes the key's lease, so a value that was loaded before the write is not stored. Clears and removals
+    // by tag or prefix need not revoke leases. They invalidate entries with earlier versions, and a loaded value gets
+    // its lease token, which was issued before the load started, as its version.
     //
     // These are the leases of Nishtala et al., "Scaling Memcache at Facebook" (2013), except that waiters do not poll.
 
@@ -43,8 +43,8 @@ internal sealed class LoadLeaseTable(
     private const int BytesPerLease = 512;
 
     /// <summary>
-    /// The time in milliseconds for which a caller that has stopped renewing its lease can still store its value,
-    /// unless another caller acquires the lease.
+    /// The time in milliseconds for which a caller whose lease has expired can still store its value, unless another
+    /// caller acquires the lease.
     /// </summary>
     private const long RetentionMilliseconds = 10_000;
 
@@ -133,7 +133,7 @@ internal sealed class LoadLeaseTable(
 
         changed.TrySetResult((LoadLeaseFlags)item.Flags);
         byte[] tags = item.Tags.IsDefaultOrEmpty ? [] : TagList.Encode(item.Tags);
-        bool isCurrent = !reader.IsSuperseded(item.ExpectedVersion, tags);
+        bool isCurrent = !reader.IsSuperseded(item.ExpectedVersion, item.Key, tags);
         return isCurrent ? PeerStatus.Found : PeerStatus.NotFound;
     }
 
@@ -148,7 +148,7 @@ internal sealed class LoadLeaseTable(
     /// </summary>
     public void RevokeWhere(Predicate<CacheKey> predicate) => RevokeWhere((key, _) => predicate(key));
 
-    /// <summary>Removes the load leases whose holders stopped renewing them more than ten seconds ago.</summary>
+    /// <summary>Removes the load leases that expired more than ten seconds ago.</summary>
     public void Tick()
     {
         if (Volatile.Read(ref _bytes) > 0)
@@ -190,8 +190,14 @@ internal sealed class LoadLeaseTable(
             changed = lease.Changed.Task;
             availableAt = lease.GetNextGrantTime(now);
             if (availableAt > now) return null;
+            if (((LoadLeaseFlags)item.Flags).HasFlag(LoadLeaseFlags.WaitOnly))
+            {
+                if (lease.ExpiresAt == 0) RevokeLocked(item.Key, lease);
+                return new PeerResult(PeerStatus.NotFound);
+            }
+
             ulong leaseToken = node.Clock.Next(lookup.Version);
-            lease.Grant(leaseToken, now);
+            lease.Grant(leaseToken, fixedDuration: item.TimeToLive, now);
             if (lookup.VisibleVersion != 0) flags |= LoadLeaseFlags.HasEntry;
             return new PeerResult(PeerStatus.LoadLeaseGranted, Flags: (uint)flags, Version: leaseToken);
         }

@@ -1,0 +1,67 @@
+namespace Pinyon.Entries;
+
+/// <summary>
+/// Stores the invalidation watermarks of removed key prefixes within a memory limit. An entry is invalid if its version
+/// is at or below the watermark of a prefix of its key. Reads are lock-free; changes must not run concurrently.
+/// </summary>
+/// <param name="maxBytes">The memory limit, in bytes.</param>
+internal sealed class PrefixWatermarks(long maxBytes)
+{
+    // When the table is full, similar prefixes in its older half are merged into their common prefix: "user:121:" and
+    // "user:127:" become "user:12". This invalidates too much rather than too little. The prefixes that lose the fewest
+    // keys by estimate are merged first, so many removals below "user:" do not affect the keys below "product:". The
+    // newer half stays exact, so entries that were written since the older half are never affected.
+
+    /// <summary>The share of all keys that a merged prefix may cover in the first attempt to free memory.</summary>
+    private const double FirstMergeShare = 1.0 / (1 << 20);
+
+    private volatile PrefixTrie _trie = PrefixTrie.Empty;
+    private long _mergedCount;
+    private ulong _highestMerged;
+
+    /// <summary>The number of prefixes that have a watermark.</summary>
+    public int Count => _trie.Count;
+
+    /// <summary>The number of watermarks that were merged into others because the table was full.</summary>
+    public long MergedCount => Interlocked.Read(ref _mergedCount);
+
+    /// <summary>The version above which no watermark is the result of a merge on this node.</summary>
+    public ulong HighestMerged => Volatile.Read(ref _highestMerged);
+
+    /// <inheritdoc cref="PrefixTrie.Covers"/>
+    public bool Covers(ReadOnlySpan<byte> key, ulong version) => _trie.Covers(key, version);
+
+    /// <inheritdoc cref="PrefixTrie.GetWatermarks"/>
+    public IEnumerable<KeyValuePair<byte[], ulong>> GetWatermarks() => _trie.GetWatermarks();
+
+    /// <summary>Invalidates the keys with <paramref name="prefix"/> up to <paramref name="version"/>.</summary>
+    /// <returns>True if older watermarks were merged to free memory.</returns>
+    public bool Raise(ReadOnlySpan<byte> prefix, ulong version)
+    {
+        if (Covers(prefix, version)) return false;
+        PrefixTrie raised = _trie.With(prefix, version);
+        bool isFull = raised.Bytes > maxBytes;
+        _trie = isFull ? MergeOlderHalf(raised) : raised;
+        return isFull;
+    }
+
+    /// <summary>Drops the watermarks that are at or below <paramref name="limit"/>.</summary>
+    public void DropUpTo(ulong limit) => _trie = _trie.Where(version => version > limit);
+
+    private PrefixTrie MergeOlderHalf(PrefixTrie trie)
+    {
+        ulong median = trie.GetWatermarks().Select(watermark => watermark.Value).Order().ElementAt(trie.Count / 2);
+        PrefixTrie older = trie.Where(version => version <= median);
+        PrefixTrie merged = older;
+        for (double share = FirstMergeShare; share <= 1 && merged.Bytes > older.Bytes / 2; share *= 2)
+        {
+            merged = older.Collapse(share);
+        }
+
+        Interlocked.Add(ref _mergedCount, older.Count - merged.Count);
+        Volatile.Write(ref _highestMerged, Math.Max(_highestMerged, median));
+        PrefixTrie result = trie.Where(version => version > median);
+        foreach ((byte[] prefix, ulong version) in merged.GetWatermarks()) result = result.With(prefix, version);
+        return result;
+    }
+}
