@@ -30,6 +30,9 @@ internal sealed class PeerIdentity : IDisposable
         _credentials = new FileReloader<PeerCredentials>(
             files, ReadFile, read, (loggers ?? NullLoggerFactory.Instance).CreateLogger<PeerIdentity>(), time);
 
+    /// <summary>When the current certificate chain expires, or null if the identity is a shared secret.</summary>
+    public DateTimeOffset? CertificateExpiry => (_credentials.Current as CaCredentials)?.Expiry;
+
     private static byte[] ReadFile(string path)
     {
         using FileStream file = File.OpenRead(path);

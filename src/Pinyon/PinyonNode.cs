@@ -3,6 +3,7 @@ using System.Collections.Immutable;
 using Microsoft.Extensions.Logging;
 using Pinyon.Blocking;
 using Pinyon.Cluster;
+using Pinyon.Cluster.Slots;
 using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Groups;
@@ -16,6 +17,7 @@ using Pinyon.NearCaching;
 using Pinyon.Operations;
 using Pinyon.Operations.Inbound;
 using Pinyon.Replication;
+using Pinyon.Reports;
 using Pinyon.Requests;
 using Pinyon.Store;
 using Pinyon.Timing;
@@ -57,6 +59,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     private readonly IMemberProbe? _probe;
     private int _tickCount;
     private volatile bool _isMaintenanceFailing;
+    private volatile bool _hasImportedSlots;
 
     /// <summary>Starts a single node that owns all keys and opens no port.</summary>
     /// <remarks>
@@ -128,9 +131,15 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                 Throttle = new MigrationThrottle(_node),
             };
             Channels = new PubSubService(_views, options.RequestTimeout, _node);
+            Reporter = new MemberReporter(options, _localGroups, _views, _migrator, _migrations, _node);
+            Reports = new ReportCollector(Reporter, _views, _node)
+            {
+                DeclaredGroups = declared.ToDictionary(each => each.Name, each => each.Options, StringComparer.Ordinal),
+            };
             Handler = new PeerRequestHandler(_localGroups, _views, _migrator, _importer, Budgets.RepliesSent, _node)
             {
                 Channels = Channels,
+                Reporter = Reporter,
             };
             foreach (GroupOptions group in options.Groups)
             {
@@ -218,6 +227,12 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
 
     /// <summary>The publish/subscribe service that broadcasts messages to all members.</summary>
     internal PubSubService Channels { get; }
+
+    /// <summary>Creates the report that describes this node to operators.</summary>
+    internal MemberReporter Reporter { get; }
+
+    /// <summary>Collects the reports of all members.</summary>
+    internal ReportCollector Reports { get; }
 
     /// <summary>Whether <see cref="LeaveAsync"/> has been called.</summary>
     internal bool IsLeaving => _node.IsLeaving;
@@ -321,6 +336,16 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// <summary>Returns whether this node's own options have a group named <paramref name="group"/>.</summary>
     internal bool DeclaresGroup(string group) => _groups.ContainsKey(group);
 
+    /// <summary>
+    /// Returns whether this node has received the slots that were assigned to it when it joined. Once true, the result
+    /// stays true during the imports that later membership changes cause.
+    /// </summary>
+    internal bool HasImportedInitialSlots()
+    {
+        if (!_hasImportedSlots && View.States.GetSlots(SlotState.Importing).IsEmpty) _hasImportedSlots = true;
+        return _hasImportedSlots;
+    }
+
     private static List<string> Validate(PinyonNodeOptions options)
     {
         List<string> errors = [.. options.Validate()];
@@ -368,6 +393,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         NodeStatistics now = Statistics;
         _monitor.Check(now, RingChecksum, View.TakeRingMismatch(), _node.Time.Now);
         _membershipMonitor.Check();
+        if (_node.StartGate.IsOpen && now.Migration.SlotsImporting == 0) _hasImportedSlots = true;
         if (!IsLeaving) _monitor.LogImportProgress(now.Migration.SlotsImporting);
     }
 

@@ -15,6 +15,7 @@ namespace Pinyon.AspNetCore.Configuration;
 internal static class FileDescriptorBudget
 {
     private const string LimitsFile = "/proc/self/limits";
+    private const string OpenFilesFolder = "/proc/self/fd";
 
     /// <summary>
     /// The number of file descriptors that are set aside for the process itself: two per loaded assembly, plus logs and
@@ -32,6 +33,19 @@ internal static class FileDescriptorBudget
 
     /// <summary>The open-file limit of this process at first use, or <see cref="int.MaxValue"/> if unknown.</summary>
     public static int Limit { get; } = File.Exists(LimitsFile) ? Parse(File.ReadAllText(LimitsFile)) : int.MaxValue;
+
+    /// <summary>Returns the number of file descriptors that this process uses, or null if that is unknown.</summary>
+    public static int? CountOpenFiles()
+    {
+        try
+        {
+            return OperatingSystem.IsLinux() ? Directory.EnumerateFileSystemEntries(OpenFilesFolder).Count() : null;
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            return null;
+        }
+    }
 
     /// <summary>
     /// Returns how many connections the peer port may accept, given the process's open-file <paramref name="limit"/>.

@@ -5,6 +5,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.AspNetCore.Monitoring;
 using Pinyon.Diagnostics;
 using Pinyon.Membership.Dns;
 using Pinyon.Membership.Gossip;
@@ -90,7 +91,12 @@ internal static class NodeFactory
         node.TimeProvider = services.GetApplicationClock();
         node.LoggerFactory = services.GetRequiredService<ILoggerFactory>();
         node.MeterFactory = services.GetService<IMeterFactory>();
-        return new PinyonNode(node);
+        PeerIdentity? identity =
+            options.PeerCertificate is null ? null : services.GetRequiredKeyedService<PeeringOptions>(key).Identity;
+        var created = new PinyonNode(node);
+        var health = new NodeHealthCheck(created, services.GetService<IHostApplicationLifetime>());
+        created.Reporter.AddSource(new HostReportSource(health, identity));
+        return created;
     }
 
     public static GossipMembership CreateGossip(IServiceProvider services, string? key)

@@ -1,6 +1,8 @@
 using Microsoft.AspNetCore.Http;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
+using Pinyon.Reports;
+using static Pinyon.Reports.MemberReport;
 
 namespace Pinyon.AspNetCore.Monitoring;
 
@@ -15,19 +17,14 @@ namespace Pinyon.AspNetCore.Monitoring;
 /// </remarks>
 internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime? lifetime) : IHealthCheck
 {
-    private const string Ready = "ready";
-    private const string Separated = "separated";
-
-    private bool _hasJoined;
-
     public string Status
     {
         get
         {
             bool isHostStopping = lifetime is { ApplicationStopping.IsCancellationRequested: true };
-            if (node.IsLeaving || isHostStopping) return "draining";
+            if (node.IsLeaving || isHostStopping) return Draining;
             if (node.IsSeparated) return Separated;
-            return HasJoined() ? Ready : "joining";
+            return !IsHostStarting && node.HasImportedInitialSlots() ? Ready : Joining;
         }
     }
 
@@ -38,21 +35,55 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
     {
         get
         {
-            // The first three can describe the same unreachable member. A problem with groups is independent of them.
-            string? members = node.ForeignNodeProblem ?? node.MembershipProblem ?? MemberProblem;
-            if (node.GroupProblem is not { } groups) return members;
-            return members is null ? groups : $"{members} {groups}";
+            // Mention only the first problem with members, because several can describe the same unreachable member.
+            string[] messages = [.. FindProblems()
+                .DistinctBy(problem => problem.Code is HealthProblem.Groups)
+                .Select(problem => problem.Message)];
+            return messages.Length == 0 ? null : string.Join(' ', messages);
         }
     }
 
-    private string? MemberProblem => node.HasRingMismatch
-        ? "Other nodes use a different member list, so reads can be stale. Give every node the same list."
-        : node.Statistics.LinksDown switch
+    private bool IsHostStarting => lifetime is { ApplicationStarted.IsCancellationRequested: false };
+
+    /// <summary>Returns all degraded states that an operator should investigate, most specific first.</summary>
+    public IEnumerable<HealthProblem> FindProblems()
+    {
+        if (node.ForeignNodeProblem is { } foreignNode) yield return new(HealthProblem.ForeignNode, foreignNode);
+        if (node.MembershipProblem is { } membership) yield return new(HealthProblem.Membership, membership);
+        if (node.HasRingMismatch)
         {
-            0 => null,
-            1 => "One member cannot be reached. Fallback nodes serve its keys.",
-            var count => $"{count} members cannot be reached. Fallback nodes serve their keys.",
+            yield return new(
+                HealthProblem.RingMismatch,
+                "Other nodes use a different member list, so reads can be stale. Give every node the same list.");
+        }
+
+        if (node.Statistics.LinksDown is > 0 and var count)
+        {
+            string message = count == 1
+                ? "One member cannot be reached. Fallback nodes serve its keys."
+                : $"{count} members cannot be reached. Fallback nodes serve their keys.";
+            yield return new(HealthProblem.UnreachableMembers, message);
+        }
+
+        if (node.GroupProblem is { } groups) yield return new(HealthProblem.Groups, groups);
+    }
+
+    /// <summary>Returns why the node has the given <see cref="Status"/>, or null if the status is ready.</summary>
+    public string? ExplainStatus(string status)
+    {
+        MigrationStatistics migration = node.Statistics.Migration;
+        return status switch
+        {
+            Ready => null,
+            Separated => "Another node has taken this node's name, so this node has separated from the cluster.",
+            Draining when migration.SlotsMigrating > 0 =>
+                $"The node is leaving the cluster, and is migrating {migration.SlotsMigrating:N0} slots to others.",
+            Draining => "The node is leaving the cluster or shutting down.",
+            _ when migration.SlotsImporting > 0 =>
+                $"The node is still importing {migration.SlotsImporting:N0} slots from their previous owners.",
+            _ => "The node's application has not finished starting.",
         };
+    }
 
     public static Task HandleLivenessAsync(HttpContext context) => WriteStatusAsync(context, "live", isHealthy: true);
 
@@ -71,14 +102,6 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
             (Separated, var problem) => new HealthCheckResult(context.Registration.FailureStatus, problem),
             (var status, _) => new HealthCheckResult(context.Registration.FailureStatus, $"The node is {status}."),
         });
-
-    private bool HasJoined()
-    {
-        if (_hasJoined) return true;
-        if (lifetime is { ApplicationStarted.IsCancellationRequested: false }) return false;
-        if (node.Statistics.Migration.SlotsImporting == 0) _hasJoined = true;
-        return _hasJoined;
-    }
 
     private static Task WriteStatusAsync(HttpContext context, string status, bool isHealthy)
     {

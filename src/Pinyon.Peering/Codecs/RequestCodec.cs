@@ -176,7 +176,7 @@ internal static class RequestCodec
         int maxItems = operation switch
         {
             PeerOperation.RenewReadLease => 0,
-            PeerOperation.RemovePrefix => 1,
+            PeerOperation.RemovePrefix or PeerOperation.GetReport => 1,
             PeerOperation.ReportReads => PeerRequest.MaxReportedReads,
             PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.ImportSlots
                 or PeerOperation.MigrateSlots or PeerOperation.Publish => 1,

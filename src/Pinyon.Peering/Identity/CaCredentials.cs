@@ -14,7 +14,13 @@ internal sealed class CaCredentials : PeerCredentials
     private CaCredentials(SslStreamCertificateContext localCertificate, X509Certificate2Collection authorities)
         : base(localCertificate, authorities)
     {
+        DateTimeOffset chainExpiry = PemCertificate.GetExpiry(localCertificate);
+        DateTimeOffset authorityExpiry = authorities.Select(PemCertificate.GetExpiry).DefaultIfEmpty().Max();
+        Expiry = chainExpiry < authorityExpiry ? chainExpiry : authorityExpiry;
     }
+
+    /// <summary>When this node's certificate, an intermediate certificate or the newest CA expires.</summary>
+    public DateTimeOffset Expiry { get; }
 
     /// <summary>
     /// Parses the credentials from PEM data, and verifies that other members would accept the certificate.

@@ -27,4 +27,11 @@ internal static class PemCertificate
             throw new InvalidDataException("the private key does not match the certificate", exception);
         }
     }
+
+    /// <summary>Returns the earliest expiration time of a certificate and its intermediate certificates.</summary>
+    public static DateTimeOffset GetExpiry(SslStreamCertificateContext chain) =>
+        chain.IntermediateCertificates.Append(chain.TargetCertificate).Min(GetExpiry);
+
+    /// <summary>Returns the expiration time of a certificate in UTC.</summary>
+    public static DateTimeOffset GetExpiry(X509Certificate2 certificate) => new(certificate.NotAfter.ToUniversalTime());
 }

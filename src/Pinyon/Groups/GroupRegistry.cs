@@ -109,6 +109,9 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     /// <summary>Returns the group with the given name, or null if this node does not store it.</summary>
     public LocalGroup? Find(string name) => _groups.GetValueOrDefault(name);
 
+    /// <summary>Returns whether this node's own configuration has a group with the given name.</summary>
+    public bool IsDeclared(string name) => _declared.ContainsKey(name);
+
     /// <summary>Returns the group with the given name, and creates it if only other members have it so far.</summary>
     /// <returns>
     /// Null if no member has announced the group, if this node is a lite member, or if it stores too many groups.

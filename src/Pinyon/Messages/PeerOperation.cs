@@ -139,4 +139,10 @@ internal enum PeerOperation : byte
     /// key is the prefix.
     /// </summary>
     RemovePrefix,
+
+    /// <summary>
+    /// Returns the receiver's description of its own state, as JSON in the result's value. The single item's key names
+    /// the kind of report, and the group is ignored.
+    /// </summary>
+    GetReport,
 }

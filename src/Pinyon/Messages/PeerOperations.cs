@@ -29,6 +29,7 @@ internal static class PeerOperations
         (PeerOperation.Update, Traits.Writes | Traits.ForOwner | Traits.HasLargeReplies),
         (PeerOperation.Touch, Traits.Reads | Traits.ForOwner),
         (PeerOperation.Scan, Traits.HasLargeReplies),
+        (PeerOperation.GetReport, Traits.HasLargeReplies),
         (PeerOperation.ImportSlots, Traits.Urgent),
         (PeerOperation.MigrateSlots, Traits.Urgent),
         (PeerOperation.Publish, Traits.Broadcast));
@@ -57,6 +58,7 @@ internal static class PeerOperations
             RejectedByFallback)),
         (PeerOperation.Touch, MaskOf(Found, NotFound)),
         (PeerOperation.Scan, MaskOf(Found, Busy)),
+        (PeerOperation.GetReport, MaskOf(Found, TooLarge, Busy)),
         (PeerOperation.ImportSlots, MaskOf(Found)),
         (PeerOperation.MigrateSlots, MaskOf(Found, NotFound)),
         (PeerOperation.Publish, MaskOf(Found, NotFound, TooLarge, Busy)));

@@ -76,6 +76,9 @@ internal sealed class NearCache : IDisposable
         }
     }
 
+    /// <inheritdoc cref="EntryStore.GetHotKeys"/>
+    public IReadOnlyList<HotKey> GetHotKeys(int count, long now) => _store.GetHotKeys(count, now);
+
     /// <inheritdoc cref="EntryStore.SetReadLogging"/>
     public void SetReadLogging(bool isEnabled) => _store.SetReadLogging(isEnabled);
 

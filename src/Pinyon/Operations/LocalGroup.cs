@@ -225,8 +225,12 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     public static long GetTableBytes(long budget) =>
         budget / WatermarkMemoryDivisor + NearCacheCoordinator.GetTableBudget(budget);
 
-    /// <inheritdoc cref="EntryStore.GetHotKeys"/>
-    public IReadOnlyList<HotKey> GetHottestKeys(int count) => _store.GetHotKeys(count, _node.EntryTime.Now);
+    /// <summary>
+    /// Returns up to <paramref name="count"/> of the most frequently read keys from the store, and as many from the
+    /// near cache. A key's owner does not see the reads that the near caches of other members serve.
+    /// </summary>
+    public IReadOnlyList<HotKey> GetHottestKeys(int count) =>
+        [.. _store.GetHotKeys(count, _node.EntryTime.Now), .. NearCache?.Cache.GetHotKeys(count, _node.Time.Now) ?? []];
 
     // The read path: look the key up. On a miss in a group with a loader, look it up again under the key's lock, then
     // join or start a single-flight load, which stores the result.

@@ -64,8 +64,11 @@ public sealed class FolderAllowListTests
         new("Pinyon.Groups",
             Root, Eviction, Cluster, Watermarks, Transfer, Replication, Operations, Membership, Messages, Timing,
             Diagnostics, Text),
+        new(Reports,
+            Root, Store, Cluster, Slots, Transfer, Migration, Operations, Membership, Routing, Messages, Budget, Timing,
+            Diagnostics, Text, "Pinyon.Groups"),
         new("Pinyon.Operations.Inbound",
-            "Pinyon.Groups",
+            "Pinyon.Groups", $"{Reports}.MemberReporter",
             Root, Store, Cluster, Watermarks, Slots, Migration, NearCaching, ReadLeases, Operations, Membership,
             Routing, Messages, Budget, Entries, LargeValues, Loading, LoadLeases, Timing, Diagnostics,
             "Pinyon.Requests.Broadcaster", "Pinyon.Requests.PubSubService"),
@@ -102,7 +105,7 @@ public sealed class FolderAllowListTests
         new("Pinyon.Peering.Wire"),
 
         // Hosts and tools.
-        new("Pinyon.AspNetCore.Monitoring", Root, Diagnostics),
+        new("Pinyon.AspNetCore.Monitoring", Root, Diagnostics, Reports),
         new("Pinyon.AspNetCore.Dashboard",
             Root, Store, Cluster, Membership, Routing, Diagnostics, "Pinyon.Operations.LocalGroup",
             "Pinyon.AspNetCore.Monitoring"),
@@ -117,7 +120,8 @@ public sealed class FolderAllowListTests
         new("Pinyon.AspNetCore.Hosting",
             Root, Membership, Gossip, Messages, "Pinyon.AspNetCore", "Pinyon.AspNetCore.Configuration",
             "Pinyon.Peering", "Pinyon.Peering.Connections.ClusterVerifier", "Pinyon.Diagnostics.ForeignNodeLog",
-            "Pinyon.AspNetCore.Discovery", "Pinyon.Membership.Dns", "Pinyon.Blocking", Timing),
+            "Pinyon.AspNetCore.Discovery", "Pinyon.Membership.Dns", "Pinyon.Blocking", Timing, Reports,
+            "Pinyon.AspNetCore.Monitoring.NodeHealthCheck"),
         new("Pinyon.Etcd",
             Membership, Text, "Pinyon.Etcd.Wire", "Pinyon.AspNetCore", "Pinyon.AspNetCore.Discovery",
             "Pinyon.AspNetCore.Configuration", "Pinyon.Diagnostics.NonThrowingLogger", "Pinyon.Blocking"),
@@ -214,6 +218,7 @@ public sealed class FolderAllowListTests
     private const string Migration = "Pinyon.Migration";
     private const string Transfer = "Pinyon.Migration.Transfer";
     private const string Operations = "Pinyon.Operations";
+    private const string Reports = "Pinyon.Reports";
     private const string Requests = "Pinyon.Requests";
     private const string Text = "Pinyon.Text";
     private const string Messages = "Pinyon.Messages";

@@ -12,6 +12,7 @@ internal static class LimitTable
         ("The peer port", PeerPort),
         ("Requests between members", PeerRequests),
         ("Groups of other members", GroupRows.All),
+        ("Member reports", ReportRows.All),
         ("Gossip and DNS membership", Gossip),
         ("Large messages and values", LargeMessages),
         ("HybridCache", HybridRows.All),

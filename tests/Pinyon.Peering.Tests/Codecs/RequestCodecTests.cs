@@ -54,7 +54,7 @@ public sealed class RequestCodecTests
         [
             "Get", "Load", "Set", "Delete", "Clear", "RemoveTag", "Explain", "Invalidate", "Replicate",
             "RenewReadLease", "Update", "Touch", "Scan", "ImportSlots", "MigrateSlots", "Publish", "AcquireLoadLease",
-            "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease", "ReportReads", "RemovePrefix",
+            "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease", "ReportReads", "RemovePrefix", "GetReport",
         ]);
         Enum.GetNames<PeerUpdateKind>().ShouldBe(
         [

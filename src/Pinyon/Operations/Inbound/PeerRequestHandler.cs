@@ -5,6 +5,7 @@ using Pinyon.Messages;
 using Pinyon.Messages.Budget;
 using Pinyon.Migration;
 using Pinyon.NearCaching.Leases;
+using Pinyon.Reports;
 using Pinyon.Requests;
 
 namespace Pinyon.Operations.Inbound;
@@ -37,6 +38,8 @@ internal sealed class PeerRequestHandler(
     private readonly PeerReadHandler _readHandler = new(budget, node);
 
     public required PubSubService Channels { get; init; }
+
+    public required MemberReporter Reporter { get; init; }
 
     public PeerHello Hello => node.Hello;
 
@@ -77,6 +80,7 @@ internal sealed class PeerRequestHandler(
             PeerOperation.MigrateSlots =>
                 ([await importer.HandleMigrationRequestAsync(request)], BudgetReservation.None),
             PeerOperation.Publish => ([await Channels.ReceiveAsync(request.Items[0])], BudgetReservation.None),
+            PeerOperation.GetReport => await Reporter.HandleAsync(request, budget, cancellationToken),
             _ when group is null => (HandleUnknownGroup(view, request), BudgetReservation.None),
             PeerOperation.Get or PeerOperation.Load =>
                 await _readHandler.HandleAsync(group, view, request, readLease, cancellationToken),

@@ -1,0 +1,160 @@
+using System.Collections.Immutable;
+using Pinyon.Cluster;
+using Pinyon.Groups;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
+using Pinyon.Migration;
+using Pinyon.Migration.Transfer;
+using Pinyon.Operations;
+using Pinyon.Routing;
+using Pinyon.Text;
+using Pinyon.Timing;
+
+namespace Pinyon.Reports;
+
+/// <summary>Creates this node's <see cref="MemberReport"/>, and answers the members that request it.</summary>
+/// <param name="options">The node's options.</param>
+/// <param name="groups">The groups that this node stores.</param>
+/// <param name="views">The source of the current cluster view.</param>
+/// <param name="migrator">Provides the statistics of slot migration.</param>
+/// <param name="migrations">Provides the running migration.</param>
+/// <param name="node">The shared services of this node.</param>
+internal sealed class MemberReporter(
+    PinyonNodeOptions options,
+    GroupRegistry groups,
+    ViewPublisher views,
+    SlotMigrator migrator,
+    ActiveMigrations migrations,
+    NodeContext node)
+{
+    /// <summary>The maximum number of other members' requests for a report that this node handles at a time.</summary>
+    public const int MaxConcurrentRequests = 8;
+
+    /// <summary>The maximum number of hot keys in one report, over all groups.</summary>
+    public const int MaxHotKeys = 50;
+
+    /// <summary>How long a diagnosis waits for the replies to its pings.</summary>
+    public static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(1.5);
+
+    /// <summary>Keys with a lower read rate are omitted, because they are not being read any more.</summary>
+    private const double MinReadsPerSecond = 0.01;
+
+    private static readonly string Version = typeof(MemberReporter).Assembly.GetName().Version!.ToString(fieldCount: 3);
+
+    private ImmutableArray<IReportSource> _sources = [];
+    private int _activeRequests;
+
+    /// <summary>Adds a source that completes all later reports.</summary>
+    public void AddSource(IReportSource source) => ImmutableInterlocked.Update(ref _sources, all => all.Add(source));
+
+    /// <summary>Creates this node's report without contacting other members.</summary>
+    /// <param name="unreachableMembers">
+    /// The result of <see cref="FindUnreachableMembersAsync"/> for a diagnosis, or null for a plain report.
+    /// </param>
+    public MemberReport CreateReport(IReadOnlyList<string>? unreachableMembers = null)
+    {
+        bool diagnose = unreachableMembers is not null;
+        ClusterView view = views.Current;
+        GroupReport[] groupReports = CreateGroupReports(diagnose);
+        var report = new MemberReport
+        {
+            Name = view.Self.Name,
+            Version = Version,
+            Status = node.IsLeaving ? MemberReport.Draining : MemberReport.Ready,
+            Problems = [],
+            RunId = node.RunId,
+            RingChecksum = view.RingChecksum,
+            UptimeMs = node.Time.Now,
+            ServedSlots = view.ServedSlots.Count,
+            Migration = migrator.Statistics,
+            MigrationProgress = migrations.Plan is { } plan ? EstimateProgress(plan, view) : null,
+            BudgetBytes = options.MemoryBytes,
+            UsedBytes = groupReports.Sum(group => group.Totals.UsedBytes),
+            ProcessBytes = Environment.WorkingSet,
+            MemoryLimitBytes = node.MemoryPlan.LimitBytes,
+            IsMemoryOvercommitted = (node.MemoryPlan with { EntryBytes = options.MemoryBytes }).IsOvercommitted,
+            Settings = new Dictionary<string, string>(StringComparer.Ordinal)
+            {
+                [nameof(options.RequestTimeout)] = Quantity.FormatDuration(options.RequestTimeout),
+                [nameof(options.MinMembers)] = $"{options.MinMembers}",
+            },
+            Groups = groupReports,
+            UnreachableMembers = unreachableMembers,
+        };
+        foreach (IReportSource source in _sources) report = source.AddTo(report, diagnose);
+        return report with { Time = node.TimeProvider.GetUtcNow() };
+    }
+
+    /// <summary>Pings all other members, and returns the names of those that do not reply in time.</summary>
+    public async Task<IReadOnlyList<string>> FindUnreachableMembersAsync()
+    {
+        ImmutableArray<MemberLink> links = views.Current.Links;
+        Task<bool>[] pings = [.. links.Select(link => link.ProbeAsync())];
+        await Task.WhenAll(pings).CompletesWithinAsync(ProbeTimeout, node.TimeProvider, CancellationToken.None);
+        return [.. links.Where((_, index) => !HasSucceeded(pings[index])).Select(link => link.Member.Name)];
+
+        static bool HasSucceeded(Task<bool> ping) => ping is { IsCompletedSuccessfully: true, Result: true };
+    }
+
+    /// <summary>Answers another member's <see cref="PeerOperation.GetReport"/> request.</summary>
+    /// <returns>The single result, and its reservation in <paramref name="budget"/>.</returns>
+    public async ValueTask<(PeerResult[] Results, BudgetReservation Share)> HandleAsync(
+        PeerRequest request, MessageBudget budget, CancellationToken cancellationToken)
+    {
+        long receivedAt = node.TimeProvider.GetTimestamp();
+        try
+        {
+            if (Interlocked.Increment(ref _activeRequests) > MaxConcurrentRequests) return Refuse(PeerStatus.Busy);
+
+            // Leave the thread that reads the member's connection, because a report locks every shard of every group.
+            await Task.Yield();
+            MemberReport report =
+                CreateReport(ReportCodec.AsksForDiagnosis(request) ? await FindUnreachableMembersAsync() : null);
+            int processingMs = (int)node.TimeProvider.GetElapsedTime(receivedAt).TotalMilliseconds;
+            byte[] json = ReportCodec.Encode(report with { ProcessingMs = processingMs });
+            if (json.Length > ReportCodec.MaxReportBytes) return Refuse(PeerStatus.TooLarge);
+
+            BudgetReservation? share = await budget.ReserveAsync(json.Length, request.BudgetTimeout, cancellationToken);
+            if (share is null) return Refuse(PeerStatus.Busy);
+            return ([new PeerResult(PeerStatus.Found, json)], share);
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _activeRequests);
+        }
+
+        static (PeerResult[], BudgetReservation) Refuse(PeerStatus status) =>
+            ([new PeerResult(status)], BudgetReservation.None);
+    }
+
+    private GroupReport[] CreateGroupReports(bool diagnose)
+    {
+        LocalGroup[] stored = [.. groups.All.OrderBy(group => group.Name, StringComparer.Ordinal)];
+        ILookup<LocalGroup, HotKeyReport> hotKeys = stored
+            .SelectMany(GetHotKeys, (group, key) => (Group: group, Key: key))
+            .OrderByDescending(hot => hot.Key.ReadsPerSecond)
+            .Take(MaxHotKeys)
+            .ToLookup(hot => hot.Group, hot => hot.Key);
+        return Array.ConvertAll(stored, group => new GroupReport(
+            group.Name,
+            groups.IsDeclared(group.Name),
+            GroupTotals.From(group.Statistics),
+            [.. hotKeys[group]],
+            diagnose ? GroupReport.DescribeSettings(group.Options) : null));
+    }
+
+    private static IEnumerable<HotKeyReport> GetHotKeys(LocalGroup group) => HotKeyReport.Merge(group
+        .GetHottestKeys(GroupReport.MaxHotKeys)
+        .Where(hot => hot.ReadsPerSecond >= MinReadsPerSecond)
+        .Select(hot => HotKeyReport.Create(hot.Key.Span, hot.ReadsPerSecond)));
+
+    // Counting the entries of the migrating slots would scan the whole store, so this method assumes that each group's
+    // entries are spread evenly over the slots that the node stores.
+    private double EstimateProgress(MigrationPlan plan, ClusterView view)
+    {
+        double entriesPerSlot = groups.All.Sum(group =>
+            (double)group.Statistics.Entries / Math.Max(view.GetStoredSlots(group.Options.ReplicaCount).Count, 1));
+        double expectedEntries = entriesPerSlot * plan.Migrations.Sum(migration => migration.Slots.Count);
+        return Math.Min(plan.GetSentTotals(SlotSet.All).Entries / Math.Max(expectedEntries, 1), 1);
+    }
+}

@@ -1,0 +1,61 @@
+using System.Text.Json;
+using Pinyon.Messages;
+
+namespace Pinyon.Reports;
+
+/// <summary>Encodes and decodes the messages of <see cref="PeerOperation.GetReport"/>.</summary>
+internal static class ReportCodec
+{
+    /// <summary>The maximum size of an encoded report in bytes. A diagnosis of 1,000 groups fits.</summary>
+    public const int MaxReportBytes = 1 << 20;
+
+    /// <summary>A read rate that no key reaches. Rates up to this value can be added without overflow.</summary>
+    private const double MaxReadsPerSecond = 1e12;
+
+    private static readonly CacheKey StatusKey = "status";
+    private static readonly CacheKey DiagnosisKey = "diagnosis";
+
+    /// <summary>Creates the request for a member's report.</summary>
+    /// <param name="diagnose">Whether the member should ping all others, and include the group settings.</param>
+    /// <param name="clock">The sender's hybrid logical clock.</param>
+    public static PeerRequest CreateRequest(bool diagnose, ulong clock) => new(
+        PeerOperation.GetReport,
+        PinyonNodeOptions.DefaultGroup,
+        new PeerHeader(RingChecksum: 0, clock, IsFinal: false, NotAfter: 0),
+        [new PeerItem(diagnose ? DiagnosisKey : StatusKey)]);
+
+    /// <summary>Returns whether a request asks for a diagnosis. Any other request gets the plain report.</summary>
+    public static bool AsksForDiagnosis(PeerRequest request) => request.Items[0].Key == DiagnosisKey;
+
+    public static byte[] Encode(MemberReport report) =>
+        JsonSerializer.SerializeToUtf8Bytes(report, MemberReportJsonContext.Default.MemberReport);
+
+    /// <summary>Decodes and validates a report. Returns null if the report is invalid.</summary>
+    public static MemberReport? Decode(ReadOnlySpan<byte> json)
+    {
+        try
+        {
+            MemberReport? report = JsonSerializer.Deserialize(json, MemberReportJsonContext.Default.MemberReport);
+            return report is not null && IsValid(report) ? report : null;
+        }
+        catch (JsonException)
+        {
+            return null;
+        }
+    }
+
+    // The serializer rejects null properties, but accepts null elements and infinite numbers.
+    private static bool IsValid(MemberReport report) =>
+        report is { MigrationProgress: null or (>= 0 and <= 1), ProcessingMs: >= 0 }
+        && HasNoNull(report.Problems)
+        && HasNoNull(report.Settings.Values)
+        && HasNoNull(report.UnreachableMembers)
+        && report.Groups.All(IsValid);
+
+    private static bool IsValid(GroupReport? group) =>
+        group is not null
+        && HasNoNull(group.Settings?.Values)
+        && group.HotKeys.All(key => key is { ReadsPerSecond: >= 0 and <= MaxReadsPerSecond });
+
+    private static bool HasNoNull(IEnumerable<object?>? items) => items?.All(item => item is not null) ?? true;
+}

@@ -1,0 +1,237 @@
+using System.Text;
+using System.Text.Json.Nodes;
+using Pinyon.Messages;
+using Pinyon.Reports;
+using Pinyon.Testing;
+
+namespace Pinyon.AspNetCore.Tests.Reports;
+
+public sealed class MemberReportTests
+{
+    private const string Group = "default";
+
+    private static readonly CacheValue Value = new(new byte[1_000]);
+
+    [Fact]
+    public void Collect_WithALiteMember_HasEveryMembersReport() => Run(async cluster =>
+    {
+        await cluster.AddAsync(pinyon => pinyon.Configure(options => options.Weight = 0));
+
+        ClusterReport report = await CollectAsync(cluster);
+
+        report.Self.ShouldBe("node1");
+        report.Members.Select(row => row.Report?.Name).ShouldBe(["node1", "node2", "node3", "node4"]);
+        report.Members.ShouldAllBe(row => row.State == "alive" && row.Report!.Status == "ready");
+        report.Members.ShouldAllBe(row => row.AssignedSlots == row.Report!.ServedSlots);
+        report.Members.Sum(row => row.AssignedSlots).ShouldBe(16_384);
+        report.Members[3].AssignedSlots.ShouldBe(0);
+    });
+
+    [Fact]
+    public void Summarize_ReadsThroughAnyNode_CountsEachReadOnce() => Run(async cluster =>
+    {
+        for (int i = 0; i < 20; i++) await cluster.Nodes[0].GetGroup().SetAsync($"key{i}", Value);
+        for (int i = 0; i < 30; i++) await cluster.Nodes[i % 3].GetGroup().GetAsync($"key{i}");
+
+        GroupTotals totals = (await CollectAsync(cluster)).Summarize(Group).Totals;
+
+        (totals.Reads, totals.Hits, totals.Writes, totals.Entries).ShouldBe((30, 20, 20, 20));
+    });
+
+    [Fact]
+    public void Summarize_KeyThatNearCachesServe_HasTheRateOfTheWholeCluster() => Run(async cluster =>
+    {
+        await cluster.Nodes[0].GetGroup().SetAsync("hot", Value);
+        for (int tick = 0; tick < 405; tick++)
+        {
+            foreach (VirtualNode node in cluster.Nodes)
+            {
+                for (int i = 0; i < 20; i++) await node.GetGroup().GetAsync("hot");
+            }
+
+            await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(100));
+        }
+
+        HotKeyReport hot = (await CollectAsync(cluster)).Summarize(Group).HotKeys.ShouldHaveSingleItem();
+
+        cluster.Nodes.Count(node => node.GetGroup().Statistics.NearCache.Hits > 4_000).ShouldBe(2);
+        hot.Key.ShouldBe("hot"u8.ToArray());
+        hot.ReadsPerSecond.ShouldBeInRange(500, 700);
+    });
+
+    [Fact]
+    public void HotKeys_ManyAndLong_AreBounded() => VirtualCluster.Run(1, AddSixGroups, async cluster =>
+    {
+        foreach (string name in cluster.Nodes[0].Node.Reports.DeclaredGroups.Keys)
+        {
+            for (int i = 0; i < 12; i++)
+            {
+                string key = $"{i}".PadRight(2_000, 'k');
+                await cluster.Nodes[0].GetGroup(name).SetAsync(key, Value);
+                int reads = name is "group3" ? 20 : 5;
+                for (int read = 0; read < reads; read++) await cluster.Nodes[0].GetGroup(name).GetAsync(key);
+            }
+        }
+
+        IReadOnlyList<GroupReport> groups = cluster.Nodes[0].Node.Reports.CreateLocalReport().Groups;
+
+        groups[3].HotKeys.Count.ShouldBe(10);
+        groups.Sum(group => group.HotKeys.Count).ShouldBe(50);
+        groups.SelectMany(group => group.HotKeys).ShouldAllBe(key => key.IsTruncated && key.Key.Length == 1_024);
+    });
+
+    [Theory]
+    [InlineData("killed")]
+    [InlineData("frozen")]
+    [InlineData("slow")]
+    public void Collect_WithAFailedMember_HasARowWithAnErrorWithinTheTimeout(string failure) => Run(async cluster =>
+    {
+        VirtualNode failed = cluster.Nodes[1];
+        if (failure is "killed") cluster.Kill(failed);
+        if (failure is "frozen") cluster.Freeze(failed);
+        if (failure is "slow") cluster.Delay(failed, TimeSpan.FromSeconds(10));
+        long start = cluster.Time.GetTimestamp();
+
+        ClusterReport report = await CollectAsync(cluster);
+
+        cluster.Time.GetElapsedTime(start).ShouldBeLessThanOrEqualTo(TimeSpan.FromSeconds(2));
+        report.Members.Select(row => row.Report is not null).ShouldBe([true, false, true]);
+        report.Members[1].Error.ShouldNotBeNull().ShouldContain("node2");
+        report.Summarize(Group).MissingMembers.ShouldBe(["node2"]);
+    });
+
+    [Fact]
+    public void Diagnosis_OfAnIdleCluster_FindsAPartitionBetweenTwoOtherMembers() => Run(async cluster =>
+    {
+        cluster.Partition(cluster.Nodes[1], cluster.Nodes[2]);
+
+        ClusterReport report = await CollectAsync(cluster, diagnose: true);
+
+        report.Members.Select(row => string.Join(',', row.Report!.UnreachableMembers!))
+            .ShouldBe(["", "node3", "node2"]);
+        report.Members[1].Report!.Problems.Select(problem => problem.Code).ShouldBe(["unreachable_members"]);
+        report.Members[1].Report!.Groups[0].Settings!["ReplicaCount"].ShouldBe("0");
+    });
+
+    [Fact]
+    public void ClockOffset_OverASlowLinkAndAfterSlowPings_IsTheRealOffset() => Run(async cluster =>
+    {
+        cluster.Nodes[1].Clock.ShiftWallClock(TimeSpan.FromSeconds(-7));
+        cluster.Delay(cluster.Nodes[1], TimeSpan.FromMilliseconds(200));
+        cluster.Partition(cluster.Nodes[1], cluster.Nodes[2]);
+
+        MemberStatus row = (await CollectAsync(cluster, diagnose: true)).Members[1];
+
+        row.RoundTrip.ShouldBe(TimeSpan.FromMilliseconds(400));
+        row.ClockOffset.ShouldBe(TimeSpan.FromSeconds(-7));
+    });
+
+    [Fact]
+    public void Collect_ByManyCallers_AsksEachMemberOnce() => Run(async cluster =>
+    {
+        int reports = 0;
+        AddSource(cluster.Nodes[1], report => report with { UptimeMs = ++reports });
+        using var cancellation = new CancellationTokenSource();
+        Task<ClusterReport> first = cluster.Nodes[0].Node.Reports.CollectAsync(diagnose: false, cancellation.Token);
+        Task<ClusterReport[]> others = Task.WhenAll(Enumerable.Range(0, 100).Select(_ => CollectAsync(cluster)));
+
+        cancellation.Cancel();
+
+        (await others).ShouldAllBe(report => report.Members[1].Report!.UptimeMs == 1);
+        first.IsCanceled.ShouldBeTrue();
+        (await CollectAsync(cluster)).Members[1].Report!.UptimeMs.ShouldBe(2);
+    });
+
+    [Fact]
+    public void Requests_BeyondTheLimit_AreRefusedAsBusy() => Run(async cluster =>
+    {
+        PeerReply[] replies = await Task.WhenAll(Enumerable.Range(0, 10).Select(_ => RequestAsync()));
+
+        replies.Count(reply => reply.Results[0].Status is PeerStatus.Busy).ShouldBe(2);
+        (await RequestAsync()).Results[0].Status.ShouldBe(PeerStatus.Found);
+
+        Task<PeerReply> RequestAsync() => cluster.Nodes[0].Node.Handler
+            .HandleAsync(ReportCodec.CreateRequest(diagnose: true, clock: 0), CancellationToken.None).AsTask();
+    });
+
+    [Fact]
+    public void Report_AboveTheSizeLimit_IsARowWithAnError() => Run(async cluster =>
+    {
+        AddSource(cluster.Nodes[1], report => report with { NotReadyReason = new string('x', 1 << 20) });
+
+        (await CollectAsync(cluster)).Members[1].Error.ShouldNotBeNull().ShouldContain("more than 1 MB");
+    });
+
+    [Fact]
+    public void Report_DuringALeave_SaysWhyTheNodeIsNotReadyAndShowsProgress() => VirtualCluster.Run(
+        2,
+        pinyon => pinyon.Configure(options => options.MigrationBytesPerSecond = 100 << 10),
+        async cluster =>
+        {
+            for (int i = 0; i < 2_000; i++) await cluster.Nodes[0].GetGroup().SetAsync($"key{i}", Value);
+            Task leave = cluster.Nodes[1].Node.LeaveAsync();
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
+
+            MemberStatus row = (await CollectAsync(cluster)).Members[1];
+
+            (row.State, row.Report!.Status).ShouldBe(("leaving", "draining"));
+            row.Report.NotReadyReason.ShouldNotBeNull().ShouldContain($"migrating {row.AssignedSlots:N0} slots");
+            row.Report.MigrationProgress.ShouldNotBeNull().ShouldBeInRange(0.3, 0.7);
+            await leave;
+        });
+
+    [Fact]
+    public void Decode_ReportOfAnotherVersion_IgnoresUnknownAndMissingProperties()
+    {
+        JsonObject json = CreateMinimalReport();
+        json["future"] = new JsonArray(1, new JsonObject());
+        json["groups"]![0]!["totals"]!["future"] = "text";
+
+        MemberReport report = ReportCodec.Decode(Encoding.UTF8.GetBytes(json.ToJsonString())).ShouldNotBeNull();
+
+        (report.Version, report.Groups[0].Totals.Hits, report.OpenFiles).ShouldBe(("9.0.0", 3, null));
+    }
+
+    [Theory]
+    [InlineData("name", "null")]
+    [InlineData("uptimeMs", "\"long\"")]
+    [InlineData("processingMs", "-1")]
+    [InlineData("migrationProgress", "1e999")]
+    [InlineData("problems", "[null]")]
+    [InlineData("problems", "[{}]")]
+    [InlineData("settings", """{"a":null}""")]
+    [InlineData("unreachableMembers", "[null]")]
+    [InlineData("groups", "[null]")]
+    [InlineData("groups", """[{"name":"g","isDeclared":true,"totals":{},"hotKeys":null}]""")]
+    [InlineData("groups", """[{"name":"g","isDeclared":true,"totals":{},"hotKeys":[null]}]""")]
+    public void Decode_DamagedReport_IsRejected(string property, string value)
+    {
+        JsonObject json = CreateMinimalReport();
+        json[property] = JsonNode.Parse(value);
+
+        ReportCodec.Decode(Encoding.UTF8.GetBytes(json.ToJsonString())).ShouldBeNull();
+    }
+
+    private static JsonObject CreateMinimalReport() => JsonNode.Parse("""
+        {"name":"n","version":"9.0.0","status":"ready","problems":[],"settings":{},
+         "groups":[{"name":"g","isDeclared":true,"totals":{"hits":3},"hotKeys":[]}]}
+        """)!.AsObject();
+
+    private static void AddSixGroups(PinyonBuilder pinyon) => pinyon.Configure(options =>
+    {
+        for (int i = 0; i < 6; i++) options.AddGroup($"group{i}");
+    });
+
+    private static void Run(Func<VirtualCluster, Task> test) => VirtualCluster.Run(3, _ => { }, test);
+
+    private static Task<ClusterReport> CollectAsync(VirtualCluster cluster, bool diagnose = false) =>
+        cluster.Nodes[0].Node.Reports.CollectAsync(diagnose, CancellationToken.None);
+
+    private static void AddSource(VirtualNode node, Func<MemberReport, MemberReport> change) =>
+        node.Node.Reporter.AddSource(new ChangingSource(change));
+
+    private sealed class ChangingSource(Func<MemberReport, MemberReport> change) : IReportSource
+    {
+        public MemberReport AddTo(MemberReport report, bool diagnose) => change(report);
+    }
+}
