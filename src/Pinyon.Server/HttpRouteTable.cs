@@ -6,6 +6,7 @@ using Pinyon.Server.Http;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Requests;
 using Pinyon.Server.Http.Responses;
+using Pinyon.Server.Rest;
 
 namespace Pinyon.Server;
 
@@ -27,6 +28,7 @@ internal sealed class HttpRouteTable
         CompatibilityApiOptions options,
         KeyspaceDirectory keyspaces,
         MemberList members,
+        RestApi rest,
         AdminRoutes adminRoutes,
         RequestBodyReader bodies,
         BatchLimiter batches,
@@ -51,6 +53,7 @@ internal sealed class HttpRouteTable
         HttpRoute pythonPaths = new("cache/", python.GetAsync) { IsReadOnly = true, IsPerGroup = true };
         HttpRoute[] routes =
         [
+            new(ProblemResponse.PathPrefix, rest.HandleAsync) { Access = RouteAccess.PerOperation },
             .. adminRoutes.All,
             sdcsRoot with { Path = "sdcs" },
             sdcsRoot with { Path = "sdcs/" },

@@ -1,18 +1,38 @@
+using Pinyon.Server.Api;
+using Pinyon.Server.Http.Limits;
+using Pinyon.Text;
+
 namespace Pinyon.Server;
 
 /// <summary>
-/// The cache operations that the server's front ends (the HTTP APIs and the shell) can perform on one cache group. It
-/// hides the cluster from them: any node serves any key.
+/// The cache operations that the server's front ends (REST, gRPC, the compatibility APIs and the shell) can perform on
+/// one cache group. It hides the cluster from them: any node serves any key.
 /// </summary>
-internal sealed class Keyspace(CacheGroup group)
+/// <remarks>
+/// Front ends create the arguments with <see cref="ApiArguments"/>. A miss or a failed condition is a return value. An
+/// invalid request throws <see cref="ApiException"/>, and a failure of the cache throws <see cref="CacheException"/>.
+/// </remarks>
+/// <param name="group">The cache group.</param>
+/// <param name="shutdown">Cancelled when the server closes its client connections.</param>
+internal sealed class Keyspace(CacheGroup group, CancellationToken shutdown = default)
 {
-    /// <summary>
-    /// The entry flag that marks a value as JSON text. A value without this flag is treated as a plain string.
-    /// </summary>
-    public const uint JsonFlag = 1;
+    /// <summary>The flags of an entry whose value is JSON text. The SDCS API quotes all other values.</summary>
+    public const uint JsonFlag = CompatibilityJson.Flags;
+
+    private const string IncompleteRemovalMessage =
+        "Not every member has confirmed the removal. The other members have applied it. Repeat the request.";
+
+    private const string FailedScanMessage =
+        "The member that stores the next page has not answered. Repeat the request with the same cursor.";
+
+    public string Name => group.Name;
 
     /// <summary>This node's statistics for the cache group.</summary>
     public GroupStatistics Statistics => group.Statistics;
+
+    /// <summary>Returns the content type to report for an entry, which may have been stored without one.</summary>
+    public static string GetContentType(string? stored, uint flags) =>
+        stored ?? (flags == JsonFlag ? "application/json" : "application/octet-stream");
 
     /// <summary>
     /// Gets the entry for a key. If the key is missing and the group has a loader, loads the value first.
@@ -26,9 +46,104 @@ internal sealed class Keyspace(CacheGroup group)
     public ValueTask<CacheEntry?> GetAsync(CacheKey key, CancellationToken cancellationToken) =>
         group.OpenAsync(key, cancellationToken);
 
+    /// <summary>Gets the entry for a key, and loads a missing key only if <paramref name="load"/> is true.</summary>
+    /// <inheritdoc cref="GetAsync(CacheKey, CancellationToken)" path="/returns"/>
+    public ValueTask<CacheEntry?> GetAsync(CacheKey key, bool load, CancellationToken cancellationToken) =>
+        load ? group.OpenAsync(key, cancellationToken) : group.OpenIfPresentAsync(key, cancellationToken);
+
+    /// <summary>
+    /// Opens a value for reading from <paramref name="start"/>. With <c>^0</c>, only the metadata is of use.
+    /// </summary>
+    /// <returns>A stream that the caller must dispose, or null if the key is not found.</returns>
+    public ValueTask<CacheEntryStream?> OpenAsync(
+        CacheKey key, Index start, bool load, CancellationToken cancellationToken) => load
+        ? group.OpenReadAsync(key, start, cancellationToken)
+        : group.OpenReadIfPresentAsync(key, start, cancellationToken);
+
+    /// <summary>
+    /// Gets the entry for a key, or the key's load lease if the key is missing. Waits while another caller holds the
+    /// lease. A large value is returned as a stream, which the caller must dispose.
+    /// </summary>
+    public async ValueTask<GetOrLeaseResult> GetOrLeaseAsync(
+        CacheKey key, TimeSpan duration, bool load, CancellationToken cancellationToken)
+    {
+        if (duration < CacheGroup.MinLeaseDuration || duration > CacheGroup.MaxLeaseDuration)
+        {
+            throw ApiException.Invalid($"A lease must last from {Quantity.FormatDuration(CacheGroup.MinLeaseDuration)} "
+                + $"to {Quantity.FormatDuration(CacheGroup.MaxLeaseDuration)}.");
+        }
+
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken, shutdown);
+        try
+        {
+            return await group.OpenOrLeaseAsync(key, duration, load, linked.Token);
+        }
+        catch (OperationCanceledException) when (shutdown.IsCancellationRequested)
+        {
+            throw new ApiException(ApiError.ShuttingDown);
+        }
+    }
+
+    /// <summary>Gives a load lease back. Returns false if the lease is no longer valid.</summary>
+    public ValueTask<bool> ReleaseLeaseAsync(CacheKey key, LoadLeaseToken lease, CancellationToken cancellationToken) =>
+        group.ReleaseLeaseAsync(key, lease, cancellationToken);
+
     /// <summary>Stores a value under a key, replacing any existing value.</summary>
     public ValueTask SetAsync(CacheKey key, CacheValue value, CancellationToken cancellationToken) =>
         group.SetAsync(key, value, cancellationToken);
+
+    /// <summary>Stores a value if <paramref name="condition"/> holds, and returns the entry's version.</summary>
+    public ValueTask<SetResult> SetAsync(
+        CacheKey key, CacheValue value, WriteCondition condition, CancellationToken cancellationToken) =>
+        group.TrySetAsync(key, value, condition, cancellationToken);
+
+    /// <summary>Removes the entry for a key. Returns false if the key did not exist.</summary>
+    public ValueTask<bool> DeleteAsync(CacheKey key, CancellationToken cancellationToken) =>
+        group.RemoveAsync(key, cancellationToken);
+
+    /// <summary>Removes the entry for a key. Returns false unless the entry had the given version.</summary>
+    public ValueTask<bool> DeleteAsync(CacheKey key, ulong version, CancellationToken cancellationToken) =>
+        group.RemoveAsync(key, version, cancellationToken);
+
+    /// <inheritdoc cref="CacheGroup.ChangeExpirationAsync"/>
+    public ValueTask<SetResult> ChangeExpirationAsync(
+        CacheKey key, ExpirationChange change, WriteCondition condition, CancellationToken cancellationToken) =>
+        change is { TimeToLive: null, TimeToIdle: null }
+            ? throw ApiException.Invalid("Nothing would change. Send a time to live (ttl), a time to idle, or both.")
+            : group.ChangeExpirationAsync(key, change, condition, cancellationToken);
+
+    /// <summary>
+    /// Adds to a counter and returns the sum. A new counter gets the expiration and tags of
+    /// <paramref name="initialValue"/>.
+    /// </summary>
+    public ValueTask<long> IncrementAsync(
+        CacheKey key, long amount, CacheValue initialValue, CancellationToken cancellationToken) =>
+        group.IncrementAsync(key, amount, initialValue, cancellationToken);
+
+    /// <summary>Gets several entries, whose values must fit into <paramref name="memory"/>.</summary>
+    /// <returns>
+    /// One result for each key, in the same order. <see cref="ApiError.FromBatchRead"/> describes their errors.
+    /// </returns>
+    public async ValueTask<IReadOnlyList<BatchGetResult>> GetManyAsync(
+        IReadOnlyList<CacheKey> keys, BatchReservation memory, CancellationToken cancellationToken)
+    {
+        ApiArguments.BatchSize(keys.Count);
+        if (keys.Count == 0) return [];
+
+        // 1. Read the values that fit into the initial reservation, which is enough for most batches.
+        IReadOnlyList<BatchGetResult> results = await group.GetManyAsync(keys, memory.ValueBytes, cancellationToken);
+        List<int> omitted = SelectOmitted(results, memory.MaxExtraBytes, out long omittedBytes);
+        if (omitted.Count == 0) return results;
+
+        // 2. The lengths of the omitted values are known now. Reserve that much memory, and read them too.
+        CacheKey[] omittedKeys = [.. omitted.Select(index => keys[index])];
+        IReadOnlyList<BatchGetResult> remaining = memory.TryExtend(omittedBytes)
+            ? await group.GetManyAsync(omittedKeys, omittedBytes, cancellationToken)
+            : FailAsBusy(omittedKeys);
+        BatchGetResult[] merged = [.. results];
+        for (int i = 0; i < omitted.Count; i++) merged[omitted[i]] = remaining[i];
+        return merged;
+    }
 
     /// <summary>Stores several values. If a key occurs more than once, its last value is stored.</summary>
     /// <returns>One result for each element of <paramref name="values"/>, in the same order.</returns>
@@ -36,10 +151,96 @@ internal sealed class Keyspace(CacheGroup group)
         IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> values, CancellationToken cancellationToken) =>
         group.SetManyAsync(values, cancellationToken);
 
-    /// <summary>Removes the entry for a key. Returns false if the key did not exist.</summary>
-    public ValueTask<bool> DeleteAsync(CacheKey key, CancellationToken cancellationToken) =>
-        group.RemoveAsync(key, cancellationToken);
+    /// <summary>Stores several values, each under its own condition.</summary>
+    /// <returns>One result for each element of <paramref name="items"/>, in the same order.</returns>
+    public ValueTask<IReadOnlyList<BatchSetResult>> SetManyAsync(
+        IReadOnlyList<BatchWrite> items, CancellationToken cancellationToken)
+    {
+        ApiArguments.BatchSize(items.Count);
+        return group.TrySetManyAsync(items, cancellationToken);
+    }
+
+    /// <summary>Removes several entries, and returns one result for each key, in the same order.</summary>
+    public ValueTask<IReadOnlyList<BatchRemoveResult>> DeleteManyAsync(
+        IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken)
+    {
+        ApiArguments.BatchSize(keys.Count);
+        return group.RemoveManyAsync(keys, cancellationToken);
+    }
+
+    /// <summary>Returns one page of the group's keys.</summary>
+    public ValueTask<ScanPage> ScanAsync(ScanRequest scan, CancellationToken cancellationToken) =>
+        AwaitPageAsync(group.ScanAsync(scan.Cursor, scan.Count, scan.Pattern, cancellationToken));
+
+    /// <summary>Returns one page of the group's entries, with their values and metadata.</summary>
+    public ValueTask<EntryScanPage> ScanEntriesAsync(ScanRequest scan, CancellationToken cancellationToken) =>
+        AwaitPageAsync(group.ScanEntriesAsync(scan.Cursor, scan.Count, scan.Pattern, cancellationToken));
+
+    /// <summary>Removes the entries with a tag, or those whose keys start with a prefix, on every member.</summary>
+    public ValueTask InvalidateAsync(string? tag, string? prefix, CancellationToken cancellationToken)
+    {
+        switch (tag, prefix)
+        {
+            case (not null, null):
+                ApiArguments.Tags([tag]);
+                return AwaitRemovalAsync(group.RemoveByTagAsync(tag, cancellationToken));
+            case (null, not null):
+                return AwaitRemovalAsync(group.RemoveByPrefixAsync(ApiArguments.Prefix(prefix), cancellationToken));
+            default:
+                throw ApiException.Invalid("Send either a tag or a prefix.");
+        }
+    }
+
+    /// <summary>Removes all entries of the group, on every member.</summary>
+    public ValueTask ClearAsync(CancellationToken cancellationToken) =>
+        AwaitRemovalAsync(group.ClearAsync(cancellationToken));
 
     public ValueTask<KeyExplanation> ExplainAsync(CacheKey key, CancellationToken cancellationToken) =>
         group.ExplainAsync(key, cancellationToken);
+
+    /// <summary>Returns the indexes of as many omitted values as fit into <paramref name="maxBytes"/>.</summary>
+    private static List<int> SelectOmitted(IReadOnlyList<BatchGetResult> results, long maxBytes, out long bytes)
+    {
+        List<int> indexes = [];
+        bytes = 0;
+        for (int i = 0; i < results.Count; i++)
+        {
+            long length = results[i].OmittedLength;
+            if (length == 0 || bytes + length > maxBytes) continue;
+            indexes.Add(i);
+            bytes += length;
+        }
+
+        return indexes;
+    }
+
+    private static BatchGetResult[] FailAsBusy(CacheKey[] keys)
+    {
+        var busy = new CacheException(CacheFailure.Busy, "Other batch requests are using all their shared memory.");
+        return Array.ConvertAll(keys, key => new BatchGetResult(key, Entry: null, busy));
+    }
+
+    private static async ValueTask<T> AwaitPageAsync<T>(ValueTask<T> page)
+    {
+        try
+        {
+            return await page;
+        }
+        catch (CacheException exception)
+        {
+            throw new ApiException(ApiError.From(exception.Failure), FailedScanMessage, exception);
+        }
+    }
+
+    private static async ValueTask AwaitRemovalAsync(ValueTask removal)
+    {
+        try
+        {
+            await removal;
+        }
+        catch (CacheException exception)
+        {
+            throw new ApiException(ApiError.From(exception.Failure), IncompleteRemovalMessage, exception);
+        }
+    }
 }

@@ -11,6 +11,9 @@ using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Responses;
 using Pinyon.Server.Logging;
 using Pinyon.Server.Membership;
+using Pinyon.Server.Rest;
+using Pinyon.Server.Rest.Data;
+using Pinyon.Server.Rest.OpenApi;
 using Pinyon.Server.Shell;
 using Pinyon.Server.Telemetry;
 
@@ -116,16 +119,25 @@ internal static class ServerHost
 
     private static void AddFrontEnds(IServiceCollection services, ServerOptions options, TimeProvider time)
     {
+        services.AddSingleton<ShutdownSignal>();
+        services.AddHostedService(provider => provider.GetRequiredService<ShutdownSignal>());
         services.AddSingleton(provider => new KeyspaceDirectory(
             provider.GetRequiredService<ServerGroups>().All.ToDictionary(
                 group => group.Name,
-                group => new Keyspace(provider.GetRequiredService<PinyonNode>().GetGroup(group.Name)),
+                group => new Keyspace(
+                    provider.GetRequiredService<PinyonNode>().GetGroup(group.Name),
+                    provider.GetRequiredService<ShutdownSignal>().Token),
                 StringComparer.Ordinal)));
         services.AddSingleton(options.CompatibilityApis);
         services.AddSingleton(new RequestBodyReader((int)options.MaxBodyBytes, GetRequestBodyBudget(options), time));
         services.AddSingleton(new BatchLimiter(options.Node.MemoryPlan.BatchBytes, time));
         services.AddSingleton<StreamingResponse>();
         services.AddSingleton<MemberList>();
+        services.AddSingleton<IRestEndpoints, DataEndpoints>();
+        services.AddSingleton<OpenApiEndpoints>();
+        services.AddSingleton(provider => new RestApi(
+            [.. provider.GetServices<IRestEndpoints>(), provider.GetRequiredService<OpenApiEndpoints>()],
+            provider.GetRequiredService<KeyspaceDirectory>()));
         services.AddSingleton<AdminRoutes>();
         services.AddSingleton<HttpRouteTable>();
         if (options.ExpectedMembers.Count > 0) services.AddSingleton<IServerTask, ExpectedMembersWatcher>();

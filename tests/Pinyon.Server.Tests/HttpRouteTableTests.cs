@@ -1,5 +1,6 @@
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
+using Pinyon.Server.Access;
 using Pinyon.Server.Http;
 using Pinyon.Server.Tests.Configuration;
 
@@ -10,7 +11,9 @@ public sealed class HttpRouteTableTests
     [Fact]
     public async Task Paths_OnTheirPage_AreThoseOfTheTable()
     {
-        string rows = string.Concat((await RoutesAsync()).SkipLast(1).Select(route =>
+        IEnumerable<HttpRoute> routes =
+            (await RoutesAsync()).SkipLast(1).Where(route => route.Access is not RouteAccess.PerOperation);
+        string rows = string.Concat(routes.Select(route =>
             $"| `/{route.Path}{(route.Path.EndsWith('/') ? "…" : "")}` | {route.GetRequiredPermission(isRead: true)} "
                 + $"| {(route.IsReadOnly ? "–" : route.GetRequiredPermission(isRead: false))} |\n")).ToLowerInvariant();
 

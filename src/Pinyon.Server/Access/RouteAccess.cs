@@ -17,4 +17,7 @@ internal enum RouteAccess
 
     /// <summary>No token is required, so the route's response must not reveal sensitive information.</summary>
     Anonymous,
+
+    /// <summary>The route serves several operations, and its handler checks the permission for each of them.</summary>
+    PerOperation,
 }

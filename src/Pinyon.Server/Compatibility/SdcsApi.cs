@@ -83,7 +83,7 @@ internal sealed class SdcsApi(
     private Task WriteFieldAsync(HttpContext context, CacheKey key, in CacheEntry entry)
     {
         byte[] name = [.. "{"u8, .. JsonStringEncoder.Quote(key.Bytes.Span), .. ": "u8];
-        bool isText = (entry.Flags & Keyspace.JsonFlag) == 0;
+        bool isText = entry.Flags != Keyspace.JsonFlag;
         context.Response.ContentType = JsonContentType;
         if (entry.Length <= StreamingResponse.ChunkSize)
         {

@@ -21,7 +21,9 @@ internal sealed record CompatibilityApiOptions(RootApi Root, string ApiGroup, st
     /// checks that this list matches the route table.
     /// </summary>
     private static readonly string[] ReservedPrefixes =
-        ["healthz/", "ui/", "explainz/", "sdcs/", "gee/", "_geecache/", "cache/", "documents/", "spring/", "api/"];
+    [
+        "v1/", "healthz/", "ui/", "explainz/", "sdcs/", "gee/", "_geecache/", "cache/", "documents/", "spring/", "api/",
+    ];
 
     public static CompatibilityApiOptions Read(SettingSources settings, string[] groups, List<string> errors)
     {

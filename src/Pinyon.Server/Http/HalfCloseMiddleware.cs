@@ -41,6 +41,7 @@ internal static class HalfCloseMiddleware
             },
             state: null);
         connection.ConnectionClosed = disconnected.Token;
+        connection.Features.Set(new ClientInput(transportClosed));
         connection.Transport =
             new DuplexPipe(new DeferredCompletionPipeReader(connection.Transport.Input), connection.Transport.Output);
         await next(connection);

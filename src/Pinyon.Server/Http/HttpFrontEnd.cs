@@ -2,6 +2,7 @@ using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Http.Features;
 using Pinyon.AspNetCore.Dashboard;
 using Pinyon.Server.Access;
+using Pinyon.Server.Api;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Requests;
 using Pinyon.Server.Http.Responses;
@@ -116,6 +117,12 @@ internal sealed partial class HttpFrontEnd(
             case OperationCanceledException or IOException or ObjectDisposedException
                 when context.RequestAborted.IsCancellationRequested:
                 return null;
+            case ApiException { InnerException: { } cause } failure:
+                LogFailed(logger, LogLevel.Warning, context.Request.Method, cause.Message);
+                return RequestError.From(failure.Error, failure.Message);
+            case ApiException rejection:
+                LogRejected(logger, context.Request.Method, rejection.Error.Status, rejection.Error.Code);
+                return RequestError.From(rejection.Error, rejection.Message);
             case BadHttpRequestException badRequest:
                 LogRejected(logger, context.Request.Method, badRequest.StatusCode, badRequest.Message);
                 return new RequestError(badRequest.StatusCode, badRequest.Message);
@@ -131,19 +138,18 @@ internal sealed partial class HttpFrontEnd(
                 return ToRequestError(context, cacheException);
             default:
                 LogUnexpectedError(logger, context.Request.Method, exception);
-                return new RequestError(500, "The node failed to process the request. See its log for the reason.");
+                return RequestError.From(ApiError.Internal, ApiError.Internal.Message);
         }
     }
 
     private RequestError ToRequestError(HttpContext context, CacheException cacheException)
     {
-        LogLevel level =
-            cacheException.Failure is CacheFailure.TooLarge or CacheFailure.NotANumber or CacheFailure.Overflow
-                ? LogLevel.Debug // The client caused these errors, so they are not worth a warning.
-                : LogLevel.Warning;
+        ApiError error = ApiError.From(cacheException.Failure);
+        LogLevel level = error.Status < StatusCodes.Status500InternalServerError
+            ? LogLevel.Debug // The client caused these errors, so they are not worth a warning.
+            : LogLevel.Warning;
         LogFailed(logger, level, context.Request.Method, cacheException.Message);
-        return new RequestError(
-            HttpResponses.GetStatusCode(cacheException.Failure), HttpResponses.GetReason(cacheException.Failure));
+        return RequestError.From(error, error.Message);
     }
 
     [LoggerMessage(1, LogLevel.Error, "A client's HTTP {Method} request failed with an unexpected exception.")]

@@ -54,7 +54,7 @@ internal sealed record HttpRoute(string Path, HttpHandler Handler)
     /// <param name="required">The result of <see cref="GetRequiredPermission"/> for the request.</param>
     public AccessDenial? Authorize(ClientGrant grant, ClientPermissions required)
     {
-        if (required is ClientPermissions.None) return null;
+        if (required is ClientPermissions.None || Access is RouteAccess.PerOperation) return null;
         if (Group is not null) return grant.CheckGroup(Group, required);
         return IsPerGroup ? grant.CheckAnyGroup(required) : grant.CheckNode(required);
     }

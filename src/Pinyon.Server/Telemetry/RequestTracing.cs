@@ -18,7 +18,7 @@ internal static class RequestTracing
     /// Returns a copy of <paramref name="route"/> whose handler creates a span per request. Administrative routes, such
     /// as probes and metric scrapes, are returned unchanged.
     /// </summary>
-    public static HttpRoute Wrap(HttpRoute route) => route.Access is RouteAccess.ReadOrWrite or RouteAccess.Write
+    public static HttpRoute Wrap(HttpRoute route) => route.Access is not (RouteAccess.Admin or RouteAccess.Anonymous)
         ? route with { Handler = (context, path, grant) => HandleWithSpanAsync(route, context, path.ToString(), grant) }
         : route;
 
@@ -27,7 +27,8 @@ internal static class RequestTracing
         HttpRequest request = context.Request;
         _ = ActivityContext.TryParse(
             request.Headers.TraceParent, null, isRemote: true, out ActivityContext parentContext);
-        string method = request.Method is "GET" or "HEAD" or "POST" or "PUT" or "DELETE" ? request.Method : "_OTHER";
+        bool isKnownMethod = request.Method is "GET" or "HEAD" or "POST" or "PUT" or "PATCH" or "DELETE";
+        string method = isKnownMethod ? request.Method : "_OTHER";
         using Activity? span = Source.StartActivity($"{method} /{route.Path}", ActivityKind.Server, parentContext);
         span?.SetTag("http.request.method", method);
         try

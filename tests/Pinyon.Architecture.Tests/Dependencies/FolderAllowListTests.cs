@@ -162,12 +162,20 @@ public sealed class FolderAllowListTests
             Membership, Text, "Pinyon.Server.Keyspace",
             "Pinyon.Peering.Identity", "Pinyon.Server.Configuration.Values", "Pinyon.AspNetCore.Configuration.Parsed"),
         new("Pinyon.Server.Http",
-            Server, Root, "Pinyon.Server.Access", "Pinyon.Server.Http.*",
+            Server, Root, Api, "Pinyon.Server.Access", "Pinyon.Server.Http.*",
             "Pinyon.AspNetCore.Dashboard.CrossSiteDetector"),
         new("Pinyon.Server.Compatibility", Server, Root, "Pinyon.Server.Access", "Pinyon.Server.Http.*"),
         new("Pinyon.Server.Http.Responses",
-            Server, Root, "Pinyon.Server.Access", "Pinyon.Server.Http.Limits", "Pinyon.Server.Http.Requests"),
-        new("Pinyon.Server.Http.Requests", Server, Root, "Pinyon.Server.Access"),
+            Server, Root, Api, RestContracts, "Pinyon.Server.Http.Limits", "Pinyon.Server.Http.Requests"),
+        new("Pinyon.Server.Http.Requests", Server, Root, Api, "Pinyon.Server.Access"),
+        new(Api, Root, Text, "Pinyon.Loading.LoadResultValidator"),
+        new("Pinyon.Server.Rest", Server, Root, Api, "Pinyon.Server.Access", "Pinyon.Server.Http.*", RestContracts),
+        new(RestContracts),
+        new("Pinyon.Server.Rest.Data",
+            Server, Root, Api, "Pinyon.Membership.Member", "Pinyon.Server.Access", "Pinyon.Server.Http.*",
+            "Pinyon.Server.Rest", RestContracts),
+        new("Pinyon.Server.Rest.OpenApi",
+            Api, "Pinyon.Server.Access", "Pinyon.Server.Http.Responses", "Pinyon.Server.Rest", RestContracts),
         new("Pinyon.Server.Logging", "Pinyon.Server.ControlCharacters"),
         new("Pinyon.Server.Shell", Server, Root, Membership, "Pinyon.Server.Access"),
         new("Pinyon.Server.Http.Limits", Server, Root),
@@ -230,6 +238,8 @@ public sealed class FolderAllowListTests
     private const string Hybrid = "Pinyon.AspNetCore.Hybrid";
     private const string Serialization = "Pinyon.AspNetCore.Serialization";
     private const string Server = "Pinyon.Server";
+    private const string Api = "Pinyon.Server.Api";
+    private const string RestContracts = "Pinyon.Server.Rest.Contracts";
 
     [Fact]
     public void Product_EveryFolder_UsesOnlyAllowedDependencies() =>

@@ -25,7 +25,7 @@ public sealed class ProjectDependencyTests
         new("Pinyon.Server",
             ["Pinyon.AspNetCore", "Pinyon.Etcd", "Pinyon", "Pinyon.Store"],
             [
-                "System.CommandLine", "OpenTelemetry.Exporter.OpenTelemetryProtocol",
+                "System.CommandLine", "OpenTelemetry.Exporter.OpenTelemetryProtocol", "Microsoft.AspNetCore.OpenApi",
                 "Microsoft.Data.Sqlite.Core", "MySqlConnector", "Npgsql", "SQLitePCLRaw.provider.sqlite3",
             ],
             ["Microsoft.AspNetCore.App (web)"]),

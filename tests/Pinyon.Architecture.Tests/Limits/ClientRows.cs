@@ -74,6 +74,36 @@ internal static class ClientRows
         },
         new()
         {
+            Resource = "Size of a batch request to the REST or gRPC API",
+            Bound = "{ApiArguments.MaxBatchKeys} keys and {ApiArguments.MaxBatchBytes:bytes}",
+            WhenFull = "The request fails with 413",
+            Test = "RestBatchTests.Batch_AboveItsLimits_IsRefused",
+        },
+        new()
+        {
+            Resource = "Values in the response to one batch get",
+            Bound = "{BatchLimiter.MaxReadBytes:bytes}, or less in a small container",
+            WhenFull = "The other keys get the error `response_full`",
+            Test = "RestBatchTests.BatchGet_OfMoreBytesThanFit_ReturnsTheOtherValuesAsErrors",
+        },
+        new()
+        {
+            Resource = "Memory for all batch requests and scans in flight",
+            Bound = "An eighth of the [working memory](memory.md)",
+            Time = "{RequestBodyReader.WaitTimeout} to wait for memory",
+            WhenFull = "Further requests wait in a queue and fail with 503 at the timeout",
+            Test = "BatchLimiterTests.Reserve_WhileOthersHoldTheBudget_IsBusyAndThenServed",
+        },
+        new()
+        {
+            Resource = "Responses to REST batches and scans that a client has not read",
+            Bound = "They count towards the memory for batch requests",
+            Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes}",
+            WhenFull = "The connection is closed",
+            Test = "StreamingResponseTests.Json_ThatTheClientDoesNotRead_EndsItsConnection",
+        },
+        new()
+        {
             Resource = "Fields in a form or query string",
             Bound = "{FormParser.MaxFields}; they are decoded within the request's own buffer",
             WhenFull = "The request fails with 413",

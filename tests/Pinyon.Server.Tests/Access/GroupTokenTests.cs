@@ -154,13 +154,14 @@ public sealed class GroupTokenTests : IAsyncLifetime
     private static string WithGroup(string template, string group) =>
         template.Replace("{group}", group, StringComparison.Ordinal);
 
-    /// <summary>Returns every route of the server as PORT/PATH.</summary>
+    /// <summary>Returns every route of the server, except that of the REST API, as PORT/PATH.</summary>
     private string[] GetTargets()
     {
         var table = _app.Services.GetRequiredService<HttpRouteTable>();
         return [.. Of(_port, table.Routes), .. Of(_apiPort, table.ApiPortRoutes)];
 
-        static IEnumerable<string> Of(int port, HttpRoute[] routes) => routes.Select(route => $"{port}/{route.Path}");
+        static IEnumerable<string> Of(int port, HttpRoute[] routes) =>
+            routes.Where(route => route.Access is not RouteAccess.PerOperation).Select(route => $"{port}/{route.Path}");
     }
 
     private async Task<(string Method, string Url)?> FindValidRequestAsync(string target)

@@ -4,6 +4,7 @@ using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Pinyon.Server.Http.Responses;
+using Pinyon.Server.Rest.Contracts;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Server.Tests.Http;
@@ -54,15 +55,22 @@ public sealed class StreamingResponseTests
     }
 
     [Fact]
-    public async Task Client_ThatReadsSlowly_LosesItsConnection()
+    public Task Client_ThatReadsSlowly_LosesItsConnection() => ShouldAbortAsync((streaming, context) =>
+        streaming.SendAsync(context, new CacheEntry(new byte[10 << 20], 0, 1, null), default, default, false));
+
+    [Fact]
+    public Task Json_ThatTheClientDoesNotRead_EndsItsConnection() => ShouldAbortAsync((streaming, context) =>
+        streaming.SendJsonAsync(
+            context, new IncrementResponse { Value = 1 }, RestJsonContext.Strict.IncrementResponse, 10 << 20));
+
+    private async Task ShouldAbortAsync(Func<StreamingResponse, HttpContext, Task> send)
     {
         var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 0));
         var context = new DefaultHttpContext();
         var aborted = new Aborted();
         context.Features.Set<IHttpRequestLifetimeFeature>(aborted);
         context.Features.Set<IHttpResponseBodyFeature>(new PipeBody(pipe.Writer));
-        Task sending = new StreamingResponse(_time).SendAsync(
-            context, new CacheEntry(new byte[10 << 20], 0, 1, null), default, default, escapeAsJson: false);
+        Task sending = send(new StreamingResponse(_time), context);
         sending.IsCompleted.ShouldBeFalse();
 
         _time.Advance(TimeSpan.FromSeconds(20));

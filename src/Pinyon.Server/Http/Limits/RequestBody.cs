@@ -6,12 +6,15 @@ namespace Pinyon.Server.Http.Limits;
 /// An HTTP request body that is buffered in memory. Disposing it returns its bytes to the memory budget for all request
 /// bodies.
 /// </summary>
-internal sealed class RequestBody(RequestBodyReader reader) : IDisposable
+internal sealed class RequestBody(RequestBodyReader reader, int maxBytes) : IDisposable
 {
     private byte[] _buffer = [];
     private int _length;
     private int _growthBytes;
     private IDisposable? _wholeBody;
+
+    /// <summary>The size limit of this body, in bytes.</summary>
+    public int MaxBytes => maxBytes;
 
     public Memory<byte> Bytes => _buffer.AsMemory(0, _length);
 

@@ -54,16 +54,19 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
     /// Reads the whole request body into memory. Then marks the connection as active, so that it is not closed to admit
     /// a new connection while the request is processed.
     /// </summary>
+    /// <param name="context">The HTTP request.</param>
+    /// <param name="operationMaxBytes">A size limit that applies in addition to the limit for all bodies.</param>
     /// <exception cref="BadHttpRequestException">
     /// The body is too large, arrives too slowly, finds no memory in time, is compressed, or has
     /// malformed chunks.
     /// </exception>
-    public async ValueTask<RequestBody> ReadAsync(HttpContext context)
+    public async ValueTask<RequestBody> ReadAsync(HttpContext context, int operationMaxBytes = int.MaxValue)
     {
         HttpRequest request = context.Request;
-        if (request.ContentLength > maxBytes)
+        int limit = Math.Min(maxBytes, operationMaxBytes);
+        if (request.ContentLength > limit)
         {
-            throw TooLarge();
+            throw TooLarge(limit);
         }
 
         if (request.Headers.ContentEncoding is { Count: > 0 } encoding && !IsIdentityEncoding(encoding))
@@ -72,7 +75,7 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
                 $"The body's encoding is {encoding}; send it without one.", StatusCodes.Status415UnsupportedMediaType);
         }
 
-        var body = new RequestBody(this);
+        var body = new RequestBody(this, limit);
         try
         {
             await FillAsync(context, body);
@@ -183,13 +186,13 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
     /// Returns the size to which a full body buffer grows, so that it can hold at least one more byte. Throws if that
     /// exceeds the size limit.
     /// </summary>
-    private int GetNextSize(HttpRequest request, RequestBody body)
+    private static int GetNextSize(HttpRequest request, RequestBody body)
     {
         int length = body.Bytes.Length;
-        if (length == maxBytes) throw TooLarge();
+        if (length == body.MaxBytes) throw TooLarge(body.MaxBytes);
 
         // Double the buffer, but do not exceed the request's Content-Length or the size limit.
-        long maxSize = Math.Min(request.ContentLength ?? maxBytes, maxBytes);
+        long maxSize = Math.Min(request.ContentLength ?? body.MaxBytes, body.MaxBytes);
         return (int)Math.Min(Math.Max(InitialBufferSize, 2L * length), Math.Max(maxSize, length + 1));
     }
 
@@ -200,12 +203,12 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
     {
         long? length = context.Request.ContentLength;
         int size = Math.Max((int)(length ?? 0), GetNextSize(context.Request, body));
-        long countedBytes = Math.Max(length ?? maxBytes, RequestMemoryBudget.MinCountedBytes);
+        long countedBytes = Math.Max(length ?? body.MaxBytes, RequestMemoryBudget.MinCountedBytes);
         IDisposable reservation =
             await _wholeBodies.ReserveAsync(countedBytes, WaitTimeout, context.RequestAborted) ?? throw Busy();
         body.GrowWithin(reservation, size);
     }
 
-    private BadHttpRequestException TooLarge() =>
-        new($"A body has at most {maxBytes} bytes.", StatusCodes.Status413PayloadTooLarge);
+    private static BadHttpRequestException TooLarge(int limit) =>
+        new($"A body has at most {limit} bytes.", StatusCodes.Status413PayloadTooLarge);
 }

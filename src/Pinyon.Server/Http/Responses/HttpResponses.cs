@@ -1,12 +1,13 @@
 using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
+using Pinyon.Server.Api;
 using Pinyon.Server.Http.Requests;
 
 namespace Pinyon.Server.Http.Responses;
 
 /// <summary>
 /// Helper methods that write the responses that all HTTP APIs share: JSON reports, and errors with a status code and a
-/// plain-text reason.
+/// reason. The reason is plain text, except that the REST API gets a <see cref="ProblemResponse"/>.
 /// </summary>
 /// <remarks>
 /// Error text is never taken from a cache exception's message, which can contain member names, addresses or an origin's
@@ -33,7 +34,10 @@ internal static class HttpResponses
         string reason = error.Reason.Length > MaxReasonLength
             ? $"{error.Reason[..(MaxReasonLength / 2)]}…{error.Reason[^(MaxReasonLength / 2)..]}"
             : error.Reason;
-        return WriteLineAsync(context, ControlCharacters.Escape(reason));
+        reason = ControlCharacters.Escape(reason);
+        return ProblemResponse.AppliesTo(context)
+            ? new ProblemResponse(error.Kind ?? ApiError.FromStatus(error.Status), reason).WriteAsync(context)
+            : WriteLineAsync(context, reason);
     }
 
     public static Task WriteLineAsync(HttpContext context, string line)
@@ -65,7 +69,7 @@ internal static class HttpResponses
         context.Response.ContentType = "application/json; charset=utf-8";
         await using var writer = new Utf8JsonWriter(context.Response.BodyWriter);
         writer.WriteStartObject();
-        string reason = GetReason(exception.Failed[0].Error!.Failure);
+        string reason = ApiError.From(exception.Failed[0].Error!.Failure).Message;
         writer.WriteString(
             "error", $"{exception.Failed.Count} of {exception.TotalCount} keys were not stored. {reason}");
         writer.WriteStartArray("keys");
@@ -78,29 +82,5 @@ internal static class HttpResponses
         writer.WriteEndObject();
     }
 
-    /// <summary>Returns the error message that is sent to a client for a kind of cache failure.</summary>
-    public static string GetReason(CacheFailure failure) => failure switch
-    {
-        CacheFailure.OwnerUnreachable => "The key's owner cannot be reached.",
-        CacheFailure.TimedOut => "The request timed out.",
-        CacheFailure.TooLarge => "The value is too large for the key's owner to store.",
-        CacheFailure.DeadlineExceeded => "The write reached the key's owner after its deadline, and was not applied.",
-        CacheFailure.OwnershipConflict => "The nodes do not agree on who owns the key. Try again.",
-        CacheFailure.NoSuchGroup => "The key's owner cannot store this group.",
-        CacheFailure.LoadFailed => "The value could not be loaded.",
-        CacheFailure.Busy => "Too many requests are waiting. Try again.",
-        CacheFailure.OutcomeUnknown => "The write may or may not have been applied. Read the key before you retry.",
-        CacheFailure.NotANumber => "The value is not a 64-bit decimal integer.",
-        CacheFailure.Overflow => "The sum does not fit into 64 bits.",
-        _ => "The key's owner sent an invalid reply.",
-    };
-
-    public static int GetStatusCode(CacheFailure failure) => failure switch
-    {
-        CacheFailure.TooLarge => StatusCodes.Status413PayloadTooLarge,
-        CacheFailure.OwnerUnreachable or CacheFailure.OwnershipConflict => StatusCodes.Status503ServiceUnavailable,
-        CacheFailure.Busy => StatusCodes.Status503ServiceUnavailable,
-        CacheFailure.TimedOut or CacheFailure.DeadlineExceeded => StatusCodes.Status504GatewayTimeout,
-        _ => StatusCodes.Status502BadGateway,
-    };
+    public static int GetStatusCode(CacheFailure failure) => ApiError.From(failure).Status;
 }

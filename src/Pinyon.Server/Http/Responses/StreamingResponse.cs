@@ -1,5 +1,7 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
 using Pinyon.Server.Http.Limits;
 
 namespace Pinyon.Server.Http.Responses;
@@ -41,21 +43,64 @@ internal sealed class StreamingResponse(TimeProvider time)
     /// <param name="suffix">The bytes to write after the value.</param>
     /// <param name="escapeAsJson">True to escape the value as the contents of a JSON string.</param>
     /// <exception cref="IOException">The rest of the value could not be read from its owner.</exception>
-    public async Task SendAsync(
+    public Task SendAsync(
         HttpContext context,
         CacheEntry entry,
+        ReadOnlyMemory<byte> prefix,
+        ReadOnlyMemory<byte> suffix,
+        bool escapeAsJson) =>
+        SendAsync(context, entry, entry.Length, prefix, suffix, escapeAsJson);
+
+    /// <summary>
+    /// Sends the next <paramref name="length"/> bytes of <paramref name="value"/> as the response body. The caller must
+    /// have set all headers except Content-Length, and disposes the stream.
+    /// </summary>
+    /// <exception cref="IOException">The rest of the value could not be read from its owner.</exception>
+    public Task SendAsync(HttpContext context, Stream value, long length) => SendAsync(
+        context, new CacheEntry { Stream = value }, length, prefix: default, suffix: default, escapeAsJson: false);
+
+    /// <summary>
+    /// Sends a large JSON response as it is serialized. Disconnects a client that reads too slowly, because the caller
+    /// holds reserved memory meanwhile.
+    /// </summary>
+    /// <param name="context">The HTTP request and response.</param>
+    /// <param name="body">The object to serialize.</param>
+    /// <param name="type">The object's JSON metadata.</param>
+    /// <param name="bytes">The approximate size of the response, which determines the timeout.</param>
+    public async Task SendJsonAsync<T>(HttpContext context, T body, JsonTypeInfo<T> type, long bytes)
+    {
+        using var timeout = new CancellationTokenSource(TransferTimeout.ForSize(bytes), time);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, context.RequestAborted);
+        try
+        {
+            context.Response.ContentType = "application/json; charset=utf-8";
+            await context.Response.StartAsync(linked.Token);
+            await JsonSerializer.SerializeAsync(context.Response.BodyWriter, body, type, linked.Token);
+            context.Response.BodyWriter.Write("\n"u8);
+        }
+        catch (OperationCanceledException) when (timeout.IsCancellationRequested)
+        {
+            context.Abort();
+        }
+    }
+
+    private async Task SendAsync(
+        HttpContext context,
+        CacheEntry entry,
+        long length,
         ReadOnlyMemory<byte> prefix,
         ReadOnlyMemory<byte> suffix,
         bool escapeAsJson)
     {
         // Set Content-Length only if the value is sent unescaped. The length after JSON escaping is not known in
         // advance, so such a response uses chunked transfer encoding.
-        if (!escapeAsJson) context.Response.ContentLength = prefix.Length + entry.Length + suffix.Length;
+        if (!escapeAsJson) context.Response.ContentLength = prefix.Length + length + suffix.Length;
         if (HttpMethods.IsHead(context.Request.Method)) return;
 
-        using var timeout = new CancellationTokenSource(TransferTimeout.ForSize(entry.Length), time);
+        using var timeout = new CancellationTokenSource(TransferTimeout.ForSize(length), time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, context.RequestAborted);
-        bool usesLargeBuffers = Interlocked.Increment(ref _activeResponses) <= MaxLargeBufferResponses;
+        int activeResponses = Interlocked.Increment(ref _activeResponses);
+        bool usesLargeBuffers = activeResponses <= MaxLargeBufferResponses && length > SmallChunkSize;
         try
         {
             if (usesLargeBuffers) ConnectionLimitSetup.SetSendBuffer(context, LargeSendBuffer);
@@ -63,7 +108,7 @@ internal sealed class StreamingResponse(TimeProvider time)
             PipeWriter writer = context.Response.BodyWriter;
             writer.Write(prefix.Span);
             if (escapeAsJson) await WriteEscapedAsync(writer, entry, chunkSize, linked.Token);
-            else await WriteBytesAsync(writer, entry, chunkSize, linked.Token);
+            else await WriteBytesAsync(writer, entry, length, chunkSize, linked.Token);
             writer.Write(suffix.Span);
             await writer.FlushAsync(linked.Token);
         }
@@ -82,11 +127,12 @@ internal sealed class StreamingResponse(TimeProvider time)
     }
 
     private static async Task WriteBytesAsync(
-        PipeWriter writer, CacheEntry entry, int chunkSize, CancellationToken cancellationToken)
+        PipeWriter writer, CacheEntry entry, long length, int chunkSize, CancellationToken cancellationToken)
     {
-        for (long offset = 0; offset < entry.Length;)
+        for (long offset = 0; offset < length;)
         {
-            int count = await ReadAsync(entry, offset, writer.GetMemory(chunkSize)[..chunkSize], cancellationToken);
+            int size = (int)Math.Min(chunkSize, length - offset);
+            int count = await ReadAsync(entry, offset, writer.GetMemory(size)[..size], cancellationToken);
             writer.Advance(count);
             await writer.FlushAsync(cancellationToken);
             offset += count;

@@ -1,0 +1,28 @@
+using System.Text.Json;
+using System.Text.Unicode;
+
+namespace Pinyon.Server.Api;
+
+/// <summary>
+/// The convention by which the compatibility APIs mark a stored value as JSON text. They embed a marked value in their
+/// responses without escaping it, so a client must not be able to mark any other value.
+/// </summary>
+internal static class CompatibilityJson
+{
+    /// <summary>The flags of an entry whose value is JSON text.</summary>
+    public const uint Flags = 1;
+
+    /// <summary>Returns whether <paramref name="bytes"/> are exactly one JSON value in UTF-8.</summary>
+    public static bool IsValid(ReadOnlySpan<byte> bytes)
+    {
+        var reader = new Utf8JsonReader(bytes);
+        try
+        {
+            return Utf8.IsValid(bytes) && reader.Read() && reader.TrySkip() && !reader.Read();
+        }
+        catch (JsonException)
+        {
+            return false;
+        }
+    }
+}

@@ -1,0 +1,13 @@
+using System.ComponentModel;
+
+namespace Pinyon.Server.Rest.Contracts;
+
+/// <summary>The body of a batch get.</summary>
+internal sealed record BatchGetRequest
+{
+    [Description("The keys as text. Send either keys or keysBase64.")]
+    public IReadOnlyList<string>? Keys { get; init; }
+
+    [Description("The keys in base64, for keys that are not UTF-8.")]
+    public IReadOnlyList<byte[]>? KeysBase64 { get; init; }
+}

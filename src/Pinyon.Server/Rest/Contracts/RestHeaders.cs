@@ -1,0 +1,11 @@
+namespace Pinyon.Server.Rest.Contracts;
+
+/// <summary>The names of the HTTP headers that the REST API adds to the standard headers.</summary>
+internal static class RestHeaders
+{
+    /// <summary>The response header with an entry's remaining time to live, in milliseconds.</summary>
+    public const string TimeToLive = "Pinyon-TTL-Ms";
+
+    /// <summary>The request and response header with the token of a load lease.</summary>
+    public const string Lease = "Pinyon-Lease";
+}

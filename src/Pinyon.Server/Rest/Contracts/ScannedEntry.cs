@@ -1,0 +1,31 @@
+using System.ComponentModel;
+
+namespace Pinyon.Server.Rest.Contracts;
+
+/// <summary>An entry that a scan has found, with all the metadata that is needed to restore it.</summary>
+internal sealed record ScannedEntry : KeyedItem
+{
+    [Description("The length of the value in bytes.")]
+    public required long Length { get; init; }
+
+    [Description("The value in base64. Absent if the value is larger than 64 KB.")]
+    public ReadOnlyMemory<byte>? Value { get; init; }
+
+    [Description("The stored media type. Absent if the entry has none.")]
+    public string? ContentType { get; init; }
+
+    [Description("The version of the entry.")]
+    public required string Version { get; init; }
+
+    [Description("The remaining time to live in milliseconds. Absent if the entry does not expire.")]
+    public long? TtlMs { get; init; }
+
+    [Description("The time to idle in milliseconds. Absent if the entry has none.")]
+    public long? IdleMs { get; init; }
+
+    [Description("The tags of the entry. Absent if it has none.")]
+    public IReadOnlyList<string>? Tags { get; init; }
+
+    [Description("The application-defined flags of the entry. Absent if they are 0.")]
+    public long? Flags { get; init; }
+}

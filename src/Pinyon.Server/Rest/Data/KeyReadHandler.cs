@@ -1,0 +1,208 @@
+using System.Globalization;
+using Pinyon.Server.Access;
+using Pinyon.Server.Api;
+using Pinyon.Server.Http;
+using Pinyon.Server.Http.Requests;
+using Pinyon.Server.Http.Responses;
+using Pinyon.Server.Rest.Contracts;
+
+namespace Pinyon.Server.Rest.Data;
+
+/// <summary>Handles the REST requests that read one key.</summary>
+/// <param name="streaming">Streams large values to the client.</param>
+/// <param name="time">The clock for <see cref="HalfCloseTimeout"/>.</param>
+internal sealed class KeyReadHandler(StreamingResponse streaming, TimeProvider time)
+{
+    /// <summary>
+    /// How long a request for a load lease continues after its client has finished sending. Such a client has usually
+    /// disconnected, and a lease that it received would make all other callers wait until the lease expires.
+    /// </summary>
+    private static readonly TimeSpan HalfCloseTimeout = TimeSpan.FromMilliseconds(250);
+
+    private static readonly ProblemResponse NotFound = new(ApiError.KeyNotFound);
+    private static readonly ProblemResponse ConditionFailed = new(ApiError.ConditionFailed);
+    private static readonly ProblemResponse RangeNotSatisfiable = new(ApiError.RangeNotSatisfiable);
+
+    private static readonly ProblemResponse LeaseGranted = new(
+        ApiError.KeyNotFound,
+        $"The key has no entry, and you hold its lease. Send this {RestHeaders.Lease} header with your PUT.");
+
+    /// <summary>Handles GET and HEAD of a value. A plain GET is the server's most frequent request.</summary>
+    public Task GetAsync(RestRequest request)
+    {
+        if (!IsPlainGet(request)) return GetWithOptionsAsync(request);
+
+        ValueTask<CacheEntry?> read = request.Keyspace.GetAsync(request.Key, request.Aborted);
+        return read.IsCompletedSuccessfully
+            ? SendAsync(request.Context, read.Result)
+            : WaitAndSendAsync(request.Context, read);
+    }
+
+    public static async Task ExplainAsync(RestRequest request)
+    {
+        KeyExplanation key = await request.Keyspace.ExplainAsync(request.Key, request.Aborted);
+        var report = new KeyReport
+        {
+            Slot = key.Slot,
+            Owner = key.Owner.Name,
+            Replicas = [.. key.Replicas.Select(member => member.Name)],
+            FallbackNodes = [.. key.FallbackNodes.Select(member => member.Name)],
+            Found = key.IsFound,
+            Version = JsonFields.Version(key.Version),
+            AgeMs = JsonFields.Milliseconds(key.Age),
+            TtlMs = JsonFields.Milliseconds(key.TimeToLive),
+            Hot = key.IsHot,
+            NearCacheHolders = key.LeaseHolders,
+        };
+        await request.WriteJsonAsync(report, RestJsonContext.Strict.KeyReport);
+    }
+
+    private static bool IsPlainGet(in RestRequest request)
+    {
+        HttpRequest http = request.Context.Request;
+        IHeaderDictionary headers = http.Headers;
+        int optionHeaders = headers.IfNoneMatch.Count + headers.IfMatch.Count + headers.Range.Count;
+        return optionHeaders == 0 && request.Query.IsEmpty && http.Method is "GET";
+    }
+
+    private async Task WaitAndSendAsync(HttpContext context, ValueTask<CacheEntry?> read) =>
+        await SendAsync(context, await read);
+
+    private Task SendAsync(HttpContext context, in CacheEntry? found)
+    {
+        if (found is not { } entry) return NotFound.WriteAsync(context);
+        if (entry.Stream is not null || entry.Length > StreamingResponse.ChunkSize)
+        {
+            return SendLargeAsync(context, entry);
+        }
+
+        WriteVersionHeaders(context.Response, entry.Version, entry.TimeToLive);
+        WriteContentHeaders(context, entry.ContentType, entry.Flags);
+        return ValueResponder.SendSmallValueAsync(context.Response, prefix: default, entry.Value, suffix: default);
+    }
+
+    private async Task SendLargeAsync(HttpContext context, CacheEntry entry)
+    {
+        await using var value = new CacheEntryStream(entry);
+        await SendAsync(context, value, conditions: default, range: null);
+    }
+
+    private async Task GetWithOptionsAsync(RestRequest request)
+    {
+        // 1. Validate the whole request, so that a malformed request starts no load and takes no lease.
+        HttpContext context = request.Context;
+        bool isHead = HttpMethods.IsHead(context.Request.Method);
+        bool load = request.Query.GetBoolean(DataParameters.Load) ?? true;
+        TimeSpan? leaseDuration = request.Query.GetDuration(DataParameters.Lease);
+        Preconditions conditions = Preconditions.Parse(context.Request.Headers);
+        RangeRequest? range = isHead ? null : RangeRequest.Parse(context.Request.Headers);
+        if (leaseDuration is not null && isHead) throw ApiException.Invalid("Only GET can request a lease.");
+        if (leaseDuration is not null
+            && request.Grant.CheckGroup(request.Keyspace.Name, ClientPermissions.Write) is { } denial)
+        {
+            await HttpResponses.WriteErrorAsync(context, RequestError.Denied(denial));
+            return;
+        }
+
+        // 2. Read the value from the first byte that is needed. HEAD needs none.
+        Index start = isHead ? ^0 : range?.Start ?? Index.Start;
+        await using CacheEntryStream? value = leaseDuration is { } duration
+            ? await OpenOrLeaseAsync(request, start, duration, load)
+            : await request.Keyspace.OpenAsync(request.Key, start, load, request.Aborted);
+        if (value is null || range is null || range.AppliesTo(value.Version))
+        {
+            await SendAsync(context, value, conditions, range);
+            return;
+        }
+
+        // 3. If-Range has failed, so the client needs the whole value instead.
+        await value.DisposeAsync();
+        await using CacheEntryStream? whole =
+            await request.Keyspace.OpenAsync(request.Key, Index.Start, load, request.Aborted);
+        await SendAsync(context, whole, conditions, range: null);
+    }
+
+    /// <summary>Opens a value. If the key is missing, puts its load lease into the response and returns null.</summary>
+    private async ValueTask<CacheEntryStream?> OpenOrLeaseAsync(
+        RestRequest request, Index start, TimeSpan duration, bool load)
+    {
+        GetOrLeaseResult result = await WaitForValueOrLeaseAsync(request, duration, load);
+        if (result.Entry is not { } entry)
+        {
+            request.Context.Response.Headers[RestHeaders.Lease] = result.Lease.ToString();
+            request.Context.Response.Headers.CacheControl = "no-store";
+            return null;
+        }
+
+        if (start.Equals(Index.Start)) return new CacheEntryStream(entry);
+
+        // The value exists, but the client wants a later part of it.
+        if (entry.Stream is { } stream) await stream.DisposeAsync();
+        return await request.Keyspace.OpenAsync(request.Key, start, load, request.Aborted);
+    }
+
+    private async ValueTask<GetOrLeaseResult> WaitForValueOrLeaseAsync(
+        RestRequest request, TimeSpan duration, bool load)
+    {
+        CancellationToken inputEnded = request.Context.Features.Get<ClientInput>()?.Ended ?? default;
+        using var abandoned = new CancellationTokenSource(Timeout.InfiniteTimeSpan, time);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(abandoned.Token, request.Aborted);
+        await using CancellationTokenRegistration registration =
+            inputEnded.Register(() => abandoned.CancelAfter(HalfCloseTimeout));
+        try
+        {
+            return await request.Keyspace.GetOrLeaseAsync(request.Key, duration, load, linked.Token);
+        }
+        catch (OperationCanceledException) when (abandoned.IsCancellationRequested)
+        {
+            throw ApiException.Invalid("A client that waits for a lease must not close its side of the connection.");
+        }
+    }
+
+    /// <summary>Evaluates the conditions in the order of RFC 9110, section 13.2.2, and sends the response.</summary>
+    private Task SendAsync(HttpContext context, CacheEntryStream? value, Preconditions conditions, RangeRequest? range)
+    {
+        HttpResponse response = context.Response;
+        if (value is null)
+        {
+            return (response.Headers.ContainsKey(RestHeaders.Lease) ? LeaseGranted : NotFound).WriteAsync(context);
+        }
+
+        WriteVersionHeaders(response, value.Version, value.TimeToLive);
+        if (!conditions.IfMatchHolds(value.Version)) return ConditionFailed.WriteAsync(context);
+        if (!conditions.IfNoneMatchHolds(value.Version))
+        {
+            response.StatusCode = StatusCodes.Status304NotModified;
+            return Task.CompletedTask;
+        }
+
+        if (range is not null && value.Position == value.Length)
+        {
+            response.Headers.ContentRange = $"bytes */{value.Length}";
+            return RangeNotSatisfiable.WriteAsync(context);
+        }
+
+        WriteContentHeaders(context, value.ContentType, value.Flags);
+        if (range is null) return streaming.SendAsync(context, value, value.Length);
+
+        long last = Math.Min(range.Last ?? long.MaxValue, value.Length - 1);
+        response.StatusCode = StatusCodes.Status206PartialContent;
+        response.Headers.ContentRange = $"bytes {value.Position}-{last}/{value.Length}";
+        return streaming.SendAsync(context, value, last - value.Position + 1);
+    }
+
+    private static void WriteVersionHeaders(HttpResponse response, ulong version, TimeSpan? timeToLive)
+    {
+        EntityTags.Write(response, version);
+        if (JsonFields.Milliseconds(timeToLive) is { } milliseconds)
+        {
+            response.Headers[RestHeaders.TimeToLive] = milliseconds.ToString(CultureInfo.InvariantCulture);
+        }
+    }
+
+    private static void WriteContentHeaders(HttpContext context, string? storedContentType, uint flags)
+    {
+        StoredContentPolicy.SetContentType(context, Keyspace.GetContentType(storedContentType, flags));
+        context.Response.Headers.AcceptRanges = "bytes";
+    }
+}

@@ -1,0 +1,119 @@
+using Microsoft.Extensions.Primitives;
+using Pinyon.Server.Api;
+using Pinyon.Server.Http.Limits;
+using Pinyon.Server.Http.Responses;
+using Pinyon.Server.Rest.Contracts;
+
+namespace Pinyon.Server.Rest.Data;
+
+/// <summary>Handles the REST requests that change one key.</summary>
+/// <param name="bodies">Reads uploaded values within the memory budget for request bodies.</param>
+internal sealed class KeyWriteHandler(RequestBodyReader bodies)
+{
+    private static readonly ProblemResponse NotFound = new(ApiError.KeyNotFound);
+    private static readonly ProblemResponse ConditionFailed = new(ApiError.ConditionFailed);
+    private static readonly ProblemResponse LeaseRefused = new(ApiError.LeaseRefused);
+
+    public async Task SetAsync(RestRequest request)
+    {
+        // 1. Validate the request before its body is read. A client that sent "Expect: 100-continue" then learns of an
+        //    error without uploading the value.
+        IHeaderDictionary headers = request.Context.Request.Headers;
+        CacheValue value = ReadMetadata(request.Query, request.Context.Request.ContentType);
+        uint flags = ApiArguments.Flags(request.Query.GetInt64(DataParameters.Flags));
+        Preconditions conditions = Preconditions.Parse(headers);
+        LoadLeaseToken? lease = ReadLease(headers, conditions);
+        if (headers.ContentRange.Count > 0) throw ApiException.Invalid("Send the whole value, without Content-Range.");
+
+        // 2. Receive the whole value, so that an upload that breaks off stores nothing.
+        using RequestBody body = await bodies.ReadAsync(request.Context);
+        value = ApiArguments.WithFlags(value with { Bytes = body.Bytes }, flags);
+
+        // 3. Send the value to the key's owner.
+        WriteCondition? condition = lease is { } token
+            ? WriteCondition.IfLeased(token)
+            : await conditions.ToWriteConditionAsync(request);
+        SetResult result = condition is null
+            ? default
+            : await request.Keyspace.SetAsync(request.Key, value, condition.Value, request.Aborted);
+        await RespondAsync(request.Context, result, lease is null ? ConditionFailed : LeaseRefused);
+    }
+
+    public static async Task DeleteAsync(RestRequest request)
+    {
+        Preconditions conditions = Preconditions.Parse(request.Context.Request.Headers);
+        bool isRemoved = await conditions.ToWriteConditionAsync(request) is { } condition
+            && await RemoveAsync(request, condition);
+        await RespondAsync(request.Context, isRemoved, conditions.IsEmpty ? NotFound : ConditionFailed);
+    }
+
+    public static async Task ChangeExpirationAsync(RestRequest request)
+    {
+        var change = new ExpirationChange
+        {
+            TimeToLive = ReadNewLimit(request.Query, DataParameters.NewTimeToLive),
+            TimeToIdle = ReadNewLimit(request.Query, DataParameters.NewTimeToIdle),
+        };
+        Preconditions conditions = Preconditions.Parse(request.Context.Request.Headers);
+        SetResult result = await conditions.ToWriteConditionAsync(request) is { } condition
+            ? await request.Keyspace.ChangeExpirationAsync(request.Key, change, condition, request.Aborted)
+            : default;
+        await RespondAsync(request.Context, result, conditions.IsEmpty ? NotFound : ConditionFailed);
+    }
+
+    public static async Task ReleaseLeaseAsync(RestRequest request)
+    {
+        LoadLeaseToken lease = ApiArguments.Lease(request.Context.Request.Headers[RestHeaders.Lease]);
+        bool isReleased = await request.Keyspace.ReleaseLeaseAsync(request.Key, lease, request.Aborted);
+        await RespondAsync(request.Context, isReleased, LeaseRefused);
+    }
+
+    public static async Task IncrementAsync(RestRequest request)
+    {
+        long amount = request.Query.GetInt64(DataParameters.Amount) ?? 1;
+        CacheValue initialValue = ReadMetadata(request.Query, contentType: null);
+        long sum = await request.Keyspace.IncrementAsync(request.Key, amount, initialValue, request.Aborted);
+        await request.WriteJsonAsync(new IncrementResponse { Value = sum }, RestJsonContext.Strict.IncrementResponse);
+    }
+
+    /// <summary>Returns an empty value with the expiration and tags of the query.</summary>
+    private static CacheValue ReadMetadata(RestQuery query, string? contentType) => ApiArguments.Value(
+        bytes: default,
+        contentType,
+        query.GetDuration(DataParameters.TimeToLive),
+        query.GetDuration(DataParameters.TimeToIdle),
+        query.GetStrings(DataParameters.Tags));
+
+    private static LoadLeaseToken? ReadLease(IHeaderDictionary headers, Preconditions conditions)
+    {
+        if (!headers.TryGetValue(RestHeaders.Lease, out StringValues token)) return null;
+        return conditions.IsEmpty
+            ? ApiArguments.Lease(token)
+            : throw ApiException.Invalid($"{RestHeaders.Lease} cannot be combined with If-Match or If-None-Match.");
+    }
+
+    private static TimeSpan? ReadNewLimit(RestQuery query, RestParameter parameter) =>
+        query.GetString(parameter) is DataParameters.NoLimit ? ExpirationChange.Never : query.GetDuration(parameter);
+
+    private static ValueTask<bool> RemoveAsync(RestRequest request, WriteCondition condition)
+    {
+        if (condition == WriteCondition.IfAbsent) return new(false);
+        return condition.ExpectedVersion == 0
+            ? request.Keyspace.DeleteAsync(request.Key, request.Aborted)
+            : request.Keyspace.DeleteAsync(request.Key, condition.ExpectedVersion, request.Aborted);
+    }
+
+    private static Task RespondAsync(HttpContext context, SetResult result, ProblemResponse failure)
+    {
+        EntityTags.Write(context.Response, result.Version);
+        return RespondAsync(context, result.IsStored, failure);
+    }
+
+    private static Task RespondAsync(HttpContext context, bool isApplied, ProblemResponse failure)
+    {
+        if (!isApplied) return failure.WriteAsync(context);
+
+        context.Response.StatusCode = StatusCodes.Status204NoContent;
+        return Task.CompletedTask;
+    }
+}

@@ -1,0 +1,90 @@
+using System.Net.Sockets;
+using Microsoft.Extensions.DependencyInjection;
+using Pinyon.TestKit.Processes;
+
+namespace Pinyon.Server.Tests.Rest;
+
+/// <summary>Tests load leases through the REST API.</summary>
+public sealed class RestLeaseTests(RestServer server) : IClassFixture<RestServer>
+{
+    private readonly RestClient _client = server.Client;
+    private readonly string _name = Guid.NewGuid().ToString("N");
+
+    private string Key => $"{RestServer.Group}/keys/{_name}";
+
+    [Fact]
+    public async Task Get_OfManyCallers_LetsOneLoadAndTheOthersWait()
+    {
+        Task<RestReply>[] callers = [.. Enumerable.Range(0, 8).Select(_ => _client.SendAsync($"GET {Key}?lease=60s"))];
+
+        string lease = LeaseHeader(await await Task.WhenAny(callers));
+        (await _client.SendAsync($"PUT {Key}", "loaded", lease)).ShouldHaveStatus(204);
+
+        (await Task.WhenAll(callers)).Count(reply => reply.Text == "loaded").ShouldBe(7);
+        (await _client.SendAsync($"GET {Key}?lease=1s", null, "Range: bytes=2-3")).Text.ShouldBe("ad");
+        (await _client.SendAsync($"PUT {Key}", "again", lease)).ShouldBeProblem(409, "lease_refused");
+    }
+
+    [Fact]
+    public async Task Put_AfterANewerWrite_IsRefused()
+    {
+        string lease = LeaseHeader(await _client.SendAsync($"GET {Key}?lease=60s"));
+        await _client.SendAsync($"PUT {Key}", "newer");
+
+        (await _client.SendAsync($"PUT {Key}", "older", lease)).ShouldBeProblem(409, "lease_refused");
+
+        (await _client.SendAsync($"GET {Key}")).Text.ShouldBe("newer");
+    }
+
+    [Fact]
+    public async Task Lease_WhoseHolderVanishesOrGivesUp_GoesToTheNextCaller()
+    {
+        string vanished = LeaseHeader(await _client.SendAsync($"GET {Key}?lease=100ms"));
+        string second = LeaseHeader(await _client.SendAsync($"GET {Key}?lease=60s"));
+        Task<RestReply> third = _client.SendAsync($"GET {Key}?lease=60s");
+
+        string release = $"DELETE {RestServer.Group}/leases/{_name}";
+        (await _client.SendAsync(release, null, vanished)).ShouldBeProblem(409, "lease_refused");
+        (await _client.SendAsync(release, null, second)).ShouldHaveStatus(204);
+
+        (await _client.SendAsync($"PUT {Key}", "loaded", LeaseHeader(await third))).ShouldHaveStatus(204);
+    }
+
+    [Fact]
+    public async Task Waiter_ThatClosesItsConnection_StopsWaiting()
+    {
+        LeaseHeader(await _client.SendAsync($"GET {Key}?lease=60s"));
+        await using NetworkStream waiter =
+            await server.ConnectAsync($"GET {Key}?lease=60s HTTP/1.1\r\nHost: localhost\r\n\r\n");
+
+        waiter.Socket.Shutdown(SocketShutdown.Send);
+
+        (await RestServer.ReceiveAsync(waiter)).ShouldNotContain("Pinyon-Lease");
+    }
+
+    [Fact]
+    public async Task Waiter_WhenTheServerStops_IsToldToUseAnotherNode()
+    {
+        await using var stopping = new RestServer();
+        await stopping.InitializeAsync();
+        LeaseHeader(await stopping.Client.SendAsync($"GET {Key}?lease=60s"));
+
+        // The response to the first of two pipelined requests shows that the server has received the second.
+        string request = $"GET {Key} HTTP/1.1\r\nHost: localhost\r\n\r\n";
+        await using NetworkStream waiter =
+            await stopping.ConnectAsync(request + request.Replace(" HTTP", "?lease=60s HTTP"));
+        (await RestServer.ReceiveAsync(waiter)).ShouldStartWith("HTTP/1.1 404");
+        await stopping.App.Services.GetRequiredService<ShutdownSignal>().StoppingAsync(CancellationToken.None);
+
+        string response = await RestServer.ReceiveAsync(waiter);
+        response.ShouldStartWith("HTTP/1.1 503");
+        response.ShouldContain("Retry-After: 1");
+        response.ShouldContain("\"code\":\"shutting_down\",\"retryable\":true");
+    }
+
+    private static string LeaseHeader(RestReply reply)
+    {
+        reply.ShouldBeProblem(404, "key_not_found");
+        return $"Pinyon-Lease: {reply.Headers["Pinyon-Lease"]}";
+    }
+}
