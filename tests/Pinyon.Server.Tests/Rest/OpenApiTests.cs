@@ -35,6 +35,7 @@ public sealed class OpenApiTests(RestServer server) : IClassFixture<RestServer>
                 long sum = (await client.IncrementAsync(group, "n", by: 5)).Value;
                 await client.BatchSetAsync(group, new() { Entries = [new() { Key = "b", Value = [1, 2] }] });
                 var batch = await client.BatchGetAsync(group, new() { Keys = ["b", "c"] });
+                if (batch.Results.First().Error is { } error) return error.Code;
                 await client.InvalidateAsync(group, tag: "y");
                 await client.DeleteAsync(group, "n");
                 var page = await client.ScanEntriesAsync(group, count: 10_000);

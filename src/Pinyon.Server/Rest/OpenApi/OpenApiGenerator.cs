@@ -57,12 +57,29 @@ internal static class OpenApiGenerator
         options.AddDocumentTransformer((document, _, _) =>
         {
             DescribeApi(document);
+            RemoveNullAlternatives(document);
             return Task.CompletedTask;
         });
     }
 
     private static bool IsBytes(Type type) =>
         type == typeof(ReadOnlyMemory<byte>) || type == typeof(ReadOnlyMemory<byte>?);
+
+    /// <summary>
+    /// Replaces "null or this object" with the object in every optional field. The server omits such a field instead
+    /// of sending null, and client generators turn the alternative into an untyped field.
+    /// </summary>
+    private static void RemoveNullAlternatives(OpenApiDocument document)
+    {
+        foreach (IOpenApiSchema schema in document.Components!.Schemas!.Values)
+        {
+            if (schema.Properties is not { } fields) continue;
+            foreach ((string name, IOpenApiSchema field) in fields.ToArray())
+            {
+                if (field.OneOf is [_, OpenApiSchemaReference reference]) fields[name] = reference;
+            }
+        }
+    }
 
     private static void DescribeApi(OpenApiDocument document)
     {
