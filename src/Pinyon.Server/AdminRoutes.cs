@@ -1,7 +1,6 @@
 using Pinyon.AspNetCore.Monitoring;
 using Pinyon.Server.Access;
 using Pinyon.Server.Admin;
-using Pinyon.Server.Configuration;
 using Pinyon.Server.Http;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Telemetry;
@@ -46,13 +45,11 @@ internal sealed class AdminRoutes(
             Access = RouteAccess.Admin,
             IsPerGroup = true,
         },
-        new("leavez", new LeaveApi(AllowsLeave, Lifetime).HandleAsync) { Access = RouteAccess.Admin },
+        new("leavez", new LeaveApi(Leaver).HandleAsync) { Access = RouteAccess.Admin },
         .. MonitoringRoutes.Create(node, _health, access, services),
     ];
 
-    private bool AllowsLeave => services.GetRequiredService<ServerOptions>().HttpSecurity.AllowsLeave;
-
-    private IHostApplicationLifetime Lifetime => services.GetRequiredService<IHostApplicationLifetime>();
+    private NodeLeaver Leaver => services.GetRequiredService<NodeLeaver>();
 
     private HealthReport CreateHealthReport() =>
         new("ready", node.Self.Name, node.Members.Length, $"{node.RingChecksum:x16}", _health.Problem);

@@ -12,6 +12,7 @@ using Pinyon.Server.Http.Responses;
 using Pinyon.Server.Logging;
 using Pinyon.Server.Membership;
 using Pinyon.Server.Rest;
+using Pinyon.Server.Rest.Cluster;
 using Pinyon.Server.Rest.Data;
 using Pinyon.Server.Rest.OpenApi;
 using Pinyon.Server.Shell;
@@ -59,6 +60,8 @@ internal static class ServerHost
 
         WebApplication app = builder.Build();
         app.Lifetime.ApplicationStarted.Register(startupFilter.OnStarted);
+        var reportSource = new ServerReportSource(options, app.Services.GetService<HttpsCertificateProvider>());
+        app.Services.GetRequiredService<PinyonNode>().Reporter.AddSource(reportSource);
         app.Run(CreateRequestHandler(app.Services, options));
         return app;
     }
@@ -133,7 +136,10 @@ internal static class ServerHost
         services.AddSingleton(new BatchLimiter(options.Node.MemoryPlan.BatchBytes, time));
         services.AddSingleton<StreamingResponse>();
         services.AddSingleton<MemberList>();
+        services.AddSingleton<NodeLeaver>();
+        services.AddSingleton(provider => provider.GetRequiredService<PinyonNode>().Reports);
         services.AddSingleton<IRestEndpoints, DataEndpoints>();
+        services.AddSingleton<IRestEndpoints, ClusterEndpoints>();
         services.AddSingleton<OpenApiEndpoints>();
         services.AddSingleton(provider => new RestApi(
             [.. provider.GetServices<IRestEndpoints>(), provider.GetRequiredService<OpenApiEndpoints>()],

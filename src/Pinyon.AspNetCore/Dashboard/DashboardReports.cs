@@ -2,9 +2,8 @@ using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
 using Pinyon.Cluster;
-using Pinyon.Diagnostics;
+using Pinyon.Reports;
 using Pinyon.Routing;
-using Pinyon.Store;
 
 namespace Pinyon.AspNetCore.Dashboard;
 
@@ -15,18 +14,13 @@ internal static class DashboardReports
 {
     private const int SpokeCount = 128;
     private const int MaxHotKeys = 6;
-    private const int MaxKeyLength = 1024;
 
     public static JsonObject ToJson(PinyonNode node, string? knownRingChecksum, DashboardPermissions user)
     {
         ClusterView view = node.View;
         string ring = $"{view.RingChecksum:x16}";
-        KeyValuePair<string, GroupStatistics>[] groups =
-        [
-            .. ((INodeStatisticsSource)node).Groups
-                .Where(group => user.SeesGroup(group.Key))
-                .OrderBy(group => group.Key, StringComparer.Ordinal),
-        ];
+        MemberReport report = node.Reports.CreateLocalReport();
+        GroupReport[] groups = [.. report.Groups.Where(group => user.SeesGroup(group.Name))];
         return new JsonObject
         {
             ["name"] = view.Self.Name,
@@ -34,14 +28,13 @@ internal static class DashboardReports
             ["owners"] = ring == knownRingChecksum ? null : CountSlotsByOwner(view),
             ["members"] = ToJsonArray(node.Membership.Current.Members
                 .Where(member => member.State is not MemberState.Left).Select(member => ToJson(member, view, user))),
-            ["groups"] = ToJsonArray(groups.Select(group => ToJson(group.Key, group.Value))),
+            ["groups"] = ToJsonArray(groups.Select(group => ToJson(group.Name, group.Totals))),
             ["hotKeys"] = ToJsonArray(groups
-                .Where(group => node.DeclaresGroup(group.Key))
-                .SelectMany(
-                    group => node.GetLocalGroup(group.Key).GetHottestKeys(MaxHotKeys), (group, hot) => (group.Key, hot))
+                .Where(group => group.IsDeclared)
+                .SelectMany(group => group.HotKeys, (group, hot) => (group.Name, hot))
                 .OrderByDescending(each => each.hot.ReadsPerSecond).Take(MaxHotKeys)
-                .Select(each => ToJson(each.Key, each.hot))),
-            ["migration"] = ToJson(node.Statistics.Migration, user),
+                .Select(each => ToJson(each.Name, each.hot))),
+            ["migration"] = ToJson(report.Migration, user),
         };
     }
 
@@ -81,33 +74,28 @@ internal static class DashboardReports
     {
         ["name"] = member.Name,
         ["address"] = user.SeesNode ? $"{member.Address}" : "",
-        ["state"] = view.FindLink(member.Name) switch
-        {
-            { IsLeaving: true } => "leaving",
-            { State: LinkState.Down } => "unreachable",
-            _ => SnakeCase<MemberState>.Of(member.State),
-        },
+        ["state"] = MemberStatus.DescribeState(member, view),
     };
 
-    private static JsonObject ToJson(string name, GroupStatistics group) => new()
+    private static JsonObject ToJson(string name, GroupTotals group) => new()
     {
         ["name"] = name,
         ["reads"] = group.Gets,
-        ["forwarded"] = group.PeerLoads,
-        ["hits"] = group.Hits + group.NearCache.Hits,
-        ["writes"] = group.Store.Writes,
-        ["loads"] = group.LoadsDeduplicated,
-        ["entries"] = group.Store.Entries,
-        ["evicted"] = group.Store.Evicted,
-        ["bytes"] = group.Store.Bytes + group.NearCache.Bytes,
+        ["forwarded"] = group.ForwardedGets,
+        ["hits"] = group.Hits,
+        ["writes"] = group.Writes,
+        ["loads"] = group.Loads,
+        ["entries"] = group.Entries,
+        ["evicted"] = group.Evictions,
+        ["bytes"] = group.UsedBytes,
         ["budget"] = group.BudgetBytes,
     };
 
-    private static JsonObject ToJson(string group, HotKey hot) => new()
+    private static JsonObject ToJson(string group, HotKeyReport hot) => new()
     {
         ["group"] = group,
-        ["key"] = Encoding.UTF8.GetString(hot.Key.Span[..Math.Min(hot.Key.Length, MaxKeyLength)]),
-        ["isExact"] = hot.Key.Length <= MaxKeyLength && Utf8.IsValid(hot.Key.Span),
+        ["key"] = Encoding.UTF8.GetString(hot.Key),
+        ["isExact"] = !hot.IsTruncated && Utf8.IsValid(hot.Key),
         ["rate"] = hot.ReadsPerSecond,
     };
 

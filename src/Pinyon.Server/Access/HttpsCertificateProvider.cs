@@ -38,6 +38,9 @@ internal sealed class HttpsCertificateProvider : IDisposable
             logger,
             time);
 
+    /// <summary>When the most recently loaded certificate, or one of its intermediate certificates, expires.</summary>
+    public DateTimeOffset Expiry => PemCertificate.GetExpiry(_certificate.Current);
+
     /// <summary>
     /// Enables HTTPS on a Kestrel endpoint, using the most recently loaded certificate for each new connection.
     /// </summary>

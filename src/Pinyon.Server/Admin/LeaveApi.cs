@@ -6,16 +6,8 @@ namespace Pinyon.Server.Admin;
 /// <summary>
 /// Handles <c>POST /leavez</c>, which makes the node migrate its entries to other members and exit, as SIGTERM does.
 /// </summary>
-/// <param name="isAllowed">
-/// Whether the route is protected by tokens, or was opened with <c>--allow-leave</c>. The client's address is not
-/// considered, because behind a proxy or sidecar every client appears to be local.
-/// </param>
-/// <param name="lifetime">The host's lifetime, used to stop the server.</param>
-internal sealed class LeaveApi(bool isAllowed, IHostApplicationLifetime lifetime)
+internal sealed class LeaveApi(NodeLeaver leaver)
 {
-    private const string NotAllowedMessage =
-        "/leavez needs a node that was started with --tokens or --allow-leave. SIGTERM stops the node in the same way.";
-
     public Task HandleAsync(HttpContext context)
     {
         if (!HttpMethods.IsPost(context.Request.Method))
@@ -23,10 +15,10 @@ internal sealed class LeaveApi(bool isAllowed, IHostApplicationLifetime lifetime
             return HttpResponses.WriteMethodNotAllowedAsync(context, "POST");
         }
 
-        return isAllowed
+        return leaver.IsAllowed
             ? LeaveAsync(context)
             : HttpResponses.WriteErrorAsync(
-                context, new RequestError(StatusCodes.Status403Forbidden, NotAllowedMessage));
+                context, new RequestError(StatusCodes.Status403Forbidden, NodeLeaver.NotAllowedMessage));
     }
 
     private async Task LeaveAsync(HttpContext context)
@@ -34,6 +26,6 @@ internal sealed class LeaveApi(bool isAllowed, IHostApplicationLifetime lifetime
         context.Response.StatusCode = StatusCodes.Status202Accepted;
         await context.Response.WriteAsync("This node will migrate its entries and exit.\n", context.RequestAborted);
         await context.Response.CompleteAsync();
-        lifetime.StopApplication();
+        leaver.Stop();
     }
 }

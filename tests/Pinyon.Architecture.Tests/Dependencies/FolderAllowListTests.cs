@@ -107,8 +107,7 @@ public sealed class FolderAllowListTests
         // Hosts and tools.
         new("Pinyon.AspNetCore.Monitoring", Root, Diagnostics, Reports),
         new("Pinyon.AspNetCore.Dashboard",
-            Root, Store, Cluster, Membership, Routing, Diagnostics, "Pinyon.Operations.LocalGroup",
-            "Pinyon.AspNetCore.Monitoring"),
+            Root, Cluster, Membership, Routing, Reports, "Pinyon.AspNetCore.Monitoring"),
         new("Pinyon.AspNetCore",
             Root, Membership, Gossip, Messages, Budget, Diagnostics, Text, Eviction, "Pinyon.Peering",
             "Pinyon.Peering.*",
@@ -171,6 +170,8 @@ public sealed class FolderAllowListTests
         new(Api, Root, Text, "Pinyon.Loading.LoadResultValidator"),
         new("Pinyon.Server.Rest", Server, Root, Api, "Pinyon.Server.Access", "Pinyon.Server.Http.*", RestContracts),
         new(RestContracts),
+        new("Pinyon.Server.Rest.Cluster",
+            Server, Root, Api, Reports, Membership, "Pinyon.Server.Access", "Pinyon.Server.Rest", RestContracts),
         new("Pinyon.Server.Rest.Data",
             Server, Root, Api, "Pinyon.Membership.Member", "Pinyon.Server.Access", "Pinyon.Server.Http.*",
             "Pinyon.Server.Rest", RestContracts),

@@ -15,6 +15,22 @@ internal static class ReportRows
         },
         new()
         {
+            Resource = "REST responses with reports or statistics that are being sent",
+            Bound = "{ClusterEndpoints.MaxConcurrentResponses}",
+            Time = "{WriteTimeoutPipe.WriteTimeout} without progress",
+            WhenFull = "Further requests fail with 503",
+            Test = "RestClusterTests.Responses_ThatAreNotRead_AreBoundedAndLeaveTheGroupListAvailable",
+        },
+        new()
+        {
+            Resource = "Waiting for the outcome of `POST /v1/node/leave`",
+            Bound = "One request for each client connection; all share one migration",
+            Time = "{--migration-timeout}",
+            WhenFull = "The response says how many slots were not migrated",
+            Test = "RestClusterTests.Leave_WhoseMigrationTimesOut_SaysSoAndExplainsTheNodesStateMeanwhile",
+        },
+        new()
+        {
             Resource = "Requests from other members for this node's report",
             Bound = "{MemberReporter.MaxConcurrentRequests}",
             WhenFull = "The request fails with `Busy`, and the member is listed with an error",

@@ -1,0 +1,181 @@
+using System.Text.Json.Serialization.Metadata;
+using Pinyon.Reports;
+using Pinyon.Server.Access;
+using Pinyon.Server.Api;
+using Pinyon.Server.Rest.Contracts;
+
+namespace Pinyon.Server.Rest.Cluster;
+
+/// <summary>The REST operations on groups, members and this node. docs/protocols/rest.md describes them.</summary>
+internal sealed class ClusterEndpoints(ReportCollector reports, NodeLeaver leaver) : IRestEndpoints
+{
+    /// <summary>
+    /// The maximum number of responses with reports that are being sent. In a large cluster, a response holds megabytes
+    /// of memory until its client has read it.
+    /// </summary>
+    public const int MaxConcurrentResponses = 16;
+
+    private const ClientPermissions Admin = ClientPermissions.Admin;
+
+    private static readonly RestParameter Statistics = new(
+        "statistics", typeof(bool), "Whether to ask all members for statistics and hot keys. The default is true.");
+
+    private static readonly RestParameter Diagnose = new(
+        "diagnose", typeof(bool), "Whether every member pings all others, and reports group settings and open files.");
+
+    private static readonly RestParameter Wait = new(
+        "wait", typeof(bool), "Whether to respond only when the migration has ended, with its outcome.");
+
+    private static readonly RestParameter ExpectedName = new(
+        "name", typeof(string), "The name of the node that should leave. Any other node refuses the request.");
+
+    /// <summary>The settings of this node's groups, sorted by name. They never change.</summary>
+    private readonly GroupInfo[] _groups =
+        [.. reports.DeclaredGroups.Values.Select(ReportMapper.ToInfo).OrderBy(g => g.Name, StringComparer.Ordinal)];
+
+    private int _activeResponses;
+
+    public IJsonTypeInfoResolver JsonTypes => ClusterJsonContext.Default;
+
+    public IEnumerable<RestOperation> Operations =>
+    [
+        new("ListGroups", "GET", "/v1/groups", ClientPermissions.None, ListGroupsAsync)
+        {
+            Summary = "Lists the token's groups with their settings, and with their statistics if it has admin.",
+            IsPerGroup = true,
+            Parameters = [Statistics],
+            Responses = [new(200, "The groups.", typeof(GroupList))],
+        },
+        new("GetGroup", "GET", "/v1/groups/{group}", ClientPermissions.None, GetGroupAsync)
+        {
+            Summary = "Returns a group's settings, and its statistics and hot keys if the token has admin.",
+            Parameters = [Statistics],
+            Responses = [new(200, "The group.", typeof(GroupInfo))],
+        },
+        new("ListMembers", "GET", "/v1/members", Admin, ListMembersAsync)
+        {
+            Summary = "Lists the members of the cluster, each with its report or with the reason why it sent none.",
+            Parameters = [Diagnose],
+            Responses = [new(200, "The members.", typeof(ClusterInfo))],
+        },
+        new("GetNode", "GET", "/v1/node", Admin, GetNodeAsync)
+        {
+            Summary = "Returns this node's own report, even while the node is joining or leaving.",
+            Responses = [new(200, "The node's report.", typeof(NodeInfo))],
+        },
+        new("Leave", "POST", "/v1/node/leave", Admin, LeaveAsync)
+        {
+            Summary = "Makes this node migrate its entries to other members and exit.",
+            Parameters = [Wait, ExpectedName],
+            Responses =
+            [
+                new(200, "With wait: the migration has ended, and the node exits.", typeof(LeaveResult)),
+                new(202, "Without wait: the node has begun to leave."),
+            ],
+            Errors = [ApiError.ConditionFailed],
+        },
+    ];
+
+    private async Task ListGroupsAsync(RestRequest request)
+    {
+        GroupInfo[] groups = Array.FindAll(
+            _groups, group => request.Grant.AllowsGroup(group.Name, ClientPermissions.None));
+        ClusterReport? cluster = await CollectStatisticsAsync(request, groups);
+        await WriteAsync(request, ClusterJsonContext.Default.GroupList, hasReports: cluster is not null, () => new()
+        {
+            Groups = Array.ConvertAll(groups, group => AddStatisticsIfAllowed(request, group, cluster)),
+        });
+    }
+
+    private async Task GetGroupAsync(RestRequest request)
+    {
+        GroupInfo group = _groups.First(each => each.Name == request.Keyspace.Name);
+        ClusterReport? cluster = await CollectStatisticsAsync(request, [group]);
+        await WriteAsync(request, ClusterJsonContext.Default.GroupInfo, hasReports: cluster is not null, () =>
+            AddStatisticsIfAllowed(request, group, cluster));
+    }
+
+    private async Task ListMembersAsync(RestRequest request)
+    {
+        bool diagnose = request.Query.GetBoolean(Diagnose) ?? false;
+        ClusterReport cluster = await reports.CollectAsync(diagnose, request.Aborted);
+        await WriteAsync(request, ClusterJsonContext.Default.ClusterInfo, hasReports: true, () =>
+            ReportMapper.ToInfo(cluster));
+    }
+
+    private Task GetNodeAsync(RestRequest request) =>
+        WriteAsync(request, ClusterJsonContext.Default.NodeInfo, hasReports: true, () =>
+            ReportMapper.ToInfo(reports.CreateLocalReport()));
+
+    private async Task LeaveAsync(RestRequest request)
+    {
+        bool wait = request.Query.GetBoolean(Wait) ?? false;
+        if (!leaver.IsAllowed) throw new ApiException(ApiError.PermissionDenied, NodeLeaver.NotAllowedMessage);
+        if (request.Query.GetString(ExpectedName) is { } name && name != leaver.NodeName)
+        {
+            throw new ApiException(
+                ApiError.ConditionFailed,
+                $"This node is {leaver.NodeName}, not {name}. Send the request to the node that should leave.");
+        }
+
+        try
+        {
+            if (wait) await WriteOutcomeAsync(request, await leaver.MigrateAsync());
+            else request.Context.Response.StatusCode = StatusCodes.Status202Accepted;
+            await request.Context.Response.CompleteAsync();
+        }
+        finally
+        {
+            // Stop the node even if the client has disconnected, because the node may already have left the cluster.
+            leaver.Stop();
+        }
+    }
+
+    private Task WriteOutcomeAsync(RestRequest request, LeaveOutcome outcome)
+    {
+        var result = new LeaveResult
+        {
+            Name = leaver.NodeName,
+            Completed = outcome.RemainingSlots == 0,
+            MigratedSlots = outcome.MigratedSlots,
+            MigratedEntries = outcome.MigratedEntries,
+            RemainingSlots = outcome.RemainingSlots,
+        };
+        return request.WriteJsonAsync(result, ClusterJsonContext.Default.LeaveResult);
+    }
+
+    /// <summary>Collects the members' reports, unless the response will contain no statistics.</summary>
+    private async Task<ClusterReport?> CollectStatisticsAsync(RestRequest request, GroupInfo[] groups)
+    {
+        bool isWanted = request.Query.GetBoolean(Statistics) ?? true;
+        bool isAllowed = Array.Exists(groups, group => request.Grant.AllowsGroup(group.Name, Admin));
+        return isWanted && isAllowed ? await reports.CollectAsync(diagnose: false, request.Aborted) : null;
+    }
+
+    private static GroupInfo AddStatisticsIfAllowed(RestRequest request, GroupInfo group, ClusterReport? cluster) =>
+        cluster is not null && request.Grant.AllowsGroup(group.Name, Admin)
+            ? ReportMapper.AddStatistics(group, cluster.Summarize(group.Name))
+            : group;
+
+    /// <summary>
+    /// Creates and sends a response. Only responses that are built from reports count against
+    /// <see cref="MaxConcurrentResponses"/>, so a client without the admin permission cannot use up that limit.
+    /// </summary>
+    private async Task WriteAsync<T>(RestRequest request, JsonTypeInfo<T> type, bool hasReports, Func<T> createBody)
+    {
+        try
+        {
+            if (hasReports && Interlocked.Increment(ref _activeResponses) > MaxConcurrentResponses)
+            {
+                throw new ApiException(ApiError.Busy, "Too many reports are being sent. Try again.");
+            }
+
+            request.Context.Response.Headers.CacheControl = "no-store";
+            await request.WriteJsonAsync(createBody(), type);
+        }
+        finally
+        {
+            if (hasReports) Interlocked.Decrement(ref _activeResponses);
+        }
+    }
+}

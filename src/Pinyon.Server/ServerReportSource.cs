@@ -1,0 +1,27 @@
+using Pinyon.Reports;
+using Pinyon.Server.Access;
+using Pinyon.Server.Configuration;
+using Pinyon.Text;
+
+namespace Pinyon.Server;
+
+/// <summary>
+/// Adds the HTTPS certificate to the node's report, and the settings that make a client get different responses from
+/// different servers.
+/// </summary>
+/// <param name="options">The server's options.</param>
+/// <param name="certificate">The provider of the HTTPS certificate, or null if the server does not use HTTPS.</param>
+internal sealed class ServerReportSource(ServerOptions options, HttpsCertificateProvider? certificate) : IReportSource
+{
+    public MemberReport AddTo(MemberReport report, bool diagnose) => report with
+    {
+        HttpsCertificateExpiry = certificate?.Expiry,
+        Settings = new Dictionary<string, string>(report.Settings, StringComparer.Ordinal)
+        {
+            ["Groups"] = string.Join(',', report.Groups.Where(group => group.IsDeclared).Select(group => group.Name)),
+            ["MaxBody"] = Quantity.FormatSize(options.MaxBodyBytes),
+            ["Tokens"] = options.HttpSecurity.TokensFile is null ? "not set" : "set",
+            ["HttpCert"] = certificate is null ? "not set" : "set",
+        },
+    };
+}
