@@ -1,4 +1,4 @@
-# The container image of a node: the native executable, libc, OpenSSL and SQLite, without a shell.
+# The container image of a node: the native server, the pinyon command, libc, OpenSSL and SQLite, without a shell.
 # Build it from the repository root. The image has the CPU architecture of the SDK image (x86-64 or arm64).
 # See docs/guide/deploy.md.
 
@@ -20,6 +20,7 @@ COPY . .
 # EventSource support is off because its diagnostics socket cannot be created on a read-only root file system.
 RUN ./build.sh native -p:PinyonSql=${PINYON_SQL} -p:RunAnalyzers=false -p:EventSourceSupport=false \
     && deploy/image-files.sh artifacts/native/pinyon-server /image \
+    && install artifacts/native/pinyon /image/program \
     && rm -r artifacts
 
 FROM scratch
@@ -28,7 +29,7 @@ COPY --from=build /image/system/ /
 COPY --from=build --chown=65532:65532 /image/state/ /var/lib/
 COPY --from=build /image/program/ /usr/local/bin/
 USER 65532:65532
-ENV PATH=/usr/local/bin PINYON__HTTP=0.0.0.0:8000
+ENV PATH=/usr/local/bin PINYON__HTTP=0.0.0.0:8000 PINYON_NODE=127.0.0.1:8000
 EXPOSE 8000
 HEALTHCHECK --interval=5s --timeout=4s --start-period=10s CMD ["pinyon-server", "--health"]
 ENTRYPOINT ["pinyon-server"]

@@ -1,46 +1,61 @@
 #!/usr/bin/env bash
-# Builds the release artifacts: the native executable, the NuGet packages and the API reference.
+# Builds the release artifacts: the native executables, the NuGet packages and the API reference.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 MSBUILDDISABLENODEREUSE=1
-readonly output=artifacts/native/pinyon-server
+readonly output=artifacts/native
 
 usage() {
     cat <<TEXT
-Usage: ./build.sh native [-p:PinyonSql=false] | restore-native | pack | docs
+Usage: ./build.sh native [-p:PinyonSql=false] | native-cli | restore-native | pack | docs
 
-  native          pinyon-server as one executable that needs no .NET, in
-                  $output. Needs clang or gcc, and zlib's
-                  headers. -p:PinyonSql=false omits the database drivers.
+  native          pinyon-server and pinyon as executables that need no .NET, in
+                  $output. Needs clang or gcc, and zlib's headers.
+                  -p:PinyonSql=false omits the database drivers.
+  native-cli      only pinyon, the command-line client
   restore-native  downloads the packages for "native", for a later offline build
   pack            the NuGet packages, in artifacts/packages
   docs            the API reference, in artifacts/docs/site
 TEXT
 }
 
-native() {
+# Usage: publish_native PROJECT ASSEMBLY NAME [OPTION...]
+publish_native() {
     if ! command -v clang gcc >/dev/null; then
         echo "There is no C compiler: install clang or gcc." >&2
         return 1
     fi
     # Intermediate files have a folder of their own, because an ordinary build references other packages.
-    dotnet publish src/Pinyon.Server -c Release --use-current-runtime --nologo -v quiet -nodeReuse:false \
+    dotnet publish "src/$1" -c Release --use-current-runtime --nologo -v quiet -nodeReuse:false \
         -p:PublishAot=true -p:IlcFoldIdenticalMethodBodies=true -p:Http3Support=false -p:UseSharedCompilation=false \
         --artifacts-path artifacts/native/build \
-        -o artifacts/native/publish "$@"
-    mv artifacts/native/publish/pinyon-server "$output"
-    echo "$output: $(($(stat -c %s "$output") >> 10)) KB"
+        -o artifacts/native/publish "${@:4}"
+    mv "artifacts/native/publish/$2" "$output/$3"
+    echo "$output/$3: $(($(wc -c <"$output/$3") >> 10)) KB"
+}
+
+native_cli() {
+    publish_native Pinyon.Cli Pinyon.Cli pinyon "$@"
+}
+
+native() {
+    publish_native Pinyon.Server pinyon-server pinyon-server "$@"
+    native_cli "$@"
 }
 
 restore_native() {
-    dotnet restore src/Pinyon.Server --use-current-runtime -v quiet -nodeReuse:false -p:PublishAot=true \
-        -p:SelfContained=true --artifacts-path artifacts/native/build
+    local project
+    for project in src/Pinyon.Server src/Pinyon.Cli; do
+        dotnet restore $project --use-current-runtime -v quiet -nodeReuse:false -p:PublishAot=true \
+            -p:SelfContained=true --artifacts-path artifacts/native/build
+    done
 }
 
 pack() {
-    echo "Packing the libraries"
+    echo "Packing the libraries and the pinyon tool"
     dotnet pack src/Libraries.slnf -v quiet -o artifacts/packages
+    dotnet pack src/Pinyon.Cli -v quiet -o artifacts/packages
     ls artifacts/packages/*.nupkg
 }
 
@@ -56,6 +71,7 @@ docs() {
 
 case ${1-} in
     native) native "${@:2}" ;;
+    native-cli) native_cli "${@:2}" ;;
     restore-native) restore_native ;;
     pack) pack ;;
     docs) docs ;;

@@ -39,8 +39,8 @@ run_native() {
         program=$PWD/artifacts/native/pinyon-server
         ./build.sh native || return
     fi
-    PINYON_PROGRAM=$program run_tests tests/Pinyon.Cluster.Tests --filter Program=native \
-        --logger 'trx;LogFileName=native.trx'
+    PINYON_PROGRAM=$program PINYON_CLI_PROGRAM=${program%-server} run_tests tests/Pinyon.Cluster.Tests \
+        --filter Program=native --logger 'trx;LogFileName=native.trx'
 }
 
 # Tests with real processes are sensitive to load, so projects run one at a time. The simulation only computes, and

@@ -32,7 +32,7 @@ jobs:
           path: artifacts/packages
 
   native:
-    name: Native executable and image (${{ matrix.arch }})
+    name: Native executables and image (${{ matrix.arch }})
     strategy:
       matrix:
         include:
@@ -49,6 +49,7 @@ jobs:
           global-json-file: global.json
       - run: ./build.sh native
       - run: tar --create --gzip --file "pinyon-server-linux-$ARCH.tar.gz" LICENSE --directory artifacts/native pinyon-server
+      - run: tar --create --gzip --file "pinyon-linux-$ARCH.tar.gz" LICENSE --directory artifacts/native pinyon
       - run: docker build --file deploy/Containerfile --tag "pinyon:$ARCH" .
       - run: docker run --rm "pinyon:$ARCH" --version
       - run: docker save --output "image-$ARCH.tar" "pinyon:$ARCH"
@@ -57,6 +58,7 @@ jobs:
           name: release-${{ matrix.arch }}
           path: |
             pinyon-server-linux-*.tar.gz
+            pinyon-linux-*.tar.gz
             image-*.tar
 
   publish:

@@ -8,7 +8,7 @@ namespace Pinyon.Architecture.Tests;
 /// <param name="Packages">The referenced packages.</param>
 /// <param name="Frameworks">The referenced shared frameworks, other than .NET itself.</param>
 /// <param name="Assembly">The name of the output assembly, without extension.</param>
-/// <param name="IsLibrary">Whether the project is packable.</param>
+/// <param name="IsLibrary">Whether the project is packable, and is not a tool.</param>
 internal sealed record ProjectFile(
     string Path,
     IReadOnlyList<string> References,
@@ -32,6 +32,7 @@ internal sealed record ProjectFile(
     {
         XElement xml = XDocument.Parse(file.Text).Root!;
         string[] implied = xml.Attribute("Sdk")?.Value == "Microsoft.NET.Sdk.Web" ? [AspNetCore + " (web)"] : [];
+        bool isPackable = !xml.Descendants("IsPackable").Any(element => element.Value == "false");
         return new ProjectFile(
             file.Path,
             [.. Included(xml, "ProjectReference").Select(path => System.IO.Path.GetFileNameWithoutExtension(path))],
@@ -39,7 +40,7 @@ internal sealed record ProjectFile(
             [.. Included(xml, "FrameworkReference"), .. implied],
             xml.Descendants("AssemblyName").SingleOrDefault()?.Value
                 ?? System.IO.Path.GetFileNameWithoutExtension(file.Path),
-            file.IsUnder("src") && !xml.Descendants("IsPackable").Any(element => element.Value == "false"));
+            file.IsUnder("src") && isPackable && !xml.Descendants("PackAsTool").Any());
     }
 
     private static IEnumerable<string> Included(XElement xml, string element) =>

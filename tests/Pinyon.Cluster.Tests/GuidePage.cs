@@ -61,6 +61,7 @@ internal sealed partial class GuidePage(string name)
         try
         {
             await WriteProgramAsync("pinyon-server", $"exec {string.Join(' ', ServerNode.Command)} \"$@\"");
+            await WriteProgramAsync("pinyon", $"exec {string.Join(' ', CliProgram.Command)} \"$@\"");
             await WriteProgramAsync("sudo", "exec \"$@\"");
             await WriteProgramAsync("page", ScriptOf(commands, isApart));
 
@@ -91,7 +92,7 @@ internal sealed partial class GuidePage(string name)
         $"""
         trap 'kill -KILL $(jobs -p); wait' EXIT
         PATH=$PWD:$PATH
-        chmod +x pinyon-server sudo
+        chmod +x pinyon-server pinyon sudo
         {(isApart ? "ip link set lo up; cp /etc/hosts hosts; mount --bind hosts /etc/hosts" : "")}
         exec 2>errors {(ShowsErrors ? "2>&1" : "")}
         {string.Concat(commands.Select(command => $"printf '\\n{Mark}\\n'\n{command.Line}\n"))}

@@ -155,6 +155,13 @@ public sealed class FolderAllowListTests
             "Pinyon.Cluster.NodeContext", "Pinyon.Entries.TagList", "Pinyon.Requests.L2Cache",
             LoadLeases, Loading, "Pinyon.Store.Condition", $"{Hybrid}.Batching"),
 
+        // The pinyon command. Commands use the client and the output, and do not use each other.
+        new(Cli, "Pinyon.Cli.*", Text),
+        new(CliClient, Cli, RestContracts, Text),
+        new(CliOutput),
+        new("Pinyon.Cli.Keys", Cli, CliClient, CliOutput, RestContracts),
+        new("Pinyon.Cli.Dumps", Cli, CliClient, CliOutput, RestContracts, Text),
+
         // The server. Front ends use the keyspace, and do not use each other.
         new("Pinyon.Server", "Pinyon.*"),
         new("Pinyon.Server.Access",
@@ -236,11 +243,14 @@ public sealed class FolderAllowListTests
     private const string Loading = "Pinyon.Loading";
     private const string Timing = "Pinyon.Timing";
     private const string Diagnostics = "Pinyon.Diagnostics";
+    private const string Cli = "Pinyon.Cli";
+    private const string CliClient = "Pinyon.Cli.Client";
+    private const string CliOutput = "Pinyon.Cli.Output";
+    private const string RestContracts = "Pinyon.Server.Rest.Contracts";
     private const string Hybrid = "Pinyon.AspNetCore.Hybrid";
     private const string Serialization = "Pinyon.AspNetCore.Serialization";
     private const string Server = "Pinyon.Server";
     private const string Api = "Pinyon.Server.Api";
-    private const string RestContracts = "Pinyon.Server.Rest.Contracts";
 
     [Fact]
     public void Product_EveryFolder_UsesOnlyAllowedDependencies() =>

@@ -31,7 +31,7 @@ public sealed class ProjectDependencyTests
             ["Microsoft.AspNetCore.App (web)"]),
         new("Pinyon.Aspire", [], ["Aspire.Hosting", "Nerdbank.MessagePack"], []),
         new("Pinyon.Testing", ["Pinyon.AspNetCore"], [], []),
-        new("Pinyon.Cli", [], ["System.CommandLine"], []),
+        new("Pinyon.Cli", [], ["Spectre.Console", "System.CommandLine", "System.IO.Hashing"], []),
     ];
 
     [Fact]

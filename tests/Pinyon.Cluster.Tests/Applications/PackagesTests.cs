@@ -11,7 +11,8 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
     public static TheoryData<string> Libraries =>
     [
         .. new DirectoryInfo(Path.Combine(RunScript.Root, "src")).GetDirectories()
-            .Where(folder => folder.Name != "Pinyon.Server" && folder.GetFiles("*.csproj").Length > 0)
+            .Where(folder => folder.Name is not ("Pinyon.Server" or "Pinyon.Cli"))
+            .Where(folder => folder.GetFiles("*.csproj").Length > 0)
             .Select(folder => folder.Name),
     ];
 
@@ -37,6 +38,24 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
         answers.ShouldAllBe(answer => answer.StartsWith("pine was loaded by process "));
         answers.ShouldBe([answers[0], answers[0], answers[2], answers[2]]);
         answers[2].ShouldNotBe(answers[0]);
+    }
+
+    [Fact]
+    public async Task Tool_InstalledAsTheGuideSays_IsCalledPinyonAndReadsAKey()
+    {
+        await using LocalCluster cluster = await LocalCluster.StartAsync(1);
+        string install = NewApplication.BlocksOf("cli.md", "sh")[0].Split('\n')[1]
+            .Replace("--global", "--tool-path ../tools")
+            .Replace("artifacts/packages", application.Feed);
+
+        string output = await application.RunAsync($"""
+            {install} >&2
+            export PINYON_NODE={cluster.Nodes[0].Http} DOTNET_ROOT=$(dirname "$(realpath "$(command -v dotnet)")")
+            ../tools/pinyon set pine nut
+            echo "The value is $(../tools/pinyon get pine)."
+            """);
+
+        output.ShouldContain("The value is nut.");
     }
 
     [Theory]

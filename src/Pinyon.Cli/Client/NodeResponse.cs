@@ -1,0 +1,92 @@
+using System.Text.Json;
+using System.Text.Json.Serialization.Metadata;
+using Pinyon.Server.Rest.Contracts;
+
+namespace Pinyon.Cli.Client;
+
+/// <summary>A response whose body has not been read yet.</summary>
+internal sealed class NodeResponse(NodeClient client, HttpResponseMessage message, RequestTimer timer) : IDisposable
+{
+    /// <summary>The size limit of a body that is read into memory. No value is larger.</summary>
+    public const int MaxBufferedBytes = 64 << 20;
+
+    private const int CopyBufferBytes = 64 << 10;
+
+    /// <summary>The entry's version, or null if the response has no ETag.</summary>
+    public string? Version => GetHeader("ETag")?.Trim('"');
+
+    /// <summary>The entry's remaining time to live in milliseconds, or null.</summary>
+    public long? TimeToLive => long.TryParse(GetHeader(RestHeaders.TimeToLive), out long value) ? value : null;
+
+    public string? ContentType =>
+        message.Content.Headers.NonValidated.TryGetValues("Content-Type", out var values) ? $"{values}" : null;
+
+    public long? Length => message.Content.Headers.ContentLength;
+
+    /// <summary>Passes the body to <paramref name="write"/> in chunks. The timeout applies to each chunk.</summary>
+    /// <exception cref="NodeException">The connection broke or timed out.</exception>
+    public async Task CopyToAsync(Action<ReadOnlySpan<byte>> write)
+    {
+        await using Stream body = await message.Content.ReadAsStreamAsync(timer.Token);
+        byte[] buffer = new byte[CopyBufferBytes];
+        while (await ReadChunkAsync(body, buffer) is > 0 and var count) write(buffer.AsSpan(0, count));
+    }
+
+    /// <summary>Reads the whole body into memory.</summary>
+    /// <exception cref="NodeException">The connection broke or timed out, or the body is too large.</exception>
+    public async Task<ReadOnlyMemory<byte>> ReadBytesAsync()
+    {
+        if (Length > MaxBufferedBytes) throw NodeException.FromInvalidResponse(client.Address);
+
+        using var bytes = new MemoryStream((int)(Length ?? 0));
+        await CopyToAsync(chunk =>
+        {
+            if (bytes.Length + chunk.Length > MaxBufferedBytes) throw NodeException.FromInvalidResponse(client.Address);
+            bytes.Write(chunk);
+        });
+        return bytes.GetBuffer().AsMemory(0, (int)bytes.Length);
+    }
+
+    /// <summary>Reads the body as JSON.</summary>
+    /// <exception cref="NodeException">The connection broke or timed out, or the body has another format.</exception>
+    public async Task<T> ReadJsonAsync<T>(JsonTypeInfo<T> type)
+    {
+        ReadOnlyMemory<byte> json = await ReadBytesAsync();
+        try
+        {
+            return JsonSerializer.Deserialize(json.Span, type) ?? throw new JsonException();
+        }
+        catch (JsonException)
+        {
+            throw NodeException.FromInvalidResponse(client.Address);
+        }
+    }
+
+    public void Dispose()
+    {
+        message.Dispose();
+        timer.Dispose();
+    }
+
+    private string? GetHeader(string name) =>
+        message.Headers.NonValidated.TryGetValues(name, out var values) ? $"{values}" : null;
+
+    private async ValueTask<int> ReadChunkAsync(Stream body, byte[] buffer)
+    {
+        try
+        {
+            timer.Restart();
+            return await body.ReadAsync(buffer, timer.Token);
+        }
+        catch (Exception exception) when (NodeException.IsConnectionError(exception))
+        {
+            timer.ThrowIfInterrupted();
+            throw NodeException.FromConnectionError(client.Address, client.Timeout, exception);
+        }
+        finally
+        {
+            // The consumer of the chunk, such as a pager, may take any time.
+            timer.Pause();
+        }
+    }
+}

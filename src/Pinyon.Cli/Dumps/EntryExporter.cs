@@ -1,0 +1,86 @@
+using Pinyon.Cli.Client;
+using Pinyon.Server.Rest.Contracts;
+
+namespace Pinyon.Cli.Dumps;
+
+/// <summary>Scans groups through the REST API, and writes their entries to a dump.</summary>
+internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWriter writer)
+{
+    /// <summary>The number of entries written so far.</summary>
+    public long Entries { get; private set; }
+
+    /// <summary>The number of large values that changed or were removed between the scan and their download.</summary>
+    public long Changed { get; private set; }
+
+    /// <summary>Writes all entries of a group. The next page is requested while the current page is written.</summary>
+    public async Task ExportAsync(string group, int groupIndex, CancellationToken cancellationToken)
+    {
+        string path = $"{ApiPath.Group(group)}/entries?count=10000";
+        Task<(ScanEntriesResponse, long)>? next = FetchPageAsync(path, cancellationToken);
+        while (next is not null)
+        {
+            (ScanEntriesResponse page, long requestedAt) = await next;
+            next = page.Cursor is null ? null : FetchPageAsync(path.With("cursor", page.Cursor), cancellationToken);
+            foreach (ScannedEntry scanned in page.Entries)
+            {
+                DumpEntry entry = ToDumpEntry(scanned, groupIndex, requestedAt);
+                if (scanned.Value is null)
+                {
+                    await ExportLargeValueAsync(group, entry, scanned, cancellationToken);
+                    continue;
+                }
+
+                writer.WriteEntry(entry);
+                Entries++;
+            }
+        }
+    }
+
+    // The time to live counts from the start of the request, so that a slow response cannot extend an entry's life.
+    private static DumpEntry ToDumpEntry(ScannedEntry scanned, int groupIndex, long requestedAt) => new()
+    {
+        GroupIndex = groupIndex,
+        Key = scanned.GetKeyBytes(),
+        Value = scanned.Value.GetValueOrDefault(),
+        ExpiresAt = requestedAt + scanned.TtlMs,
+        IdleMs = scanned.IdleMs,
+        Flags = scanned.Flags,
+        ContentType = scanned.ContentType,
+        Tags = scanned.Tags,
+    };
+
+    /// <summary>Returns a page, and the Unix time in milliseconds at which the successful attempt was sent.</summary>
+    private async Task<(ScanEntriesResponse, long)> FetchPageAsync(string path, CancellationToken cancellationToken)
+    {
+        long requestedAt = 0;
+        using NodeResponse response = await client.SendAsync(CreateRequest, cancellationToken);
+        return (await response.ReadJsonAsync(RestJsonContext.Default.ScanEntriesResponse), requestedAt);
+
+        NodeRequest CreateRequest()
+        {
+            requestedAt = time.GetUtcNow().ToUnixTimeMilliseconds();
+            return new NodeRequest(HttpMethod.Get, path);
+        }
+    }
+
+    private async Task ExportLargeValueAsync(
+        string group, DumpEntry entry, ScannedEntry scanned, CancellationToken cancellationToken)
+    {
+        // The condition prevents storing a new value with the tags and the expiration time of the scanned one.
+        string path = ApiPath.Key(group, entry.Key).With("load", "false");
+        var request = new NodeRequest(HttpMethod.Get, path) { IfVersion = scanned.Version };
+        try
+        {
+            using NodeResponse response = await client.SendAsync(request, cancellationToken);
+            bool isExpectedLength = response.Length == scanned.Length && scanned.Length <= DumpFormat.MaxValueBytes;
+            if (!isExpectedLength) throw NodeException.FromInvalidResponse(client.Address);
+
+            await writer.WriteEntryAsync(entry, (int)scanned.Length, response.CopyToAsync);
+            Entries++;
+        }
+        catch (NodeException exception) when (exception.ExitCode is ExitCode.NotFound or ExitCode.ConditionFailed)
+        {
+            Changed++;
+        }
+    }
+}

@@ -1,0 +1,132 @@
+using System.CommandLine;
+using Pinyon.Cli.Output;
+using Pinyon.Server.Rest.Contracts;
+
+namespace Pinyon.Cli.Dumps;
+
+/// <summary><c>pinyon load</c>: stores the entries of a dump, except expired entries and existing keys.</summary>
+internal sealed class LoadCommand : CliCommand
+{
+    private readonly Argument<string> _file = new("file") { Description = "The dump, or - for standard input." };
+
+    public LoadCommand()
+        : base("load", "Store the entries of a dump, except expired entries and existing keys.") => Add(_file);
+
+    /// <summary>The timeout is long enough for the cluster to remove a failed member.</summary>
+    public override TimeSpan DefaultTimeout => TimeSpan.FromMinutes(1);
+
+    public override async Task<ExitCode> RunAsync(CommandContext context, CancellationToken cancellationToken)
+    {
+        string path = context.Arguments.GetRequiredValue(_file);
+        string name = path == "-" ? "The input" : path;
+        await using Stream input = Open(path, context.Terminal);
+        FileStream? file = input is FileStream { CanSeek: true } seekable ? seekable : null;
+        long? length = file?.Length;
+
+        // 1. Check the header against the cluster. A pipe can block, so Ctrl+C abandons the read.
+        var reader = new DumpReader(name, input, file?.SafeFileHandle);
+        DumpHeader header = await Task.Run(reader.ReadHeader, cancellationToken).WaitAsync(cancellationToken);
+        await CheckGroupsAsync(context, header, cancellationToken);
+
+        // 2. Verify a whole file before anything is loaded. A pipe can be read only once.
+        if (file is not null)
+        {
+            await VerifyAsync(context, reader, file.Length, cancellationToken);
+            file.Position = 0;
+            reader = new DumpReader(name, input, file.SafeFileHandle);
+            header = reader.ReadHeader();
+        }
+
+        // 3. Store the entries.
+        var importer = new EntryImporter(context.Client, context.Time, header);
+        try
+        {
+            await ProgressDisplay.RunAsync(
+                context.Terminal,
+                context.Time,
+                () => new($"Loading: {FormatEntries(importer.Summary.Loaded)}", (double)reader.Position / length),
+                () => importer.ImportAsync(reader, context.SelectedGroup, cancellationToken));
+        }
+        catch (CommandException) when (importer.Summary.Loaded > 0)
+        {
+            context.Terminal.Warn($"Stopped after {FormatEntries(importer.Summary.Loaded)}. Loading again is safe.");
+            throw;
+        }
+
+        return Report(context, importer);
+    }
+
+    private static string FormatEntries(long count) => Format.Count(count, "entry", "entries");
+
+    private static Stream Open(string path, Terminal terminal)
+    {
+        if (path == "-")
+        {
+            return terminal.IsInputTerminal
+                ? throw new CommandException(ExitCode.Usage, "A dump is binary. Give a file name, or use a pipe.")
+                : new BufferedStream(terminal.Input, DumpFormat.BufferBytes);
+        }
+
+        return File.Exists(path)
+            ? new FileStream(path, FileMode.Open, FileAccess.Read, FileShare.Read, DumpFormat.BufferBytes)
+            : throw new CommandException(ExitCode.Usage, $"There is no file '{path}'.");
+    }
+
+    /// <summary>Throws unless the dump has the selected group, and the node has every group to be loaded.</summary>
+    private static async Task CheckGroupsAsync(
+        CommandContext context, DumpHeader header, CancellationToken cancellationToken)
+    {
+        IReadOnlyList<string> needed = context.SelectedGroup is { } selected ? [selected] : header.Groups;
+        if (needed.Except(header.Groups).Any())
+        {
+            throw new CommandException(
+                ExitCode.Usage, $"The dump has no group {Quote(needed)}. Its groups are {Quote(header.Groups)}.");
+        }
+
+        GroupList available = await context.Client.GetAsync(
+            "/v1/groups?statistics=false", ClusterJsonContext.Default.GroupList, cancellationToken);
+        string[] missing = [.. needed.Except(available.Groups.Select(group => group.Name))];
+        if (missing.Length > 0)
+        {
+            throw new CommandException(
+                ExitCode.Usage,
+                $"The node has no group {Quote(missing)}, or the token cannot use it. Nothing was loaded.",
+                "Add the group to the nodes, or load one group at a time with --group.");
+        }
+
+        static string Quote(IEnumerable<string> groups) => string.Join(", ", groups.Select(group => $"'{group}'"));
+    }
+
+    private static Task<long> VerifyAsync(
+        CommandContext context, DumpReader reader, long length, CancellationToken cancellationToken)
+    {
+        return ProgressDisplay.RunAsync(
+            context.Terminal, context.Time, () => new("Checking the file", (double)reader.Position / length), Verify);
+
+        Task<long> Verify()
+        {
+            while (reader.MoveToNextEntry()) cancellationToken.ThrowIfCancellationRequested();
+            return Task.FromResult(reader.Position);
+        }
+    }
+
+    private static ExitCode Report(CommandContext context, EntryImporter importer)
+    {
+        LoadSummary summary = importer.Summary;
+        if (context.IsJson)
+        {
+            context.Terminal.WriteJson(summary, DumpJsonContext.Default.LoadSummary);
+        }
+        else
+        {
+            context.Terminal.Out.WriteLine(
+                $"Loaded {FormatEntries(summary.Loaded)}. "
+                + $"Skipped {summary.Expired:N0} expired and {summary.Existing:N0} existing.");
+        }
+
+        if (summary.Failed == 0) return ExitCode.Success;
+        context.Terminal.Warn(
+            $"The cluster refused {FormatEntries(summary.Failed)}.", $"The first is {importer.FirstFailure}");
+        return ExitCode.ProblemsFound;
+    }
+}

@@ -1,0 +1,48 @@
+using System.CommandLine;
+using Pinyon.Cli.Client;
+using Pinyon.Cli.Output;
+using Pinyon.Server.Rest.Contracts;
+
+namespace Pinyon.Cli.Keys;
+
+/// <summary><c>pinyon delete</c>: removes one key.</summary>
+internal sealed class DeleteCommand : KeyCommand
+{
+    private readonly Option<ulong?> _ifVersion = IfVersion("Delete the entry only if it has this version.");
+
+    public DeleteCommand()
+        : base("delete", "Delete a key.") => Add(_ifVersion);
+
+    protected override async Task<ExitCode> RunAsync(
+        CommandContext context, byte[] key, CancellationToken cancellationToken)
+    {
+        var request = new NodeRequest(HttpMethod.Delete, ApiPath.Key(context.Group, key))
+        {
+            IfVersion = context.Arguments.GetValue(_ifVersion)?.ToString(),
+        };
+        CommandException? refusal = null;
+        try
+        {
+            using NodeResponse response = await context.Client.SendAsync(request, cancellationToken);
+        }
+        catch (NodeException exception) when (IsRefusal(exception))
+        {
+            refusal = request.IfVersion is null
+                ? NotFound(context, key)
+                : new CommandException(
+                    ExitCode.ConditionFailed,
+                    $"Not deleted: the key '{SafeText.Escape(key)}' does not have the version {request.IfVersion}.");
+        }
+
+        if (context.IsJson)
+        {
+            var outcome = new BatchDeleteOutcome { Deleted = refusal is null };
+            context.Terminal.WriteJson(WithKey(outcome, key), KeyJsonContext.Default.BatchDeleteOutcome);
+            return refusal?.ExitCode ?? ExitCode.Success;
+        }
+
+        if (refusal is not null) throw refusal;
+        context.Terminal.Out.WriteLine("Deleted.");
+        return ExitCode.Success;
+    }
+}

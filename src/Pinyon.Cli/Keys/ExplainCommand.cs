@@ -1,0 +1,49 @@
+using Pinyon.Cli.Client;
+using Pinyon.Cli.Output;
+using Pinyon.Server.Rest.Contracts;
+
+namespace Pinyon.Cli.Keys;
+
+/// <summary><c>pinyon explain</c>: shows which nodes store a key, and the state of its entry.</summary>
+internal sealed class ExplainCommand()
+    : KeyCommand("explain", "Show which node owns a key, and the state of its entry.")
+{
+    protected override async Task<ExitCode> RunAsync(
+        CommandContext context, byte[] key, CancellationToken cancellationToken)
+    {
+        KeyReport report = await context.Client.GetAsync(
+            ApiPath.Key(context.Group, key, "explain"), RestJsonContext.Default.KeyReport, cancellationToken);
+        if (context.IsJson)
+        {
+            context.Terminal.WriteJson(report, RestJsonContext.Default.KeyReport);
+            return ExitCode.Success;
+        }
+
+        (string Label, string? Text)[] rows =
+        [
+            ("Key", SafeText.Escape(key)),
+            ("Group", context.Group),
+            ("Slot", $"{report.Slot}"),
+            ("Owner", report.Owner),
+            ("Replicas", Join(report.Replicas)),
+            ("Fallback", Join(report.FallbackNodes)),
+            ("Entry", report.Found ? $"version {report.Version}" : "none"),
+            ("Written", report.AgeMs is { } age ? $"{FormatMilliseconds(age)} ago" : null),
+            ("Expires", report.TtlMs is { } timeToLive ? $"in {FormatMilliseconds(timeToLive)}" : null),
+            ("Hot", report.Hot ? "yes" : "no"),
+            ("Cached on", report.NearCacheHolders.Count > 0 ? Join(report.NearCacheHolders) : null),
+        ];
+        foreach ((string label, string? text) in rows)
+        {
+            if (text is not null) context.Terminal.Out.WriteLine($"{label,-10} {SafeText.Escape(text)}");
+        }
+
+        return ExitCode.Success;
+    }
+
+    private static string Join(IReadOnlyList<string> members) =>
+        members.Count > 0 ? string.Join(", ", members) : "none";
+
+    private static string FormatMilliseconds(long milliseconds) =>
+        Format.Duration(TimeSpan.FromMilliseconds(milliseconds));
+}

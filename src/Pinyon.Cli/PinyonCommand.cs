@@ -1,0 +1,139 @@
+using System.CommandLine;
+using System.CommandLine.Help;
+using System.CommandLine.Invocation;
+using System.CommandLine.Parsing;
+using Pinyon.Cli.Client;
+using Pinyon.Cli.Dumps;
+using Pinyon.Cli.Keys;
+using Pinyon.Cli.Output;
+
+namespace Pinyon.Cli;
+
+/// <summary>Parses the command line, runs a subcommand, and turns errors into messages and exit codes.</summary>
+internal static class PinyonCommand
+{
+    private const string Description = "Reads and writes the keys of a Pinyon cluster, and inspects its nodes.";
+
+    /// <summary>The error number EPIPE, which .NET reports as the HRESULT of an <see cref="IOException"/>.</summary>
+    private const int BrokenPipe = 32;
+
+    /// <summary>Runs the program.</summary>
+    /// <param name="args">The command line, without the program's name.</param>
+    /// <param name="environment">The terminal, the environment variables and the clock.</param>
+    /// <param name="cancellationToken">Has the same effect as Ctrl+C.</param>
+    public static async Task<ExitCode> RunAsync(
+        string[] args, CommandEnvironment environment, CancellationToken cancellationToken = default)
+    {
+        Terminal terminal = environment.Terminal;
+        try
+        {
+            // Keys and values can begin with @, so arguments never name response files.
+            var parser = new ParserConfiguration { ResponseFileTokenReplacer = null, EnablePosixBundling = false };
+            ParseResult arguments = CreateRoot(environment).Parse(args.Length == 0 ? ["--help"] : args, parser);
+            ThrowIfInvalid(arguments);
+
+            var invocation = new InvocationConfiguration
+            {
+                Output = terminal.Out,
+                Error = terminal.Error,
+                EnableDefaultExceptionHandler = false,
+            };
+            return (ExitCode)await arguments.InvokeAsync(invocation, cancellationToken);
+        }
+        catch (OperationCanceledException)
+        {
+            return ExitCode.Interrupted;
+        }
+        catch (IOException exception) when (exception.HResult == BrokenPipe)
+        {
+            return ExitCode.PipeClosed;
+        }
+        catch (CommandException exception)
+        {
+            terminal.Warn(exception.Message, exception.Hint);
+            return exception.ExitCode;
+        }
+        catch (Exception exception)
+        {
+            bool isFileError = exception is IOException or UnauthorizedAccessException;
+            terminal.Warn(isFileError ? exception.Message : $"{exception.GetType().Name}: {exception.Message}");
+            return ExitCode.Failed;
+        }
+    }
+
+    /// <summary>Returns the subcommands in the order in which help lists them.</summary>
+    private static CliCommand[] CreateCommands() =>
+    [
+        new GetCommand(),
+        new SetCommand(),
+        new DeleteCommand(),
+        new ScanCommand(),
+        new InvalidateCommand(),
+        new ExplainCommand(),
+        new DumpCommand(),
+        new LoadCommand(),
+    ];
+
+    private static Command CreateRoot(CommandEnvironment environment)
+    {
+        // A RootCommand would take its name from the assembly, and would treat the key "/h" as a request for help.
+        var root = new Command("pinyon", Description);
+        var options = new GlobalOptions();
+        options.AddTo(root);
+        root.Add(new HelpOption("--help", "-h"));
+        root.Add(new VersionOption());
+        foreach (CliCommand command in CreateCommands())
+        {
+            command.SetAction(async (arguments, cancellationToken) =>
+            {
+                CommandContext context = options.CreateContext(arguments, command, environment);
+                using NodeClient client = context.Client;
+                return (int)await command.RunAsync(context, cancellationToken);
+            });
+            root.Add(command);
+        }
+
+        return root;
+    }
+
+    private static void ThrowIfInvalid(ParseResult arguments)
+    {
+        Command command = arguments.CommandResult.Command;
+        string hint = command is CliCommand
+            ? $"Run 'pinyon {command.Name} --help' for usage."
+            : "Run 'pinyon --help' for a list of commands.";
+        if (FindUnknownOption(arguments) is { } option)
+        {
+            throw new CommandException(
+                ExitCode.Usage, $"There is no option {option}. Put -- before a key or value that begins with -.", hint);
+        }
+
+        if (arguments.Action is not ParseErrorAction) return;
+        string message = arguments.UnmatchedTokens is [var unmatched, ..]
+            ? $"'{unmatched}' is not {(command is CliCommand ? "an expected argument" : "a command")}."
+            : arguments.Errors[0].Message;
+        throw new CommandException(ExitCode.Usage, message, hint);
+    }
+
+    /// <summary>
+    /// Returns the first unknown option, or null. The parser alone would accept a mistyped option as a key or a value.
+    /// </summary>
+    private static string? FindUnknownOption(ParseResult arguments)
+    {
+        TokenType? previous = null;
+        foreach (Token token in arguments.Tokens)
+        {
+            if (token.Type == TokenType.DoubleDash) break;
+
+            bool isPositional = token.Type == TokenType.Argument && !IsOptionValue(token);
+            if (isPositional && token.Value is ['-', not (>= '0' and <= '9'), ..]) return token.Value;
+            previous = token.Type;
+        }
+
+        return null;
+
+        bool IsOptionValue(Token token) => previous == TokenType.Option
+            && arguments.CommandResult.Children.Concat(arguments.RootCommandResult.Children)
+                .Any(result => result is OptionResult && result.Tokens.Contains(token));
+    }
+}

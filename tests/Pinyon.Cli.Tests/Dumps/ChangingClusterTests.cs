@@ -1,0 +1,150 @@
+using System.Text.Json.Nodes;
+
+namespace Pinyon.Cli.Tests.Dumps;
+
+/// <summary>Dumps and loads while the cluster changes. A proxy alters the responses of a real server.</summary>
+public sealed class ChangingClusterTests : IAsyncLifetime
+{
+    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("pinyon-dump-");
+    private readonly SteppedTime _time = new();
+    private TestServer _server = null!;
+    private TestCli _direct = null!;
+
+    private string DumpFile => Path.Combine(_directory.FullName, "cache.dump");
+
+    public async ValueTask InitializeAsync()
+    {
+        _server = await TestServer.StartAsync();
+        _direct = new TestCli(_server.Address);
+        await _direct.RunAsync("set", "a", "1");
+        await _direct.RunAsync("set", "b", "2");
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _server.DisposeAsync();
+        _directory.Delete(recursive: true);
+    }
+
+    [Fact]
+    public async Task Dump_DuringWhichASlotMoves_StartsOverAndHasEveryKeyOnce()
+    {
+        int scans = 0;
+        TestCli cli = CreateProxy((path, json) =>
+        {
+            if (path == "/v1/members") MigrationOf(json)["slotsMigrated"] = Math.Min(scans, 1);
+            if (json["entries"] is JsonArray entries && ++scans == 1) entries.RemoveAt(0);
+        });
+
+        (await cli.RunAsync("dump", DumpFile)).ShouldSucceed().ShouldStartWith("Dumped 2 entries");
+
+        (await _direct.RunAsync("load", DumpFile)).Output.ShouldEndWith(" and 2 existing.\n");
+    }
+
+    [Theory]
+    [InlineData(false, 3)]
+    [InlineData(true, 1)]
+    public async Task Dump_WhileSlotsKeepMoving_Warns(bool usesPipe, int attempts)
+    {
+        int scans = 0;
+        TestCli cli = CreateProxy((path, json) =>
+        {
+            if (path == "/v1/members") MigrationOf(json)["slotsMigrated"] = scans;
+            if (json["entries"] is JsonArray) scans++;
+        });
+
+        CliResult result = await cli.RunAsync("dump", usesPipe ? "-" : DumpFile);
+
+        result.ExitCode.ShouldBe(ExitCode.ProblemsFound);
+        result.Error.ShouldContain("Keys can be missing");
+        scans.ShouldBe(attempts);
+    }
+
+    [Fact]
+    public async Task Dump_DuringAMigration_WaitsForItsEnd()
+    {
+        List<string> requests = [];
+        TestCli cli = CreateProxy((path, json) =>
+        {
+            requests.Add(path.Split('/')[^1]);
+            if (path == "/v1/members" && requests.Count == 2) MigrationOf(json)["slotsImporting"] = 1;
+        });
+
+        Task<CliResult> run = cli.RunAsync("dump", DumpFile);
+        await _time.PassAsync(1);
+
+        (await run).ShouldSucceed();
+        requests.ShouldBe(["groups", "members", "members", "entries", "members"]);
+    }
+
+    [Fact]
+    public async Task Dump_WithATokenThatCannotListMembers_SaysThatItCouldNotCheck()
+    {
+        var cli = new TestCli((request, token) => request.RequestUri!.AbsolutePath == "/v1/members"
+            ? Task.FromResult(TestCli.Problem(403, "permission_denied"))
+            : ForwardAsync(request, token));
+
+        CliResult result = await cli.RunAsync("dump", DumpFile, "--json");
+
+        result.ShouldSucceed().ShouldContain("\"complete\":null");
+        result.Error.ShouldContain("keys can be missing");
+    }
+
+    [Fact]
+    public async Task Dump_OfALargeValueThatIsOverwrittenAfterTheScan_LeavesItOutAndSaysSo()
+    {
+        _direct.Input = new byte[100_000];
+        await _direct.RunAsync("set", "large");
+        var cli = new TestCli(async (request, token) =>
+        {
+            if (request.Headers.Contains("If-Match")) await _direct.RunAsync("set", "large");
+            return await ForwardAsync(request, token);
+        });
+
+        string output = (await cli.RunAsync("dump", DumpFile)).ShouldSucceed();
+
+        output.ShouldStartWith("Dumped 2 entries");
+        output.ShouldEndWith("Left out 1 large value that changed.\n");
+    }
+
+    [Theory]
+    [InlineData("60s", true)]
+    [InlineData("1500ms", false)]
+    public async Task Load_WhileAnOwnerIsUnreachable_RetriesOnlyItsEntriesUntilTheTimeout(string timeout, bool recovers)
+    {
+        await _direct.RunAsync("dump", DumpFile);
+        await _direct.RunAsync("invalidate", "--all", "--yes");
+        List<int> batchSizes = [];
+        TestCli cli = CreateProxy((_, json) =>
+        {
+            if (json["results"] is not JsonArray results) return;
+            batchSizes.Add(results.Count);
+            if (recovers && batchSizes.Count > 1) return;
+            results[0]!["error"] = JsonNode.Parse("""{"code":"owner_unreachable","detail":"Down.","retryable":true}""");
+        });
+
+        Task<CliResult> run = cli.RunAsync("load", DumpFile, "--timeout", timeout);
+        await _time.PassAsync(1);
+
+        (await run).ExitCode.ShouldBe(recovers ? ExitCode.Success : ExitCode.Unavailable);
+        batchSizes.ShouldBe([2, 1]);
+    }
+
+    private static JsonNode MigrationOf(JsonNode cluster) => cluster["members"]![0]!["report"]!["migration"]!;
+
+    /// <summary>Returns a command whose responses pass through <paramref name="alter"/> with their paths.</summary>
+    private TestCli CreateProxy(Action<string, JsonNode> alter) => new(async (request, token) =>
+    {
+        using HttpResponseMessage response = await ForwardAsync(request, token);
+        JsonNode json = JsonNode.Parse(await response.Content.ReadAsStringAsync(token))!;
+        alter(request.RequestUri!.AbsolutePath, json);
+        return TestCli.Json(json.ToJsonString());
+    })
+    { Time = _time };
+
+    private Task<HttpResponseMessage> ForwardAsync(HttpRequestMessage request, CancellationToken token)
+    {
+        request.RequestUri = new Uri(_server.Http.BaseAddress!, request.RequestUri!.PathAndQuery);
+        return _server.Http.SendAsync(request, token);
+    }
+}

@@ -1,0 +1,216 @@
+using System.Buffers.Text;
+using System.Security.Cryptography;
+using System.Text.Json;
+using Pinyon.Server.Rest.Contracts;
+
+namespace Pinyon.Cli.Tests.Dumps;
+
+/// <summary>Dumps one real server, and loads the dump into another.</summary>
+public sealed class DumpAndLoadTests : IAsyncLifetime
+{
+    private static readonly string[] TwoGroups = ["--groups", "default,other"];
+
+    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("pinyon-dump-");
+    private TestServer _source = null!;
+    private TestCli _cli = null!;
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    private string DumpFile => Path.Combine(_directory.FullName, "cache.dump");
+
+    public async ValueTask InitializeAsync()
+    {
+        _source = await TestServer.StartAsync(TwoGroups);
+        _cli = new TestCli(_source.Address);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await _source.DisposeAsync();
+        _directory.Delete(recursive: true);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Load_OfADump_RestoresEveryEntryWithItsMetadata(bool usesPipe)
+    {
+        const string Metadata = "&ttl=900d&idle=2h&tag=a%26b&tag=%C3%A9&flags=4294967295";
+        await FillAsync(12_000);
+        foreach (int length in (int[])[0, 65_536, 65_537, 300_000, 100_000])
+        {
+            await PutAsync("other", [0xff, 0, .. BitConverter.GetBytes(length)], length, Metadata, "image/x-test");
+            await PutAsync("default", BitConverter.GetBytes(length), length);
+        }
+
+        await using TestServer target = await TestServer.StartAsync(TwoGroups);
+        CliResult dump = await _cli.RunAsync("dump", usesPipe ? "-" : DumpFile);
+        _cli.Input = dump.OutputBytes;
+        CliResult load = await _cli.RunAsync("load", usesPipe ? "-" : DumpFile, "--node", target.Address);
+
+        dump.ShouldSucceed();
+        (usesPipe ? dump.Error : dump.Output).ShouldStartWith("Dumped 12,010 entries of 2 groups (");
+        load.ShouldSucceed().ShouldBe("Loaded 12,010 entries. Skipped 0 expired and 0 existing.\n");
+        (await DescribeAsync(target, "default")).SequenceEqual(await DescribeAsync(_source, "default")).ShouldBeTrue();
+        (await DescribeAsync(target, "other")).ShouldBe(await DescribeAsync(_source, "other"));
+    }
+
+    [Theory]
+    [InlineData(10)]
+    [InlineData(100_000)]
+    public async Task Load_Later_SkipsExpiredAndExistingEntriesAndKeepsTheExpirationTime(int length)
+    {
+        await PutAsync("default", "expired"u8.ToArray(), length, "&ttl=1h");
+        await PutAsync("default", "alive"u8.ToArray(), length, "&ttl=3h");
+        await PutAsync("default", "existing"u8.ToArray(), length);
+        var time = new SteppedTime();
+        _cli.Time = time;
+        (await _cli.RunAsync("dump", DumpFile)).ShouldSucceed();
+        await _cli.RunAsync("invalidate", "--all", "--yes");
+        await _cli.RunAsync("set", "existing", "newer");
+
+        time.Advance(TimeSpan.FromHours(2));
+        CliResult load = await _cli.RunAsync("load", DumpFile, "--json");
+
+        load.ShouldSucceed().ShouldBe("{\"loaded\":1,\"expired\":1,\"existing\":1,\"failed\":0}\n");
+        (await _cli.RunAsync("get", "existing")).Output.ShouldBe("newer");
+        (await ScanAsync(_source, "default")).Single(entry => entry.Key == "alive").TtlMs!.Value
+            .ShouldBeInRange(3_300_000, 3_600_000);
+    }
+
+    [Fact]
+    public async Task Load_OfAFileWithAnyByteChangedRemovedOrAdded_LoadsNothing()
+    {
+        await _cli.RunAsync("set", "a", "1", "--tag", "t", "--ttl", "1h");
+        await _cli.RunAsync("set", "b", "2", "--group", "other");
+        byte[] dump = (await _cli.RunAsync("dump", "-")).OutputBytes;
+        await _cli.RunAsync("delete", "a");
+
+        for (int i = 0; i < dump.Length; i++)
+        {
+            await ShouldBeRefusedAsync(dump[..i], "is truncated");
+            await ShouldBeRefusedAsync([.. dump[..i], (byte)(dump[i] ^ 0x10), .. dump[(i + 1)..]], "cache.dump");
+        }
+
+        await ShouldBeRefusedAsync([.. dump, 0], "is damaged");
+        await ShouldBeRefusedAsync([.. "{\"a\": \"file of JSON\"}"u8], "is not a file that 'pinyon dump' wrote");
+        await ShouldBeRefusedAsync([.. "PINYDUMP"u8, 2], "format version 2");
+        (await ScanAsync(_source, "default")).ShouldBeEmpty();
+
+        async Task ShouldBeRefusedAsync(byte[] bytes, string error)
+        {
+            await File.WriteAllBytesAsync(DumpFile, bytes, Token);
+            (await _cli.RunAsync("load", DumpFile)).ShouldFail(ExitCode.Failed, error);
+        }
+    }
+
+    [Fact]
+    public async Task Load_OfADamagedLargeValueFromAPipe_DoesNotStoreIt()
+    {
+        await PutAsync("default", [1], 200_000);
+        _cli.Input = (await _cli.RunAsync("dump", "-")).OutputBytes;
+        _cli.Input[150_000] ^= 1;
+        await _cli.RunAsync("invalidate", "--all", "--yes");
+
+        (await _cli.RunAsync("load", "-")).ShouldFail(ExitCode.Failed, "is damaged");
+
+        (await ScanAsync(_source, "default")).ShouldBeEmpty();
+    }
+
+    [Fact]
+    public async Task Load_IntoAClusterThatLacksAGroup_LoadsNothingUnlessAGroupIsSelected()
+    {
+        await _cli.RunAsync("set", "a", "1");
+        await _cli.RunAsync("set", "b", "2", "--group", "other");
+        await _cli.RunAsync("dump", DumpFile);
+        await using TestServer target = await TestServer.StartAsync();
+        var cli = new TestCli(target.Address);
+
+        (await cli.RunAsync("load", DumpFile)).ShouldFail(ExitCode.Usage, "The node has no group 'other'");
+        (await cli.RunAsync("load", DumpFile, "--group", "x")).ShouldFail(ExitCode.Usage, "The dump has no group 'x'");
+        (await cli.RunAsync("load", DumpFile, "--group", "default")).ShouldSucceed().ShouldStartWith("Loaded 1 entry.");
+    }
+
+    [Fact]
+    public async Task Load_IntoAClusterWithASmallerBodyLimit_StoresTheEntriesThatFit()
+    {
+        await FillAsync(200);
+        await PutAsync("default", [1], 10_000);
+        await PutAsync("default", [2], 100_000);
+        await _cli.RunAsync("dump", DumpFile, "--group", "default");
+        await using TestServer target = await TestServer.StartAsync("--max-body", "4KB");
+
+        CliResult load = await _cli.RunAsync("load", DumpFile, "--node", target.Address, "--json");
+
+        load.Output.ShouldBe("{\"loaded\":200,\"expired\":0,\"existing\":0,\"failed\":2}\n");
+        load.ExitCode.ShouldBe(ExitCode.ProblemsFound);
+        load.Error.ShouldContain("refused 2 entries");
+    }
+
+    [Fact]
+    public async Task Dump_ReplacesAFileOnlyOnSuccessAndOnlyItsOwnerCanReadIt()
+    {
+        await File.WriteAllTextAsync(DumpFile, "earlier", Token);
+
+        (await _cli.RunAsync("dump", DumpFile, "--group", "nope")).ShouldFail(ExitCode.Usage, "--group");
+        (await File.ReadAllTextAsync(DumpFile, Token)).ShouldBe("earlier");
+        (await _cli.RunAsync("dump", DumpFile)).ShouldSucceed();
+
+        _directory.GetFiles().ShouldHaveSingleItem().Length.ShouldBeGreaterThan("earlier".Length);
+        if (OperatingSystem.IsWindows()) return;
+        File.GetUnixFileMode(DumpFile).ShouldBe(UnixFileMode.UserRead | UnixFileMode.UserWrite);
+    }
+
+    private static async Task<List<ScannedEntry>> ScanAsync(TestServer server, string group)
+    {
+        List<ScannedEntry> entries = [];
+        for (string? cursor = "0"; cursor is not null;)
+        {
+            byte[] json = await server.Http.GetByteArrayAsync($"/v1/groups/{group}/entries?cursor={cursor}", Token);
+            ScanEntriesResponse page = JsonSerializer.Deserialize(json, RestJsonContext.Default.ScanEntriesResponse)!;
+            entries.AddRange(page.Entries);
+            cursor = page.Cursor;
+        }
+
+        return entries;
+    }
+
+    private static string PathOf(string group, byte[] key) =>
+        $"/v1/groups/{group}/keys/{Base64Url.EncodeToString(key)}?keyEncoding=base64url";
+
+    /// <summary>Returns one line for each entry, with everything that a dump preserves.</summary>
+    private static async Task<List<string>> DescribeAsync(TestServer server, string group)
+    {
+        List<string> lines = [];
+        foreach (ScannedEntry entry in await ScanAsync(server, group))
+        {
+            ReadOnlyMemory<byte> value =
+                entry.Value ?? await server.Http.GetByteArrayAsync(PathOf(group, entry.GetKeyBytes()), Token);
+            string hash = Convert.ToHexString(SHA256.HashData(value.Span));
+            lines.Add($"{Convert.ToHexString(entry.GetKeyBytes())} {hash} {entry.ContentType} {entry.Flags} "
+                + $"{entry.IdleMs} {(entry.TtlMs - 1) / 3_600_000} {string.Join(',', entry.Tags ?? [])}");
+        }
+
+        lines.Sort(StringComparer.Ordinal);
+        return lines;
+    }
+
+    private async Task PutAsync(string group, byte[] key, int length, string query = "", string? contentType = null)
+    {
+        byte[] value = new byte[length];
+        new Random(length).NextBytes(value);
+        using var content = new ByteArrayContent(value);
+        if (contentType is not null) content.Headers.ContentType = new(contentType);
+        (await _source.Http.PutAsync(PathOf(group, key) + query, content, Token)).EnsureSuccessStatusCode();
+    }
+
+    private async Task FillAsync(int count)
+    {
+        foreach (int[] keys in Enumerable.Range(0, count).Chunk(1_000))
+        {
+            string entries = string.Join(',', keys.Select(key => $$"""{"key":"key{{key}}","value":"{{key:d8}}"}"""));
+            using var content = new StringContent($$"""{"entries":[{{entries}}]}""");
+            (await _source.Http.PostAsync("/v1/groups/default/batch/set", content, Token)).EnsureSuccessStatusCode();
+        }
+    }
+}

@@ -1,0 +1,81 @@
+namespace Pinyon.Cluster.Tests;
+
+/// <summary>The <c>pinyon</c> command with real pipes, files and signals, and with nodes that join and leave.</summary>
+[Trait("Program", "native")]
+[Trait("Tier", "full")]
+public sealed class CliProcessTests : IDisposable
+{
+    private readonly DirectoryInfo _directory = Directory.CreateTempSubdirectory("pinyon-cli-");
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    public void Dispose() => _directory.Delete(recursive: true);
+
+    [Fact]
+    public async Task Output_InSharedFilesClosedPipesAndSpecialFiles_BehavesLikeOtherTools()
+    {
+        await using LocalCluster cluster = await LocalCluster.StartAsync(1);
+
+        string output = await RunAsync(cluster.Nodes[0], """
+            pinyon set small ab >/dev/null
+            head -c 1000000 /dev/zero | pinyon set large >/dev/null
+            { pinyon get small; echo -n -; pinyon get small; echo; } >shared; cat shared
+            pinyon get large | head -c 1 >/dev/null; echo "closed pipe ${PIPESTATUS[0]}"
+            mkfifo fifo; pinyon dump fifo 2>/dev/null & pinyon load fifo; wait; stat -c %F fifo
+            """);
+
+        output.Split('\n').ShouldBe(
+            ["ab-ab", "closed pipe 141", "Loaded 0 entries. Skipped 0 expired and 2 existing.", "fifo"]);
+    }
+
+    [Fact]
+    public async Task Dump_TerminatedWhileTheNodeHangs_EndsQuietlyAndLeavesNoFile()
+    {
+        await using LocalCluster cluster = await LocalCluster.StartAsync(1);
+        int node = cluster.Nodes[0].Process.Id;
+
+        string output = await RunAsync(cluster.Nodes[0], $"""
+            kill -STOP {node}
+            {string.Join(' ', CliProgram.Command)} dump cache.dump &
+            until compgen -G 'cache.dump.*' >/dev/null && ls -l /proc/$!/fd 2>/dev/null | grep -q eventpoll; do
+                sleep 0.05
+            done
+            kill $!; wait $!; echo "exit code $?"; ls
+            kill -CONT {node}
+            """);
+
+        output.ShouldBe("exit code 130");
+    }
+
+    [Fact]
+    public async Task Dump_WhileANodeLeaves_HasEveryKey()
+    {
+        const int Keys = 30_000;
+        await using LocalCluster cluster = await LocalCluster.StartAsync(3);
+        foreach (int[] keys in Enumerable.Range(0, Keys).Chunk(1_000))
+        {
+            string json = $"{{{string.Join(',', keys.Select(key => $"\"key{key}\":{key}"))}}}";
+            using HttpResponseMessage response = await cluster.PostAsync(cluster.Nodes[0], json);
+            response.EnsureSuccessStatusCode();
+        }
+
+        // The last node's keys move to members that the scan visits before it.
+        string output = await RunAsync(cluster.Nodes[0], $"""
+            pinyon dump cache.dump --json 2>errors &
+            until [[ -n $(find . -name 'cache.dump*' -size +0) ]]; do sleep 0.01; done
+            kill {cluster.Nodes[2].Process.Id}; wait $!
+            """);
+
+        output.ShouldContain($"\"entries\":{Keys},");
+        output.ShouldContain("\"complete\":true");
+    }
+
+    private async Task<string> RunAsync(ServerNode node, string script)
+    {
+        string function = $"pinyon() {{ {string.Join(' ', CliProgram.Command)} \"$@\"; }}";
+        await using var shell = RunningProcess.Start(
+            "env", "--chdir", _directory.FullName, $"PINYON_NODE={node.Http}", "bash", "-c", $"{function}\n{script}");
+        (await shell.ExitAsync(Token)).ShouldBe(0, shell.Output);
+        return shell.Output;
+    }
+}
