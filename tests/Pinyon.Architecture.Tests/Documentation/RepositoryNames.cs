@@ -33,7 +33,9 @@ internal sealed partial class RepositoryNames
     /// <summary>Returns the leading name of a text, without arguments or values.</summary>
     public static string WordOf(string text) => FirstWord().Match(text).Groups["word"].Value;
 
-    private static bool LooksLikePath(string word) => Files().IsMatch(word) || Folders().IsMatch(word);
+    // A word that starts with a slash is the path of a URL, such as /v1/openapi.json.
+    private static bool LooksLikePath(string word) =>
+        !word.StartsWith('/') && (Files().IsMatch(word) || Folders().IsMatch(word));
 
     private static bool LooksLikeName(string word) => Name().IsMatch(word) || Field().IsMatch(word);
 
@@ -89,6 +91,10 @@ internal sealed partial class RepositoryNames
         {
             if (node is BaseNamespaceDeclarationSyntax space)
                 _names.Add(space.Name.ToString());
+
+            // The product's error codes, such as key_not_found, exist only as string literals.
+            if (node is LiteralExpressionSyntax { Token.Value: string text } && file.IsUnder("src"))
+                _names.UnionWith(Field().Matches(text).Select(match => match.Value));
             foreach (string name in NamesOf(node))
             {
                 _names.Add(name);

@@ -66,7 +66,8 @@ internal static class ClientRows
         },
         new()
         {
-            Resource = "Keys of all SDCS batch requests in flight, at {BatchLimiter.BytesPerKey} bytes each",
+            Resource = "Memory for all batch requests and scans in flight: {BatchLimiter.BytesPerKey} bytes for each "
+                + "key, plus their values",
             Bound = "At most an eighth of the [working memory](memory.md)",
             Time = "{RequestBodyReader.WaitTimeout}",
             WhenFull = "Further requests wait in a queue and fail with 503 at the timeout",
@@ -85,14 +86,6 @@ internal static class ClientRows
             Bound = "{BatchLimiter.MaxReadBytes:bytes}, or less in a small container",
             WhenFull = "The other keys get the error `response_full`",
             Test = "RestBatchTests.BatchGet_OfMoreBytesThanFit_ReturnsTheOtherValuesAsErrors",
-        },
-        new()
-        {
-            Resource = "Memory for all batch requests and scans in flight",
-            Bound = "An eighth of the [working memory](memory.md)",
-            Time = "{RequestBodyReader.WaitTimeout} to wait for memory",
-            WhenFull = "Further requests wait in a queue and fail with 503 at the timeout",
-            Test = "BatchLimiterTests.Reserve_WhileOthersHoldTheBudget_IsBusyAndThenServed",
         },
         new()
         {
