@@ -1,3 +1,4 @@
+using System.Text;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Loading;
@@ -125,6 +126,28 @@ public sealed class RemoveByPrefixTests
             statistics.PrefixWatermarks.ShouldBeInRange(10_000 / 6, smallestLimit / 400);
             statistics.PrefixWatermarksMerged.ShouldBe(0);
             (await cluster.GetAsync('a', "user:0:name")).ShouldBe("retained");
+        });
+
+    [Theory]
+    [InlineData('b', null)]
+    [InlineData('B', "old")]
+    public void MergedPrefixes_AreSentToOtherMembers_ExceptByALiteMember(char sender, string? expected) =>
+        ChangingCluster.Run($"a{sender}", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey similar = Enumerable.Range(100, 100).Select(i => new CacheKey($"user:{i}-never-removed"))
+                .First(key => cluster['a'].GetOwner(key).Name == "a");
+            await cluster.SetAsync('a', similar, "old");
+            ulong version = (await cluster.On('a').GetAsync(similar))!.Value.Version;
+            KeyValuePair<byte[], ulong>[] prefixes = [.. Enumerable.Range(0, 7000).Select(i => KeyValuePair.Create(
+                Encoding.ASCII.GetBytes($"user:{i}:".PadRight(CacheGroup.MaxPrefixLength)), version + (ulong)i))];
+            cluster[sender].Handler.OnWatermarksReceived(
+                new GroupWatermarks("default", 0, 0, []) { Prefixes = prefixes });
+            cluster.On(sender).Statistics.PrefixWatermarksMerged.ShouldBePositive();
+
+            await cluster[sender].PingAsync("a");
+
+            cluster.On('a').Statistics.PrefixWatermarks.ShouldBePositive();
+            cluster.StoredAt('a', similar).ShouldBe(expected);
         });
 
     [Fact]
