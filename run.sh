@@ -142,9 +142,9 @@ cat <<EOF
 
 $ready In another terminal, try:
 
-  curl -X POST $scheme://127.0.0.1:$HTTP_BASE/ -d '{"pine": "nut", "jays": [1, 2, 3]}'
-  curl $scheme://127.0.0.1:$((HTTP_BASE + count - 1))/pine
-  curl -X DELETE $scheme://127.0.0.1:$((HTTP_BASE + count / 2))/jays
+  curl -X PUT $scheme://127.0.0.1:$HTTP_BASE/v1/groups/default/keys/pine -d nut
+  curl $scheme://127.0.0.1:$((HTTP_BASE + count - 1))/v1/groups/default/keys/pine
+  curl -X DELETE $scheme://127.0.0.1:$((HTTP_BASE + count / 2))/v1/groups/default/keys/pine
 
 Dashboard: $scheme://127.0.0.1:$HTTP_BASE/ui/
 Press Ctrl-C to stop the cluster.

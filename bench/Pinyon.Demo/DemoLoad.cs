@@ -39,7 +39,7 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
     {
         for (int i = 0; i < Samples; i++)
         {
-            var sample = new Uri(nodes[i % nodes.Length], $"cache/products/{DemoOrigin.Sample}{i}");
+            Uri sample = UrlOf(nodes[i % nodes.Length], "products", $"{DemoOrigin.Sample}{i}");
             await CountAsync(_client.GetAsync(sample, stop), stop);
         }
     }
@@ -79,8 +79,9 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
         for (long count = 1; ; count++)
         {
             int shop = random.Next(_acknowledged.Length);
-            using var body = new StringContent($"{{\"orders-{shop}\": {count}}}");
-            if (await CountAsync(_client.PostAsync(nodes[count % nodes.Length], body, stop), stop) is not null)
+            using var body = new StringContent($"{count}");
+            Uri url = UrlOf(nodes[count % nodes.Length], "default", $"orders-{shop}");
+            if (await CountAsync(_client.PutAsync(url, body, stop), stop) is not null)
             {
                 Volatile.Write(ref _acknowledged[shop], count);
             }
@@ -92,7 +93,7 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
     private async Task ReadProductAsync(Uri node, int number, CancellationToken stop)
     {
         string product = $"{Trees[number % Trees.Length]}-{(number / Trees.Length) + 1}";
-        string? page = await CountAsync(_client.GetAsync(new Uri(node, $"cache/products/{product}"), stop), stop);
+        string? page = await CountAsync(_client.GetAsync(UrlOf(node, "products", product), stop), stop);
         if (page is not null && page != DemoOrigin.PageOf(product)) Interlocked.Increment(ref _failed);
     }
 
@@ -100,7 +101,7 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
     {
         long acknowledged = Volatile.Read(ref _acknowledged[shop]);
         if (acknowledged == 0) return;
-        string? text = await CountAsync(_client.GetAsync(new Uri(node, $"cache/default/orders-{shop}"), stop), stop);
+        string? text = await CountAsync(_client.GetAsync(UrlOf(node, "default", $"orders-{shop}"), stop), stop);
         if (text is not null && !(long.TryParse(text, out long count) && count >= acknowledged))
         {
             Interlocked.Increment(ref _stale);
@@ -126,6 +127,8 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
             return null;
         }
     }
+
+    private static Uri UrlOf(Uri node, string group, string key) => new(node, $"v1/groups/{group}/keys/{key}");
 
     private static Task PauseAsync(CancellationToken stop) =>
         Task.Delay(TimeSpan.FromMilliseconds(4), TimeProvider.System, stop);

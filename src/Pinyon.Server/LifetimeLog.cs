@@ -42,6 +42,7 @@ internal sealed partial class LifetimeLog(
             LogUnencryptedTokens(_logger, exposedAddress, "--http-cert", "--http-key");
         }
 
+        LogPaths(_logger);
         if (options.ApiPort is { } api) LogApiPort(_logger, api);
         LogMembers(_logger, node.Members.Length, node.RingChecksum, options.Node.MemoryBytes >> 20);
         return Task.CompletedTask;
@@ -62,6 +63,9 @@ internal sealed partial class LifetimeLog(
     [LoggerMessage(1, LogLevel.Information, "{Name} is ready: {Scheme} {Http}, peers {Peer}")]
     private static partial void LogReady(
         ILogger logger, string name, string scheme, BindAddress http, BindAddress peer);
+
+    [LoggerMessage(20, LogLevel.Information, "The REST API is under /v1, and the dashboard at /ui/.")]
+    private static partial void LogPaths(ILogger logger);
 
     [LoggerMessage(4, LogLevel.Information, "Members: {Members}, ring {Ring:x16}, memory {MegaBytes} MB")]
     private static partial void LogMembers(ILogger logger, int members, ulong ring, long megaBytes);

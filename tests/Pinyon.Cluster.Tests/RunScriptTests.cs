@@ -49,7 +49,7 @@ public sealed class RunScriptTests
 
             await script.ReadyAsync();
 
-            script.Process.Output.ShouldContain("curl https://127.0.0.1:9528/pine");
+            script.Process.Output.ShouldContain("curl https://127.0.0.1:9528/v1/groups/default/keys/pine");
         }
         finally
         {

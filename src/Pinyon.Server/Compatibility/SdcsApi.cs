@@ -17,7 +17,8 @@ internal sealed class SdcsApi(
     private static readonly byte[] ClosingBrace = [.. "}"u8];
 
     private static readonly RequestError EmptyKeyError = RequestError.BadRequest(
-        """The key is empty: request /{key}, or POST {"key": "value"} to /. The dashboard is at /ui/.""");
+        "The key is empty. Use /v1/groups/{group}/keys/{key}; /v1/openapi.json describes the REST API, and the "
+        + """dashboard is at /ui/. Clients of SDCS request /{key}, or POST {"key": "value"} to /.""");
 
     public Task HandleAsync(HttpContext context, ReadOnlySpan<char> path)
     {

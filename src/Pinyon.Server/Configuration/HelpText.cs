@@ -26,6 +26,8 @@ internal static class HelpText
           pinyon-server --memory 1GB
           pinyon-server --name n1 --http 9527 --peer-listen 7946
           pinyon-server --name n2 --http 9528 --peer-listen 7947 --join 127.0.0.1:7946
+        Store a value with the REST API, which /v1/openapi.json describes:
+          curl -X PUT http://127.0.0.1:8080/v1/groups/default/keys/pine -d nut
 
         """;
 

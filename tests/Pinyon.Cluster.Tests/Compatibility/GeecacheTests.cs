@@ -7,7 +7,8 @@ namespace Pinyon.Cluster.Tests.Compatibility;
 public sealed class GeecacheTests(CompatibilityCluster nodes)
 {
     [Fact]
-    public Task OriginalCommands_AsTheGuideHasThem_Work() => new GuidePage("coming-from.md").TypeAsync("GeeCache");
+    public Task OriginalCommands_AsTheGuideHasThem_Work() =>
+        new GuidePage("../compatibility/coming-from.md").TypeAsync("GeeCache");
 
     [Theory]
     [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]

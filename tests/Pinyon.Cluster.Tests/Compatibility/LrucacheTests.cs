@@ -8,7 +8,8 @@ namespace Pinyon.Cluster.Tests.Compatibility;
 public sealed class LrucacheTests(CompatibilityCluster nodes)
 {
     [Fact]
-    public Task OriginalCommands_AsTheGuideHasThem_Work() => new GuidePage("coming-from.md").TypeAsync("LRUcache");
+    public Task OriginalCommands_AsTheGuideHasThem_Work() =>
+        new GuidePage("../compatibility/coming-from.md").TypeAsync("LRUcache");
 
     [Theory]
     [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]

@@ -10,7 +10,8 @@ namespace Pinyon.Cluster.Tests.Compatibility;
 public sealed class SpringcacheTests(CompatibilityCluster nodes)
 {
     [Fact]
-    public Task OriginalCommands_AsTheGuideHasThem_Work() => new GuidePage("coming-from.md").TypeAsync("springcache");
+    public Task OriginalCommands_AsTheGuideHasThem_Work() =>
+        new GuidePage("../compatibility/coming-from.md").TypeAsync("springcache");
 
     [Theory]
     [MemberData(nameof(CompatibilityCluster.OddKeys), MemberType = typeof(CompatibilityCluster))]

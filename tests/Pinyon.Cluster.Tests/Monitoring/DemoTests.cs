@@ -46,9 +46,9 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
         await using var origin = new DemoOrigin();
         string address = await origin.StartAsync();
         await using var bad = new WebNode();
-        bad.App.MapPost("/", () => Results.Ok());
-        bad.App.MapGet("/cache/default/{key}", () => "0");
-        bad.App.MapGet("/cache/products/pinyon-1", () => Results.Redirect($"{address}/pinyon-1"));
+        bad.App.MapPut("/v1/groups/default/keys/{key}", () => Results.Ok());
+        bad.App.MapGet("/v1/groups/default/keys/{key}", () => "0");
+        bad.App.MapGet("/v1/groups/products/keys/pinyon-1", () => Results.Redirect($"{address}/pinyon-1"));
         await bad.StartAsync();
         using var load = new DemoLoad(bad.Client.BaseAddress!);
         using var stop = new CancellationTokenSource();
