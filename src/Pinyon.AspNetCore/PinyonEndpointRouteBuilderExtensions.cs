@@ -113,12 +113,15 @@ public static class PinyonEndpointRouteBuilderExtensions
         RouteGroupBuilder ui = endpoints.MapGroup(prefix);
         IServiceProvider services = endpoints.ServiceProvider;
         PinyonNode node = services.GetPinyonNode(key);
-        var api = new DashboardApi(node, GetHealthCheck(services, key), services.GetTimeProvider());
+        TimeProvider time = services.GetTimeProvider();
+        var api = new DashboardApi(node, GetHealthCheck(services, key), time, DashboardKeyApi.BaseUrl);
+        var keys = new DashboardKeyApi(node);
         ui.MapMethods("api/state", ReadMethods, DashboardAccess.RequireApiAccess(api.HandleStateAsync, removePolicy));
         ui.MapMethods(
-            "api/key",
-            [.. ReadMethods, HttpMethods.Delete],
-            DashboardAccess.RequireApiAccess(api.HandleKeyAsync, removePolicy));
+            DashboardKeyApi.ExplainPattern,
+            ReadMethods,
+            DashboardAccess.RequireApiAccess((context, _) => keys.ExplainAsync(context), removePolicy: null));
+        ui.MapDelete(DashboardKeyApi.RemovePattern, DashboardAccess.RequireApiAccess(keys.RemoveAsync, removePolicy));
         foreach (string name in DashboardFiles.Names)
         {
             ui.MapMethods(

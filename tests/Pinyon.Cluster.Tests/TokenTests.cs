@@ -33,7 +33,9 @@ public sealed class TokenTests : IAsyncLifetime
         ("GET", "healthz/live", null),
         ("GET", "ui/", null),
         ("GET", "ui/api/state", "admin"),
-        ("GET", "ui/api/key?group=default&key=key", "admin"),
+        ("GET", "v1/groups/default/explain/key", "admin"),
+        ("GET", "v1/groups/default/keys/key", "read"),
+        ("PUT", "v1/groups/default/keys/other", "write"),
         ("GET", "metrics", "admin"),
     ];
 

@@ -1,4 +1,3 @@
-using System.Text;
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http;
 using Pinyon.AspNetCore.Monitoring;
@@ -6,13 +5,17 @@ using Pinyon.AspNetCore.Monitoring;
 namespace Pinyon.AspNetCore.Dashboard;
 
 /// <summary>
-/// The JSON endpoints that the dashboard's JavaScript calls. They are not a public API, and may change together with
-/// the dashboard.
+/// The JSON endpoint that the dashboard's JavaScript polls. It is not a public API, and may change together with the
+/// dashboard.
 /// </summary>
 /// <param name="node">The node that the dashboard shows.</param>
 /// <param name="health">Provides the node's health status.</param>
 /// <param name="time">The clock that timestamps the counters. The dashboard computes rates from the timestamps.</param>
-internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, TimeProvider time)
+/// <param name="restApiUrl">
+/// The URL, relative to the dashboard, under which the dashboard looks up and removes keys: that of the server's REST
+/// API, or of a <see cref="DashboardKeyApi"/>.
+/// </param>
+internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, TimeProvider time, string restApiUrl)
 {
     private const string JsonContentType = "application/json";
 
@@ -29,41 +32,11 @@ internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, Time
         {
             JsonObject state = DashboardReports.ToJson(node, context.Request.Query["ring"], user);
             state["seconds"] = time.GetElapsedTime(_startTimestamp).TotalSeconds;
+            state["restApi"] = restApiUrl;
             state["status"] = health.Status;
             state["problem"] = user.SeesNode ? health.Problem : null;
             return state.ToJsonString();
         });
-
-    /// <summary>
-    /// Handles <c>api/key?group=&amp;key=</c>. GET responds with the key's owner and cache state. DELETE removes the
-    /// key and then responds in the same way. Removal uses DELETE because browsers do not let other sites send that
-    /// method.
-    /// </summary>
-    public async Task HandleKeyAsync(HttpContext context, DashboardPermissions user)
-    {
-        string name = $"{context.Request.Query["group"]}";
-        string key = $"{context.Request.Query["key"]}";
-        bool isRemoval = HttpMethods.IsDelete(context.Request.Method);
-        bool isAllowed = user.MayRemove(name);
-        if (ValidateKeyRequest(name, key, isRemoval && !isAllowed, user) is var (status, reason))
-        {
-            await WriteErrorAsync(context, status, reason);
-            return;
-        }
-
-        try
-        {
-            CacheGroup group = node.GetGroup(name);
-            if (isRemoval) await group.RemoveAsync(key, context.RequestAborted);
-            JsonObject report = DashboardReports.ToJson(await group.ExplainAsync(key, context.RequestAborted));
-            report["mayRemove"] = isAllowed;
-            await _limiter.SendAsync(context, JsonContentType, () => report.ToJsonString());
-        }
-        catch (CacheException exception)
-        {
-            await WriteErrorAsync(context, StatusCodes.Status503ServiceUnavailable, exception.Message);
-        }
-    }
 
     public static Task WriteErrorAsync(HttpContext context, int status, string reason)
     {
@@ -71,17 +44,5 @@ internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, Time
         context.Response.ContentType = "text/plain; charset=utf-8";
         context.Response.Headers.XContentTypeOptions = "nosniff";
         return context.Response.WriteAsync($"{reason}\n", context.RequestAborted);
-    }
-
-    private (int Status, string Reason)? ValidateKeyRequest(
-        string group, string key, bool isForbidden, DashboardPermissions user)
-    {
-        if (!user.SeesGroup(group)) return (403, "You have no permission for this cache group.");
-        if (isForbidden) return (403, "The dashboard is read-only for you.");
-        if (!node.DeclaresGroup(group)) return (404, "There is no such group.");
-
-        return Encoding.UTF8.GetByteCount(key) is 0 or > CacheKey.MaxLength
-            ? (400, $"A key must be 1 to {CacheKey.MaxLength} bytes long.")
-            : null;
     }
 }

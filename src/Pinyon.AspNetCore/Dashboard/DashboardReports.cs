@@ -28,7 +28,7 @@ internal static class DashboardReports
             ["owners"] = ring == knownRingChecksum ? null : CountSlotsByOwner(view),
             ["members"] = ToJsonArray(node.Membership.Current.Members
                 .Where(member => member.State is not MemberState.Left).Select(member => ToJson(member, view, user))),
-            ["groups"] = ToJsonArray(groups.Select(group => ToJson(group.Name, group.Totals))),
+            ["groups"] = ToJsonArray(groups.Select(group => ToJson(group.Name, group.Totals, user))),
             ["hotKeys"] = ToJsonArray(groups
                 .Where(group => group.IsDeclared)
                 .SelectMany(group => group.HotKeys, (group, hot) => (group.Name, hot))
@@ -38,17 +38,18 @@ internal static class DashboardReports
         };
     }
 
+    /// <summary>Describes a key with the same names as the <c>explain</c> request of the server's REST API.</summary>
     public static JsonObject ToJson(KeyExplanation key) => new()
     {
         ["slot"] = key.Slot,
         ["owner"] = key.Owner.Name,
-        ["fallback"] = key.FallbackNodes is [var next, ..] ? next.Name : null,
+        ["fallbackNodes"] = ToJsonArray(key.FallbackNodes.Select(member => (JsonNode)member.Name)),
         ["replicas"] = ToJsonArray(key.Replicas.Select(member => (JsonNode)member.Name)),
-        ["leaseHolders"] = ToJsonArray(key.LeaseHolders.Select(name => (JsonNode)name)),
+        ["nearCacheHolders"] = ToJsonArray(key.LeaseHolders.Select(name => (JsonNode)name)),
         ["found"] = key.IsFound,
         ["hot"] = key.IsHot,
-        ["age"] = key.Age?.TotalSeconds,
-        ["timeToLive"] = key.TimeToLive?.TotalSeconds,
+        ["ageMs"] = (long?)key.Age?.TotalMilliseconds,
+        ["ttlMs"] = (long?)key.TimeToLive?.TotalMilliseconds,
     };
 
     /// <summary>
@@ -77,9 +78,10 @@ internal static class DashboardReports
         ["state"] = MemberStatus.DescribeState(member, view),
     };
 
-    private static JsonObject ToJson(string name, GroupTotals group) => new()
+    private static JsonObject ToJson(string name, GroupTotals group, DashboardPermissions user) => new()
     {
         ["name"] = name,
+        ["mayRemove"] = user.MayRemove(name),
         ["reads"] = group.Gets,
         ["forwarded"] = group.ForwardedGets,
         ["hits"] = group.Hits,

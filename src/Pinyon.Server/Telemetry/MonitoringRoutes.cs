@@ -19,7 +19,7 @@ internal static class MonitoringRoutes
         var time = services.GetRequiredService<TimeProvider>();
         var metrics =
             new PrometheusEndpoint(services.GetRequiredService<IMeterFactory>(), time, lifetime.ApplicationStopped);
-        var dashboard = new DashboardApi(node, health, time);
+        var dashboard = new DashboardApi(node, health, time, restApiUrl: "../v1/");
         return
         [
             new("healthz/live", NodeHealthCheck.HandleLivenessAsync)
@@ -32,11 +32,6 @@ internal static class MonitoringRoutes
             new("ui/api/state", (context, _, grant) => dashboard.HandleStateAsync(context, GetPermissions(grant)))
             {
                 IsReadOnly = true,
-                Access = RouteAccess.Admin,
-                IsPerGroup = true,
-            },
-            new("ui/api/key", (context, _, grant) => dashboard.HandleKeyAsync(context, GetPermissions(grant)))
-            {
                 Access = RouteAccess.Admin,
                 IsPerGroup = true,
             },

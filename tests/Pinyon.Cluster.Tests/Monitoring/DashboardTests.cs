@@ -13,7 +13,9 @@ namespace Pinyon.Cluster.Tests.Monitoring;
 [Collection<OneBrowser>]
 public sealed class DashboardTests(Chromium chromium)
 {
-    private const string Pine = "ui/api/key?group=default&key=pine";
+    // The key "pine", base64url-encoded.
+    private const string Pine = "ui/api/groups/default/explain/cGluZQ";
+    private const string PineEntry = "ui/api/groups/default/keys/cGluZQ";
 
     private static readonly CacheValue Nut = new("secret nut"u8.ToArray());
 
@@ -65,9 +67,10 @@ public sealed class DashboardTests(Chromium chromium)
         await node.StartAsync("--tokens", file);
         using var client = new HttpClient { BaseAddress = node.Http };
         client.DefaultRequestHeaders.Authorization = new("Bearer", writer);
-        await client.PostAsync("", new StringContent("""{"pine": 1}"""), Cancellation);
+        await client.PutAsync("v1/groups/default/keys/pine?ttl=2h", new StringContent("nut"), Cancellation);
         client.DefaultRequestHeaders.Authorization = new("Bearer", admin);
-        (await client.DeleteAsync(Pine, Cancellation)).StatusCode.ShouldBe(HttpStatusCode.Forbidden);
+        (await client.DeleteAsync("v1/groups/default/keys/pine", Cancellation))
+            .StatusCode.ShouldBe(HttpStatusCode.Forbidden);
 
         IPage page = await chromium.OpenAsync($"{node.Http}ui");
         await EnterAsync(page.Locator("#token"), "wrong");
@@ -76,6 +79,7 @@ public sealed class DashboardTests(Chromium chromium)
         await EnterAsync(page.Locator("#token"), writer);
         await Expect(page.Locator("#status")).ToHaveTextAsync("ready");
         await EnterAsync(page.Locator("#key"), "pine");
+        await Expect(page.Locator("#facts")).ToContainTextAsync("in 2 h");
         await page.Locator("#remove").ClickAsync();
         await Expect(page.Locator("#verdict")).ToHaveTextAsync("pine is not cached.");
 
@@ -108,7 +112,7 @@ public sealed class DashboardTests(Chromium chromium)
             (await web.RequestAsync(path)).Status.ShouldBe(expected, path);
         }
 
-        (await web.RequestAsync(Pine, "DELETE")).Status.ShouldBe(HttpStatusCode.Forbidden);
+        (await web.RequestAsync(PineEntry, "DELETE")).Status.ShouldBe(HttpStatusCode.Forbidden);
     }
 
     [Theory]
@@ -176,7 +180,7 @@ public sealed class DashboardTests(Chromium chromium)
         web.Client.DefaultRequestHeaders.Add("Roles", roles);
 
         (await web.RequestAsync("ui/api/state")).Text.Contains("web1").ShouldBe(sees);
-        await web.RequestAsync(Pine, "DELETE");
+        await web.RequestAsync(PineEntry, "DELETE");
 
         (await web.Group.GetAsync("pine", Cancellation) is null).ShouldBe(removes);
     }
@@ -194,9 +198,32 @@ public sealed class DashboardTests(Chromium chromium)
 
         state.Length.ShouldBeInRange(6_000, 9_000);
         (state + await web.RequestAsync(Pine)).ShouldNotContain("secret");
-        (await web.RequestAsync("ui/api/key?group=default")).Text.ShouldBe("A key must be 1 to 65535 bytes long.\n");
-        (await web.RequestAsync("ui/api/key?group=x&key=y")).Text.ShouldBe("There is no such group.\n");
-        (await web.RequestAsync($"{Pine}%ff%ed%a0%80")).Status.ShouldBe(HttpStatusCode.OK);
+        (await web.RequestAsync($"{Pine}!")).Text.ShouldStartWith("A key must be 1 to 65535 bytes long");
+        (await web.RequestAsync("ui/api/groups/x/explain/eQ")).Text.ShouldBe("There is no such group.\n");
+        (await web.RequestAsync("ui/api/groups/default/explain/_-2ggA")).Status.ShouldBe(HttpStatusCode.OK);
+    }
+
+    [Fact]
+    [Trait("Tier", "full")]
+    public async Task Page_OfAnApplication_RemovesAKeyThatAUrlWouldChange()
+    {
+        const string Group = "a/b %";
+        await using var web = new WebNode(pinyon =>
+        {
+            pinyon.Configure(options => options.Groups.Add(new GroupOptions { Name = Group }));
+            pinyon.Services.AddAuthorizationBuilder().AddPolicy("all", policy => policy.RequireAssertion(_ => true));
+        });
+        web.App.MapPinyonDashboard(removePolicy: "all").AllowAnonymous();
+        await web.StartAsync();
+        await web.App.Services.GetRequiredService<PinyonNode>().GetGroup(Group).SetAsync("..", Nut, Cancellation);
+
+        IPage page = await chromium.OpenAsync($"{web.Client.BaseAddress}ui");
+        await page.Locator("#group").SelectOptionAsync(Group);
+        await EnterAsync(page.Locator("#key"), "..");
+        await Expect(page.Locator("#facts")).ToContainTextAsync("never");
+        await page.Locator("#remove").ClickAsync();
+
+        await Expect(page.Locator("#verdict")).ToHaveTextAsync(".. is not cached.");
     }
 
     [Fact]

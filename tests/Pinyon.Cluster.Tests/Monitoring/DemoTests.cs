@@ -69,7 +69,8 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
         await ShowsAsync("Press k");
         await Expect(page.Locator("#members-up")).ToHaveTextAsync("3 of 3");
         await Expect(page.Locator("#ratio-chart .curve")).Not.ToHaveCountAsync(0);
-        (await page.APIRequest.DeleteAsync($"{Dashboard}api/key?group=products&key=oak-1")).Status.ShouldBe(403);
+        (await (await page.APIRequest.GetAsync($"{Dashboard}api/state")).TextAsync())
+            .ShouldContain("\"name\":\"products\",\"mayRemove\":false");
 
         await LingerAsync(page, 20);
         await TmuxAsync("send-keys", "k");

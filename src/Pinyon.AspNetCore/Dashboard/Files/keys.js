@@ -5,8 +5,10 @@ import { markSlot } from "./ring.js";
 import { bar, byId, duration, element, named, rate, show, showFacts, visible } from "./view.js";
 
 let currentQuery = null;
+let node = { restApi: "", groups: [] };
 
-export function showKeys({ groups, hotKeys }) {
+export function showKeys({ restApi, groups, hotKeys }) {
+    node = { restApi, groups };
     show("group", ...groups.map(({ name }) => new Option(visible(name), name)));
 
     // Do not update the list while the user is hovering over it or has focused one of its keys.
@@ -30,28 +32,45 @@ function rowOf(hot, highest) {
     return element("li", "", button, bar(hot.rate / highest), element("span", "number", rate(hot.rate)));
 }
 
-async function explain(query, method) {
+/** Returns the REST API's URL for a key. The key is sent as base64url, because a browser would resolve "..". */
+function urlOf(resource, { group, key }) {
+    const bytes = Array.from(new TextEncoder().encode(key), byte => String.fromCharCode(byte)).join("");
+    const encoded = btoa(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+    return `${node.restApi}groups/${encodeURIComponent(group)}/${resource}/${encoded}?keyEncoding=base64url`;
+}
+
+async function remove(query) {
+    try {
+        await request(urlOf("keys", query), "DELETE");
+    } catch (error) {
+        if (error.code !== "key_not_found") throw error;
+    }
+}
+
+/** Shows where a key is stored, after the given request has completed. */
+async function explain(query, precedingRequest = Promise.resolve()) {
     currentQuery = query;
     byId("remove").hidden = true;
-    const entry = await request("key", query, method).catch(error => ({ error }));
+    const entry = await precedingRequest.then(() => request(urlOf("explain", query))).catch(error => ({ error }));
     if (currentQuery !== query) return; // a newer query has replaced this one
 
     const verdict = entry.found ? ` is cached${entry.hot ? ", and hot" : ""}.` : " is not cached.";
     show("verdict", ...entry.error ? [entry.error.message] : [named(query.key), verdict]);
     showFacts("facts", entry.error ? {} : factsOf(entry));
     markSlot(entry.slot ?? null);
-    byId("remove").hidden = !(entry.found && entry.mayRemove);
+    const mayRemove = node.groups.find(group => group.name === query.group)?.mayRemove;
+    byId("remove").hidden = !(entry.found && mayRemove);
 }
 
 const factsOf = entry => ({
     Slot: `${entry.slot}`,
     Owner: entry.owner,
-    "Fallback node": entry.fallback ?? "none",
+    "Fallback node": entry.fallbackNodes[0] ?? "none",
     Replicas: entry.replicas.join(", ") || "none",
-    "Near caches": entry.leaseHolders.join(", ") || "none",
+    "Near caches": entry.nearCacheHolders.join(", ") || "none",
     ...entry.found && {
-        Age: duration(entry.age),
-        Expires: entry.timeToLive === null ? "never" : `in ${duration(entry.timeToLive)}`,
+        Age: duration(entry.ageMs / 1000),
+        Expires: Number.isFinite(entry.ttlMs) ? `in ${duration(entry.ttlMs / 1000)}` : "never",
     },
 });
 
@@ -63,5 +82,5 @@ byId("key-form").addEventListener("submit", event => {
 byId("remove").addEventListener("click", () => {
     if (!confirm(`Remove ${visible(currentQuery.key)} from the whole cluster?`)) return;
     byId("key-result").focus();
-    explain(currentQuery, "DELETE");
+    explain(currentQuery, remove(currentQuery));
 });

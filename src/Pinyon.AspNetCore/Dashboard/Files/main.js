@@ -18,7 +18,7 @@ let isPaused = false;
 
 async function poll() {
     try {
-        if (!isPaused && !document.hidden) update(await request("state", { ring: shown?.ring ?? "" }));
+        if (!isPaused && !document.hidden) update(await request(`api/state?ring=${shown?.ring ?? ""}`));
     } catch (error) {
         if (error.needsToken) return promptForToken(error);
         showStatus("offline", `${error.message} Retrying.`);
