@@ -4,6 +4,7 @@ using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.Server.Access;
 using Pinyon.Server.Http;
+using Pinyon.Server.Rest;
 using Pinyon.Server.Tests.Configuration;
 using Pinyon.TestKit.Processes;
 
@@ -32,6 +33,9 @@ public sealed class GroupTokenTests : IAsyncLifetime
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     private PinyonNode Node => _app.Services.GetRequiredService<PinyonNode>();
+
+    private IEnumerable<RestOperation> RestOperations =>
+        _app.Services.GetServices<IRestEndpoints>().SelectMany(part => part.Operations);
 
     public async ValueTask InitializeAsync()
     {
@@ -68,7 +72,7 @@ public sealed class GroupTokenTests : IAsyncLifetime
         string[] others = [.. Groups.Where(group => group != own)];
         string before = DescribeUse(others);
 
-        foreach (string template in GetTargets().SelectMany(GetUrls))
+        foreach (string template in GetTargets().SelectMany(GetUrls).Union(RestOperations.Select(GetUrl)))
         {
             foreach (string method in Methods)
             {
@@ -108,7 +112,27 @@ public sealed class GroupTokenTests : IAsyncLifetime
             .ShouldBe([.. open.Select(path => $"{_port}/{path}"), $"{_port}/leavez"], ignoreOrder: true);
     }
 
+    [Fact]
+    public async Task EveryRestOperation_WithATokenForAnotherGroup_IsRefused()
+    {
+        foreach (RestOperation operation in RestOperations)
+        {
+            bool isOpen = operation.Path is "/v1/openapi.json" or "/v1/groups";
+
+            (int status, _) = await SendAsync(operation.Method, WithGroup(GetUrl(operation), "vault"), "carts");
+            (int ownStatus, _) = await SendAsync(operation.Method, WithGroup(GetUrl(operation), "carts"), "carts");
+
+            status.ShouldBe(isOpen ? 200 : 403, operation.Name);
+            (ownStatus == 403).ShouldBe(!isOpen && !operation.Template.HasGroup, operation.Name);
+        }
+    }
+
     [Theory]
+    [InlineData("reader", "GET", "v1/groups/carts/keys/pine", 200)]
+    [InlineData("reader", "GET", "v1/groups/carts/keys/oak?lease=1s", 403)]
+    [InlineData("reader", "DELETE", "v1/groups/carts/keys/pine", 403)]
+    [InlineData("reader", "GET", "v1/groups/carts/explain/pine", 403)]
+    [InlineData("reader", "GET", "v1/groups/absent/keys/pine", 404)]
     [InlineData("carts", "GET", "_geecache/carts/pine", 200)]
     [InlineData("carts", "GET", "p/c%61rts/pine", 200)]
     [InlineData("carts", "GET", "explainz/carts/pine", 200)]
@@ -154,7 +178,7 @@ public sealed class GroupTokenTests : IAsyncLifetime
     private static string WithGroup(string template, string group) =>
         template.Replace("{group}", group, StringComparison.Ordinal);
 
-    /// <summary>Returns every route of the server, except that of the REST API, as PORT/PATH.</summary>
+    /// <summary>Returns every route as PORT/PATH, except the route to the <see cref="RestOperations"/>.</summary>
     private string[] GetTargets()
     {
         var table = _app.Services.GetRequiredService<HttpRouteTable>();
@@ -163,6 +187,9 @@ public sealed class GroupTokenTests : IAsyncLifetime
         static IEnumerable<string> Of(int port, HttpRoute[] routes) =>
             routes.Where(route => route.Access is not RouteAccess.PerOperation).Select(route => $"{port}/{route.Path}");
     }
+
+    private string GetUrl(RestOperation operation) =>
+        $"{_port}{operation.Path.Replace("{key}", "pine", StringComparison.Ordinal)}";
 
     private async Task<(string Method, string Url)?> FindValidRequestAsync(string target)
     {
