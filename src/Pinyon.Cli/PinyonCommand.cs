@@ -3,9 +3,13 @@ using System.CommandLine.Help;
 using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
 using Pinyon.Cli.Client;
+using Pinyon.Cli.Doctor;
 using Pinyon.Cli.Dumps;
 using Pinyon.Cli.Keys;
+using Pinyon.Cli.Leave;
+using Pinyon.Cli.Members;
 using Pinyon.Cli.Output;
+using Pinyon.Cli.Top;
 
 namespace Pinyon.Cli;
 
@@ -70,6 +74,10 @@ internal static class PinyonCommand
         new ScanCommand(),
         new InvalidateCommand(),
         new ExplainCommand(),
+        new MembersCommand(),
+        new TopCommand(),
+        new DoctorCommand(),
+        new LeaveCommand(),
         new DumpCommand(),
         new LoadCommand(),
     ];

@@ -35,6 +35,9 @@ internal sealed class Terminal(Stream input, Stream output, Stream error)
     public Func<(int Width, int Height)> GetSize { get; init; } =
         () => (SystemConsole.WindowWidth, SystemConsole.WindowHeight);
 
+    /// <summary>Returns the next key that the user has pressed, without waiting, or null if there is none.</summary>
+    public Func<char?> ReadKey { get; init; } = () => null;
+
     /// <summary>Returns the value of an environment variable, such as NO_COLOR, or null.</summary>
     public Func<string, string?> GetVariable { get; init; } = Environment.GetEnvironmentVariable;
 
@@ -54,6 +57,9 @@ internal sealed class Terminal(Stream input, Stream output, Stream error)
             IsInputTerminal = !SystemConsole.IsInputRedirected,
             IsOutputTerminal = !SystemConsole.IsOutputRedirected,
             IsErrorTerminal = !SystemConsole.IsErrorRedirected,
+            ReadKey = () => !SystemConsole.IsInputRedirected && SystemConsole.KeyAvailable
+                ? SystemConsole.ReadKey(intercept: true).KeyChar
+                : null,
         };
     }
 

@@ -160,6 +160,11 @@ public sealed class FolderAllowListTests
         new(CliClient, Cli, RestContracts, Text),
         new(CliOutput),
         new("Pinyon.Cli.Keys", Cli, CliClient, CliOutput, RestContracts),
+        new("Pinyon.Cli.Members", Cli, CliClient, CliOutput, RestContracts, Text),
+        new("Pinyon.Cli.Top", Cli, CliClient, CliOutput, RestContracts, "Pinyon.Cli.Members.MemberText"),
+        new("Pinyon.Cli.Leave", Cli, CliClient, CliOutput, RestContracts, "Pinyon.Cli.Members.MemberText"),
+        new("Pinyon.Cli.Doctor", Cli, CliClient, CliOutput, RestContracts, "Pinyon.Cli.Doctor.Checks"),
+        new("Pinyon.Cli.Doctor.Checks", RestContracts, Text, $"{CliOutput}.Format", "Pinyon.Cli.Members.MemberText"),
         new("Pinyon.Cli.Dumps", Cli, CliClient, CliOutput, RestContracts, Text),
 
         // The server. Front ends use the keyspace, and do not use each other.

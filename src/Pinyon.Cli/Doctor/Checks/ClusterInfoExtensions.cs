@@ -1,0 +1,15 @@
+using Pinyon.Server.Rest.Contracts;
+
+namespace Pinyon.Cli.Doctor.Checks;
+
+/// <summary>Queries over the members' reports that several checks share.</summary>
+internal static class ClusterInfoExtensions
+{
+    /// <summary>Returns the reports that arrived.</summary>
+    public static IEnumerable<NodeInfo> GetReports(this ClusterInfo cluster) =>
+        cluster.Members.Select(member => member.Report).OfType<NodeInfo>();
+
+    /// <summary>Returns the reports of the members that store entries, which excludes lite members.</summary>
+    public static IEnumerable<NodeInfo> GetOwnerReports(this ClusterInfo cluster) =>
+        cluster.Members.Where(member => member.Weight > 0).Select(member => member.Report).OfType<NodeInfo>();
+}

@@ -1,0 +1,50 @@
+using Pinyon.Cli.Members;
+using Pinyon.Cli.Output;
+using Pinyon.Server.Rest.Contracts;
+
+namespace Pinyon.Cli.Doctor.Checks;
+
+/// <summary>Reports the members that are not ready, and the health problems that no other check explains.</summary>
+internal static class HealthCheck
+{
+    public static IEnumerable<Finding> Run(ClusterInfo cluster)
+    {
+        foreach (NodeInfo node in cluster.GetReports().Where(node => node.Status is not MemberText.Ready))
+        {
+            yield return new Finding(
+                Severity.Warning,
+                $"{node.Name} is not ready. {node.NotReadyReason}",
+                node.Status is "separated"
+                    ? "Stop this node, and give each node a unique --name."
+                    : "Wait; 'pinyon members' shows the progress. If the migration is slow, raise --migration-rate.");
+        }
+
+        string[] explainedCodes = [.. FindExplainedCodes(cluster)];
+        var problems = cluster.GetReports()
+            .SelectMany(node => node.Problems, (node, problem) => (node.Name, Problem: problem))
+            .Where(each => !explainedCodes.Contains(each.Problem.Code))
+            .GroupBy(each => each.Problem, each => each.Name);
+        foreach (IGrouping<NodeProblem, string> members in problems)
+        {
+            NodeProblem problem = members.Key;
+            yield return new Finding(
+                Severity.Warning, $"On {Format.Names(members)}: {problem.Message}", GetFix(problem.Code));
+        }
+    }
+
+    private static IEnumerable<string> FindExplainedCodes(ClusterInfo cluster)
+    {
+        if (cluster.GetReports().Any(node => node.UnreachableMembers?.Count > 0)) yield return "unreachable_members";
+        if (MemberListCheck.Run(cluster).Any()) yield return "ring_mismatch";
+        if (GroupSettingsCheck.Run(cluster).Any()) yield return "groups";
+    }
+
+    private static string GetFix(string code) => code switch
+    {
+        "foreign_node" => "Correct the address in the member list, or give all members the same --cluster.",
+        "membership" => "Start the missing members, or correct --min-members and the settings that find members.",
+        "ring_mismatch" => MemberListCheck.Fix,
+        "groups" => "Give all members the same group settings, and restart the members that have old ones.",
+        _ => "See the log of the affected members.",
+    };
+}

@@ -1,0 +1,57 @@
+using Pinyon.Server.Rest.Contracts;
+using Pinyon.Text;
+
+namespace Pinyon.Cli.Doctor.Checks;
+
+/// <summary>Checks each member's memory against its container's limit, and against the other members.</summary>
+internal static class MemoryCheck
+{
+    private const double MaxUsedFraction = 0.95;
+
+    /// <summary>The factor by which the budgets for an equal share of the keys may differ.</summary>
+    private const int MaxBudgetRatio = 2;
+
+    private const string LimitFix = "Lower --memory, or give the container or machine more memory.";
+
+    public static IEnumerable<Finding> Run(ClusterInfo cluster) =>
+        cluster.GetReports().Select(CheckLimit).Append(CheckBalance(cluster)).OfType<Finding>();
+
+    private static Finding? CheckLimit(NodeInfo node)
+    {
+        MemoryInfo memory = node.Memory;
+        string limit = Quantity.FormatSize(memory.LimitBytes);
+        if (memory.Overcommitted)
+        {
+            return new Finding(
+                Severity.Warning,
+                $"The cache of {node.Name} may use {Quantity.FormatSize(memory.BudgetBytes)}, which is too much for "
+                    + $"its memory limit of {limit}. The process can be killed when the cache is full.",
+                LimitFix);
+        }
+
+        if (memory.ProcessBytes < MaxUsedFraction * memory.LimitBytes) return null;
+        return new Finding(
+            Severity.Warning,
+            $"The process of {node.Name} uses {Quantity.FormatSize(memory.ProcessBytes)} of its limit of {limit}.",
+            LimitFix);
+    }
+
+    private static Finding? CheckBalance(ClusterInfo cluster)
+    {
+        MemberInfo[] owners = [.. cluster.Members
+            .Where(member => member is { Weight: > 0, Report: not null })
+            .OrderBy(GetBudgetPerWeight)];
+        if (owners is not [var smallest, .., var largest]) return null;
+        if (GetBudgetPerWeight(largest) <= MaxBudgetRatio * GetBudgetPerWeight(smallest)) return null;
+        return new Finding(
+            Severity.Warning,
+            $"{Describe(smallest)}, but {Describe(largest)}. {smallest.Name} evicts entries while others have space.",
+            "Give all members the same --memory, or make each member's --weight proportional to its memory.");
+    }
+
+    private static double GetBudgetPerWeight(MemberInfo member) =>
+        (double)member.Report!.Memory.BudgetBytes / member.Weight;
+
+    private static string Describe(MemberInfo member) =>
+        $"{member.Name} has {Quantity.FormatSize(member.Report!.Memory.BudgetBytes)} for the weight {member.Weight}";
+}

@@ -1,0 +1,42 @@
+using Pinyon.Cli.Output;
+using Pinyon.Server.Rest.Contracts;
+using Pinyon.Text;
+using Spectre.Console;
+
+namespace Pinyon.Cli.Members;
+
+/// <summary>Describes members in the same words in every command.</summary>
+internal static class MemberText
+{
+    public const string Ready = "ready";
+    public const string Leaving = "leaving";
+    public const string Dead = "dead";
+
+    /// <summary>
+    /// Returns one word that combines a member's own readiness with the state in which the contacted node sees it.
+    /// </summary>
+    public static string GetState(MemberInfo member) => member switch
+    {
+        { Report: null, State: Dead } => Dead,
+        { Report: null } => "unreachable",
+        { Report.Status: "draining" } => Leaving,
+        { Report.Status: Ready, State: "suspect" } => "suspect",
+        { Report: var report } => report.Status,
+    };
+
+    /// <summary>Colors a result of <see cref="GetState"/>.</summary>
+    public static StyledText StyleState(string state) => new(state, state switch
+    {
+        Ready => Color.Green,
+        Dead or "unreachable" => Color.Red,
+        _ => Color.Olive,
+    });
+
+    /// <summary>Returns the reason why a member sent no report, as a sentence that names the member.</summary>
+    public static string GetError(MemberInfo member) =>
+        $"{member.Error?.TrimEnd('.') ?? $"{member.Name} sent no report"}.";
+
+    /// <summary>Formats memory use and its budget: <c>1.5MB/256MB</c>.</summary>
+    public static string FormatMemory(long usedBytes, long budgetBytes) =>
+        $"{Quantity.FormatSize(usedBytes)}/{Quantity.FormatSize(budgetBytes)}";
+}

@@ -1,0 +1,89 @@
+using Pinyon.Server.Rest.Contracts;
+using static Pinyon.Cli.Tests.SampleCluster;
+
+namespace Pinyon.Cli.Tests.Leave;
+
+public sealed class LeaveCommandTests
+{
+    private readonly List<string> _leaveRequests = [];
+
+    [Fact]
+    public async Task Leave_ThatCompletes_SaysWhatWasMigrated()
+    {
+        CliResult result = await CreateCli(Healthy(), _ => Outcome(remainingSlots: 0)).RunAsync("leave", "node1");
+
+        result.ShouldSucceed().ShouldBe("node1 has left the cluster. It migrated 5,000 slots and sent 42 entries.\n");
+        _leaveRequests.ShouldBe(["/v1/node/leave?wait=true&name=node1"]);
+    }
+
+    [Fact]
+    public async Task Leave_ThatIsIncomplete_SaysThatEntriesAreLost()
+    {
+        CliResult result = await CreateCli(Healthy(), _ => Outcome(remainingSlots: 461)).RunAsync("leave", "--json");
+
+        result.ExitCode.ShouldBe(ExitCode.ProblemsFound);
+        result.Output.ShouldContain("\"completed\":false");
+        result.Error.ShouldContain("461 slots");
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Leave_OfANodeThatCrashesOrHangs_DoesNotClaimSuccess(bool hangs)
+    {
+        TestCli cli = CreateCli(Healthy(), async cancellation =>
+        {
+            if (hangs) await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancellation);
+            throw new HttpRequestException("reset");
+        });
+
+        (await cli.RunAsync("leave")).ShouldFail(ExitCode.Unavailable, "did not report whether its migration");
+    }
+
+    [Fact]
+    public async Task Leave_WithTheNameOfAnotherNode_SendsNothing()
+    {
+        CliResult result = await CreateCli(Healthy(), _ => Outcome(0)).RunAsync("leave", "node2");
+
+        result.ShouldFail(ExitCode.ConditionFailed, "is node1, not node2");
+        _leaveRequests.ShouldBeEmpty();
+    }
+
+    [Fact]
+    public async Task Leave_OfTheLastMemberThatCanStoreEntries_NeedsForce()
+    {
+        ClusterInfo cluster = Healthy(members: 4)
+            .WithMember(2, member => member with { Weight = 0 })
+            .WithReport(3, node => node with { Status = "draining" })
+            .WithoutReport(4);
+        TestCli cli = CreateCli(cluster, _ => Outcome(remainingSlots: 461));
+
+        (await cli.RunAsync("leave")).ShouldFail(ExitCode.ConditionFailed, "--force");
+        _leaveRequests.ShouldBeEmpty();
+        (await cli.RunAsync("leave", "--force")).ExitCode.ShouldBe(ExitCode.ProblemsFound);
+    }
+
+    [Fact]
+    public async Task Leave_OfAServerThatDoesNotAllowIt_NamesTheFlag()
+    {
+        await using TestServer server = await TestServer.StartAsync();
+
+        (await new TestCli(server.Address).RunAsync("leave", "--force")).ShouldFail(ExitCode.Denied, "--allow-leave");
+    }
+
+    private static Task<HttpResponseMessage> Outcome(int remainingSlots) => Task.FromResult(TestCli.Json($$"""
+        {"name":"node1","completed":{{(remainingSlots == 0 ? "true" : "false")}},"migratedSlots":5000,
+         "migratedEntries":42,"remainingSlots":{{remainingSlots}}}
+        """));
+
+    /// <summary>Creates a fake node that no longer answers after it has received the request to leave.</summary>
+    private TestCli CreateCli(ClusterInfo cluster, Func<CancellationToken, Task<HttpResponseMessage>> leave) =>
+        new((request, cancellation) =>
+        {
+            string path = request.RequestUri!.PathAndQuery;
+            if (path is "/v1/members") return Task.FromResult(cluster.ToResponse());
+            if (request.Method != HttpMethod.Post) throw new HttpRequestException("refused");
+            _leaveRequests.Add(path);
+            return leave(cancellation);
+        });
+}
