@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.Net;
 using System.Text;
+using System.Text.Json;
 using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests;
@@ -30,6 +31,28 @@ public sealed class MemoryLimitTests(ITestOutputHelper output)
     {
         string body = $"{{{string.Join(',', Enumerable.Range(0, 4_000).Select(i => $"\"key-{i}\":1"))}}}";
         return SendAllAsync(4 * Clients, _ => cluster.PostAsync(cluster.Nodes[0], body));
+    });
+
+    [Fact]
+    public Task RestBatchesAndScans_OfManyClients_SucceedWithinTheLimit() => RunAsync(128, 2, [], async cluster =>
+    {
+        var group = new Uri(cluster.Nodes[0].Http, "v1/groups/default/");
+        using var client = new HttpClient { BaseAddress = group };
+        string[] keys = [.. Enumerable.Range(0, 1_000).Select(i => $"key-{i}")];
+        byte[] largestSet = JsonSerializer.SerializeToUtf8Bytes(
+            new { entries = keys.Select(key => new { key, value = new byte[3_000] }) });
+        byte[] longestKeys = JsonSerializer.SerializeToUtf8Bytes(
+            new { keys = keys.Select(key => key.PadRight(4_000, 'k')) });
+        byte[] allKeys = JsonSerializer.SerializeToUtf8Bytes(new { keys });
+
+        await SendAllAsync(4 * Clients, i => (i % 4) switch
+        {
+            0 => client.PostAsync("batch/set", new ByteArrayContent(largestSet), Token),
+            1 => client.PostAsync("batch/get", new ByteArrayContent(longestKeys), Token),
+            2 => client.PostAsync("batch/get", new ByteArrayContent(allKeys), Token),
+            _ => client.GetAsync("entries?count=10000", Token),
+        });
+        (await cluster.GetAsync(cluster.Nodes[0], "v1/openapi.json")).EnsureSuccessStatusCode();
     });
 
     [Fact]
