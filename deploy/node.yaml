@@ -4,6 +4,7 @@ services:
     image: pinyon
     pull_policy: never
     environment:
+      PINYON__GRPC: 0.0.0.0:8001
       PINYON__PEER_ENDPOINT: 0.0.0.0:7946
       PINYON__PEER_SECRET_FILE: /var/lib/pinyon/secret
       PINYON__GENERATE_SECRET: "on"

@@ -10,8 +10,9 @@ usage() {
 Usage: tests/setup.sh [integration | all]
 
   integration  etcd, Redis, PostgreSQL, MariaDB, SQLite and clients (the default)
-  all          also Chromium, Podman, a C compiler, promtool, Helm, Compose and
-               the Kubernetes API server; the last three need micromamba
+  all          also Chromium, Podman, a C compiler, promtool, Helm, Compose,
+               grpcurl and the Kubernetes API server; the last four need
+               micromamba
 
 Missing Debian packages are installed as root, with sudo if necessary. Other
 programs are unpacked into artifacts/test-tools, where ./test.sh finds them.
@@ -63,16 +64,24 @@ unpack_promtool() {
     ln -sf "$tools/prometheus/usr/bin/promtool" "$tools/bin/"
 }
 
-# Debian has neither Helm nor a current Compose.
-install_deployment_tools() {
-    if [[ ! -x $tools/deploy/bin/helm ]]; then
-        if ! command -v micromamba >/dev/null; then
-            echo "micromamba is missing. Install it, or put Helm, Compose and the Kubernetes programs in PATH." >&2
-            return 1
-        fi
-        micromamba create --yes --quiet --prefix "$tools/deploy" --channel conda-forge docker-cli=28.3.1 \
-            docker-compose=5.5.1 kubernetes-helm=4.2.0 kubernetes-client=1.34.3 kubernetes-server=1.34.3 </dev/null
+# Usage: install_from_conda PROGRAM PACKAGE...
+# Installs the packages from conda-forge into the tools folder, unless the folder already has the program.
+install_from_conda() {
+    [[ ! -x $tools/deploy/bin/$1 ]] || return 0
+    if ! command -v micromamba >/dev/null; then
+        echo "micromamba is missing. Install it, or put these programs in PATH: ${*:2}" >&2
+        return 1
     fi
+    local action=create
+    if [[ -d $tools/deploy/conda-meta ]]; then action=install; fi
+    micromamba "$action" --yes --quiet --prefix "$tools/deploy" --channel conda-forge "${@:2}" </dev/null
+}
+
+# Debian has no Helm, no grpcurl and no current Compose.
+install_deployment_tools() {
+    install_from_conda helm docker-cli=28.3.1 docker-compose=5.5.1 kubernetes-helm=4.2.0 kubernetes-client=1.34.3 \
+        kubernetes-server=1.34.3
+    install_from_conda grpcurl grpcurl=1.9.3
 }
 
 packages=(curl iproute2 openssl tmux python3 python3-grpcio python3-grpc-tools etcd-server etcd-client redis-server

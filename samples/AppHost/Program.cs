@@ -16,4 +16,7 @@ builder.AddProject<Projects.RateLimiter>("api", launchProfileName: null)
     .WithPinyon(cache);
 cache.WithEndpoint("http", http => http.Port = builder.Configuration.GetValue("CachePort", 5182));
 
+// Programs in other languages reach the servers over REST, or over gRPC.
+cache.WithGrpcEndpoint().WithEndpoint("grpc", grpc => grpc.Port = builder.Configuration.GetValue("GrpcPort", 5183));
+
 builder.Build().Run();

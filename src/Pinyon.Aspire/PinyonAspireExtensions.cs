@@ -98,6 +98,19 @@ public static class PinyonAspireExtensions
         return first;
     }
 
+    /// <summary>Makes every server of a cluster serve the gRPC API, on an endpoint named <c>grpc</c>.</summary>
+    /// <param name="servers">The cluster of servers that <see cref="AddPinyon"/> returned.</param>
+    public static IResourceBuilder<PinyonResource> WithGrpcEndpoint(this IResourceBuilder<PinyonResource> servers)
+    {
+        ArgumentNullException.ThrowIfNull(servers);
+        foreach (IResourceBuilder<ExecutableResource> server in servers.Resource.Servers)
+        {
+            server.WithHttpEndpoint(name: "grpc", env: "PINYON__GRPC");
+        }
+
+        return servers;
+    }
+
     private static void AddServer(PinyonResource cluster, IResourceBuilder<ExecutableResource> server, string? groups)
     {
         cluster.Servers.Add(server

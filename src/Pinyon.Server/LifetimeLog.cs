@@ -33,11 +33,11 @@ internal sealed partial class LifetimeLog(
     {
         bool isEncrypted = options.HttpSecurity.Certificate is not null;
         LogReady(_logger, node.Self.Name, isEncrypted ? "https" : "http", options.Http, options.Peer);
-        BindAddress exposedAddress = IPAddress.IsLoopback(options.Http.Address)
-            ? options.ApiPort ?? options.Http
-            : options.Http;
+        if (options.Grpc is { } grpc) LogGrpcPort(_logger, grpc, isEncrypted ? "TLS" : "plaintext");
+        BindAddress?[] endpoints = [options.Http, options.ApiPort, options.Grpc];
+        BindAddress? exposed = Array.Find(endpoints, each => each is { } used && !IPAddress.IsLoopback(used.Address));
         bool hasUnencryptedTokens = options.HttpSecurity.TokensFile is not null && !isEncrypted;
-        if (hasUnencryptedTokens && !IPAddress.IsLoopback(exposedAddress.Address))
+        if (hasUnencryptedTokens && exposed is { } exposedAddress)
         {
             LogUnencryptedTokens(_logger, exposedAddress, "--http-cert", "--http-key");
         }
@@ -78,6 +78,9 @@ internal sealed partial class LifetimeLog(
 
     [LoggerMessage(8, LogLevel.Information, "Also serving /api?key= at {Api}")]
     private static partial void LogApiPort(ILogger logger, BindAddress api);
+
+    [LoggerMessage(9, LogLevel.Information, "Also serving gRPC at {Grpc} ({Transport})")]
+    private static partial void LogGrpcPort(ILogger logger, BindAddress grpc, string transport);
 
     [LoggerMessage(6, LogLevel.Warning,
         "Clients send their tokens to {Http} unencrypted, so anyone on the network path can steal them. Enable TLS "

@@ -18,11 +18,11 @@ internal sealed class RequestMemoryBudget(long maxBytes, TimeProvider time)
     public long ReservedBytes => _budget.Statistics.Bytes;
 
     /// <summary>Reserves <paramref name="bytes"/> without waiting. Returns null if they do not fit now.</summary>
-    public IDisposable? TryReserve(long bytes) => _budget.TryReserve(bytes);
+    public BudgetReservation? TryReserve(long bytes) => _budget.TryReserve(bytes);
 
     /// <summary>Reserves <paramref name="bytes"/>, and waits up to <paramref name="timeout"/> until they fit.</summary>
     /// <returns>An object whose disposal releases the bytes, or null if the wait timed out.</returns>
-    public async ValueTask<IDisposable?> ReserveAsync(
+    public ValueTask<BudgetReservation?> ReserveAsync(
         long bytes, TimeSpan timeout, CancellationToken cancellationToken) =>
-        await _budget.ReserveAsync(bytes, timeout, cancellationToken);
+        _budget.ReserveAsync(bytes, timeout, cancellationToken);
 }

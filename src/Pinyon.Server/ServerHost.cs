@@ -6,6 +6,7 @@ using Pinyon.AspNetCore.Hosting;
 using Pinyon.Server.Access;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Configuration.Values;
+using Pinyon.Server.Grpc;
 using Pinyon.Server.Http;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Responses;
@@ -20,7 +21,7 @@ using Pinyon.Server.Telemetry;
 
 namespace Pinyon.Server;
 
-/// <summary>Builds and runs the standalone server: the cache node, its HTTP front end and its peer port.</summary>
+/// <summary>Builds and runs the standalone server: the cache node, its front ends and its peer port.</summary>
 internal static class ServerHost
 {
     /// <summary>
@@ -62,7 +63,8 @@ internal static class ServerHost
         app.Lifetime.ApplicationStarted.Register(startupFilter.OnStarted);
         var reportSource = new ServerReportSource(options, app.Services.GetService<HttpsCertificateProvider>());
         app.Services.GetRequiredService<PinyonNode>().Reporter.AddSource(reportSource);
-        app.Run(CreateRequestHandler(app.Services, options));
+        RequestDelegate http = CreateRequestHandler(app.Services, options);
+        app.Run(options.Grpc is null ? http : GrpcSetup.CreateHandler(app.Services, http));
         return app;
     }
 
@@ -146,6 +148,7 @@ internal static class ServerHost
             provider.GetRequiredService<KeyspaceDirectory>()));
         services.AddSingleton<AdminRoutes>();
         services.AddSingleton<HttpRouteTable>();
+        if (options.Grpc is { } grpc) services.AddGrpcPort(grpc.ToEndPoint(), options.Node.MemoryPlan.GrpcCalls);
         if (options.ExpectedMembers.Count > 0) services.AddSingleton<IServerTask, ExpectedMembersWatcher>();
         if (!options.IsInteractive) return;
         services.AddSingleton(Terminal.Open()).AddSingleton<ShellInterpreter>().AddSingleton<IServerTask, NodeShell>();

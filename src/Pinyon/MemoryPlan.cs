@@ -21,6 +21,7 @@ internal sealed record MemoryPlan
     // space in which garbage accumulates between two collections.
     //
     //   client connections (server)         1/4
+    //   gRPC calls (server)                 1/4
     //   request bodies (server)             1/4
     //   keys of batch requests (server)     1/8
     //   large messages between members      1/8
@@ -60,6 +61,9 @@ internal sealed record MemoryPlan
     /// <summary>The memory of a client connection that is sending a request: its objects and its read buffer.</summary>
     private const long BytesPerConnection = 32 * Kilobyte;
 
+    /// <summary>The memory of a gRPC call whose client has stalled: its unread request or unsent response.</summary>
+    private const long BytesPerGrpcCall = 64 * Kilobyte;
+
     /// <summary>The memory of a queued key apart from its bytes: its queue entry and its array header.</summary>
     private const long BytesPerQueuedKey = 128;
 
@@ -98,6 +102,9 @@ internal sealed record MemoryPlan
 
     /// <summary>The bytes that one client connection receives before its request has read them.</summary>
     public int ClientReadBufferBytes => (int)Math.Min(WorkingBytes / 8 / ClientConnections, Megabyte);
+
+    /// <summary>The number of concurrent gRPC calls. Even the smallest server has room for two busy clients.</summary>
+    public int GrpcCalls => (int)Math.Clamp(WorkingBytes / 4 / BytesPerGrpcCall, 200, 10_000);
 
     /// <summary>The total size of the request bodies in flight.</summary>
     public long BodyBytes => Math.Min(WorkingBytes / 4, Math.Max(EntryBytes / 4, 128 * Megabyte));

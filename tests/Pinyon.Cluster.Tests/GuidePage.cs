@@ -26,6 +26,9 @@ internal sealed partial class GuidePage(string name)
     /// <summary>Whether standard error is part of the checked output.</summary>
     public bool ShowsErrors { get; init; }
 
+    /// <summary>Shell commands that prepare the working directory before the page's commands run.</summary>
+    public string Preparation { get; init; } = "";
+
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     /// <summary>Runs the first section, followed by the sections with the given titles.</summary>
@@ -94,6 +97,7 @@ internal sealed partial class GuidePage(string name)
         PATH=$PWD:$PATH
         chmod +x pinyon-server pinyon sudo
         {(isApart ? "ip link set lo up; cp /etc/hosts hosts; mount --bind hosts /etc/hosts" : "")}
+        {Preparation}
         exec 2>errors {(ShowsErrors ? "2>&1" : "")}
         {string.Concat(commands.Select(command => $"printf '\\n{Mark}\\n'\n{command.Line}\n"))}
         printf '\n{Mark}\n'

@@ -16,7 +16,7 @@ internal static class GeneratedPage
         isCurrent.ShouldBeTrue($"docs/{page} is out of date. Run this test with PINYON_APPROVE=1 to regenerate it.");
     }
 
-    private static string Root()
+    public static string Root()
     {
         string? directory = AppContext.BaseDirectory;
         while (directory is not null && !File.Exists(Path.Combine(directory, "Pinyon.slnx")))

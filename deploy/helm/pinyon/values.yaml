@@ -4,6 +4,9 @@ imagePullSecrets: []
 
 nodes: 3
 
+# Whether the nodes also serve gRPC, on port 8001 of the Service.
+grpc: false
+
 # A key's replicas are stored in other zones than its owner, and the pods are spread over the zones. By default, each
 # Kubernetes node is a zone. To use availability zones, set topologyKey to topology.kubernetes.io/zone, and fieldPath to
 # metadata.labels['topology.kubernetes.io/zone'] if your cluster copies that label to pods.

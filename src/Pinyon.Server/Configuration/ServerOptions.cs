@@ -27,6 +27,9 @@ internal sealed class ServerOptions
     /// <summary>The endpoint for HTTP clients.</summary>
     public required BindAddress Http { get; init; }
 
+    /// <summary>The endpoint for gRPC clients, or null.</summary>
+    public required BindAddress? Grpc { get; init; }
+
     /// <summary>The endpoint for other members.</summary>
     public BindAddress Peer => new(Node.PeerEndpoint!.Address, Node.PeerEndpoint.Port);
 

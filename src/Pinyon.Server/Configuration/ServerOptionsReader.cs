@@ -101,6 +101,7 @@ internal sealed class ServerOptionsReader
             MembersFile = membersFile,
             ExpectedMembers = _compatibility.ExpectedMembers,
             Http = ReadEndpoint("--http").GetValueOrDefault(),
+            Grpc = ReadEndpoint("--grpc"),
             ApiPort = ReadEndpoint("--api-port"),
             CompatibilityApis =
                 CompatibilityApiOptions.Read(_settings, [.. _node.Groups.Select(group => group.Name)], _errors),
@@ -376,7 +377,7 @@ internal sealed class ServerOptionsReader
     private void ValidateListeners(bool probe)
     {
         List<(string Subject, BindAddress Address)> earlier = [];
-        foreach (string flag in (string[])["--http", "--peer-listen", "--api-port"])
+        foreach (string flag in (string[])["--http", "--peer-listen", "--grpc", "--api-port"])
         {
             if (ReadEndpoint(flag) is not { } address) continue;
             string subject = _settings.Describe(flag);

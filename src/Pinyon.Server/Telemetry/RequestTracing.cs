@@ -22,6 +22,17 @@ internal static class RequestTracing
         ? route with { Handler = (context, path, grant) => HandleWithSpanAsync(route, context, path.ToString(), grant) }
         : route;
 
+    /// <summary>Starts the span of a gRPC call. Returns null if traces are not exported.</summary>
+    /// <param name="context">The call's request.</param>
+    /// <param name="method">The service and the method, such as <c>pinyon.v1.Cache/Get</c>.</param>
+    public static Activity? StartCall(HttpContext context, string method)
+    {
+        if (!Source.HasListeners()) return null;
+        _ = ActivityContext.TryParse(
+            context.Request.Headers.TraceParent, null, isRemote: true, out ActivityContext parentContext);
+        return Source.StartActivity(method, ActivityKind.Server, parentContext)?.SetTag("rpc.system", "grpc");
+    }
+
     private static async Task HandleWithSpanAsync(HttpRoute route, HttpContext context, string path, ClientGrant grant)
     {
         HttpRequest request = context.Request;

@@ -26,6 +26,7 @@ public sealed class ProjectDependencyTests
             ["Pinyon.AspNetCore", "Pinyon.Etcd", "Pinyon", "Pinyon.Store"],
             [
                 "System.CommandLine", "OpenTelemetry.Exporter.OpenTelemetryProtocol", "Microsoft.AspNetCore.OpenApi",
+                "Grpc.Reflection", "Grpc.Tools",
                 "Microsoft.Data.Sqlite.Core", "MySqlConnector", "Npgsql", "SQLitePCLRaw.provider.sqlite3",
             ],
             ["Microsoft.AspNetCore.App (web)"]),

@@ -9,6 +9,7 @@ internal static class LimitTable
     public static readonly (string Section, Limit[] Limits)[] All =
     [
         ("HTTP clients", ClientRows.Clients),
+        ("gRPC clients", GrpcRows.All),
         ("The peer port", PeerPort),
         ("Requests between members", PeerRequests),
         ("Groups of other members", GroupRows.All),

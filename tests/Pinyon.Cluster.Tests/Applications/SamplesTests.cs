@@ -83,11 +83,12 @@ public sealed class SamplesTests : IDisposable
     public async Task AppHost_RunByAspire_HasReplicasInAClusterAndAProjectOnServers()
     {
         (Uri shop, Uri api, Uri cache) = (new(NewUrl()), new(NewUrl()), new(NewUrl()));
+        var grpc = new Uri(NewUrl());
         await using RunningProcess host = Start(
             "AppHost", $"ShopPort={shop.Port}", $"ApiPort={api.Port}", $"CachePort={cache.Port}", "Window=01:00:00",
             $"Server={Path.Combine(AppContext.BaseDirectory, "pinyon-server")}", $"ASPNETCORE_URLS={NewUrl()}",
             $"ASPIRE_DASHBOARD_OTLP_ENDPOINT_URL={NewUrl()}", "ASPIRE_ALLOW_UNSECURED_TRANSPORT=true",
-            "DcpPublisher__WaitForResourceCleanup=true",
+            "DcpPublisher__WaitForResourceCleanup=true", $"GrpcPort={grpc.Port}",
             $"DOTNET_ROOT={Path.GetFullPath("../../../..", typeof(object).Assembly.Location)}");
         try
         {
@@ -97,6 +98,8 @@ public sealed class SamplesTests : IDisposable
                 && (await IsCountedAsync("127.0.0.1") || await IsCountedAsync("::1")));
 
             (await StateAsync($"{cache}healthz")).Members.ShouldBe(2, "the API owns nothing");
+            using HttpResponseMessage refusal = await _client.GetAsync(grpc, Token);
+            (await refusal.Content.ReadAsStringAsync(Token)).ShouldContain("gRPC port");
         }
         finally
         {

@@ -8,6 +8,9 @@ spec:
   selector: {{ include "pinyon.labels" . }}
   ports:
     - {name: http, port: 8000, targetPort: http}
+    {{- if .Values.grpc }}
+    - {name: grpc, port: 8001, targetPort: grpc}
+    {{- end }}
 ---
 # The headless Service for member discovery. It includes unready pods, because a node must join before it is ready.
 apiVersion: v1

@@ -41,7 +41,13 @@ spec:
           ports:
             - {name: http, containerPort: 8000}
             - {name: peers, containerPort: 7946}
+            {{- if .Values.grpc }}
+            - {name: grpc, containerPort: 8001}
+            {{- end }}
           env:
+            {{- if .Values.grpc }}
+            - {name: PINYON__GRPC, value: "0.0.0.0:8001"}
+            {{- end }}
             - {name: PINYON__PEER_ENDPOINT, value: "0.0.0.0:7946"}
             - {name: PINYON__SEEDS, value: "{{ .Release.Name }}-members:7946"}
             - {name: PINYON__CLUSTER_NAME, value: {{ .Release.Name | quote }}}
@@ -56,7 +62,7 @@ spec:
             {{- fail "settings.groups would replace the groups of settings.config; set it to an empty string" }}
             {{- end }}
             {{- range $key, $value := .Values.settings }}
-            {{- if has $key (concat $own (list "migration-timeout" "drain-timeout")) }}
+            {{- if has $key (concat $own (list "grpc" "migration-timeout" "drain-timeout")) }}
             {{- fail (printf "settings.%s is set by the chart; see values.yaml" $key) }}
             {{- end }}
             {{- $text := kindIs "string" $value | ternary $value (toJson $value) }}

@@ -1,3 +1,5 @@
+using Pinyon.Messages.Budget;
+
 namespace Pinyon.Server.Http.Limits;
 
 /// <summary>
@@ -62,7 +64,7 @@ internal sealed class BatchLimiter(long maxBytes, TimeProvider time)
         };
     }
 
-    private async ValueTask<IDisposable> WaitAsync(int keys, long extraBytes, CancellationToken cancellationToken)
+    private async ValueTask<BudgetReservation> WaitAsync(int keys, long extraBytes, CancellationToken cancellationToken)
     {
         long bytes = ((long)Math.Min(keys, MaxKeys) * BytesPerKey) + extraBytes;
         return await _budget.ReserveAsync(bytes, RequestBodyReader.WaitTimeout, cancellationToken)

@@ -1,11 +1,13 @@
+using Pinyon.Messages.Budget;
+
 namespace Pinyon.Server.Http.Limits;
 
 /// <summary>The memory that one batch request or scan has reserved. Disposing the reservation releases it.</summary>
 /// <param name="budget">The budget for all batch requests.</param>
 /// <param name="initial">The reservation that the request has waited for.</param>
-internal sealed class BatchReservation(RequestMemoryBudget budget, IDisposable initial) : IDisposable
+internal sealed class BatchReservation(RequestMemoryBudget budget, BudgetReservation initial) : IDisposable
 {
-    private IDisposable? _extension;
+    private BudgetReservation? _extension;
 
     /// <summary>The part of the initial reservation that is for the values of a batch get, in bytes.</summary>
     public long ValueBytes { get; init; }
@@ -22,6 +24,16 @@ internal sealed class BatchReservation(RequestMemoryBudget budget, IDisposable i
     {
         _extension = budget.TryReserve(bytes);
         return _extension is not null;
+    }
+
+    /// <summary>
+    /// Records that the request now waits for its client to read the response. If that takes longer than
+    /// <see cref="MessageBudget.StallTimeout"/> while other requests wait for memory, <paramref name="abort"/> runs.
+    /// </summary>
+    public void MarkStalled(Action abort)
+    {
+        initial.MarkStalled(abort);
+        _extension?.MarkStalled(abort);
     }
 
     public void Dispose()

@@ -1,4 +1,5 @@
 using System.Buffers;
+using Pinyon.Messages.Budget;
 
 namespace Pinyon.Server.Http.Limits;
 
@@ -11,7 +12,9 @@ internal sealed class RequestBody(RequestBodyReader reader, int maxBytes) : IDis
     private byte[] _buffer = [];
     private int _length;
     private int _growthBytes;
-    private IDisposable? _wholeBody;
+
+    /// <summary>The reservation for the whole body, or null while the body grows without one.</summary>
+    public BudgetReservation? Reservation { get; private set; }
 
     /// <summary>The size limit of this body, in bytes.</summary>
     public int MaxBytes => maxBytes;
@@ -36,7 +39,7 @@ internal sealed class RequestBody(RequestBodyReader reader, int maxBytes) : IDis
     /// </summary>
     public bool TryGrow(int size)
     {
-        if (_wholeBody is null)
+        if (Reservation is null)
         {
             if (!reader.TryReserve(size - _growthBytes, _growthBytes)) return false;
             _growthBytes = size;
@@ -49,21 +52,27 @@ internal sealed class RequestBody(RequestBodyReader reader, int maxBytes) : IDis
     /// <summary>
     /// Takes ownership of a reservation for the whole body, and enlarges the buffer to <paramref name="size"/> bytes.
     /// </summary>
-    public void GrowWithin(IDisposable wholeBody, int size)
+    public void GrowWithin(BudgetReservation wholeBody, int size)
     {
-        _wholeBody = wholeBody;
+        Reservation = wholeBody;
         Resize(size);
         ReleaseGrowthBytes();
     }
 
-    public void Dispose()
+    /// <summary>Frees the buffer but keeps the reservation, for a caller that has copied the bytes.</summary>
+    public void DiscardBytes()
     {
         int size = _buffer.Length;
         _buffer = [];
         _length = 0;
-        ReleaseGrowthBytes();
-        _wholeBody?.Dispose();
         reader.OnBufferDiscarded(size);
+    }
+
+    public void Dispose()
+    {
+        DiscardBytes();
+        ReleaseGrowthBytes();
+        Reservation?.Dispose();
     }
 
     private void Resize(int size)

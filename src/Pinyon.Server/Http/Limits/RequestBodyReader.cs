@@ -2,6 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Primitives;
+using Pinyon.Messages.Budget;
 
 namespace Pinyon.Server.Http.Limits;
 
@@ -43,6 +44,9 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
     private long _reserved;
     private long _discardedBytes;
 
+    /// <summary>The size limit for all bodies, in bytes.</summary>
+    public int MaxBytes => maxBytes;
+
     /// <summary>The memory that is currently reserved for in-flight request bodies, in bytes.</summary>
     public long ReservedBytes => Interlocked.Read(ref _reserved) + _wholeBodies.ReservedBytes;
 
@@ -60,10 +64,19 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
     /// The body is too large, arrives too slowly, finds no memory in time, is compressed, or has
     /// malformed chunks.
     /// </exception>
-    public async ValueTask<RequestBody> ReadAsync(HttpContext context, int operationMaxBytes = int.MaxValue)
+    public ValueTask<RequestBody> ReadAsync(HttpContext context, int operationMaxBytes = int.MaxValue) =>
+        ReadUpToAsync(context, Math.Min(maxBytes, operationMaxBytes), yieldsWhenStalled: false);
+
+    /// <summary>Reads a body like <see cref="ReadAsync"/>, for a protocol that adds framing to a value.</summary>
+    /// <param name="context">The HTTP request.</param>
+    /// <param name="limit">The size limit, which replaces <see cref="MaxBytes"/>.</param>
+    /// <param name="yieldsWhenStalled">
+    /// True to time out early if the client stalls while other bodies wait for its memory. The timeout can fire late,
+    /// so this is safe only if no later request uses the same body reader.
+    /// </param>
+    public async ValueTask<RequestBody> ReadUpToAsync(HttpContext context, int limit, bool yieldsWhenStalled)
     {
         HttpRequest request = context.Request;
-        int limit = Math.Min(maxBytes, operationMaxBytes);
         if (request.ContentLength > limit)
         {
             throw TooLarge(limit);
@@ -78,7 +91,7 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
         var body = new RequestBody(this, limit);
         try
         {
-            await FillAsync(context, body);
+            await FillAsync(context, body, yieldsWhenStalled);
             context.Features.Get<ClientConnectionLimiter.Permit>()?.MarkActive();
             return body;
         }
@@ -125,6 +138,9 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
     private static bool IsIdentityEncoding(StringValues encoding) =>
         encoding.All(each => each is null or "" || each.Equals("identity", StringComparison.OrdinalIgnoreCase));
 
+    private static void MarkStalled(RequestBody body, PipeReader input) =>
+        body.Reservation?.MarkStalled(() => CancelRead(input));
+
     private static void CancelRead(object? input)
     {
         try
@@ -138,7 +154,7 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
         }
     }
 
-    private async ValueTask FillAsync(HttpContext context, RequestBody body)
+    private async ValueTask FillAsync(HttpContext context, RequestBody body, bool yieldsWhenStalled)
     {
         PipeReader input = context.Request.BodyReader;
         long startTimestamp = time.GetTimestamp();
@@ -155,9 +171,11 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
                     TimeSpan remaining =
                         TransferTimeout.ForSize(body.Bytes.Length) - time.GetElapsedTime(startTimestamp);
                     timer.Change(remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+                    if (yieldsWhenStalled) MarkStalled(body, input);
                 }
 
                 read = await next;
+                if (yieldsWhenStalled) body.Reservation?.MarkProgressing();
                 if (read.IsCanceled) throw new BadHttpRequestException("The body arrived too slowly.", 408);
                 for (ReadOnlySequence<byte> rest = read.Buffer; !rest.IsEmpty; rest = body.Append(rest))
                 {
@@ -204,7 +222,7 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
         long? length = context.Request.ContentLength;
         int size = Math.Max((int)(length ?? 0), GetNextSize(context.Request, body));
         long countedBytes = Math.Max(length ?? body.MaxBytes, RequestMemoryBudget.MinCountedBytes);
-        IDisposable reservation =
+        BudgetReservation reservation =
             await _wholeBodies.ReserveAsync(countedBytes, WaitTimeout, context.RequestAborted) ?? throw Busy();
         body.GrowWithin(reservation, size);
     }

@@ -1,0 +1,355 @@
+using Grpc.Core;
+using Pinyon.Reports;
+using Pinyon.Server.Access;
+using Pinyon.Server.Api;
+using Pinyon.Server.Grpc.Calls;
+using Pinyon.Server.Http.Limits;
+using Pinyon.V1;
+using static Pinyon.Server.Grpc.RequestMapper;
+using static Pinyon.Server.Grpc.ResponseMapper;
+
+namespace Pinyon.Server.Grpc;
+
+/// <summary>
+/// Maps the methods of <c>pinyon.v1.Cache</c> onto the operations of <see cref="Keyspace"/>.
+/// proto/pinyon/v1/cache.proto documents the methods, and <see cref="GrpcMethods"/> lists their permissions.
+/// </summary>
+internal sealed class CacheService(
+    KeyspaceDirectory keyspaces,
+    PinyonNode node,
+    RequestBodyReader bodies,
+    BatchLimiter batches,
+    GrpcErrorMapper errors) : Cache.CacheBase
+{
+    /// <summary>The size of the largest value that <see cref="Get"/> returns. The rest is for its metadata.</summary>
+    private const int MaxGetValueBytes = GrpcMethod.MaxMessageBytes - (1 << 10);
+
+    /// <summary>The maximum size of one result of a batch get, apart from its value and content type.</summary>
+    private const int ResultOverheadBytes = 128;
+
+    private const int DownloadChunkBytes = 32 << 10;
+
+    public override async Task<GetResponse> Get(GetRequest request, ServerCallContext context)
+    {
+        TimeSpan? lease = ToTimeSpan("lease", request.Lease);
+        Keyspace keyspace = Open(request.Group, context, lease is null ? default : ClientPermissions.Write);
+        CacheKey key = ToKey(request.Key);
+        bool load = !request.SkipLoad;
+        if (request.MetadataOnly)
+        {
+            if (lease is not null) throw ApiException.Invalid("metadata_only cannot be combined with a lease.");
+            await using CacheEntryStream? metadata = await keyspace.OpenAsync(key, ^0, load, context.CancellationToken);
+            return new GetResponse { Entry = metadata is null ? null : ToEntry(metadata) };
+        }
+
+        if (lease is not { } duration)
+        {
+            CacheEntry? entry = await keyspace.GetAsync(key, load, context.CancellationToken);
+            return new GetResponse { Entry = await ReadWholeAsync(entry, context) };
+        }
+
+        GrpcCall.Of(context).BeginWaiting();
+        GetOrLeaseResult result = await keyspace.GetOrLeaseAsync(key, duration, load, context.CancellationToken);
+        return new GetResponse
+        {
+            Entry = await ReadWholeAsync(result.Entry, context),
+            LeaseToken = result.Lease?.ToString() ?? "",
+        };
+    }
+
+    public override Task<SetResponse> Set(SetRequest request, ServerCallContext context) => StoreAsync(
+        Open(request.Group, context),
+        ToKey(request.Key),
+        ToValue(request.Value.Memory, request.Options),
+        ToCondition(request.Condition),
+        context);
+
+    public override async Task<DeleteResponse> Delete(DeleteRequest request, ServerCallContext context)
+    {
+        Keyspace keyspace = Open(request.Group, context);
+        CacheKey key = ToKey(request.Key);
+        if (request is { HasIfVersion: true, IfVersion: 0 }) throw ApiException.Invalid("No entry has version 0.");
+
+        bool isDeleted = request.HasIfVersion
+            ? await keyspace.DeleteAsync(key, request.IfVersion, context.CancellationToken)
+            : await keyspace.DeleteAsync(key, context.CancellationToken);
+        return new DeleteResponse { Deleted = isDeleted };
+    }
+
+    public override async Task<IncrementResponse> Increment(IncrementRequest request, ServerCallContext context)
+    {
+        long sum = await Open(request.Group, context).IncrementAsync(
+            ToKey(request.Key),
+            request.HasBy ? request.By : 1,
+            ToValue(ReadOnlyMemory<byte>.Empty, request.Options),
+            context.CancellationToken);
+        return new IncrementResponse { Value = sum };
+    }
+
+    public override async Task<UpdateExpirationResponse> UpdateExpiration(
+        UpdateExpirationRequest request, ServerCallContext context)
+    {
+        SetResult result = await Open(request.Group, context).ChangeExpirationAsync(
+            ToKey(request.Key),
+            ToExpirationChange(request),
+            request.HasIfVersion ? ToCondition(request.IfVersion) : WriteCondition.Always,
+            context.CancellationToken);
+        return new UpdateExpirationResponse { Updated = result.IsStored, Version = result.Version };
+    }
+
+    public override async Task<ReleaseLeaseResponse> ReleaseLease(
+        ReleaseLeaseRequest request, ServerCallContext context)
+    {
+        bool isReleased = await Open(request.Group, context).ReleaseLeaseAsync(
+            ToKey(request.Key), ApiArguments.Lease(request.LeaseToken), context.CancellationToken);
+        return new ReleaseLeaseResponse { Released = isReleased };
+    }
+
+    public override async Task Download(
+        DownloadRequest request, IServerStreamWriter<DownloadResponse> responseStream, ServerCallContext context)
+    {
+        Keyspace keyspace = Open(request.Group, context);
+        if (request.Limit < 0) throw ApiException.Invalid("limit must not be negative.");
+
+        await using CacheEntryStream value = await keyspace.OpenAsync(
+            ToKey(request.Key), ToIndex(request.Offset), !request.SkipLoad, context.CancellationToken)
+            ?? throw new ApiException(ApiError.KeyNotFound);
+        if (request.Offset > value.Length)
+        {
+            throw new ApiException(ApiError.RangeNotSatisfiable, $"The value has only {value.Length} bytes.");
+        }
+
+        long remaining = Math.Min(value.Length - value.Position, request.Limit == 0 ? long.MaxValue : request.Limit);
+        GrpcCall.Of(context).BeginSending(remaining);
+        byte[] buffer = new byte[Math.Min(remaining, DownloadChunkBytes)];
+        var response = new DownloadResponse { Entry = ToEntry(value) };
+        do
+        {
+            Memory<byte> chunk = buffer.AsMemory(0, (int)Math.Min(remaining, buffer.Length));
+            await value.ReadExactlyAsync(chunk, context.CancellationToken);
+            response.Data = ToBytes(chunk);
+            await responseStream.WriteAsync(response, context.CancellationToken);
+            response.Entry = null;
+            remaining -= chunk.Length;
+        }
+        while (remaining > 0);
+    }
+
+    public override async Task<SetResponse> Upload(
+        IAsyncStreamReader<UploadRequest> requestStream, ServerCallContext context)
+    {
+        await requestStream.MoveNext(context.CancellationToken);
+        UploadHeader header =
+            requestStream.Current.Header ?? throw ApiException.Invalid("The first message must have a header.");
+        Keyspace keyspace = Open(header.Group, context);
+
+        // All messages have already arrived in the call's body. Join their data at the start of that buffer, which
+        // overwrites only messages that have been parsed.
+        Memory<byte> buffer = GrpcCall.Of(context).Body!.Bytes;
+        int length = 0;
+        while (true)
+        {
+            requestStream.Current.Data.Memory.CopyTo(buffer[length..]);
+            length += requestStream.Current.Data.Length;
+            if (!await requestStream.MoveNext(context.CancellationToken)) break;
+            if (requestStream.Current.Header is not null) throw ApiException.Invalid("Send the header only once.");
+        }
+
+        if (header.HasLength && header.Length != length)
+        {
+            throw ApiException.Invalid($"The header announces {header.Length} bytes, but the upload has {length}.");
+        }
+
+        CacheValue value = ToValue(buffer[..length], header.Options);
+        return await StoreAsync(keyspace, ToKey(header.Key), value, ToCondition(header.Condition), context);
+    }
+
+    public override async Task<BatchGetResponse> BatchGet(BatchGetRequest request, ServerCallContext context)
+    {
+        IReadOnlyList<BatchGetResult> results = await Open(request.Group, context).GetManyAsync(
+            ToKeys(request.Keys), GrpcCall.Of(context).Memory!, context.CancellationToken);
+
+        var response = new BatchGetResponse();
+        response.Results.Capacity = results.Count;
+        long freeBytes = GrpcMethod.MaxMessageBytes - (results.Count * ResultOverheadBytes);
+        foreach (BatchGetResult result in results)
+        {
+            var outcome = new BatchGetResponse.Types.Result { Error = Report(result.Error, ApiError.FromBatchRead) };
+            response.Results.Add(outcome);
+            if (result.Entry is not { } entry) continue;
+
+            Entry message = ToEntry(entry);
+            long bytes = message.Length + message.ContentType.Length;
+            if (bytes > freeBytes)
+            {
+                outcome.Error = ToKeyError(ApiError.ResponseFull);
+                continue;
+            }
+
+            outcome.Entry = message;
+            freeBytes -= bytes;
+        }
+
+        return response;
+    }
+
+    public override async Task<BatchSetResponse> BatchSet(BatchSetRequest request, ServerCallContext context)
+    {
+        Keyspace keyspace = Open(request.Group, context);
+        BatchWrite[] writes = [.. request.Items.Select(ToWrite)];
+        foreach (BatchWrite write in writes) ValidateLength(write.Value);
+
+        var response = new BatchSetResponse();
+        foreach (BatchSetResult result in await keyspace.SetManyAsync(writes, context.CancellationToken))
+        {
+            response.Results.Add(new BatchSetResponse.Types.Result
+            {
+                Stored = result.IsStored,
+                Version = result.Version,
+                Error = Report(result.Error, ApiError.From),
+            });
+        }
+
+        return response;
+    }
+
+    public override async Task<BatchDeleteResponse> BatchDelete(BatchDeleteRequest request, ServerCallContext context)
+    {
+        IReadOnlyList<BatchRemoveResult> results =
+            await Open(request.Group, context).DeleteManyAsync(ToKeys(request.Keys), context.CancellationToken);
+
+        var response = new BatchDeleteResponse();
+        foreach (BatchRemoveResult result in results)
+        {
+            response.Results.Add(new BatchDeleteResponse.Types.Result
+            {
+                Deleted = result.IsRemoved,
+                Error = Report(result.Error, ApiError.From),
+            });
+        }
+
+        return response;
+    }
+
+    public override async Task<ListKeysResponse> ListKeys(ListKeysRequest request, ServerCallContext context)
+    {
+        ScanPage page = await Open(request.Group, context).ScanAsync(
+            ToScan(request.PageToken, request.PageSize, request.Prefix, request.Match), context.CancellationToken);
+        return new ListKeysResponse
+        {
+            Keys = { page.Keys.Select(key => ToBytes(key.Bytes)) },
+            NextPageToken = page.IsLast ? "" : page.Next.ToString(),
+        };
+    }
+
+    public override async Task<ListEntriesResponse> ListEntries(ListEntriesRequest request, ServerCallContext context)
+    {
+        EntryScanPage page = await Open(request.Group, context).ScanEntriesAsync(
+            ToScan(request.PageToken, request.PageSize, request.Prefix, request.Match), context.CancellationToken);
+        return new ListEntriesResponse
+        {
+            Items = { page.Entries.Select(ToItem) },
+            NextPageToken = page.IsLast ? "" : page.Next.ToString(),
+        };
+    }
+
+    public override async Task<InvalidateResponse> Invalidate(InvalidateRequest request, ServerCallContext context)
+    {
+        await Open(request.Group, context).InvalidateAsync(
+            request.HasTag ? request.Tag : null, request.HasPrefix ? request.Prefix : null, context.CancellationToken);
+        return new InvalidateResponse();
+    }
+
+    public override async Task<ClearResponse> Clear(ClearRequest request, ServerCallContext context)
+    {
+        if (request.Group is "") throw ApiException.Invalid("Name the group to clear, such as 'default'.");
+        await Open(request.Group, context).ClearAsync(context.CancellationToken);
+        return new ClearResponse();
+    }
+
+    public override async Task<ExplainResponse> Explain(ExplainRequest request, ServerCallContext context) =>
+        ToResponse(await Open(request.Group, context).ExplainAsync(ToKey(request.Key), context.CancellationToken));
+
+    public override async Task<ListGroupsResponse> ListGroups(ListGroupsRequest request, ServerCallContext context)
+    {
+        ClientGrant grant = GrpcCall.Of(context).Grant;
+        ClusterReport? cluster = null;
+        var response = new ListGroupsResponse();
+        foreach (string name in keyspaces.GetVisible(grant).Keys.Order(StringComparer.Ordinal))
+        {
+            GroupSummary? summary = null;
+            if (!request.SkipStatistics && grant.AllowsGroup(name, ClientPermissions.Admin))
+            {
+                cluster ??= await node.Reports.CollectAsync(diagnose: false, context.CancellationToken);
+                summary = cluster.Summarize(name);
+            }
+
+            response.Groups.Add(ToGroup(node.Reports.DeclaredGroups[name], summary));
+        }
+
+        return response;
+    }
+
+    public override async Task<ListMembersResponse> ListMembers(ListMembersRequest request, ServerCallContext context)
+    {
+        GrpcErrorMapper.ThrowIfDenied(GrpcCall.Of(context).Grant.CheckNode(ClientPermissions.Admin));
+        ClusterReport cluster = await node.Reports.CollectAsync(diagnose: false, context.CancellationToken);
+        return new ListMembersResponse { Node = cluster.Self, Members = { cluster.Members.Select(ToMember) } };
+    }
+
+    /// <summary>Returns the group of a request, if the client has the permissions of the called method.</summary>
+    private Keyspace Open(string group, ServerCallContext context, ClientPermissions extraPermissions = default)
+    {
+        var call = GrpcCall.Of(context);
+        string name = group is "" ? PinyonNodeOptions.DefaultGroup : group;
+        GrpcErrorMapper.ThrowIfDenied(
+            keyspaces.Open(call.Grant, name, call.RequiredPermissions | extraPermissions, out Keyspace? keyspace));
+        return keyspace ?? throw new ApiException(ApiError.GroupNotFound);
+    }
+
+    private async Task<SetResponse> StoreAsync(
+        Keyspace keyspace, CacheKey key, CacheValue value, WriteCondition condition, ServerCallContext context)
+    {
+        ValidateLength(value);
+        return ToResponse(await keyspace.SetAsync(key, value, condition, context.CancellationToken));
+    }
+
+    private void ValidateLength(in CacheValue value)
+    {
+        if (value.Bytes.Length > bodies.MaxBytes) throw GrpcRequestReader.ValueTooLarge(bodies.MaxBytes);
+    }
+
+    /// <summary>Converts an entry with its whole value. A large value first waits for memory.</summary>
+    private async ValueTask<Entry?> ReadWholeAsync(CacheEntry? found, ServerCallContext context)
+    {
+        if (found is not { } entry) return null;
+
+        Entry result = ToEntry(entry);
+        if (entry is { Stream: null, Length: < RequestMemoryBudget.MinCountedBytes }) return result;
+
+        await using Stream? stream = entry.Stream;
+        if (entry.Length > MaxGetValueBytes)
+        {
+            throw new ApiException(
+                ApiError.ResponseFull, $"The value has {entry.Length} bytes, too many for one message. Use Download.");
+        }
+
+        var call = GrpcCall.Of(context);
+        call.BeginWaiting();
+        call.Memory = await batches.ReserveAsync(keys: 0, entry.Length, context.CancellationToken);
+        if (stream is null) return result;
+
+        byte[] value = GC.AllocateUninitializedArray<byte>((int)entry.Length);
+        await stream.ReadExactlyAsync(value, context.CancellationToken);
+        result.Value = ToBytes(value);
+        return result;
+    }
+
+    /// <summary>Logs the failure of one key in a batch, and returns the error for the client.</summary>
+    private KeyError? Report(CacheException? failure, Func<CacheFailure, ApiError> classify)
+    {
+        if (failure is null) return null;
+        errors.Log(failure);
+        return ToKeyError(classify(failure.Failure));
+    }
+}

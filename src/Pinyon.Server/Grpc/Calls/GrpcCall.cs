@@ -1,0 +1,165 @@
+using Grpc.Core;
+using Microsoft.AspNetCore.Http.Features;
+using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
+using Pinyon.Peering.Port;
+using Pinyon.Server.Access;
+using Pinyon.Server.Http.Limits;
+
+namespace Pinyon.Server.Grpc.Calls;
+
+/// <summary>
+/// One call to the gRPC port. It holds the call's permit and memory until the response has been sent, and aborts the
+/// call if the client stalls.
+/// </summary>
+/// <remarks>
+/// Calls are limited in the same way as connections. A call is active only while the node executes it. While it waits
+/// for the client, for memory or for a lease, it is idle, and a new call can evict it. Stalled calls therefore cannot
+/// lock out other clients.
+/// </remarks>
+internal sealed class GrpcCall
+{
+    // HTTP/2 error codes, which clients report as UNAVAILABLE and RESOURCE_EXHAUSTED.
+    private const int RefusedStream = 0x7;
+    private const int EnhanceYourCalm = 0xB;
+
+    private readonly Lock _lock = new();
+    private readonly GrpcConnection _connection;
+    private readonly IHttpResetFeature _stream;
+    private readonly int _streamId;
+    private readonly Task _streamEnded;
+    private readonly ITimer _timer;
+    private ClientConnectionLimiter.Permit? _permit;
+    private bool _isExecuting;
+    private bool _isAborted;
+
+    /// <summary>Starts tracking a call, and its timeout. The caller must later call <see cref="Finish"/>.</summary>
+    public GrpcCall(HttpContext context, GrpcConnection connection, TimeProvider time)
+    {
+        _connection = connection;
+        _stream = context.Features.GetRequiredFeature<IHttpResetFeature>();
+        _streamId = context.Features.GetRequiredFeature<IHttp2StreamIdFeature>().StreamId;
+        _streamEnded = connection.TrackStream(_streamId);
+        _timer = time.CreateTimer(
+            static call => ((GrpcCall)call!).Abort(), this, TransferTimeout.ForSize(0), Timeout.InfiniteTimeSpan);
+        connection.Quota.Acquire();
+        context.Features.Set(this);
+        context.Response.OnCompleted(ExcludeFromPool, context.Features);
+    }
+
+    /// <summary>
+    /// Whether the client may repeat the call automatically if it is aborted. That is true until the node executes
+    /// the call, unless the request is a stream, which clients cannot send again.
+    /// </summary>
+    public bool IsRepeatable { get; set; }
+
+    /// <summary>The permissions of the client.</summary>
+    public ClientGrant Grant { get; set; } = ClientGrant.MissingToken;
+
+    /// <summary>The permissions that the called method needs on its group.</summary>
+    public ClientPermissions RequiredPermissions { get; set; } = ClientPermissions.All;
+
+    /// <summary>The messages of the request with their length prefixes. The call disposes the body.</summary>
+    public RequestBody? Body { get; set; }
+
+    /// <summary>The memory for the parsed request and for the response. The call disposes the reservation.</summary>
+    public BatchReservation? Memory { get; set; }
+
+    /// <summary>The size that was passed to <see cref="BeginSending"/>.</summary>
+    public long ResponseBytes { get; private set; }
+
+    public static GrpcCall Of(ServerCallContext context) =>
+        context.GetHttpContext().Features.GetRequiredFeature<GrpcCall>();
+
+    /// <summary>Acquires a permit for the call. Returns false if all permits belong to active calls.</summary>
+    public bool TryAdmit(ClientConnectionLimiter calls)
+    {
+        _permit = calls.TryAcquire(Abort);
+        return _permit is not null;
+    }
+
+    /// <summary>Replaces the time after which the call is aborted.</summary>
+    public void SetTimeout(TimeSpan timeout) => _timer.Change(timeout, Timeout.InfiniteTimeSpan);
+
+    /// <summary>Marks the call as active, and stops its timeout.</summary>
+    /// <exception cref="OperationCanceledException">The call has been aborted, and must have no effect.</exception>
+    public void BeginExecuting()
+    {
+        lock (_lock)
+        {
+            if (_isAborted) throw new OperationCanceledException();
+            IsRepeatable = false;
+        }
+
+        SetTimeout(Timeout.InfiniteTimeSpan);
+        _isExecuting = true;
+        _permit?.MarkActive();
+        _connection.AddExecutingCalls(1);
+    }
+
+    /// <summary>Marks the call as idle, before a wait that can be long.</summary>
+    public void BeginWaiting()
+    {
+        _permit?.MarkIdle();
+        _connection.AddExecutingCalls(_isExecuting ? -1 : 0);
+        _isExecuting = false;
+    }
+
+    /// <summary>Releases the request, and limits the time in which the client must read the response.</summary>
+    public void BeginSending(long bytes)
+    {
+        ResponseBytes = bytes;
+        Body?.Dispose();
+        Body = null;
+        Memory?.MarkStalled(Abort);
+        BeginWaiting();
+        SetTimeout(TransferTimeout.ForSize(bytes));
+    }
+
+    /// <summary>Records that the whole response is buffered. The call is released once it has been sent.</summary>
+    /// <param name="isCancelled">Whether the call was reset, so that its response will not be sent.</param>
+    public void Finish(bool isCancelled)
+    {
+        BeginSending(0);
+        if (!isCancelled) _connection.ResetGuard.OnCallCompleted();
+        _ = ReleaseAsync(isCancelled);
+    }
+
+    private static Task ExcludeFromPool(object stream)
+    {
+        Http2StreamPooling.Exclude((IFeatureCollection)stream);
+        return Task.CompletedTask;
+    }
+
+    private async Task ReleaseAsync(bool isCancelled)
+    {
+        if (isCancelled)
+        {
+            // Kestrel discards the response of a reset stream only when the connection can send again.
+            await _connection.Flush.ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            _connection.EndStream(_streamId);
+        }
+
+        await _streamEnded;
+        _timer.Dispose();
+        Memory?.Dispose();
+        _permit?.Dispose();
+        _connection.Quota.Release();
+    }
+
+    /// <summary>Resets the call, unless its response has been sent. It can be called on any thread.</summary>
+    private void Abort()
+    {
+        int errorCode;
+        lock (_lock)
+        {
+            if (_isAborted || _streamEnded.IsCompleted) return;
+            _isAborted = true;
+            errorCode = IsRepeatable ? RefusedStream : EnhanceYourCalm;
+        }
+
+        // On a connection that cannot send, a reset would neither reach the client nor free the response.
+        if (_connection.Flush.IsCompleted) _stream.Reset(errorCode);
+        else _connection.Abort();
+        _connection.EndStream(_streamId);
+    }
+}

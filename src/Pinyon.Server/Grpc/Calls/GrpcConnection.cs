@@ -1,0 +1,87 @@
+using Microsoft.AspNetCore.Connections;
+using Pinyon.Peering.Port;
+using Pinyon.Server.Http.Limits;
+
+namespace Pinyon.Server.Grpc.Calls;
+
+/// <summary>One HTTP/2 connection to the gRPC port. It is available to its calls as a feature.</summary>
+internal sealed class GrpcConnection : IDisposable
+{
+    private readonly Lock _lock = new();
+    private readonly Dictionary<int, TaskCompletionSource> _openStreams = [];
+    private readonly ConnectionContext _context;
+    private readonly ClientConnectionLimiter.Permit? _permit;
+    private readonly Http2OutputMonitor _output;
+    private int _executingCalls;
+    private bool _isClosed;
+
+    /// <summary>Wraps the transport of a connection with the defenses that the peer port also uses.</summary>
+    /// <param name="context">The connection, before Kestrel has read from it.</param>
+    /// <param name="quota">Delays new calls while too many calls, including refused ones, are unfinished.</param>
+    public GrpcConnection(ConnectionContext context, BulkCallLimiter.ConnectionQuota quota)
+    {
+        _context = context;
+        _permit = context.Features.Get<ClientConnectionLimiter.Permit>();
+        _output = new Http2OutputMonitor(context.Transport, EndStream);
+        Quota = quota;
+        ResetGuard = new RapidResetGuard(context);
+        context.Transport = new ThrottledHttp2Transport(_output, quota, ResetGuard);
+    }
+
+    public BulkCallLimiter.ConnectionQuota Quota { get; }
+
+    public RapidResetGuard ResetGuard { get; }
+
+    /// <inheritdoc cref="Http2OutputMonitor.Flush"/>
+    public Task Flush => _output.Flush;
+
+    /// <summary>Returns a task that completes when the stream's last frame is sent, or the connection closes.</summary>
+    public Task TrackStream(int streamId)
+    {
+        var ended = new TaskCompletionSource();
+        lock (_lock)
+        {
+            if (_isClosed) return Task.CompletedTask;
+            _openStreams.Add(streamId, ended);
+        }
+
+        return ended.Task;
+    }
+
+    /// <summary>Completes the task that <see cref="TrackStream"/> returned, unless it is already complete.</summary>
+    public void EndStream(int streamId)
+    {
+        TaskCompletionSource? ended;
+        lock (_lock) _openStreams.Remove(streamId, out ended);
+        ended?.SetResult();
+    }
+
+    /// <summary>
+    /// Changes the number of calls that the node is executing, and restarts the connection's idle time. Without such
+    /// calls, the connection is idle and may be closed to admit a new one.
+    /// </summary>
+    public void AddExecutingCalls(int count)
+    {
+        lock (_lock)
+        {
+            _executingCalls += count;
+            _permit?.MarkActive();
+            if (_executingCalls == 0) _permit?.MarkIdle();
+        }
+    }
+
+    public void Abort() => _context.Abort(new ConnectionAbortedException("The client does not read its responses."));
+
+    /// <summary>Ends all streams, after the connection has closed.</summary>
+    public void Dispose()
+    {
+        int[] streamIds;
+        lock (_lock)
+        {
+            _isClosed = true;
+            streamIds = [.. _openStreams.Keys];
+        }
+
+        foreach (int streamId in streamIds) EndStream(streamId);
+    }
+}

@@ -1,0 +1,67 @@
+namespace Pinyon.Architecture.Tests.Limits;
+
+/// <summary>The rows of <see cref="LimitTable"/> for the gRPC port.</summary>
+internal static class GrpcRows
+{
+    public static Limit[] All =>
+    [
+        new()
+        {
+            Resource = "Connections to the gRPC port",
+            Bound = "They count as client connections. A connection is idle unless the node is executing one of its "
+                + "calls",
+            Time = "{GrpcEndpoint.PrefaceTimeout} to start HTTP/2, {ServerHost.IdleTimeout} without a call",
+            WhenFull = "The connection that has been idle longest is closed",
+            Shown = ["clients.connections"],
+            Test = "GrpcLimitTests.Connections_BeyondTheLimit_EvictIdleOnes",
+        },
+        new()
+        {
+            Resource = "Concurrent gRPC calls, each with a flow-control window of {GrpcEndpoint.StreamWindow:bytes}",
+            Bound = "200 to 10,000, depending on the [working memory](memory.md); on one connection, half of that "
+                + "and at most {BulkCallLimiter.MaxCallsPerConnection}",
+            Time = "{TransferTimeout.GracePeriod} to start the request, {GrpcFrontEnd.ReflectionTimeout} for a "
+                + "reflection call",
+            WhenFull = "The call that has waited longest for its client, for memory or for a lease is reset; if none "
+                + "is waiting, the new call fails with `UNAVAILABLE`",
+            Test = "GrpcLimitTests.StalledCalls_BeyondTheLimit_AreEvictedAndBlockNobody",
+        },
+        new()
+        {
+            Resource = "gRPC calls that a client resets before it has sent any data",
+            Bound = "{RapidResetGuard.MaxExcessResets} more than the connection's completed calls",
+            WhenFull = "The connection is closed",
+            Test = "GrpcLimitTests.Client_ThatOnlyResetsCalls_LosesItsConnection",
+        },
+        new()
+        {
+            Resource = "Size of a gRPC request",
+            Bound = "{GrpcMethod.MaxMessageBytes:bytes} for a message, or {GrpcMethod.MaxAnonymousMessageBytes:bytes} "
+                + "for health checks and reflection; {GrpcFrontEnd.MaxMetadataBytes:bytes} of metadata; {--max-body} "
+                + "in {GrpcRequestReader.MaxUploadMessages} messages for an upload",
+            WhenFull = "The call fails with `RESOURCE_EXHAUSTED`",
+            Test = "GrpcInputTests.Request_AboveALimit_IsResourceExhausted",
+        },
+        new()
+        {
+            Resource = "Memory of gRPC requests",
+            Bound = "Shared with the request bodies and batches of HTTP clients",
+            Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes} "
+                + "received; {MessageBudget.StallTimeout} without progress while other requests wait for the memory",
+            WhenFull = "Further large requests wait for up to {RequestBodyReader.WaitTimeout}, and then fail with "
+                + "`UNAVAILABLE`",
+            Shown = ["clients.bodyBytes"],
+            Test = "GrpcLimitTests.Upload_ThatStalls_TimesOutAndReleasesItsMemory",
+        },
+        new()
+        {
+            Resource = "gRPC responses that a client has not read",
+            Bound = "{GrpcMethod.MaxMessageBytes:bytes} for a message, which shares the memory of batches if it is "
+                + "large; {CacheService.DownloadChunkBytes:bytes} for a download",
+            Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes}; "
+                + "{MessageBudget.StallTimeout} while other requests wait for the memory",
+            WhenFull = "The call is reset",
+            Test = "GrpcLimitTests.Response_ThatIsNotRead_GivesItsMemoryToAWaitingCall",
+        },
+    ];
+}

@@ -1,0 +1,53 @@
+using Pinyon.TestKit;
+
+namespace Pinyon.Cluster.Tests;
+
+/// <summary>Tests the gRPC API with clients in other languages: Python's grpcio, and grpcurl.</summary>
+public sealed class GrpcClientTests
+{
+    /// <summary>The interpreter for which the system's packages install grpcio.</summary>
+    private const string Python = "/usr/bin/python3";
+
+    private static readonly string ProtoDirectory = Path.Combine(RunScript.Root, "proto");
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Grpcio_WithGeneratedStubs_CallsEveryMethod()
+    {
+        await RequireGrpcioAsync();
+        int port = Ports.Next();
+        await using var cluster = LocalCluster.WithFreePorts(2);
+        await Task.WhenAll(
+            cluster.Nodes[0].StartAsync(cluster.Nodes, "--grpc", $"{port}"),
+            cluster.Nodes[1].StartAsync(cluster.Nodes));
+        await cluster.ConnectedAsync();
+        string script = Path.Combine(AppContext.BaseDirectory, "clients", "grpc_client.py");
+
+        await using var client = RunningProcess.Start(Python, script, ProtoDirectory, $"127.0.0.1:{port}");
+
+        (await client.ExitAsync(Cancellation)).ShouldBe(0, client.Output);
+        client.Output.ShouldContain("node1 node2");
+    }
+
+    [Fact]
+    [Trait("Tier", "full")]
+    public async Task Page_EveryCommand_PrintsTheDocumentedOutput()
+    {
+        Tier.RequireProgram("grpcurl");
+        await RequireGrpcioAsync();
+        var page = new GuidePage("../protocols/grpc.md")
+        {
+            Preparation = $"ln -s '{ProtoDirectory}' proto; ln -s {Python} python3",
+        };
+
+        await page.TypeAsync(page.Titles);
+    }
+
+    private static async Task RequireGrpcioAsync()
+    {
+        Tier.RequireProgram(Python);
+        await using var probe = RunningProcess.Start(Python, "-c", "import grpc, grpc_tools.protoc");
+        Tier.Require(await probe.ExitAsync(Cancellation) == 0, "python3-grpcio or python3-grpc-tools is not installed");
+    }
+}

@@ -1,0 +1,188 @@
+using Google.Protobuf;
+using Grpc.Core;
+using Microsoft.Extensions.Time.Testing;
+using Pinyon.TestKit;
+using Pinyon.V1;
+using static Pinyon.Server.Tests.Grpc.GrpcCalls;
+
+namespace Pinyon.Server.Tests.Grpc;
+
+/// <summary>Tests the gRPC port against clients that stall or flood, while the server's clock stands still.</summary>
+public sealed class GrpcLimitTests : IAsyncLifetime
+{
+    private const int MaxConnections = 8;
+
+    private readonly FakeTimeProvider _time = new(TimeProvider.System.GetUtcNow());
+    private readonly List<RawGrpcClient> _clients = [];
+    private readonly GrpcServer _server;
+
+    public GrpcLimitTests() =>
+        _server = new GrpcServer { Time = _time, Flags = ["--max-connections", $"{MaxConnections}"] };
+
+    public ValueTask InitializeAsync() => _server.InitializeAsync();
+
+    public ValueTask DisposeAsync()
+    {
+        foreach (RawGrpcClient client in _clients) client.Dispose();
+        return _server.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task Connections_BeyondTheLimit_EvictIdleOnes()
+    {
+        for (int i = 1; i <= MaxConnections; i++)
+        {
+            await (await ConnectAsync()).StartAsync("Get");
+            await Wait.UntilAsync(() => _server.CallCount == i);
+        }
+
+        (await _server.Client.SetAsync("k", Bytes("v"))).Stored.ShouldBeTrue();
+
+        (await _clients[0].ReadResetAsync()).ShouldBeNull("the connection is closed");
+    }
+
+    [Theory]
+    [InlineData(false, RawGrpcClient.RefusedStream)]
+    [InlineData(true, RawGrpcClient.EnhanceYourCalm)]
+    public async Task StalledCalls_BeyondTheLimit_AreEvictedAndBlockNobody(bool sendsRequest, int resetCode)
+    {
+        for (int i = 0; i < GrpcServer.MaxCalls; i++)
+        {
+            RawGrpcClient client = i % (GrpcServer.MaxCalls / 2) == 0 ? await ConnectAsync() : _clients[^1];
+            if (sendsRequest)
+            {
+                await client.CallAsync("Get", new GetRequest { Key = Bytes("k") });
+                await client.ReadHeadersAsync();
+            }
+            else
+            {
+                await client.StartAsync("Get");
+            }
+
+            if (i == 0) await Wait.UntilAsync(() => _server.CallCount == 1);
+        }
+
+        await Wait.UntilAsync(() => _server.CallCount == GrpcServer.MaxCalls);
+        (await _server.Client.SetAsync("k", Bytes("v"))).Stored.ShouldBeTrue();
+
+        (await _clients[0].ReadResetAsync()).ShouldBe(resetCode);
+        _time.Advance(TimeSpan.FromSeconds(11));
+        await Wait.UntilAsync(() => _server.CallCount == 0);
+    }
+
+    [Fact]
+    public async Task Calls_OfAClosedConnection_ReleaseTheirPermits()
+    {
+        RawGrpcClient client = await ConnectAsync();
+        await client.CallAsync("Get", new GetRequest { Key = Bytes("k") });
+        await client.StartAsync("Set");
+        await Wait.UntilAsync(() => _server.CallCount == 2);
+
+        client.Dispose();
+
+        await Wait.UntilAsync(() => _server.CallCount == 0);
+    }
+
+    [Fact]
+    public async Task Client_ThatOnlyResetsCalls_LosesItsConnection()
+    {
+        RawGrpcClient client = await ConnectAsync();
+
+        for (int i = 0; i < 20; i++) await client.ResetAsync(await client.StartAsync("Get"));
+
+        (await client.ReadResetAsync()).ShouldBeNull("the connection is closed");
+    }
+
+    [Fact]
+    public async Task Upload_ThatStalls_TimesOutAndReleasesItsMemory()
+    {
+        RawGrpcClient client = await ConnectAsync();
+        await client.SendDataAsync(await client.StartAsync("Set"), RawGrpcClient.Frame(new byte[10_000], 4 << 20));
+        await Wait.UntilAsync(() => _server.BodyBytes >= 10_000);
+        _server.BodyBytes.ShouldBeLessThan(64 << 10, "only the bytes that have arrived take memory");
+        (await _server.Client.SetAsync("k", RandomBytes(4_000_000))).Stored.ShouldBeTrue();
+        await Wait.UntilAsync(() => _server.CallCount == 1);
+
+        _time.Advance(TimeSpan.FromSeconds(11));
+
+        (await client.ReadHeadersAsync()).ShouldContain("upload_timed_out");
+        await Wait.UntilAsync(() => _server.BodyBytes == 0 && _server.CallCount == 0);
+    }
+
+    [Fact]
+    public async Task Upload_ThatStallsWithAReservation_GivesItsMemoryToAWaitingCall()
+    {
+        using AsyncClientStreamingCall<UploadRequest, SetResponse> stalled = _server.Client.Upload(Options);
+        var first = new UploadRequest { Header = new() { Key = Bytes("k") }, Data = RandomBytes(3 << 20) };
+        await stalled.RequestStream.WriteAsync(first, Cancellation);
+        await Wait.UntilAsync(() => _server.BodyBytes > GrpcServer.MaxBodyBytes);
+        Task<SetResponse> waiting = _server.Client.SetAsync("k", RandomBytes(4_000_000));
+
+        await AdvanceUntilAsync(stalled.ResponseAsync);
+
+        await stalled.ResponseAsync.ShouldFailAsync(StatusCode.Unavailable, "upload_timed_out");
+        (await waiting).Stored.ShouldBeTrue();
+    }
+
+    [Fact]
+    public async Task Response_ThatIsNotRead_GivesItsMemoryToAWaitingCall()
+    {
+        ByteString value = RandomBytes(4_000_000);
+        await _server.Client.SetAsync("k", value);
+        RawGrpcClient client = await ConnectAsync();
+        await client.CallAsync("Get", new GetRequest { Key = Bytes("k") });
+        await client.ReadHeadersAsync();
+        Task<Entry?> waiting = _server.Client.GetAsync("k");
+        (await _server.Client.GetAsync("small")).ShouldBeNull();
+        await Wait.UntilAsync(() => _server.CallCount == 2);
+        waiting.IsCompleted.ShouldBeFalse();
+
+        Task<int?> reset = client.ReadResetAsync();
+        await AdvanceUntilAsync(reset);
+
+        (await reset).ShouldBe(RawGrpcClient.EnhanceYourCalm);
+        (await waiting)!.Value.Equals(value).ShouldBeTrue();
+    }
+
+    [Fact]
+    public async Task Download_ThatIsNotRead_IsResetAtItsTimeout()
+    {
+        await _server.Client.SetAsync("k", RandomBytes(1 << 20));
+        RawGrpcClient client = await ConnectAsync();
+        await client.CallAsync("Download", new DownloadRequest { Key = Bytes("k") });
+        await client.ReadHeadersAsync();
+
+        _time.Advance(TimeSpan.FromSeconds(12));
+
+        (await client.ReadResetAsync()).ShouldBe(RawGrpcClient.EnhanceYourCalm);
+        await Wait.UntilAsync(() => _server.CallCount == 0);
+    }
+
+    [Fact]
+    public async Task LargeRequests_MoreThanFitInMemoryOnOneConnection_AllSucceed()
+    {
+        ByteString value = RandomBytes(300_000);
+
+        SetResponse[] responses =
+            await Task.WhenAll(Enumerable.Range(0, 150).Select(_ => _server.Client.SetAsync("k", value)));
+
+        responses.ShouldAllBe(response => response.Stored);
+    }
+
+    /// <summary>Advances the clock until a task completes, but not as far as any call's own timeout.</summary>
+    private Task AdvanceUntilAsync(Task task)
+    {
+        DateTimeOffset end = _time.GetUtcNow().AddSeconds(9);
+        return Wait.UntilAsync(() =>
+        {
+            if (!task.IsCompleted && _time.GetUtcNow() < end) _time.Advance(TimeSpan.FromMilliseconds(100));
+            return task.IsCompleted;
+        });
+    }
+
+    private async Task<RawGrpcClient> ConnectAsync()
+    {
+        _clients.Add(await RawGrpcClient.ConnectAsync(_server.Port));
+        return _clients[^1];
+    }
+}
