@@ -138,6 +138,8 @@ for ((i = 1; i <= count; i++)); do wait_until_ready "$i" "$count"; done
 
 ready="$count nodes are ready. Any node serves any key."
 ((count > 1)) || ready="1 node is ready."
+node_option=
+[[ $scheme == http ]] || node_option=" --node $scheme://127.0.0.1:$HTTP_BASE"
 cat <<EOF
 
 $ready In another terminal, try:
@@ -145,6 +147,7 @@ $ready In another terminal, try:
   curl -X PUT $scheme://127.0.0.1:$HTTP_BASE/v1/groups/default/keys/pine -d nut
   curl $scheme://127.0.0.1:$((HTTP_BASE + count - 1))/v1/groups/default/keys/pine
   curl -X DELETE $scheme://127.0.0.1:$((HTTP_BASE + count / 2))/v1/groups/default/keys/pine
+  ./pinyon.sh members$node_option
 
 Dashboard: $scheme://127.0.0.1:$HTTP_BASE/ui/
 Press Ctrl-C to stop the cluster.

@@ -328,7 +328,7 @@ internal sealed class ServerOptionsReader
 
         if (allowsAnonymousLeave)
         {
-            _warnings.Add("--allow-leave has no effect with --tokens: /leavez needs a token with admin permission.");
+            _warnings.Add("--allow-leave has no effect with --tokens: stopping a node needs an admin token.");
         }
     }
 

@@ -97,14 +97,14 @@ internal static class Settings
         new("--tokens FILE", "A file that lists up to 1,000 client access tokens, each as a hash with its permissions "
             + "(read, write or admin) for the whole node or for some cache groups. Clients must then send the header "
             + "Authorization: Bearer TOKEN. Create a token with --new-token. The file is reloaded every second.")
-            { DefaultText = "none, every client may use every path except /leavez" },
+            { DefaultText = "none, every client may do everything except stop the node" },
         new("--allowed-hosts NAME,...", "The names that clients may use in the Host header, in addition to localhost "
             + "and IP addresses. *.example.com allows all subdomains, and * allows every name. Requests with another "
             + "name fail with 403.",
             "The check keeps web pages from reading the cache through DNS rebinding. List every name under which "
             + "clients or proxies reach this node.")
             { DefaultText = "no other name on a loopback address without --tokens; otherwise every name" },
-        new("--allow-leave on|off", "Lets clients stop this node with POST /leavez although --tokens is not set.",
+        new("--allow-leave on|off", "Lets clients stop this node, as 'pinyon leave' does, without --tokens.",
             "Every client that can reach the HTTP port, also through a proxy, can then stop the node. SIGTERM stops a "
             + "node in the same way, and needs no flag."),
     ];
