@@ -360,23 +360,29 @@ internal sealed class EntryStore : IDisposable
     }
 
     /// <summary>
-    /// Sets an existing entry's version, time to live and time to idle. The time to idle starts now. The value, the
-    /// flags and <see cref="EntryInfo.IsMarked"/> are unchanged.
+    /// Sets an existing entry's version, time to live and time to idle. The time to idle starts now. The flags and
+    /// <see cref="EntryInfo.IsMarked"/> are unchanged. A value above 64 KB is never copied.
     /// </summary>
     /// <param name="key">The key of the entry to change.</param>
     /// <param name="options">The new version and expiration, and the condition for the change.</param>
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <param name="prefix">
+    /// Bytes that overwrite the start of the value, even if the value is pinned. The value's length is unchanged.
+    /// </param>
     /// <returns>
     /// <see cref="WriteStatus.Stored"/>, <see cref="WriteStatus.ConditionFailed"/>, or
     /// <see cref="WriteStatus.NotFound"/> if the key has no entry, regardless of the condition. The result is also
     /// <see cref="WriteStatus.NotFound"/> if the entry was evicted because there was no memory for its new expiration
     /// fields.
     /// </returns>
-    /// <exception cref="ArgumentOutOfRangeException">A time is negative, or the condition is unknown.</exception>
-    public WriteResult SetExpiration(scoped EntryKey key, scoped in WriteOptions options, long now)
+    /// <exception cref="ArgumentOutOfRangeException">
+    /// A time is negative, the condition is unknown, or <paramref name="prefix"/> is longer than the value.
+    /// </exception>
+    public WriteResult SetExpiration(
+        scoped EntryKey key, scoped in WriteOptions options, long now, scoped ReadOnlySpan<byte> prefix = default)
     {
         ThrowIfInvalid(now, options.ExpiresAt, options.TimeToIdle, options.When);
-        return GetShard(key).SetExpiration(key, in options, now);
+        return GetShard(key).SetExpiration(key, prefix, in options, now);
     }
 
     /// <summary>

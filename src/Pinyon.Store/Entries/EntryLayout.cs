@@ -29,6 +29,8 @@ internal static class EntryLayout
     //     idle      i64 end of the time to live (0 = never), i64 time to idle. Used if the entry has a time to idle.
     //     flags     u32 caller-defined flags. Omitted if the flags are 0.
     //
+    // An entry with a value above 64 KB always has the timer and idle sections (EntryShape.MaxRewrittenValueLength).
+    //
     // The overhead of an entry without optional sections is 20 bytes, plus up to 3 bytes of padding in its block, plus
     // its share of the index. Fields are aligned to 4 bytes only, so a 64-bit field may span two cache lines and be
     // read torn. A lock-free reader therefore trusts a field only after it has validated the shard's sequence lock.

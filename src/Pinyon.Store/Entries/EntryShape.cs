@@ -21,6 +21,12 @@ internal readonly record struct EntryShape(int KeyLength, int ValueLength, int S
     /// </summary>
     private const int QuarterSegmentSlack = 80;
 
+    /// <summary>
+    /// The length of the longest value that is copied when its expiration changes. An entry with a longer value always
+    /// has the timer and idle sections, so that any expiration can be set in place.
+    /// </summary>
+    public const int MaxRewrittenValueLength = 64 << 10;
+
     public int PayloadOffset => EntryLayout.PayloadOffsets[State];
 
     public int PayloadLength => KeyLength + ValueLength;
@@ -40,6 +46,7 @@ internal readonly record struct EntryShape(int KeyLength, int ValueLength, int S
         if (keyLength > EntryLayout.MaxCompactKeyLength || valueLength > EntryLayout.MaxCompactValueLength)
         {
             state |= EntryLayout.ExtendedSection;
+            if (valueLength > MaxRewrittenValueLength) state |= EntryLayout.TimerSection | EntryLayout.IdleSection;
         }
 
         if (options.ExpiresAt != 0 || options.TimeToIdle != 0) state |= EntryLayout.TimerSection;

@@ -128,20 +128,23 @@ internal sealed class Shard : IDisposable
         }
     }
 
-    public WriteResult SetExpiration(scoped EntryKey key, scoped in WriteOptions options, long now)
+    public WriteResult SetExpiration(
+        scoped EntryKey key, scoped ReadOnlySpan<byte> prefix, scoped in WriteOptions options, long now)
     {
         lock (_lock)
         {
-            // Request pages for a second copy of the value, because the entry may have to be rewritten.
-            _writer.RequestPages(key.Bytes.Length + GetValueLengthLocked(key, now));
+            // Request pages for a second copy of a small value, because the entry may have to be rewritten.
+            int valueLength = GetValueLengthLocked(key, now);
+            if (valueLength <= EntryShape.MaxRewrittenValueLength) _writer.RequestPages(key.Bytes.Length + valueLength);
             uint entry = _registry.FindLive(key, now);
             if (entry == 0) return new(WriteStatus.NotFound, 0);
             if (_preconditions.GetRejection(in options, key, entry, winsTie: false) is { } rejection) return rejection;
+            ArgumentOutOfRangeException.ThrowIfGreaterThan(prefix.Length, _memory.ReadShape(entry).ValueLength);
 
             long expirationTime = Expiry.Compute(options.ExpiresAt, options.TimeToIdle, now);
             if (expirationTime <= now) _registry.Remove(entry, key.Hash, RemovalReason.Expired);
             bool isStored =
-                expirationTime <= now || TrySetExpirationLocked(entry, key, in options, expirationTime, now);
+                expirationTime <= now || TrySetExpirationLocked(entry, key, prefix, in options, expirationTime, now);
             return isStored ? new(WriteStatus.Stored, options.Version) : new(WriteStatus.NotFound, 0);
         }
     }
@@ -332,12 +335,17 @@ internal sealed class Shard : IDisposable
     /// </summary>
     /// <returns>False if there was no space to rewrite the entry. In that case the entry is evicted.</returns>
     private bool TrySetExpirationLocked(
-        uint entry, scoped EntryKey key, scoped in WriteOptions options, long expirationTime, long now)
+        uint entry,
+        scoped EntryKey key,
+        scoped ReadOnlySpan<byte> prefix,
+        scoped in WriteOptions options,
+        long expirationTime,
+        long now)
     {
         EntryShape shape = _memory.ReadShape(entry);
         EntryInfo info = _memory.ReadInfo(entry, shape);
         WriteOptions updated = options with { Flags = info.Flags, IsMarked = info.IsMarked };
-        if (_writer.TrySetExpirationInPlace(entry, in updated, expirationTime))
+        if (_writer.TrySetExpirationInPlace(entry, key, prefix, in updated, expirationTime))
         {
             _registry.Policy.RecordHit(entry, key.Hash, now);
             return true;
@@ -348,7 +356,8 @@ internal sealed class Shard : IDisposable
         byte[] copy = ArrayPool<byte>.Shared.Rent(shape.ValueLength);
         Span<byte> value = copy.AsSpan(0, shape.ValueLength);
         _memory.TryCopyValue(entry, in shape, value);
-        StoreOutcome outcome = _writer.Store(entry, key, prefix: default, value, in updated, expirationTime, now);
+        StoreOutcome outcome =
+            _writer.Store(entry, key, prefix, value[prefix.Length..], in updated, expirationTime, now);
         ArrayPool<byte>.Shared.Return(copy);
         // Count a write if the old entry was evicted to make space for its own copy. That eviction was counted, so
         // without the write, the entry count would no longer equal writes minus removals.

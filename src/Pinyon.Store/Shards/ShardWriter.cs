@@ -246,10 +246,16 @@ internal sealed class ShardWriter(
     }
 
     /// <summary>
-    /// Updates an entry's version and expiration in place, if the entry has the required header sections.
+    /// Updates an entry's version and expiration in place, and overwrites the start of its value with
+    /// <paramref name="prefix"/>, if the entry has the required header sections.
     /// </summary>
     /// <returns>False if the entry needs different header sections. In that case the entry is unchanged.</returns>
-    public bool TrySetExpirationInPlace(uint entry, scoped in WriteOptions options, long expirationTime)
+    public bool TrySetExpirationInPlace(
+        uint entry,
+        scoped EntryKey key,
+        scoped ReadOnlySpan<byte> prefix,
+        scoped in WriteOptions options,
+        long expirationTime)
     {
         EntryShape shape = _memory.ReadShape(entry);
         var newShape = EntryShape.Create(shape.KeyLength, shape.ValueLength, in options, _memory.Classes);
@@ -263,6 +269,7 @@ internal sealed class ShardWriter(
         _registry.UnscheduleExpiration(entry);
         _sequence.BeginWrite();
         _memory.WriteHeader(entry, in shape, in options, expirationTime);
+        if (!prefix.IsEmpty) _blocks.Fill(entry, in shape, key.Bytes, prefix);
         _sequence.EndWrite();
         _registry.ScheduleExpiration(entry);
         return true;

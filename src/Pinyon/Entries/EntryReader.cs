@@ -15,6 +15,9 @@ namespace Pinyon.Entries;
 /// </remarks>
 internal sealed class EntryReader(EntryStore store, InvalidationWatermarks watermarks, MonotonicTime time)
 {
+    /// <summary>A maximum length that every value exceeds, for reads that need only an entry's metadata.</summary>
+    private const int NoValue = -1;
+
     /// <inheritdoc cref="GroupOptions.UseHashTags"/>
     public bool UsesHashTags { get; init; }
 
@@ -94,7 +97,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public EntryLookupResult Locate(in CacheKey key, out EntryInfo info, out int valueOffset)
     {
         long now = time.Now;
-        var sink = new PrefixSink();
+        var sink = new BoundedSink(NoValue);
         info = default;
         valueOffset = 0;
         if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found)
@@ -103,7 +106,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         }
 
         info = sink.Info;
-        byte[] prefix = sink.Prefix ?? [];
+        byte[] prefix = sink.Stored ?? [];
         if (info.IsMarked) valueOffset = EntryPrefix.Read(prefix).Length;
         return Evaluate(key, new CopySink(prefix, info), now) with { Value = default };
     }
@@ -114,63 +117,44 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
 
     /// <summary>Looks up a key, and returns both its value and the metadata that an update must preserve.</summary>
     /// <param name="key">The key to look up.</param>
+    /// <param name="maxLength">The length of the longest value to copy. A longer value is returned as empty.</param>
     /// <param name="metadata">The entry's expiration times and tags, or <c>default</c> if nothing is stored.</param>
-    public EntryLookupResult Lookup(in CacheKey key, out EntryMetadata metadata)
-    {
-        long now = time.Now;
-        var sink = new CopySink(int.MaxValue);
-        metadata = default;
-        if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found)
-        {
-            return new EntryLookupResult(EntryState.Absent);
-        }
-
-        metadata = EntryMetadata.From(sink.Info, sink.Value!);
-        return Evaluate(key, sink, now);
-    }
+    public EntryLookupResult Lookup(in CacheKey key, int maxLength, out EntryMetadata metadata) =>
+        Read(key, maxLength, isAccess: true, out metadata);
 
     /// <summary>Looks up a key's state and metadata without returning the value or counting as an access.</summary>
     /// <param name="key">The key to look up.</param>
     /// <param name="metadata">The entry's expiration times and tags, or <c>default</c> if nothing is stored.</param>
     public EntryLookupResult Peek(in CacheKey key, out EntryMetadata metadata) =>
-        ReadMetadata(key, isAccess: false, out metadata);
+        Read(key, NoValue, isAccess: false, out metadata);
 
     /// <summary>Looks up a key's state, metadata and value without counting as an access.</summary>
-    /// <param name="key">The key to look up.</param>
-    /// <param name="maxLength">The length of the longest value to return. A longer value is returned as empty.</param>
-    /// <param name="metadata">The entry's expiration times and tags, or <c>default</c> if nothing is stored.</param>
-    public EntryLookupResult PeekValue(in CacheKey key, int maxLength, out EntryMetadata metadata)
-    {
-        if (ReadStored(key, out EntryInfo info, maxLength + EntryPrefix.MaxLength) is not { } stored)
-        {
-            return Peek(key, out metadata);
-        }
-
-        metadata = EntryMetadata.From(info, stored);
-        EntryLookupResult lookup = Evaluate(key, new CopySink(stored, info), time.Now);
-        return metadata.Length > maxLength ? lookup with { Value = default } : lookup;
-    }
+    /// <inheritdoc cref="Lookup(in CacheKey, int, out EntryMetadata)" path="/param"/>
+    public EntryLookupResult PeekValue(in CacheKey key, int maxLength, out EntryMetadata metadata) =>
+        Read(key, maxLength, isAccess: false, out metadata);
 
     /// <summary>Looks up a key's state and metadata without returning the value, and counts as an access.</summary>
     /// <inheritdoc cref="Peek"/>
     public EntryLookupResult Touch(in CacheKey key, out EntryMetadata metadata) =>
-        ReadMetadata(key, isAccess: true, out metadata);
+        Read(key, NoValue, isAccess: true, out metadata);
 
     /// <inheritdoc cref="EntryStore.GetUsage"/>
     public EntryUsage? GetUsage(in CacheKey key) => store.GetUsage(key.StoreKey, time.Now);
 
-    private EntryLookupResult ReadMetadata(in CacheKey key, bool isAccess, out EntryMetadata metadata)
+    // Reads the store only once, so that the value and the metadata belong to the same version.
+    private EntryLookupResult Read(in CacheKey key, int maxLength, bool isAccess, out EntryMetadata metadata)
     {
         long now = time.Now;
-        var sink = new PrefixSink();
+        var sink = new BoundedSink(maxLength);
         metadata = default;
         ReadStatus status =
             isAccess ? store.Read(key.StoreKey, now, ref sink) : store.Peek(key.StoreKey, now, ref sink);
         if (status is not ReadStatus.Found) return new EntryLookupResult(EntryState.Absent);
 
-        byte[] prefix = sink.Prefix ?? [];
-        metadata = EntryMetadata.From(sink.Info, prefix);
-        return Evaluate(key, new CopySink(prefix, sink.Info), now) with { Value = default };
+        byte[] stored = sink.Stored ?? [];
+        metadata = EntryMetadata.From(sink.Info, stored);
+        EntryLookupResult lookup = Evaluate(key, new CopySink(stored, sink.Info), now);
+        return metadata.Length > maxLength ? lookup with { Value = default } : lookup;
     }
 
     /// <summary>
@@ -351,19 +335,22 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     }
 
     /// <summary>
-    /// Receives an entry's metadata from the store and, if the entry has a prefix, copies enough leading bytes to
-    /// contain that prefix.
+    /// Receives an entry's metadata from the store, and copies the whole entry if its value has at most
+    /// <paramref name="maxLength"/> bytes. Of a longer entry, it copies enough leading bytes to contain the prefix.
     /// </summary>
-    private struct PrefixSink : IEntrySink
+    private struct BoundedSink(int maxLength) : IEntrySink
     {
-        public byte[]? Prefix;
+        public byte[]? Stored;
         public EntryInfo Info;
 
         public static bool AllowsTruncation => true;
 
-        public Span<byte> Reserve(scoped in EntryInfo info) => Prefix = info.IsMarked
-            ? GC.AllocateUninitializedArray<byte>((int)Math.Min(info.Length, EntryPrefix.MaxLength))
-            : null;
+        public Span<byte> Reserve(scoped in EntryInfo info)
+        {
+            int maxPrefixLength = info.IsMarked ? EntryPrefix.MaxLength : 0;
+            int length = (int)(info.Length - maxPrefixLength <= maxLength ? info.Length : maxPrefixLength);
+            return Stored = length == 0 ? [] : GC.AllocateUninitializedArray<byte>(length);
+        }
 
         public void Commit(scoped in EntryInfo info) => Info = info;
     }

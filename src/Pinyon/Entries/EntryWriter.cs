@@ -87,6 +87,9 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
         store.MergeUsage(key.StoreKey, version, usage, time.Now);
 
     /// <summary>Changes an entry's version and expiration without rewriting its value.</summary>
-    public WriteResult Expire(in CacheKey key, in WriteOptions options) =>
-        store.SetExpiration(key.StoreKey, options, time.Now);
+    /// <param name="key">The key of the entry.</param>
+    /// <param name="options">The new version and expiration, and the condition for the change.</param>
+    /// <param name="prefix">An encoded prefix that replaces the entry's prefix of the same length, or empty.</param>
+    public WriteResult Expire(in CacheKey key, in WriteOptions options, ReadOnlySpan<byte> prefix = default) =>
+        store.SetExpiration(key.StoreKey, options, time.Now, prefix);
 }

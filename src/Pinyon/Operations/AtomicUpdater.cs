@@ -144,9 +144,14 @@ internal sealed class AtomicUpdater(
             return lookup.State is not EntryState.TooLarge || largeValues.Reader.TryOpenPinned(item.Key, out lookup);
         }
 
-        lookup = item.Update.ChangesExpiration
-            ? reader.Peek(item.Key, out metadata)
-            : reader.Lookup(item.Key, out metadata);
+        lookup = item.Update switch
+        {
+            { ChangesExpiration: true } => reader.Peek(item.Key, out metadata),
+            // A longer value is returned as empty, which is not a number either.
+            { Kind: PeerUpdateKind.Increment } =>
+                reader.Lookup(item.Key, ValueTransforms.MaxNumberLength, out metadata),
+            _ => reader.Lookup(item.Key, int.MaxValue, out metadata),
+        };
         return true;
     }
 
@@ -237,23 +242,20 @@ internal sealed class AtomicUpdater(
         };
         if (metadata.RefreshAt == 0) return writer.Expire(item.Key, newOptions).Status;
 
-        // Rewrite the whole entry, because an entry that is scheduled for a background refresh stores its refresh and
-        // expiration times in front of its value. Keep the refresh only if it is due before the new expiration time.
-        byte[]? stored = reader.ReadStored(item.Key, out EntryInfo info);
-        if (stored is null || info.Version != lookup.Version) return WriteStatus.ConditionFailed;
+        // An entry that is scheduled for a background refresh also stores its refresh and expiration times in its
+        // prefix. Keep the refresh only if it is due before the new expiration time. Otherwise schedule it for that
+        // time, at which the store removes the entry, so that the prefix keeps its length and is overwritten in place.
         bool keepsRefresh = expiresAt == 0 || metadata.RefreshAt < expiresAt;
         long staleIfError = metadata.RemoveAt == 0 ? 0 : metadata.RemoveAt - metadata.ExpiresAt;
         EntryPrefix prefix = CreateRetainedPrefix(lookup, metadata) with
         {
-            RefreshAt = keepsRefresh ? metadata.RefreshAt : 0,
-            ExpiresAt = keepsRefresh ? expiresAt : 0,
+            RefreshAt = keepsRefresh ? metadata.RefreshAt : expiresAt,
+            ExpiresAt = expiresAt,
         };
-        return writer.Write(item.Key, prefix, stored.AsSpan(EntryPrefix.Read(stored).Length), newOptions with
-        {
-            ExpiresAt = keepsRefresh && expiresAt != 0
-                ? ExpirationPolicy.SaturatingAdd(expiresAt, staleIfError)
-                : expiresAt,
-        }).Status;
+        long removeAt = keepsRefresh && expiresAt != 0
+            ? ExpirationPolicy.SaturatingAdd(expiresAt, staleIfError)
+            : expiresAt;
+        return writer.Expire(item.Key, newOptions with { ExpiresAt = removeAt }, prefix.Encode([])).Status;
     }
 
     private static PeerResult CreateResult(

@@ -258,15 +258,15 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     {
         if (item.ReadOptions is not { HasMaxLength: true, MaxLength: int maxLength }) return Lookup(item.Key, maxBytes);
 
-        EntryLookupResult lookup = Lookup(item.Key, Math.Min(maxBytes, maxLength));
-        if (lookup.State is not EntryState.TooLarge) return lookup;
-
-        // The first lookup counted the entry's prefix too, so check the length of the value alone.
-        lookup = _reader.Peek(item.Key, out EntryMetadata metadata);
-        if (lookup.State is EntryState.Found && metadata.Length <= maxLength) return Lookup(item.Key, maxBytes);
+        EntryLookupResult lookup = _reader.Lookup(item.Key, Math.Min(maxBytes, maxLength), out EntryMetadata metadata);
+        bool isOmitted = metadata.Length > maxLength;
+        if (!isOmitted && metadata.Length > maxBytes)
+        {
+            return new EntryLookupResult(EntryState.TooLarge, Version: lookup.Version);
+        }
 
         RecordHit(item.Key, lookup);
-        return lookup with { OmittedLength = (int)metadata.Length };
+        return isOmitted ? lookup with { OmittedLength = (int)metadata.Length } : lookup;
     }
 
     /// <summary>

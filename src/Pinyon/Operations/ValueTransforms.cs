@@ -9,6 +9,9 @@ namespace Pinyon.Operations;
 /// <remarks>The semantics and error cases follow the Redis commands INCRBY, APPEND and SETRANGE.</remarks>
 internal static class ValueTransforms
 {
+    /// <summary>The length of the longest 64-bit integer as decimal text, including its sign.</summary>
+    public const int MaxNumberLength = 20;
+
     private static readonly ReadOnlyMemory<byte> Zero = FormatNumber(0);
 
     /// <summary>Computes the value that results from applying an update to the current value.</summary>
