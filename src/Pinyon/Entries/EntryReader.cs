@@ -171,6 +171,21 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         return sink.Value;
     }
 
+    /// <summary>
+    /// Returns whether a clear, or a removal by tag or prefix, has invalidated the entry that a lookup found.
+    /// </summary>
+    /// <remarks>
+    /// A write that depends on the entry must call this method after it has taken its version from the clock. An
+    /// invalidation does not change the stored entry, so the store's compare-and-set cannot detect it. If this method
+    /// returns false, any further invalidation has a higher version, and therefore covers the write too.
+    /// </remarks>
+    public bool WasInvalidatedSince(in CacheKey key, in EntryLookupResult lookup, in EntryMetadata metadata)
+    {
+        if (lookup.VisibleVersion == 0) return false;
+        watermarks.WaitForRaise();
+        return watermarks.IsInvalidated(lookup.Version, key, metadata.Tags.Span);
+    }
+
     /// <inheritdoc cref="InvalidationWatermarks.IsSuperseded"/>
     public bool IsSuperseded(ulong version, in CacheKey key, ReadOnlySpan<byte> tags) =>
         watermarks.IsSuperseded(version, key, tags);

@@ -53,6 +53,7 @@ internal sealed class InvalidationWatermarks
     private ulong _expired;
     private long _mergedCount;
     private long _raiseCount;
+    private bool _isRaising;
 
     /// <summary>
     /// The lowest watermark of a tag or prefix that was raised after the last sweep began, or the highest possible
@@ -130,6 +131,30 @@ internal sealed class InvalidationWatermarks
     /// <param name="includeMerged">Whether to include the watermarks that this node may have merged.</param>
     public IEnumerable<KeyValuePair<byte[], ulong>> GetPrefixes(bool includeMerged) =>
         _prefixes.GetWatermarks().Where(watermark => includeMerged || watermark.Value > _prefixes.HighestMerged);
+
+    /// <summary>
+    /// Announces that the caller is about to take a version from the clock and raise a watermark to it.
+    /// <see cref="WaitForRaise"/> blocks until the same thread calls <see cref="EndRaise"/>.
+    /// </summary>
+    public void BeginRaise()
+    {
+        _lock.Enter();
+        Interlocked.Exchange(ref _isRaising, true);
+    }
+
+    public void EndRaise()
+    {
+        Volatile.Write(ref _isRaising, false);
+        _lock.Exit();
+    }
+
+    /// <summary>Waits while another thread is between <see cref="BeginRaise"/> and <see cref="EndRaise"/>.</summary>
+    public void WaitForRaise()
+    {
+        if (!Volatile.Read(ref _isRaising)) return;
+        _lock.Enter();
+        _lock.Exit();
+    }
 
     /// <summary>Invalidates all entries of the group whose version is at most <paramref name="version"/>.</summary>
     public void RaiseGroup(ulong version)

@@ -22,7 +22,7 @@ internal sealed class AtomicUpdater(
     //   1  read the entry           version 7, "41"
     //   2  validate and compute     stop if the entry is missing, is not a number, would be too large, and so on
     //   3  assign a version         9, which is above 7; stop if it is past the write's deadline
-    //   4  write if still at 7      start again if another write came in between
+    //   4  write if still at 7      start again if another write or an invalidation came in between
     //
     // A large previous value that the update returns is pinned in the store until it has been read, not copied. An
     // append or set-range on a large value builds the new value inside the store (TryUpdateLargeValue) if both values
@@ -71,6 +71,12 @@ internal sealed class AtomicUpdater(
             }
 
             // 4. Write only if the entry is unchanged since step 1. Otherwise start again.
+            if (reader.WasInvalidatedSince(item.Key, lookup, metadata))
+            {
+                lookup.Stream?.Dispose();
+                continue;
+            }
+
             switch (Write(item, lookup, metadata, value, options))
             {
                 case WriteStatus.Stored or WriteStatus.Removed:
@@ -86,7 +92,7 @@ internal sealed class AtomicUpdater(
 
     // Applies an append or set-range to a large value inside the store, without copying the value to the managed heap.
     // Returns null to fall back to the general path: if the value is small, if the old and the new value do not both
-    // fit, or if another write came in between.
+    // fit, or if another write or an invalidation came in between.
     private PeerResult? TryUpdateLargeValue(in PeerItem item, ulong notAfter)
     {
         PeerUpdate update = item.Update!;
@@ -104,6 +110,7 @@ internal sealed class AtomicUpdater(
 
         WriteOptions options = WriteRules.CompareAndSet(lookup.Version, clock.Next(lookup.Version));
         if (options.Version > notAfter) return WriteRules.DeadlineExceeded(options.Version);
+        if (reader.WasInvalidatedSince(item.Key, lookup, metadata)) return null;
 
         EntryPrefix prefix = exists ? CreateRetainedPrefix(lookup, metadata) : EntryMutator.CreatePrefix(item);
         byte[] prefixBytes = prefix.IsNeeded ? prefix.Encode([]) : [];

@@ -95,7 +95,7 @@ internal sealed class EntryMutator(
     {
         while (true)
         {
-            EntryLookupResult lookup = reader.Peek(item.Key, out _);
+            EntryLookupResult lookup = reader.Peek(item.Key, out EntryMetadata metadata);
             if (!WriteRules.IsConditionMet(item, lookup.VisibleVersion))
             {
                 return WriteRules.ConditionFailed(lookup.VisibleVersion);
@@ -103,6 +103,7 @@ internal sealed class EntryMutator(
 
             WriteOptions options = WriteRules.CompareAndSet(lookup.Version, clock.Next(lookup.Version));
             if (options.Version > notAfter) return WriteRules.DeadlineExceeded(options.Version);
+            if (reader.WasInvalidatedSince(item.Key, lookup, metadata)) continue;
 
             WriteResult result = Write(item, options, received);
             if (result.Status is not WriteStatus.ConditionFailed) return ToResult(result.Status, options.Version);

@@ -100,6 +100,27 @@ internal sealed class GroupInvalidator(
     /// </param>
     public PeerResult Apply(PeerOperation operation, in PeerItem item, ulong notAfter)
     {
+        PeerResult result;
+        watermarks.BeginRaise();
+        try
+        {
+            result = RaiseWatermark(operation, item, notAfter);
+        }
+        finally
+        {
+            watermarks.EndRaise();
+        }
+
+        if (result.Status is not PeerStatus.Stored) return result;
+
+        ReadOnlyMemory<byte> prefix = item.Key.Bytes;
+        if (operation is not PeerOperation.RemovePrefix) flights?.DetachAll();
+        else flights?.DetachWhere(key => key.Bytes.Span.StartsWith(prefix.Span));
+        return result;
+    }
+
+    private PeerResult RaiseWatermark(PeerOperation operation, in PeerItem item, ulong notAfter)
+    {
         ulong version = node.Clock.Next();
         if (version > notAfter) return new PeerResult(PeerStatus.DeadlineExceeded, Version: version);
 
@@ -114,19 +135,9 @@ internal sealed class GroupInvalidator(
             version = credible > 0 ? credible : version;
         }
 
-        if (operation is PeerOperation.RemovePrefix)
-        {
-            ReadOnlyMemory<byte> prefix = item.Key.Bytes;
-            watermarks.RaisePrefix(prefix.Span, version);
-            flights?.DetachWhere(key => key.Bytes.Span.StartsWith(prefix.Span));
-        }
-        else
-        {
-            if (operation is PeerOperation.Clear) watermarks.RaiseGroup(version);
-            else watermarks.RaiseTag(item.Key.Bytes.Span, version);
-            flights?.DetachAll();
-        }
-
+        if (operation is PeerOperation.Clear) watermarks.RaiseGroup(version);
+        else if (operation is PeerOperation.RemovePrefix) watermarks.RaisePrefix(item.Key.Bytes.Span, version);
+        else watermarks.RaiseTag(item.Key.Bytes.Span, version);
         return new PeerResult(PeerStatus.Stored, Version: version);
     }
 

@@ -29,7 +29,7 @@ internal sealed class WritePipeline(
     /// </summary>
     private const int NotAdmitted = -1;
 
-    /// <summary>Executes a write request: a set, delete, update, clear, tag removal or replication.</summary>
+    /// <summary>Executes a write request: a set, delete, update, invalidation or replication.</summary>
     /// <returns>One result per item, which shows whether the item was applied, rejected or redirected.</returns>
     /// <exception cref="OperationCanceledException">
     /// The caller cancelled a large batch after some of its items had been applied.
@@ -100,7 +100,7 @@ internal sealed class WritePipeline(
 
     // Registers each item that this node may write in the write barrier, so that its slot cannot migrate during the
     // write, and returns the epochs that are needed to unregister them. The other items get a redirect or a refusal as
-    // their result. Clears, tag removals and replicated entries need no ownership, and are not registered.
+    // their result. Invalidations and replicated entries need no ownership, and are not registered.
     private int[] EnterBarrier(PeerRequest request, PeerResult[] results, out bool isAnyAdmitted)
     {
         var epochs = new int[results.Length];

@@ -11,7 +11,7 @@ namespace Pinyon.Requests;
 /// <summary>Sends a group-wide operation, a clear or a removal by tag or prefix, to every member.</summary>
 internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, NodeContext node)
 {
-    // A clear or tag removal is broadcast in two rounds. In the first, each member raises its invalidation watermark
+    // An invalidation is broadcast in two rounds. In the first round, each member raises its invalidation watermark
     // (the version up to which entries count as removed) to its own hybrid logical clock. That alone is not enough: an
     // entry that the owner has invalidated can reach a replica later, with a version above the replica's watermark:
     //
@@ -28,12 +28,12 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     // because that member may already store older entries, and to a leaving member until it has migrated its slots.
 
     /// <summary>
-    /// Whether a clear or tag removal succeeds even though some members are down, provided that at least one slot owner
+    /// Whether an invalidation succeeds even though some members are down, provided that at least one slot owner
     /// is up. A skipped member learns of the invalidation when it reconnects.
     /// </summary>
     public bool SkipUnreachableMembers { get; init; }
 
-    /// <summary>Executes a clear or a tag removal on every member, including this node.</summary>
+    /// <summary>Executes a clear, or a removal by tag or prefix, on every member, including this node.</summary>
     /// <exception cref="CacheException">
     /// The operation failed on the members that the message lists. It succeeded on all other members.
     /// </exception>

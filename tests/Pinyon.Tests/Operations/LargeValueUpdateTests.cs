@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Time.Testing;
+using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Store;
 using Pinyon.Timing;
@@ -6,7 +7,7 @@ using Pinyon.Timing;
 namespace Pinyon.Tests.Operations;
 
 /// <summary>
-/// Tests appends and range writes to large values, which happen inside the store without an outside copy.
+/// Tests the atomic updates of large values, which happen inside the store without an outside copy.
 /// </summary>
 public sealed class LargeValueUpdateTests : IDisposable
 {
@@ -88,6 +89,45 @@ public sealed class LargeValueUpdateTests : IDisposable
 
         result.Status.ShouldBe(PeerStatus.Found);
         entries.Apply(PeerOperation.Get, new PeerItem("k")).Value.ToArray().ShouldBe([.. old, 7]);
+    }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void ExpirationChange_OfALargeValue_CopiesNothingOutOfTheStore(bool hasRefreshTime)
+    {
+        byte[] value = RandomBytes(9 * Large);
+        var prefix = new EntryPrefix { RefreshAt = hasRefreshTime ? 50_000 : 0, Tags = TagList.Encode(["tree"]) };
+        _store.Write(new EntryKey("k"u8), prefix.Encode(value), new WriteOptions(1) { IsMarked = true }, now: 0);
+        PeerItem[] changes =
+        [
+            new("k", TimeToLive: 90_000) { Update = new(PeerUpdateKind.Expire) },
+            new("k") { Update = new(PeerUpdateKind.Persist) },
+            new("k") { TimeToIdle = 80_000, Update = new(PeerUpdateKind.Idle) },
+            new("k", TimeToLive: 20_000) { Update = new(PeerUpdateKind.ExpireAndIdle) },
+        ];
+        long before = GC.GetAllocatedBytesForCurrentThread();
+
+        foreach (PeerItem item in changes) _entries.Apply(PeerOperation.Update, item).Status.ShouldBe(PeerStatus.Found);
+
+        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(Large);
+        PeerResult changed = _entries.Apply(PeerOperation.Get, new PeerItem("k"));
+        changed.TimeToLive.ShouldBeInRange(20_000, 20_001);
+        changed.Value.Span.SequenceEqual(value).ShouldBeTrue();
+        _entries.Watermarks.RaiseTag("tree"u8, changed.Version);
+        _entries.Apply(PeerOperation.Get, new PeerItem("k")).Status.ShouldBe(PeerStatus.NotFound);
+    }
+
+    [Fact]
+    public void Increment_OfALargeValue_CopiesNothingOutOfTheStore()
+    {
+        _entries.Apply(PeerOperation.Set, Item([.. Enumerable.Repeat((byte)'1', 9 * Large)], "tree"));
+        long before = GC.GetAllocatedBytesForCurrentThread();
+
+        PeerResult result = Change(PeerUpdateKind.Increment, [], amount: 1);
+
+        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(Large);
+        result.Status.ShouldBe(PeerStatus.NotANumber);
     }
 
     private static PeerItem Item(byte[] value, params string[] tags) => new("k", value)
