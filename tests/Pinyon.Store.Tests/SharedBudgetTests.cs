@@ -206,7 +206,7 @@ public sealed class SharedBudgetTests : IDisposable
     public void SetExpiration_LargeValueMustBeRewritten_TakesFreePagesInsteadOfRemovingTheValueFirst()
     {
         EntryStore store = AddStore(1);
-        store.Put("large", new string('v', 500_000));
+        store.Put("large", new string('v', 65_000)); // A value above 64 KB is never rewritten.
 
         store.SetExpiration(new EntryKey("large"u8), new WriteOptions(2, ExpiresAt: 1_000), now: 0)
             .Status.ShouldBe(WriteStatus.Stored);
