@@ -10,15 +10,15 @@ internal static class MemberText
 {
     public const string Ready = "ready";
     public const string Leaving = "leaving";
-    public const string Dead = "dead";
+
+    private const string Unreachable = "unreachable";
 
     /// <summary>
     /// Returns one word that combines a member's own readiness with the state in which the contacted node sees it.
     /// </summary>
     public static string GetState(MemberInfo member) => member switch
     {
-        { Report: null, State: Dead } => Dead,
-        { Report: null } => "unreachable",
+        { Report: null } => Unreachable,
         { Report.Status: "draining" } => Leaving,
         { Report.Status: Ready, State: "suspect" } => "suspect",
         { Report: var report } => report.Status,
@@ -28,7 +28,7 @@ internal static class MemberText
     public static StyledText StyleState(string state) => new(state, state switch
     {
         Ready => Color.Green,
-        Dead or "unreachable" => Color.Red,
+        Unreachable => Color.Red,
         _ => Color.Olive,
     });
 

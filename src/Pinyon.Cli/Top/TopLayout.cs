@@ -45,9 +45,9 @@ internal static class TopLayout
         if (keys.Count == 0) return [new TextLine("No hot keys: no stored key has been read recently.")];
         TextColumn<TopKey>[] columns =
         [
-            new("HOT KEY", key => SafeText.Escape(key.GetKeyBytes()) + (key.Truncated ? "…" : "")),
-            new("GROUP", key => key.Group),
             new("READS/S", key => FormatRate(key.ReadsPerSecond)) { IsNumeric = true },
+            new("GROUP", key => key.Group),
+            new("HOT KEY", key => SafeText.Escape(key.GetKeyBytes()) + (key.Truncated ? "…" : "")),
         ];
         return TextTable.Render(columns, keys, width);
     }

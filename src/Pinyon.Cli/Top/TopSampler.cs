@@ -18,12 +18,11 @@ internal sealed class TopSampler(string? selectedGroup)
     /// <summary>Returns the activity since the previous call. The first sample has sizes and hot keys only.</summary>
     public TopSample Add(ClusterInfo cluster, DateTimeOffset now)
     {
-        MemberInfo[] members = [.. cluster.Members.Where(member => member.State is not MemberText.Dead)];
-        NodeInfo[] reports = [.. members.Select(member => member.Report).OfType<NodeInfo>()];
-        TopRow[][] groupsByMember = Array.ConvertAll(members, member => MeasureGroups(member.Report));
+        NodeInfo[] reports = [.. cluster.Members.Select(member => member.Report).OfType<NodeInfo>()];
+        TopRow[][] groupsByMember = [.. cluster.Members.Select(member => MeasureGroups(member.Report))];
         _previousReports = reports.ToLookup(report => report.Name, StringComparer.Ordinal);
 
-        TopRow[] memberRows = [.. members.Zip(groupsByMember, SumMember)];
+        TopRow[] memberRows = [.. cluster.Members.Zip(groupsByMember, SumMember)];
         IEnumerable<TopRow> groupRows = groupsByMember
             .SelectMany(groups => groups)
             .GroupBy(group => group.Name, StringComparer.Ordinal)

@@ -27,6 +27,10 @@ internal static class EvictionPolicies
     /// </summary>
     public static bool TryParse(string name, out EvictionPolicyKind kind) => Kinds.TryGetValue(name, out kind);
 
+    /// <summary>Returns the name of a policy in the configuration, or its number if the policy is unknown.</summary>
+    public static string GetName(EvictionPolicyKind kind) =>
+        Array.Find(Table, row => row.Kind == kind).Name ?? kind.ToString();
+
     /// <summary>Creates the eviction policy for one shard.</summary>
     /// <param name="kind">The policy to create.</param>
     /// <param name="entries">The accessor for the shard's entries.</param>

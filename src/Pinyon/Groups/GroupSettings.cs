@@ -1,6 +1,7 @@
 using System.Collections.Immutable;
 using System.Globalization;
 using Pinyon.Messages;
+using Pinyon.Store.Eviction;
 using Pinyon.Text;
 
 namespace Pinyon.Groups;
@@ -53,7 +54,7 @@ internal static class GroupSettings
         Fixed(new(nameof(GroupOptions.Eviction),
             group => (long)group.Eviction,
             (group, value) => group.Eviction = (EvictionPolicyKind)value,
-            value => ((EvictionPolicyKind)value).ToString())),
+            value => EvictionPolicies.GetName((EvictionPolicyKind)value))),
         Fixed(Integer(nameof(GroupOptions.MaxEntries),
             group => group.MaxEntries, (group, value) => group.MaxEntries = value)),
         Fixed(Integer(nameof(GroupOptions.MidpointOldPercent),

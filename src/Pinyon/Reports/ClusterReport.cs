@@ -2,7 +2,7 @@ namespace Pinyon.Reports;
 
 /// <summary>The reports of all members, as one node collected them.</summary>
 /// <param name="Self">The name of the node that collected the reports.</param>
-/// <param name="Members">One row for each member that has not left, sorted by name.</param>
+/// <param name="Members">One row for each member that is alive or suspect, sorted by name.</param>
 internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Members)
 {
     /// <summary>Adds up the statistics and merges the hot keys that the members reported for a group.</summary>
@@ -10,7 +10,7 @@ internal sealed record ClusterReport(string Self, IReadOnlyList<MemberStatus> Me
     {
         GroupReport[] parts =
             [.. Members.SelectMany(member => member.Report?.Groups ?? []).Where(part => part.Name == group)];
-        IEnumerable<MemberStatus> missing = Members.Where(member => member is { Report: null, Member.IsLive: true });
+        IEnumerable<MemberStatus> missing = Members.Where(member => member.Report is null);
         return new GroupSummary(
             GroupTotals.Sum(parts.Select(part => part.Totals)),
             HotKeyReport.Merge(parts.SelectMany(part => part.HotKeys)),

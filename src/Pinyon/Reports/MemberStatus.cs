@@ -26,7 +26,7 @@ internal sealed record MemberStatus(Member Member, string State, int AssignedSlo
 
     /// <summary>
     /// Returns <c>leaving</c> or <c>unreachable</c> if this node's link to a member says so, and otherwise the state
-    /// in the member list: <c>alive</c>, <c>suspect</c> or <c>dead</c>.
+    /// in the member list, such as <c>alive</c> or <c>suspect</c>.
     /// </summary>
     public static string DescribeState(Member member, ClusterView view) => view.FindLink(member.Name) switch
     {

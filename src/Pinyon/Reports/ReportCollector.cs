@@ -56,8 +56,8 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
         {
             // 1. Ask all other members concurrently. In a diagnosis, this node pings them meanwhile.
             ClusterView view = views.Current;
-            Member[] others = [.. views.Membership.Current.Members
-                .Where(member => member.State is not MemberState.Left && member.Name != view.Self.Name)];
+            Member[] others =
+                [.. views.Membership.Current.Members.Where(member => member.IsLive && member.Name != view.Self.Name)];
             Task<MemberStatus[]> rows = Task.WhenAll(others.Select(member => AskAsync(member, view, diagnose)));
             IReadOnlyList<string>? unreachable = diagnose ? await reporter.FindUnreachableMembersAsync() : null;
             MemberStatus[] otherRows = await rows;
@@ -81,8 +81,7 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
     {
         if (view.FindLink(member.Name) is not { } link)
         {
-            string reason = member.IsLive ? "has only just joined" : "has stopped responding and was declared dead";
-            return CreateRow(member, view) with { Error = $"{member.Name} ({member.Address}) {reason}" };
+            return CreateRow(member, view) with { Error = $"{member.Name} ({member.Address}) has only just joined" };
         }
 
         try

@@ -19,7 +19,6 @@ public sealed class DoctorCommandTests
         ["error reachability: node1 cannot reach node3"] =
             Healthy().WithReport(1, node => node with { UnreachableMembers = ["node3"] }).WithoutReport(3),
         ["warning reachability: node3 was not checked"] = Healthy().WithoutReport(3, "alive"),
-        ["note reachability: node3 stopped without leaving"] = Healthy().WithoutReport(3, "dead"),
         ["warning health: node2 is not ready. Importing."] =
             Healthy().WithReport(2, node => node with { Status = "joining", NotReadyReason = "Importing." }),
         ["warning health: On node1, node2 and node3: New."] =

@@ -46,9 +46,9 @@ public sealed class TopCommandTests
             node2    ready      100  75.0%         0        0            0    1,000  1MB/256MB
             node3    ready      100  75.0%         0        0            0    1,000  1MB/256MB
 
-            HOT KEY      GROUP    READS/S
-            user:id:7    default      200
-            \x1b[31m[b]  default      150
+            READS/S  GROUP    HOT KEY
+                200  default  user:id:7
+                150  default  \x1b[31m[b]
 
 
             """);

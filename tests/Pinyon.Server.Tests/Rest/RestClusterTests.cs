@@ -43,6 +43,7 @@ public sealed class RestClusterTests : IAsyncDisposable
 
         group.GetProperty("ttlMs").GetInt64().ShouldBe(300_000);
         group.GetProperty("settings").GetProperty("TimeToLive").GetString().ShouldBe("5m");
+        group.GetProperty("settings").GetProperty("Eviction").GetString().ShouldBe("w-tinylfu");
         group.GetProperty("statistics").GetProperty("entries").GetInt64().ShouldBe(20);
         group.GetProperty("statistics").GetProperty("reads").GetInt64().ShouldBe(30);
         Select(group, "hotKeys", "key").ShouldBe(["key0", "key1", "key2"], ignoreOrder: true);

@@ -7,20 +7,8 @@ namespace Pinyon.Cli.Doctor.Checks;
 /// <summary>Checks that every member answers the pings of all other members, and has sent its report.</summary>
 internal static class ReachabilityCheck
 {
-    public static IEnumerable<Finding> Run(ClusterInfo cluster)
-    {
-        foreach (MemberInfo member in cluster.Members.Where(member => member.State is not MemberText.Dead))
-        {
-            if (Check(member, cluster) is { } finding) yield return finding;
-        }
-
-        string[] dead = [.. cluster.Members.Where(each => each.State is MemberText.Dead).Select(each => each.Name)];
-        if (dead.Length == 0) yield break;
-        yield return new Finding(
-            Severity.Note,
-            $"{Format.Names(dead)} stopped without leaving. Other members have taken over the slots.",
-            "If that was not intended, find the cause in the log and start the node again.");
-    }
+    public static IEnumerable<Finding> Run(ClusterInfo cluster) =>
+        cluster.Members.Select(member => Check(member, cluster)).OfType<Finding>();
 
     private static Finding? Check(MemberInfo target, ClusterInfo cluster)
     {

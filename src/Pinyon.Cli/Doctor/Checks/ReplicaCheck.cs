@@ -1,4 +1,3 @@
-using Pinyon.Cli.Members;
 using Pinyon.Cli.Output;
 using Pinyon.Server.Rest.Contracts;
 
@@ -9,8 +8,7 @@ internal static class ReplicaCheck
 {
     public static IEnumerable<Finding> Run(ClusterInfo cluster)
     {
-        MemberInfo[] owners =
-            [.. cluster.Members.Where(member => member is { Weight: > 0, State: not MemberText.Dead })];
+        MemberInfo[] owners = [.. cluster.Members.Where(member => member.Weight > 0)];
         Dictionary<string, int> replicaCounts = cluster.GetOwnerReports()
             .SelectMany(node => node.Groups)
             .Where(group => GetReplicaCount(group) > 0)
