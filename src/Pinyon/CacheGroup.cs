@@ -1,4 +1,3 @@
-using Pinyon.Loading.Leases;
 using Pinyon.Messages;
 using Pinyon.Requests;
 
@@ -27,7 +26,7 @@ namespace Pinyon;
 public sealed class CacheGroup
 {
     /// <summary>The maximum length of the prefix in <see cref="RemoveByPrefixAsync"/>, in bytes.</summary>
-    public const int MaxPrefixLength = 255;
+    public const int MaxPrefixLength = PeerItem.MaxPrefixLength;
 
     private readonly RequestRouter _router;
     private readonly Broadcaster _broadcaster;
@@ -56,10 +55,10 @@ public sealed class CacheGroup
     }
 
     /// <summary>The shortest lease that <see cref="GetOrLeaseAsync"/> grants: 100 milliseconds.</summary>
-    public static TimeSpan MinLeaseDuration { get; } = TimeSpan.FromMilliseconds(100);
+    public static TimeSpan MinLeaseDuration => LoadLeaseClient.MinDuration;
 
     /// <summary>The longest lease that <see cref="GetOrLeaseAsync"/> grants: 60 seconds.</summary>
-    public static TimeSpan MaxLeaseDuration { get; } = TimeSpan.FromMilliseconds(LoadLease.MaxFixedDuration);
+    public static TimeSpan MaxLeaseDuration => LoadLeaseClient.MaxDuration;
 
     /// <summary>The group's name, which is the same on every member.</summary>
     public string Name => _router.LocalGroup.Name;

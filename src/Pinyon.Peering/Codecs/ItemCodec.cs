@@ -294,7 +294,7 @@ internal static class ItemCodec
         // this node serves.
         PeerOperation.ImportSlots => ProtocolError.None,
         PeerOperation.RemoveTag when length > PeerItem.MaxTagLength => ProtocolError.BadTag,
-        PeerOperation.RemovePrefix when length > CacheGroup.MaxPrefixLength => ProtocolError.KeyTooLong,
+        PeerOperation.RemovePrefix when length > PeerItem.MaxPrefixLength => ProtocolError.KeyTooLong,
         _ => length == 0 ? ProtocolError.EmptyKey : ProtocolError.None,
     };
 

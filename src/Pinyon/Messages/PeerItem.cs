@@ -37,6 +37,9 @@ internal readonly record struct PeerItem(
     /// <summary>The maximum length of a tag, in bytes.</summary>
     public const int MaxTagLength = 255;
 
+    /// <summary>The maximum length of the key prefix in <see cref="PeerOperation.RemovePrefix"/>, in bytes.</summary>
+    public const int MaxPrefixLength = 255;
+
     private readonly PeerDetail? _detail;
 
     /// <summary>

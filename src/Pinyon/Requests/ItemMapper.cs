@@ -71,9 +71,9 @@ internal static class ItemMapper
         return new PeerItem(new CacheKey(StrictUtf8.GetBytes(tag)));
     }
 
-    public static PeerItem ToPrefixItem(CacheKey prefix) => prefix.Bytes.Length is > 0 and <= CacheGroup.MaxPrefixLength
+    public static PeerItem ToPrefixItem(CacheKey prefix) => prefix.Bytes.Length is > 0 and <= PeerItem.MaxPrefixLength
         ? new PeerItem(prefix)
-        : throw new ArgumentException($"A prefix must have 1 to {CacheGroup.MaxPrefixLength} bytes.", nameof(prefix));
+        : throw new ArgumentException($"A prefix must have 1 to {PeerItem.MaxPrefixLength} bytes.", nameof(prefix));
 
     public static CacheEntry? ToEntry(in PeerResult result) => result.Status is PeerStatus.Found
         ? new CacheEntry(result.Value, result.Flags, result.Version, ToTimeSpan(result.TimeToLive))

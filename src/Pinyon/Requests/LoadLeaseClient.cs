@@ -27,6 +27,10 @@ internal sealed class LoadLeaseClient(RequestRouter router, LeaseWaiterLimiter w
     /// </summary>
     public static readonly TimeSpan WaitTimeout = TimeSpan.FromMinutes(2);
 
+    public static readonly TimeSpan MinDuration = TimeSpan.FromMilliseconds(100);
+
+    public static readonly TimeSpan MaxDuration = TimeSpan.FromMilliseconds(LoadLease.MaxFixedDuration);
+
     private readonly ulong _groupHash = MemberHash.Of(StrictUtf8.GetBytes(router.LocalGroup.Name));
 
     /// <summary>Returns the entry of a key, or else its lease. Waits while another caller holds the lease.</summary>
@@ -38,8 +42,8 @@ internal sealed class LoadLeaseClient(RequestRouter router, LeaseWaiterLimiter w
     public async ValueTask<GetOrLeaseResult> GetOrLeaseAsync(
         CacheKey key, TimeSpan leaseDuration, bool load, bool streamLargeValue, CancellationToken cancellationToken)
     {
-        ArgumentOutOfRangeException.ThrowIfLessThan(leaseDuration, CacheGroup.MinLeaseDuration);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(leaseDuration, CacheGroup.MaxLeaseDuration);
+        ArgumentOutOfRangeException.ThrowIfLessThan(leaseDuration, MinDuration);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(leaseDuration, MaxDuration);
 
         // 1. Read the key like any other caller.
         CacheEntry? entry = await router.ReadAsync(key, load, streamLargeValue, cancellationToken);
