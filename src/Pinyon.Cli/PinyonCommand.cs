@@ -110,6 +110,16 @@ internal static class PinyonCommand
         string hint = command is CliCommand
             ? $"Run 'pinyon {command.Name} --help' for usage."
             : "Run 'pinyon --help' for a list of commands.";
+
+        // .NET replaces invalid bytes in an argument with U+FFFD, which would silently change a key or a value.
+        if (arguments.Tokens.Any(token => token.Value.Contains('\uFFFD', StringComparison.Ordinal)))
+        {
+            throw new CommandException(
+                ExitCode.Usage,
+                "An argument is not valid UTF-8.",
+                "Give such a key with --key-base64, and such a value on standard input.");
+        }
+
         if (FindUnknownOption(arguments) is { } option)
         {
             throw new CommandException(

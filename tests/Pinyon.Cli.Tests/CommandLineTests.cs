@@ -26,6 +26,7 @@ public sealed class CommandLineTests
     [InlineData("get a --timeout 0s", "must be a duration")]
     [InlineData("get a --timeout", "--timeout")]
     [InlineData("get ", "1 to 65,535 bytes")]
+    [InlineData("set a b\uFFFD", "not valid UTF-8")]
     [InlineData("get ! --key-base64", "not base64")]
     [InlineData("get a --node ftp://a", "not the address of a node")]
     [InlineData("get a --node a:99999", "not the address of a node")]

@@ -21,30 +21,33 @@ public sealed class CliProcessTests : IDisposable
             head -c 1000000 /dev/zero | pinyon set large >/dev/null
             { pinyon get small; echo -n -; pinyon get small; echo; } >shared; cat shared
             pinyon get large | head -c 1 >/dev/null; echo "closed pipe ${PIPESTATUS[0]}"
+            pinyon get missing <&- 2>/dev/full; echo "closed input $?"
             mkfifo fifo; pinyon dump fifo 2>/dev/null & pinyon load fifo; wait; stat -c %F fifo
             """);
 
         output.Split('\n').ShouldBe(
-            ["ab-ab", "closed pipe 141", "Loaded 0 entries. Skipped 0 expired and 2 existing.", "fifo"]);
+            ["ab-ab", "closed pipe 141", "closed input 1", "Loaded 0 entries. Skipped 0 expired and 2 existing.", "fifo"]);
     }
 
-    [Fact]
-    public async Task Dump_TerminatedWhileTheNodeHangs_EndsQuietlyAndLeavesNoFile()
+    [Theory]
+    [InlineData("TERM", 130)]
+    [InlineData("HUP", 129)]
+    public async Task Dump_SignalWhileTheNodeHangs_EndsQuietlyAndLeavesNoFile(string signal, int exitCode)
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1);
         int node = cluster.Nodes[0].Process.Id;
 
         string output = await RunAsync(cluster.Nodes[0], $"""
             kill -STOP {node}
-            {string.Join(' ', CliProgram.Command)} dump cache.dump &
+            env --default-signal {string.Join(' ', CliProgram.Command)} dump cache.dump &
             until compgen -G 'cache.dump.*' >/dev/null && ls -l /proc/$!/fd 2>/dev/null | grep -q eventpoll; do
                 sleep 0.05
             done
-            kill $!; wait $!; echo "exit code $?"; ls
+            kill -{signal} $!; wait $! 2>/dev/null; echo "exit code $?"; ls
             kill -CONT {node}
             """);
 
-        output.ShouldBe("exit code 130");
+        output.ShouldBe($"exit code {exitCode}");
     }
 
     [Fact]

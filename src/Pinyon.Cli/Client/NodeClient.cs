@@ -1,4 +1,5 @@
 using System.Net;
+using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Pinyon.Server.Rest.Contracts;
 
@@ -91,6 +92,20 @@ internal sealed class NodeClient(
             }
 
             await Task.Delay(delay, time, cancellationToken);
+        }
+    }
+
+    /// <summary>Parses the body of a response.</summary>
+    /// <exception cref="NodeException">The body has another format.</exception>
+    public T ParseJson<T>(ReadOnlyMemory<byte> json, JsonTypeInfo<T> type)
+    {
+        try
+        {
+            return JsonSerializer.Deserialize(json.Span, type) ?? throw new JsonException();
+        }
+        catch (JsonException)
+        {
+            throw NodeException.FromInvalidResponse(Address);
         }
     }
 

@@ -1,4 +1,3 @@
-using System.Text.Json;
 using System.Text.Json.Serialization.Metadata;
 using Pinyon.Server.Rest.Contracts;
 
@@ -49,18 +48,7 @@ internal sealed class NodeResponse(NodeClient client, HttpResponseMessage messag
 
     /// <summary>Reads the body as JSON.</summary>
     /// <exception cref="NodeException">The connection broke or timed out, or the body has another format.</exception>
-    public async Task<T> ReadJsonAsync<T>(JsonTypeInfo<T> type)
-    {
-        ReadOnlyMemory<byte> json = await ReadBytesAsync();
-        try
-        {
-            return JsonSerializer.Deserialize(json.Span, type) ?? throw new JsonException();
-        }
-        catch (JsonException)
-        {
-            throw NodeException.FromInvalidResponse(client.Address);
-        }
-    }
+    public async Task<T> ReadJsonAsync<T>(JsonTypeInfo<T> type) => client.ParseJson(await ReadBytesAsync(), type);
 
     public void Dispose()
     {

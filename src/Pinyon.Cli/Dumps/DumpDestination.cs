@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Pinyon.Cli.Output;
 
 namespace Pinyon.Cli.Dumps;
@@ -11,11 +12,15 @@ internal sealed class DumpDestination : IDisposable
 {
     private readonly Stream _stream;
     private readonly string? _finalPath;
+    private readonly PosixSignalRegistration _hangUp;
 
     private DumpDestination(Stream stream, string? finalPath)
     {
         _stream = stream;
         _finalPath = finalPath;
+
+        // A closed terminal ends the process without disposing this object.
+        _hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, _ => DeleteTemporaryFile());
     }
 
     /// <summary>Whether the destination is a regular file. Only such a file can be written a second time.</summary>
@@ -76,7 +81,13 @@ internal sealed class DumpDestination : IDisposable
     /// <summary>Closes the destination, and deletes the temporary file unless it was committed.</summary>
     public void Dispose()
     {
+        _hangUp.Dispose();
         _stream.Dispose();
+        DeleteTemporaryFile();
+    }
+
+    private void DeleteTemporaryFile()
+    {
         if (IsFile) File.Delete(((FileStream)_stream).Name);
     }
 

@@ -12,15 +12,18 @@ internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWr
     /// <summary>The number of large values that changed or were removed between the scan and their download.</summary>
     public long Changed { get; private set; }
 
-    /// <summary>Writes all entries of a group. The next page is requested while the current page is written.</summary>
+    /// <summary>Writes all entries of a group. The next page is requested before the current page is decoded.</summary>
     public async Task ExportAsync(string group, int groupIndex, CancellationToken cancellationToken)
     {
         string path = $"{ApiPath.Group(group)}/entries?count=10000";
-        Task<(ScanEntriesResponse, long)>? next = FetchPageAsync(path, cancellationToken);
+        Task<(ReadOnlyMemory<byte>, long)>? next = FetchPageAsync(path, cancellationToken);
         while (next is not null)
         {
-            (ScanEntriesResponse page, long requestedAt) = await next;
-            next = page.Cursor is null ? null : FetchPageAsync(path.With("cursor", page.Cursor), cancellationToken);
+            (ReadOnlyMemory<byte> json, long requestedAt) = await next;
+            string? cursor = client.ParseJson(json, DumpJsonContext.Default.PageCursor).Cursor;
+            next = cursor is null ? null : FetchPageAsync(path.With("cursor", cursor), cancellationToken);
+
+            ScanEntriesResponse page = client.ParseJson(json, RestJsonContext.Default.ScanEntriesResponse);
             foreach (ScannedEntry scanned in page.Entries)
             {
                 DumpEntry entry = ToDumpEntry(scanned, groupIndex, requestedAt);
@@ -49,12 +52,12 @@ internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWr
         Tags = scanned.Tags,
     };
 
-    /// <summary>Returns a page, and the Unix time in milliseconds at which the successful attempt was sent.</summary>
-    private async Task<(ScanEntriesResponse, long)> FetchPageAsync(string path, CancellationToken cancellationToken)
+    /// <summary>Returns a page as JSON, and the Unix time in milliseconds at which it was requested.</summary>
+    private async Task<(ReadOnlyMemory<byte>, long)> FetchPageAsync(string path, CancellationToken cancellationToken)
     {
         long requestedAt = 0;
         using NodeResponse response = await client.SendAsync(CreateRequest, cancellationToken);
-        return (await response.ReadJsonAsync(RestJsonContext.Default.ScanEntriesResponse), requestedAt);
+        return (await response.ReadBytesAsync(), requestedAt);
 
         NodeRequest CreateRequest()
         {

@@ -52,7 +52,9 @@ internal sealed class Terminal(Stream input, Stream output, Stream error)
         // A Windows console would decode the output in a legacy code page.
         if (OperatingSystem.IsWindows()) SystemConsole.OutputEncoding = Encoding.UTF8;
 
-        return new Terminal(SystemConsole.OpenStandardInput(), OpenOutput(), SystemConsole.OpenStandardError())
+        Stream input = OpenUnlessClosed(SystemConsole.OpenStandardInput);
+        Stream error = OpenUnlessClosed(SystemConsole.OpenStandardError);
+        return new Terminal(input, OpenUnlessClosed(OpenOutput), error)
         {
             IsInputTerminal = !SystemConsole.IsInputRedirected,
             IsOutputTerminal = !SystemConsole.IsOutputRedirected,
@@ -71,8 +73,15 @@ internal sealed class Terminal(Stream input, Stream output, Stream error)
     /// <param name="hint">A second line that tells the user what to do, or null.</param>
     public void Warn(string message, string? hint = null)
     {
-        Error.WriteLine($"pinyon: {SafeText.Escape(message)}");
-        if (hint is not null) Error.WriteLine(SafeText.Escape(hint));
+        try
+        {
+            Error.WriteLine($"pinyon: {SafeText.Escape(message)}");
+            if (hint is not null) Error.WriteLine(SafeText.Escape(hint));
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            // Standard error is closed or its disk is full, so only the exit code can report the problem.
+        }
     }
 
     /// <summary>Writes each value to a stream as one line of JSON.</summary>
@@ -93,6 +102,19 @@ internal sealed class Terminal(Stream input, Stream output, Stream error)
 
     private static StreamWriter CreateWriter(Stream stream) =>
         new(stream, new UTF8Encoding(false), bufferSize: 8 << 10, leaveOpen: true) { AutoFlush = true, NewLine = "\n" };
+
+    /// <summary>Opens a standard stream. A stream that the parent process has closed acts like /dev/null.</summary>
+    private static Stream OpenUnlessClosed(Func<Stream> open)
+    {
+        try
+        {
+            return open();
+        }
+        catch (Exception exception) when (exception is IOException or UnauthorizedAccessException)
+        {
+            return Stream.Null;
+        }
+    }
 
     private static Stream OpenOutput()
     {
