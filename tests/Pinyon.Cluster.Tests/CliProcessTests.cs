@@ -25,8 +25,9 @@ public sealed class CliProcessTests : IDisposable
             mkfifo fifo; pinyon dump fifo 2>/dev/null & pinyon load fifo; wait; stat -c %F fifo
             """);
 
-        output.Split('\n').ShouldBe(
-            ["ab-ab", "closed pipe 141", "closed input 1", "Loaded 0 entries. Skipped 0 expired and 2 existing.", "fifo"]);
+        output.Split('\n').ShouldBe([
+            "ab-ab", "closed pipe 141", "closed input 1", "Loaded 0 entries. Skipped 0 expired and 2 existing.", "fifo",
+        ]);
     }
 
     [Theory]

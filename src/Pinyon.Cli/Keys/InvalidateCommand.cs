@@ -67,7 +67,17 @@ internal sealed class InvalidateCommand : CliCommand
 
         // A read of standard input cannot be cancelled, so Ctrl+C abandons it.
         using var reader = new StreamReader(terminal.Input, leaveOpen: true);
-        string? answer = await Task.Run(reader.ReadLine, cancellationToken).WaitAsync(cancellationToken);
+        string? answer = null;
+        try
+        {
+            answer = await Task.Run(reader.ReadLine, cancellationToken).WaitAsync(cancellationToken);
+        }
+        finally
+        {
+            // Ctrl+C and Ctrl+D leave the cursor on the line of the question.
+            if (answer is null) terminal.Error.WriteLine();
+        }
+
         if (answer?.Trim().ToLowerInvariant() is not ("y" or "yes"))
         {
             throw new CommandException(ExitCode.Interrupted, "Nothing was removed.");
