@@ -8,7 +8,7 @@ namespace Pinyon.Cli.Tests;
 internal sealed class TestCli
 {
     private readonly Func<HttpRequestMessage, CancellationToken, Task<HttpResponseMessage>>? _respond;
-    private MemoryStream _output = new();
+    private Func<byte[]> _getOutput = () => [];
 
     public TestCli(string address) => Variables["PINYON_NODE"] = address;
 
@@ -34,7 +34,7 @@ internal sealed class TestCli
     public byte[] Input { get; set; } = [];
 
     /// <summary>The standard output of the current or last run.</summary>
-    public string OutputSoFar => Encoding.UTF8.GetString(_output.ToArray());
+    public string OutputSoFar => Encoding.UTF8.GetString(_getOutput());
 
     public static HttpResponseMessage Json(string json, int status = 200) =>
         new((HttpStatusCode)status) { Content = new StringContent(json, Encoding.UTF8, "application/json") };
@@ -46,13 +46,14 @@ internal sealed class TestCli
         """,
         status);
 
-    public Task<CliResult> RunAsync(params string[] args) => RunAsync(args, TestContext.Current.CancellationToken);
+    public Task<CliResult> RunAsync(params string[] args) =>
+        RunInterruptiblyAsync(args, TestContext.Current.CancellationToken);
 
     /// <summary>Runs the command. Cancelling <paramref name="interruption"/> is like pressing Ctrl+C.</summary>
-    public async Task<CliResult> RunAsync(string[] args, CancellationToken interruption)
+    public async Task<CliResult> RunInterruptiblyAsync(string[] args, CancellationToken interruption)
     {
-        MemoryStream output = _output = new MemoryStream();
-        using var error = new MemoryStream();
+        using MemoryStream output = new(), error = new();
+        _getOutput = output.ToArray;
         var environment = new CommandEnvironment
         {
             Terminal = new Terminal(new MemoryStream(Input), output, error)

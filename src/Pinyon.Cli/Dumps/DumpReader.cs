@@ -102,7 +102,7 @@ internal sealed class DumpReader(string name, Stream input, SafeFileHandle? file
             Flags = ReadOptionalNumber(fields),
             ContentType = fields.ReadString() is { Length: > 0 } contentType ? contentType : null,
             Tags = ReadStrings(fields, fields.ReadByte()),
-            Value = _value[..(isLarge ? 0 : _valueLength)],
+            Value = _value.AsSpan(0, isLarge ? 0 : _valueLength).ToArray(),
             LargeValue = isLarge ? GetLargeValue() : null,
         };
     }

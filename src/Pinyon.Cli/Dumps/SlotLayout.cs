@@ -10,7 +10,7 @@ namespace Pinyon.Cli.Dumps;
 /// node joins and leaves again.
 /// </remarks>
 /// <param name="Fingerprint">A text that changes whenever a slot moves.</param>
-/// <param name="IsSettled">Whether no slot is migrating.</param>
+/// <param name="IsSettled">Whether no member is receiving its slots or giving them up.</param>
 /// <param name="OwnerCount">The number of members that serve slots.</param>
 internal sealed record SlotLayout(string Fingerprint, bool IsSettled, int OwnerCount)
 {
@@ -33,7 +33,10 @@ internal sealed record SlotLayout(string Fingerprint, bool IsSettled, int OwnerC
             .. nodes.Where(node => node.ServedSlots > 0)
                 .Select(node => $"{node.Name} {node.RunId} {node.ServedSlots} {node.Migration.SlotsMigrated}"),
         ];
-        bool isSettled = Array.TrueForAll(nodes, node => node.Migration is { SlotsMigrating: 0, SlotsImporting: 0 });
-        return new SlotLayout(string.Join('\n', owners), isSettled, owners.Length);
+        return new SlotLayout(string.Join('\n', owners), !cluster.Members.Any(IsJoiningOrLeaving), owners.Length);
     }
+
+    // SlotsMigrating does not tell. It also counts slots that wait for a stopped member of a static list to return.
+    private static bool IsJoiningOrLeaving(MemberInfo member) =>
+        member is { Report.Migration.SlotsImporting: > 0 } or { State: "leaving", Report.ServedSlots: > 0 };
 }

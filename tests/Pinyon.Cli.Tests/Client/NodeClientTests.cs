@@ -90,7 +90,7 @@ public sealed class NodeClientTests : IDisposable
     {
         using var interruption = new CancellationTokenSource();
 
-        Task<CliResult> run = new TestCli(HangAsync).RunAsync(["get", "a"], interruption.Token);
+        Task<CliResult> run = new TestCli(HangAsync).RunInterruptiblyAsync(["get", "a"], interruption.Token);
         await interruption.CancelAsync();
 
         (await run).ExitCode.ShouldBe(ExitCode.Interrupted);

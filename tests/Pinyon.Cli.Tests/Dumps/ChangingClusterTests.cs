@@ -60,14 +60,18 @@ public sealed class ChangingClusterTests : IAsyncLifetime
         scans.ShouldBe(attempts);
     }
 
-    [Fact]
-    public async Task Dump_DuringAMigration_WaitsForItsEnd()
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public async Task Dump_DuringAJoinOrLeave_WaitsForItsEnd(bool isJoin)
     {
         List<string> requests = [];
         TestCli cli = CreateProxy((path, json) =>
         {
             requests.Add(path.Split('/')[^1]);
-            if (path == "/v1/members" && requests.Count == 2) MigrationOf(json)["slotsImporting"] = 1;
+            if (requests is not [_, "members"]) return;
+            MigrationOf(json)["slotsImporting"] = isJoin ? 1 : 0;
+            json["members"]![0]!["state"] = isJoin ? "alive" : "leaving";
         });
 
         Task<CliResult> run = cli.RunAsync("dump", DumpFile);
@@ -75,6 +79,17 @@ public sealed class ChangingClusterTests : IAsyncLifetime
 
         (await run).ShouldSucceed();
         requests.ShouldBe(["groups", "members", "members", "entries", "members"]);
+    }
+
+    [Fact]
+    public async Task Dump_WhileSlotsWaitForAStoppedMemberToReturn_DoesNotWait()
+    {
+        TestCli cli = CreateProxy((path, json) =>
+        {
+            if (path == "/v1/members") MigrationOf(json)["slotsMigrating"] = 1;
+        });
+
+        (await cli.RunAsync("dump", DumpFile)).ShouldSucceed();
     }
 
     [Fact]

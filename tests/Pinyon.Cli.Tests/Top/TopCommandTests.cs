@@ -77,7 +77,7 @@ public sealed class TopCommandTests
         ClusterInfo cluster = Healthy(members: 40).WithGroup(1, group => group with { HotKeys = [Hot("pine", 5)] });
         var cli = new TestCli(_ => cluster.ToResponse()) { IsTerminal = true, Height = 60 };
         using var interruption = new CancellationTokenSource();
-        Task<CliResult> run = cli.RunAsync(["top", "--interval", "1h"], interruption.Token);
+        Task<CliResult> run = cli.RunInterruptiblyAsync(["top", "--interval", "1h"], interruption.Token);
         await Wait.UntilAsync(() => cli.OutputSoFar.Contains("\e[60;1H", StringComparison.Ordinal));
 
         cli.Height = 12;
