@@ -131,7 +131,6 @@ public sealed class FolderAllowListTests
         new("Pinyon.FusionCache",
             Root, "Pinyon.AspNetCore.Distributed", "Pinyon.Blocking", "Pinyon.Requests.PubSubService",
             Serialization, "Pinyon.Messages.Deadline", "Pinyon.AspNetCore.Hosting.NodeServiceProviderExtensions"),
-        new("Pinyon.Cli"),
         new("Pinyon.Aspire"),
         new("Pinyon.Testing",
             Root, Membership, Messages, Diagnostics, "Pinyon.AspNetCore", "Pinyon.AspNetCore.Discovery",

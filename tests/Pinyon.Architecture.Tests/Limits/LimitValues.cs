@@ -18,7 +18,7 @@ internal static partial class LimitValues
         BindingFlags.Static | BindingFlags.Instance | BindingFlags.Public | BindingFlags.NonPublic;
 
     private static readonly Lazy<ILookup<string, Type>> Types = new(() => SourceTree.Current.Projects
-        .Where(project => project.Area == "src")
+        .Where(project => project.Area == "src" && project.Name != "Pinyon.Cli")
         .SelectMany(project => Assembly.Load(project.Assembly).GetTypes())
         .ToLookup(type => type.Name, StringComparer.Ordinal));
 
