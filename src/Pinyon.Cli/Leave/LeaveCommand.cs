@@ -38,8 +38,8 @@ internal sealed class LeaveCommand : CliCommand
         if (result.Completed) return ExitCode.Success;
 
         context.Terminal.Warn(
-            $"The migration is incomplete: entries of {Format.Count(result.RemainingSlots, "slot", "slots")} are lost, "
-                + "unless they have replicas.",
+            $"The migration did not complete, so entries of {Format.Count(result.RemainingSlots, "slot", "slots")} "
+                + "may be lost.",
             "The migration reached the node's --migration-timeout, or no other member accepted the slots.");
         return ExitCode.ProblemsFound;
     }

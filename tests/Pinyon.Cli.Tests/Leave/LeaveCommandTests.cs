@@ -17,7 +17,7 @@ public sealed class LeaveCommandTests
     }
 
     [Fact]
-    public async Task Leave_ThatIsIncomplete_SaysThatEntriesAreLost()
+    public async Task Leave_ThatIsIncomplete_SaysThatEntriesMayBeLost()
     {
         CliResult result = await CreateCli(Healthy(), _ => Outcome(remainingSlots: 461)).RunAsync("leave", "--json");
 
