@@ -11,11 +11,13 @@ public sealed class RateLimitedLoggerProviderTests : IDisposable
 
     public void Dispose() => _lines.Dispose();
 
-    [Fact]
-    public void Flood_OfOneKind_IsALineAMinuteWithACount()
+    [Theory]
+    [InlineData("Microsoft.AspNetCore.Server.Kestrel.Http2")]
+    [InlineData("Pinyon.Server.Grpc.GrpcErrorMapper")]
+    public void Flood_OfOneKind_IsALineAMinuteWithACount(string category)
     {
         using var log = new RateLimitedLoggerProvider(_lines, _time);
-        ILogger logger = log.CreateLogger("Microsoft.AspNetCore.Server.Kestrel.Http2");
+        ILogger logger = log.CreateLogger(category);
 
         for (int i = 1; i <= 29; i++) Write(logger, LogLevel.Critical, i);
         _lines.Texts.ShouldBe(["Critical: flood 1"]);
