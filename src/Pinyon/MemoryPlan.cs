@@ -136,8 +136,14 @@ internal sealed record MemoryPlan
     /// <summary>The memory for one group's records of removed key prefixes (invalidation watermarks).</summary>
     public long PrefixWatermarkBytes => Math.Min(WorkingBytes / 32, MaxPrefixWatermarkBytes);
 
-    /// <summary>The number of callers that may wait for the load leases of other callers.</summary>
-    public int LeaseWaiters => Math.Min(ClientConnections / 2, MaxLeaseWaiters);
+    /// <summary>The number of concurrent requests that a server's most limited client port admits.</summary>
+    public int AdmittedRequests { get; init; } = int.MaxValue;
+
+    /// <summary>
+    /// The number of callers that may wait for the load leases of other callers. They occupy at most half of the
+    /// connections or calls, so that they cannot lock out the lease holder whose write they wait for.
+    /// </summary>
+    public int LeaseWaiters => Math.Min(Math.Min(ClientConnections, AdmittedRequests) / 2, MaxLeaseWaiters);
 
     /// <summary>Returns the memory limit of this process's container, or else the memory of the machine.</summary>
     public static long ReadProcessLimit()

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Text;
 
@@ -102,6 +103,9 @@ internal static class ApiArguments
     public static void Tags(IReadOnlyList<string> tags)
     {
         if (LoadResultValidator.Validate(tags) is { } error) throw ApiException.Invalid(error);
+
+        // Removing this tag would remove no entry. The other reserved tag is valid, because a dump can contain it.
+        if (tags.Contains(TagList.Expired)) throw ApiException.Invalid(@"The tag \0expired is reserved. Use another.");
     }
 
     /// <summary>Validates the key prefix of an invalidation.</summary>

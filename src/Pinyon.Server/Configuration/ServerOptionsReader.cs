@@ -118,6 +118,7 @@ internal sealed class ServerOptionsReader
             Warnings = _warnings,
             Translation = _compatibility.Translation,
         };
+        LimitLeaseWaiters(options);
 
         // 3. Validate the settings together. With --check, use the total instead of the free memory and do not
         //    try to bind the ports, because a running node may already be using both.
@@ -150,6 +151,14 @@ internal sealed class ServerOptionsReader
         _node.MemoryPlan = plan;
         if (!_settings.IsGiven("--max-in-flight")) _node.MaxInFlightBytes = plan.MessageBytes;
         foreach (ConfiguredGroup group in _groups) group.LimitDefaultValueSize(plan.MaxBodyBytes);
+    }
+
+    /// <summary>Tells the node how many requests the client ports admit, which limits the waiters for leases.</summary>
+    private void LimitLeaseWaiters(ServerOptions options)
+    {
+        MemoryPlan plan = _node.MemoryPlan;
+        int requests = options.Grpc is null ? options.MaxConnections : Math.Min(options.MaxConnections, plan.GrpcCalls);
+        _node.MemoryPlan = plan with { AdmittedRequests = requests };
     }
 
     /// <summary>Adds a warning for each size setting with which the process can run out of memory.</summary>

@@ -178,7 +178,7 @@ public sealed class FolderAllowListTests
         new("Pinyon.Server.Http.Responses",
             Server, Root, Api, RestContracts, "Pinyon.Server.Http.Limits", "Pinyon.Server.Http.Requests"),
         new("Pinyon.Server.Http.Requests", Server, Root, Api, "Pinyon.Server.Access"),
-        new(Api, Root, Text, "Pinyon.Loading.LoadResultValidator"),
+        new(Api, Root, Text, "Pinyon.Entries.TagList", "Pinyon.Loading.LoadResultValidator"),
         new("Pinyon.Server.Rest", Server, Root, Api, "Pinyon.Server.Access", "Pinyon.Server.Http.*", RestContracts),
         new(RestContracts),
         new("Pinyon.Server.Rest.Cluster",

@@ -15,7 +15,8 @@ internal static class LeaseRows
         new()
         {
             Resource = "Callers on one node that wait for another caller's lease",
-            Bound = "{MemoryPlan.MaxLeaseWaiters}, or less in a small container; a caller counts once more for each "
+            Bound = "{MemoryPlan.MaxLeaseWaiters}, or less in a small container, and at most half of a server's client "
+                + "connections and gRPC calls; a caller counts once more for each "
                 + "{LeaseWaiterLimiter.KeyBytesPerPermit:bytes} of its key",
             Time = "{LoadLeaseClient.WaitTimeout}, plus up to one request timeout",
             WhenFull = "Further callers that would have to wait fail as busy",

@@ -1,4 +1,5 @@
 using Pinyon.Server.Configuration;
+using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Server.Tests.Configuration;
 
@@ -23,6 +24,18 @@ public sealed class MemoryDefaultsTests
         options.Node.MemoryBytes.ShouldBeGreaterThan((megabytes - 128) * Megabyte * 2 / 5);
         options.MaxBodyBytes.ShouldBeGreaterThan(5 * Megabyte);
         options.Warnings.ShouldBeEmpty();
+    }
+
+    [Theory]
+    [InlineData(256)]
+    [InlineData(1024)]
+    public void LeaseWaiters_WithGrpc_LeaveCallsForTheLeaseHolders(long megabytes)
+    {
+        using var machine = new TestMachine { MemoryLimit = megabytes * Megabyte };
+
+        MemoryPlan plan = machine.OptionsOf("--grpc", $"{Ports.Next()}").Node.MemoryPlan;
+
+        plan.LeaseWaiters.ShouldBe(plan.GrpcCalls / 2);
     }
 
     [Fact]

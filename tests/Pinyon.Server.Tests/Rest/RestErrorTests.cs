@@ -18,6 +18,8 @@ public sealed class RestErrorTests(RestServer server) : IClassFixture<RestServer
     [InlineData("PUT /keys/k?ttl=1s&ttl=2s", null, "only once")]
     [InlineData("PUT /keys/k?TTL=1s", null, "takes ttl, idle, tag")]
     [InlineData("PUT /keys/k?tag=", null, "A tag must")]
+    [InlineData("PUT /keys/k?tag=%00expired", null, "reserved")]
+    [InlineData("POST /invalidate?tag=%00expired", null, "reserved")]
     [InlineData("PUT /keys/k?tag=%FF", null, "not UTF-8")]
     [InlineData("PUT /keys/k?tag=%", null, "hexadecimal")]
     [InlineData("PUT /keys/k?flags=4294967296", null, "flags")]

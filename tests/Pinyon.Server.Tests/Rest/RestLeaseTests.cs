@@ -82,6 +82,23 @@ public sealed class RestLeaseTests(RestServer server) : IClassFixture<RestServer
         response.ShouldContain("\"code\":\"shutting_down\",\"retryable\":true");
     }
 
+    [Fact]
+    public async Task Waiters_WithALowConnectionLimit_LeaveRoomForTheHolder()
+    {
+        const int MaxConnections = 8;
+        await using var small = new RestServer { Flags = ["--max-connections", $"{MaxConnections}"] };
+        await small.InitializeAsync();
+        string get = $"GET {Key}?lease=60s";
+        string lease = LeaseHeader(await small.Client.SendAsync(get));
+
+        Task<RestReply>[] callers =
+            [.. Enumerable.Range(0, (MaxConnections / 2) + 1).Select(_ => small.Client.SendAsync(get))];
+
+        (await await Task.WhenAny(callers)).Text.ShouldContain("\"code\":\"busy\"");
+        (await small.Client.SendAsync($"PUT {Key}", "loaded", lease)).ShouldHaveStatus(204);
+        (await Task.WhenAll(callers)).Count(reply => reply.Text == "loaded").ShouldBe(MaxConnections / 2);
+    }
+
     private static string LeaseHeader(RestReply reply)
     {
         reply.ShouldBeProblem(404, "key_not_found");
