@@ -175,20 +175,27 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
                 }
 
                 read = await next;
-                if (yieldsWhenStalled) body.Reservation?.MarkProgressing();
-                if (read.IsCanceled) throw new BadHttpRequestException("The body arrived too slowly.", 408);
-                for (ReadOnlySequence<byte> rest = read.Buffer; !rest.IsEmpty; rest = body.Append(rest))
+                try
                 {
-                    if (!body.IsFull || body.TryGrow(GetNextSize(context.Request, body))) continue;
+                    if (yieldsWhenStalled) body.Reservation?.MarkProgressing();
+                    if (read.IsCanceled) throw new BadHttpRequestException("The body arrived too slowly.", 408);
+                    for (ReadOnlySequence<byte> rest = read.Buffer; !rest.IsEmpty; rest = body.Append(rest))
+                    {
+                        if (!body.IsFull || body.TryGrow(GetNextSize(context.Request, body))) continue;
 
-                    // The wait for memory does not count towards the client's upload timeout.
-                    timer?.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
-                    long waitTimestamp = time.GetTimestamp();
-                    await ReserveWholeBodyAsync(context, body);
-                    startTimestamp += time.GetTimestamp() - waitTimestamp;
+                        // The wait for memory does not count towards the client's upload timeout.
+                        timer?.Change(Timeout.InfiniteTimeSpan, Timeout.InfiniteTimeSpan);
+                        long waitTimestamp = time.GetTimestamp();
+                        await ReserveWholeBodyAsync(context, body);
+                        startTimestamp += time.GetTimestamp() - waitTimestamp;
+                    }
                 }
-
-                input.AdvanceTo(read.Buffer.End);
+                finally
+                {
+                    // End the read after an error too. Otherwise Kestrel cannot discard the rest of the body, and
+                    // resets the connection while the client may still be sending.
+                    input.AdvanceTo(read.Buffer.End);
+                }
             }
             while (!read.IsCompleted);
         }

@@ -141,6 +141,39 @@ public sealed class RequestBodyReaderTests
     }
 
     [Fact]
+    public async Task Read_ThatTimesOut_LeavesTheConnectionUsable()
+    {
+        CancellationToken token = TestContext.Current.CancellationToken;
+        var time = new LateTimers();
+        var bodies = new RequestBodyReader(100, 100, time);
+        WebApplicationBuilder builder = WebApplication.CreateEmptyBuilder(new());
+        builder.WebHost.UseKestrelCore().ConfigureKestrel(kestrel => kestrel.Listen(IPAddress.Loopback, 0));
+        await using WebApplication app = builder.Build();
+        app.Run(async context =>
+        {
+            try
+            {
+                (await bodies.ReadAsync(context)).Dispose();
+            }
+            catch (BadHttpRequestException error)
+            {
+                context.Response.StatusCode = error.StatusCode;
+            }
+        });
+        await app.StartAsync(token);
+        using var client = new TcpClient("127.0.0.1", new Uri(app.Urls.Single()).Port);
+        NetworkStream stream = client.GetStream();
+        using var responses = new StreamReader(stream);
+        stream.Write("POST / HTTP/1.1\r\nHost: a\r\nContent-Length: 1\r\n\r\n"u8);
+
+        (await time.First.Task.WaitAsync(token))();
+
+        (await responses.ReadLineAsync(token)).ShouldBe("HTTP/1.1 408 Request Timeout");
+        stream.Write("xGET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n"u8);
+        (await responses.ReadToEndAsync(token)).ShouldContain("HTTP/1.1 200");
+    }
+
+    [Fact]
     public async Task Read_ToTheEnd_MarksTheConnectionAsServing()
     {
         var queue = new ClientConnectionLimiter(1);
