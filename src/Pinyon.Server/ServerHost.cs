@@ -151,7 +151,9 @@ internal static class ServerHost
         if (options.Grpc is { } grpc) services.AddGrpcPort(grpc.ToEndPoint(), options.Node.MemoryPlan.GrpcCalls);
         if (options.ExpectedMembers.Count > 0) services.AddSingleton<IServerTask, ExpectedMembersWatcher>();
         if (!options.IsInteractive) return;
-        services.AddSingleton(Terminal.Open()).AddSingleton<ShellInterpreter>().AddSingleton<IServerTask, NodeShell>();
+        services.AddSingleton(ShellTerminal.Open());
+        services.AddSingleton<ShellInterpreter>();
+        services.AddSingleton<IServerTask, NodeShell>();
     }
 
     private static long GetRequestBodyBudget(ServerOptions options) =>

@@ -10,6 +10,9 @@ public sealed class ProductCodeTests
     /// <summary>A partial method that a generator fills in during the build.</summary>
     private const string WaitsForGenerator = "CS8795";
 
+    /// <summary>The suffix of the JSON serializer contexts, whose members a generator adds during the build.</summary>
+    private const string JsonContext = "JsonContext";
+
     [Theory]
     [InlineData("Pinyon.Store")]
     [InlineData("Pinyon")]
@@ -17,5 +20,6 @@ public sealed class ProductCodeTests
         ProductCode.Projects[project].GetDiagnostics(TestContext.Current.CancellationToken)
             .Where(diagnostic => diagnostic.Severity == DiagnosticSeverity.Error && diagnostic.Id != WaitsForGenerator)
             .Select(diagnostic => diagnostic.ToString())
+            .Where(message => !message.Contains(JsonContext, StringComparison.Ordinal))
             .ShouldBeNone();
 }

@@ -5,7 +5,8 @@ namespace Pinyon.Server.Shell;
 /// when the user quits or the input ends.
 /// </summary>
 internal sealed class NodeShell(
-    Terminal terminal, ShellInterpreter commands, IHostApplicationLifetime lifetime, TimeProvider time) : IServerTask
+    ShellTerminal terminal, ShellInterpreter commands, IHostApplicationLifetime lifetime, TimeProvider time)
+    : IServerTask
 {
     private static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(1);
 

@@ -35,7 +35,11 @@ internal sealed class ShellInterpreter(KeyspaceDirectory directory, MemberList m
     /// <returns>The text to print, or null if the command is <c>quit</c> or <c>exit</c>.</returns>
     public async Task<string?> RunAsync(string line, CancellationToken cancellationToken)
     {
-        if (line.Length > Terminal.MaxLineLength) return $"A line has at most {Terminal.MaxLineLength:N0} characters.";
+        if (line.Length > ShellTerminal.MaxLineLength)
+        {
+            return $"A line has at most {ShellTerminal.MaxLineLength:N0} characters.";
+        }
+
         (string command, string arguments) = ShellText.SplitFirstWord(line);
         (string word, string rest) = ShellText.SplitFirstWord(arguments);
         try

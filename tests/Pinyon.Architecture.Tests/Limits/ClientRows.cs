@@ -120,7 +120,8 @@ internal static class ClientRows
         new()
         {
             Resource = "Length of a line in the interactive shell",
-            Bound = "{Terminal.MaxLineLength} characters of input; {ShellText.MaxDisplayedBytes:bytes} of a value are "
+            Bound = "{ShellTerminal.MaxLineLength} characters of input; "
+                + "{ShellText.MaxDisplayedBytes:bytes} of a value are "
                 + "displayed",
             WhenFull = "The input line is rejected",
             Test = "ShellInterpreterTests.Line_TooLong_IsRefusedAndNotRunInPart",

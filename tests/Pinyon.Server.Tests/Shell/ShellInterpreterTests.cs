@@ -43,7 +43,7 @@ public sealed class ShellInterpreterTests : IAsyncLifetime
     [Fact]
     public async Task Line_TooLong_IsRefusedAndNotRunInPart()
     {
-        (await RunAsync($"set a {new string('x', Terminal.MaxLineLength)}")).ShouldStartWith("A line has at most");
+        (await RunAsync($"set a {new string('x', ShellTerminal.MaxLineLength)}")).ShouldStartWith("A line has at most");
         (await RunAsync($"get {new string('x', CacheKey.MaxLength + 1)}")).ShouldStartWith("A key is text of at most");
         (await RunAsync("get a")).ShouldBe("(none)");
     }

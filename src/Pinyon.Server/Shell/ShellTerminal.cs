@@ -11,7 +11,7 @@ namespace Pinyon.Server.Shell;
 /// Line-editing libraries take over the screen while they read, and cannot do this. If input or output is redirected,
 /// no prompt is shown and lines are read without editing.
 /// </remarks>
-internal sealed class Terminal : TextWriter
+internal sealed class ShellTerminal : TextWriter
 {
     /// <summary>
     /// The maximum length of an input line in characters. A longer line is truncated to one character more than this,
@@ -26,7 +26,7 @@ internal sealed class Terminal : TextWriter
     private readonly LineEditor _editor = new();
     private string? _prompt; // Null unless the user is typing a line.
 
-    private Terminal()
+    private ShellTerminal()
     {
     }
 
@@ -45,9 +45,9 @@ internal sealed class Terminal : TextWriter
     /// Creates the terminal and redirects <see cref="Console.Out"/> to it. Call this before the console logger is
     /// created.
     /// </summary>
-    public static Terminal Open()
+    public static ShellTerminal Open()
     {
-        var terminal = new Terminal();
+        var terminal = new ShellTerminal();
         Console.SetOut(terminal);
         return terminal;
     }
