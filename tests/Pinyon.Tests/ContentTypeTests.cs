@@ -116,7 +116,8 @@ public sealed class ContentTypeTests
             await group.ExpireAsync(Custom, TimeSpan.FromHours(1)); // Rewrites the entry's refresh time.
             (await group.GetIfPresentAsync(Custom)).ShouldNotBeNull().ContentType.ShouldBe(Custom);
 
-            CacheException error = await Assert.ThrowsAsync<CacheException>(() => group.GetAsync("a\nb").AsTask());
+            CacheException error =
+                await Assert.ThrowsAsync<CacheException>(() => group.GetAsync("a\nb", Token).AsTask());
             error.Failure.ShouldBe(CacheFailure.LoadFailed);
         });
 
@@ -132,7 +133,7 @@ public sealed class ContentTypeTests
         var value = new CacheValue { ContentType = string.Concat(Enumerable.Repeat(text, repeats)) };
         CacheGroup group = cluster.GetRemoteGroup("k");
 
-        Exception? error = await Record.ExceptionAsync(() => group.SetAsync("k", value).AsTask());
+        Exception? error = await Record.ExceptionAsync(() => group.SetAsync("k", value, Token).AsTask());
 
         (error is ArgumentException).ShouldBe(!isValid);
         ((await group.GetAsync("k"))?.ContentType).ShouldBe(isValid ? value.ContentType : null);

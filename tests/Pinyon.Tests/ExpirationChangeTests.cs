@@ -44,9 +44,11 @@ public sealed class ExpirationChangeTests
         SetResult result = await group.ChangeExpirationAsync("k", change, WriteCondition.IfVersion(version - 1));
 
         result.ShouldBe(new SetResult(IsStored: false, version));
-        await Assert.ThrowsAsync<ArgumentException>(() => group.ChangeExpirationAsync("k", default).AsTask());
+        CancellationToken token = TestContext.Current.CancellationToken;
+        await Assert.ThrowsAsync<ArgumentException>(
+            () => group.ChangeExpirationAsync("k", default, default, token).AsTask());
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(
-            () => group.ChangeExpirationAsync("k", change with { TimeToLive = TimeSpan.Zero }).AsTask());
+            () => group.ChangeExpirationAsync("k", change with { TimeToLive = TimeSpan.Zero }, default, token).AsTask());
         (await group.TouchAsync("k")).ShouldNotBeNull().Version.ShouldBe(version);
     });
 

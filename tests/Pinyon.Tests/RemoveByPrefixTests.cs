@@ -37,7 +37,8 @@ public sealed class RemoveByPrefixTests
     {
         CacheKey prefix = length == 0 ? default : new CacheKey(new byte[length]);
 
-        await Assert.ThrowsAsync<ArgumentException>(async () => await cluster.On('a').RemoveByPrefixAsync(prefix));
+        await Assert.ThrowsAsync<ArgumentException>(
+            () => cluster.On('a').RemoveByPrefixAsync(prefix, TestContext.Current.CancellationToken).AsTask());
     });
 
     [Theory]
@@ -74,7 +75,8 @@ public sealed class RemoveByPrefixTests
             await cluster.SetAsync('c', Key, "old");
             await cluster.CutOffAsync(missing, others);
             CacheException error =
-                await Assert.ThrowsAsync<CacheException>(() => cluster.On('c').RemoveByPrefixAsync("key-").AsTask());
+                await Assert.ThrowsAsync<CacheException>(
+                    () => cluster.On('c').RemoveByPrefixAsync("key-", TestContext.Current.CancellationToken).AsTask());
             error.Message.ShouldStartWith($"The operation failed on {missing};");
             await cluster.PassAsync(15 * 60_000); // Longer than a watermark is retained while all members are up.
             cluster.StoredAt(missing, Key).ShouldBe("old");

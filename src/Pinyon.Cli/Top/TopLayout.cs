@@ -52,7 +52,7 @@ internal static class TopLayout
         return TextTable.Render(columns, keys, width);
     }
 
-    private static IEnumerable<TextLine> Shorten(List<TextLine> table, int maxLines) => table.Count <= maxLines
+    private static List<TextLine> Shorten(List<TextLine> table, int maxLines) => table.Count <= maxLines
         ? table
         : [.. table.Take(maxLines - 1), new TextLine($"… and {table.Count - maxLines + 1} more")];
 

@@ -69,8 +69,8 @@ internal static class RequestMapper
     {
         if (duration is null) return null;
 
-        bool isValid = duration is
-            { Seconds: >= 0 and <= Duration.MaxSeconds, Nanos: >= 0 and < Duration.NanosecondsPerSecond };
+        bool isValid = duration.Seconds is >= 0 and <= Duration.MaxSeconds
+            && duration.Nanos is >= 0 and < Duration.NanosecondsPerSecond;
         long milliseconds = isValid ? (duration.Seconds * 1_000) + (duration.Nanos / NanosecondsPerMillisecond) : 0;
         return milliseconds > 0
             ? TimeSpan.FromMilliseconds(milliseconds)

@@ -144,7 +144,7 @@ internal sealed partial class HttpFrontEnd(
 
     private RequestError ToRequestError(HttpContext context, CacheException cacheException)
     {
-        ApiError error = ApiError.From(cacheException.Failure);
+        var error = ApiError.From(cacheException.Failure);
         LogLevel level = error.Status < StatusCodes.Status500InternalServerError
             ? LogLevel.Debug // The client caused these errors, so they are not worth a warning.
             : LogLevel.Warning;

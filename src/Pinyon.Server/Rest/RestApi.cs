@@ -63,7 +63,7 @@ internal sealed class RestApi(IEnumerable<IRestEndpoints> endpoints, KeyspaceDir
         }
 
         // 2. Reject every part of the request that the handler would ignore.
-        RestQuery query = RestQuery.Parse(context.Request.QueryString, operation.Parameters);
+        var query = RestQuery.Parse(context.Request.QueryString, operation.Parameters);
         if (operation.RequestType is null) ThrowIfHasBody(context.Request);
         if (operation.Method is not "GET") ThrowIfHasUnsupportedCondition(operation, context.Request.Headers);
 

@@ -139,7 +139,8 @@ internal sealed class Shard : IDisposable
             uint entry = _registry.FindLive(key, now);
             if (entry == 0) return new(WriteStatus.NotFound, 0);
             if (_preconditions.GetRejection(in options, key, entry, winsTie: false) is { } rejection) return rejection;
-            ArgumentOutOfRangeException.ThrowIfGreaterThan(prefix.Length, _memory.ReadShape(entry).ValueLength);
+            ArgumentOutOfRangeException.ThrowIfGreaterThan(
+                prefix.Length, _memory.ReadShape(entry).ValueLength, nameof(prefix));
 
             long expirationTime = Expiry.Compute(options.ExpiresAt, options.TimeToIdle, now);
             if (expirationTime <= now) _registry.Remove(entry, key.Hash, RemovalReason.Expired);

@@ -165,7 +165,7 @@ internal static class ClientRows
         new()
         {
             Resource = "Hot keys on the dashboard",
-            Bound = "{DashboardReports.MaxHotKeys} keys, and {DashboardReports.MaxKeyLength:bytes} of each key",
+            Bound = "{DashboardReports.MaxHotKeys} keys, and {HotKeyReport.MaxKeyLength:bytes} of each key",
             WhenFull = "Further keys are omitted, and longer keys are truncated",
             Test = "DashboardTests.Reports_OfOddKeys_AreShortAndHaveNoValue",
         },

@@ -46,7 +46,8 @@ public sealed class MembersCommandTests
 
         string output = (await cli.RunAsync("members")).ShouldSucceed();
 
-        string[] lines = Regex.Replace(output, "\e\\[[0-9;]*m", "").TrimEnd('\n').Split('\n');
+        string plain = Regex.Replace(output, "\e\\[[0-9;]*m", "", RegexOptions.NonBacktracking);
+        string[] lines = plain.TrimEnd('\n').Split('\n');
         lines.Length.ShouldBe(4);
         lines.ShouldAllBe(line => line.Length + line.Count(character => character == '松') <= width);
         if (width == 80) lines[0].ShouldEndWith("MIGRATION");

@@ -2,7 +2,6 @@ using System.Collections.Concurrent;
 using Google.Protobuf;
 using Grpc.Core;
 using Grpc.Net.Client;
-using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 using Pinyon.V1;
 using static Pinyon.Server.Tests.Grpc.GrpcCalls;

@@ -156,7 +156,8 @@ public sealed class GrpcPortTests
 
         foreach (Api.ApiError error in Api.ApiError.All.Where(error => !httpOnly.Contains(error.Code)))
         {
-            string? row = Array.Find(rows, row => row.StartsWith("| `") && row.Contains($"`{error.Code}`"));
+            string? row = Array.Find(
+                rows, row => row.StartsWith("| `", StringComparison.Ordinal) && row.Contains($"`{error.Code}`"));
             row.ShouldNotBeNull(error.Code).Split('`')[1].Replace("_", "")
                 .ShouldBe($"{GrpcErrorMapper.GetStatusCode(error)}".ToUpperInvariant());
         }

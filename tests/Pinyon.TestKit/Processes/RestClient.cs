@@ -39,7 +39,7 @@ internal sealed class RestClient(Uri node) : IDisposable
 
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         using HttpResponseMessage response = await _client.SendAsync(message, cancellation);
-        Dictionary<string, string> responseHeaders = response.Headers.NonValidated
+        var responseHeaders = response.Headers.NonValidated
             .Concat(response.Content.Headers.NonValidated)
             .ToDictionary(header => header.Key, header => header.Value.ToString(), StringComparer.OrdinalIgnoreCase);
         byte[] bytes = await response.Content.ReadAsByteArrayAsync(cancellation);

@@ -151,7 +151,9 @@ public sealed class GetOrLeaseTests
     [InlineData(60_001)]
     public void Duration_OutOfRange_Throws(int milliseconds) => Run(async cluster =>
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(
-            () => cluster.On('b').GetOrLeaseAsync(Key, TimeSpan.FromMilliseconds(milliseconds)).AsTask()));
+            () => cluster.On('b')
+                .GetOrLeaseAsync(Key, TimeSpan.FromMilliseconds(milliseconds), TestContext.Current.CancellationToken)
+                .AsTask()));
 
     [Theory]
     [InlineData('a')]

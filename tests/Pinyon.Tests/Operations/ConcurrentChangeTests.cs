@@ -48,7 +48,7 @@ public sealed class ConcurrentChangeTests : IDisposable
         await using var cluster = TestCluster.Of("a");
         CacheGroup group = cluster["a"].GetGroup(PinyonNodeOptions.DefaultGroup);
         using var stop = new CancellationTokenSource();
-        Task incrementing = Task.Run(
+        var incrementing = Task.Run(
             async () =>
             {
                 while (!stop.IsCancellationRequested) await group.IncrementAsync("k", cancellationToken: Cancellation);

@@ -9,7 +9,7 @@ internal static class ReplicaCheck
     public static IEnumerable<Finding> Run(ClusterInfo cluster)
     {
         MemberInfo[] owners = [.. cluster.Members.Where(member => member.Weight > 0)];
-        Dictionary<string, int> replicaCounts = cluster.GetOwnerReports()
+        var replicaCounts = cluster.GetOwnerReports()
             .SelectMany(node => node.Groups)
             .Where(group => GetReplicaCount(group) > 0)
             .GroupBy(group => group.Name, StringComparer.Ordinal)

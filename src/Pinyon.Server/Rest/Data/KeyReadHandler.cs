@@ -94,7 +94,7 @@ internal sealed class KeyReadHandler(StreamingResponse streaming, TimeProvider t
         bool isHead = HttpMethods.IsHead(context.Request.Method);
         bool load = request.Query.GetBoolean(DataParameters.Load) ?? true;
         TimeSpan? leaseDuration = request.Query.GetDuration(DataParameters.Lease);
-        Preconditions conditions = Preconditions.Parse(context.Request.Headers);
+        var conditions = Preconditions.Parse(context.Request.Headers);
         RangeRequest? range = isHead ? null : RangeRequest.Parse(context.Request.Headers);
         if (leaseDuration is not null && isHead) throw ApiException.Invalid("Only GET can request a lease.");
         if (leaseDuration is not null

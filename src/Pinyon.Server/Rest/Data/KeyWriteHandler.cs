@@ -21,7 +21,7 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies)
         IHeaderDictionary headers = request.Context.Request.Headers;
         CacheValue value = ReadMetadata(request.Query, request.Context.Request.ContentType);
         uint flags = ApiArguments.Flags(request.Query.GetInt64(DataParameters.Flags));
-        Preconditions conditions = Preconditions.Parse(headers);
+        var conditions = Preconditions.Parse(headers);
         LoadLeaseToken? lease = ReadLease(headers, conditions);
         if (headers.ContentRange.Count > 0) throw ApiException.Invalid("Send the whole value, without Content-Range.");
 
@@ -41,7 +41,7 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies)
 
     public static async Task DeleteAsync(RestRequest request)
     {
-        Preconditions conditions = Preconditions.Parse(request.Context.Request.Headers);
+        var conditions = Preconditions.Parse(request.Context.Request.Headers);
         bool isRemoved = await conditions.ToWriteConditionAsync(request) is { } condition
             && await RemoveAsync(request, condition);
         await RespondAsync(request.Context, isRemoved, conditions.IsEmpty ? NotFound : ConditionFailed);
@@ -54,7 +54,7 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies)
             TimeToLive = ReadNewLimit(request.Query, DataParameters.NewTimeToLive),
             TimeToIdle = ReadNewLimit(request.Query, DataParameters.NewTimeToIdle),
         };
-        Preconditions conditions = Preconditions.Parse(request.Context.Request.Headers);
+        var conditions = Preconditions.Parse(request.Context.Request.Headers);
         SetResult result = await conditions.ToWriteConditionAsync(request) is { } condition
             ? await request.Keyspace.ChangeExpirationAsync(request.Key, change, condition, request.Aborted)
             : default;

@@ -31,7 +31,7 @@ internal sealed class OperationDescriptions(RestOperation[] operations) : IApiDe
             .OrderBy(response => response.Status);
     }
 
-    private static IEnumerable<ApiError> GetErrors(RestOperation operation)
+    private static List<ApiError> GetErrors(RestOperation operation)
     {
         List<ApiError> errors = [ApiError.InvalidArgument, .. operation.Errors];
         if (!operation.IsAnonymous) errors.AddRange(ApiError.Unauthenticated, ApiError.PermissionDenied);
