@@ -49,7 +49,9 @@ internal sealed class LoadCommand : CliCommand
         }
         catch (CommandException) when (importer.Summary.Loaded > 0)
         {
-            context.Terminal.Warn($"Stopped after {FormatEntries(importer.Summary.Loaded)}. Loading again is safe.");
+            // Batches that were in flight may have been stored too.
+            string loaded = FormatEntries(importer.Summary.Loaded);
+            context.Terminal.Warn($"Stopped after at least {loaded}. Loading again is safe.");
             throw;
         }
 
