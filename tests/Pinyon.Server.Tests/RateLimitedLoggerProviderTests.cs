@@ -14,6 +14,7 @@ public sealed class RateLimitedLoggerProviderTests : IDisposable
     [Theory]
     [InlineData("Microsoft.AspNetCore.Server.Kestrel.Http2")]
     [InlineData("Pinyon.Server.Grpc.GrpcErrorMapper")]
+    [InlineData("Pinyon.Server.Rest.Data.DataEndpoints")]
     public void Flood_OfOneKind_IsALineAMinuteWithACount(string category)
     {
         using var log = new RateLimitedLoggerProvider(_lines, _time);

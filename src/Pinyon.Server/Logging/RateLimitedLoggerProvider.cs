@@ -15,7 +15,10 @@ internal sealed partial class RateLimitedLoggerProvider(ILoggerProvider inner, T
     /// included, because the node limits those itself.
     /// </summary>
     private static readonly string[] CategoryPrefixes =
-        ["Microsoft.AspNetCore", "Grpc", "Pinyon.Peering", "Pinyon.Server.Http", "Pinyon.Server.Grpc"];
+    [
+        "Microsoft.AspNetCore", "Grpc", "Pinyon.Peering",
+        "Pinyon.Server.Http", "Pinyon.Server.Grpc", "Pinyon.Server.Rest",
+    ];
 
     // The rate-limited loggers that must be disposed with this provider. The list needs no lock, because the logger
     // factory never calls CreateLogger concurrently.
