@@ -3,8 +3,13 @@ using System.Text;
 using System.Text.Json;
 using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
+using Microsoft.Extensions.Hosting.Internal;
+using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Server.Http.Responses;
+using Pinyon.Server.Rest;
 using Pinyon.Server.Rest.Contracts;
+using Pinyon.Server.Rest.Data;
+using Pinyon.Server.Rest.OpenApi;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Server.Tests.Http;
@@ -63,6 +68,20 @@ public sealed class StreamingResponseTests
         streaming.SendJsonAsync(
             context, new IncrementResponse { Value = 1 }, RestJsonContext.Strict.IncrementResponse, 10 << 20));
 
+    [Fact]
+    public async Task OpenApiDocument_ThatTheClientDoesNotRead_EndsItsConnection()
+    {
+        var streaming = new StreamingResponse(_time);
+        var described = new DataEndpoints(null!, null!, streaming, _time, NullLogger<DataEndpoints>.Instance);
+        var endpoints = new OpenApiEndpoints([described], new HostingEnvironment(), streaming);
+        RestHandler send = endpoints.Operations.Single().Handler;
+
+        // The first request generates the document, so that the second starts its timeout at once.
+        await send(new RestRequest { Context = new DefaultHttpContext() });
+
+        await ShouldAbortAsync((_, context) => send(new RestRequest { Context = context }));
+    }
+
     private async Task ShouldAbortAsync(Func<StreamingResponse, HttpContext, Task> send)
     {
         var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 0));
@@ -75,7 +94,7 @@ public sealed class StreamingResponseTests
 
         _time.Advance(TimeSpan.FromSeconds(20));
 
-        await sending;
+        await sending.WaitAsync(TimeSpan.FromSeconds(30), TestContext.Current.CancellationToken);
         aborted.IsAborted.ShouldBeTrue();
     }
 

@@ -6,8 +6,9 @@ namespace Pinyon.Server.Rest.OpenApi;
 /// <summary>Serves the OpenAPI document of the REST API. The document is generated for the first request.</summary>
 /// <param name="described">The parts of the API that the document describes.</param>
 /// <param name="environment">The host's environment, which the generator requires.</param>
-internal sealed class OpenApiEndpoints(IEnumerable<IRestEndpoints> described, IHostEnvironment environment)
-    : IRestEndpoints
+/// <param name="streaming">Sends the document in chunks, and disconnects a client that does not read it.</param>
+internal sealed class OpenApiEndpoints(
+    IEnumerable<IRestEndpoints> described, IHostEnvironment environment, StreamingResponse streaming) : IRestEndpoints
 {
     private readonly Lazy<Task<byte[]>> _document = new(() => OpenApiGenerator.GenerateAsync(described, environment));
 
@@ -22,9 +23,8 @@ internal sealed class OpenApiEndpoints(IEnumerable<IRestEndpoints> described, IH
 
     private async Task SendAsync(RestRequest request)
     {
-        byte[] document = await _document.Value;
-        HttpResponse response = request.Context.Response;
-        response.ContentType = "application/json; charset=utf-8";
-        await ValueResponder.SendSmallValueAsync(response, prefix: default, document, suffix: default);
+        using var document = new MemoryStream(await _document.Value, writable: false);
+        request.Context.Response.ContentType = "application/json; charset=utf-8";
+        await streaming.SendAsync(request.Context, document, document.Length);
     }
 }
