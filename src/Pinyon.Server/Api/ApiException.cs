@@ -10,6 +10,12 @@ namespace Pinyon.Server.Api;
 internal sealed class ApiException(ApiError error, string? detail = null, CacheException? cause = null)
     : Exception(detail ?? error.Message, cause)
 {
+    /// <summary>The explanation for a large value whose transfer from its owner broke off.</summary>
+    public const string IncompleteValueMessage = "The value's owner did not send all of it.";
+
+    /// <summary>The explanation for a request that failed because the node's heap is full.</summary>
+    public const string OutOfMemoryMessage = "The node has no memory for the request; send it again.";
+
     public ApiError Error => error;
 
     /// <summary>Creates the exception for a malformed argument.</summary>

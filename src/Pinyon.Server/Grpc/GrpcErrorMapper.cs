@@ -72,10 +72,10 @@ internal sealed partial class GrpcErrorMapper(ILogger<GrpcErrorMapper> logger)
                 return new ApiException(ApiError.FromStatus(rejection.StatusCode), rejection.Message);
             case IOException:
                 LogFailed(logger, LogLevel.Debug, exception.Message);
-                return new ApiException(ApiError.OwnerUnreachable, "The value's owner did not send all of it.");
+                return new ApiException(ApiError.OwnerUnreachable, ApiException.IncompleteValueMessage);
             case OutOfMemoryException:
                 LogOutOfMemory(logger);
-                return new ApiException(ApiError.Busy, "The node has no memory for the request; send it again.");
+                return new ApiException(ApiError.Busy, ApiException.OutOfMemoryMessage);
             default:
                 LogUnexpectedError(logger, exception);
                 return new ApiException(ApiError.Internal);

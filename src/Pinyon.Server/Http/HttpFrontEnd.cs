@@ -128,10 +128,13 @@ internal sealed partial class HttpFrontEnd(
                 return new RequestError(badRequest.StatusCode, badRequest.Message);
             case IOException interrupted:
                 LogTransferInterrupted(logger, interrupted.Message);
-                return new RequestError(StatusCodes.Status502BadGateway, "The value's owner did not send all of it.");
+                return new RequestError(StatusCodes.Status502BadGateway, ApiException.IncompleteValueMessage)
+                {
+                    Kind = ApiError.OwnerUnreachable, // The REST API sends this error's status, which allows a retry.
+                };
             case OutOfMemoryException:
                 LogOutOfMemory(logger, context.Request.Method);
-                return new RequestError(503, "The node has no memory for the request; send it again.");
+                return RequestError.From(ApiError.Busy, ApiException.OutOfMemoryMessage);
             case BatchWriteException batchFailure:
                 return ToRequestError(context, batchFailure.Failed[0].Error!);
             case CacheException cacheException:

@@ -26,6 +26,7 @@ public sealed class HttpFrontEndTests : IDisposable
         new HttpRoute("explainz/", Echo("explain")) { IsReadOnly = true },
         new HttpRoute("sdcs/", Echo("keys")),
         new HttpRoute("broken", _ => throw _exception!),
+        new HttpRoute("v1/broken", _ => throw _exception!),
         new HttpRoute("", Echo("keys")));
 
     private Exception? _exception;
@@ -77,6 +78,18 @@ public sealed class HttpFrontEndTests : IDisposable
     {
         await ShouldHideAsync(new IOException(Secret));
         await ShouldHideAsync(new InvalidOperationException(Secret));
+    }
+
+    [Fact]
+    public async Task Value_ThatItsOwnerStopsSending_IsRetryableInTheRestApi()
+    {
+        _exception = new IOException(Secret);
+
+        (int status, string text) = await AnswerAsync("GET", "/v1/broken");
+
+        status.ShouldBe(StatusCodes.Status503ServiceUnavailable);
+        text.ShouldContain("\"code\":\"owner_unreachable\",\"retryable\":true");
+        (await AnswerAsync("GET", "/broken")).Status.ShouldBe(StatusCodes.Status502BadGateway);
     }
 
     private async Task ShouldHideAsync(Exception fault)
