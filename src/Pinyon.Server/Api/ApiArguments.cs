@@ -151,6 +151,26 @@ internal static class ApiArguments
             ApiError.TooLarge, $"A batch has at most {MaxBatchKeys} keys; this one has {keys}. Split the batch.");
     }
 
+    /// <summary>Converts the items of a batch, and adds the list's name and an item's index to its error.</summary>
+    public static TResult[] Items<TItem, TResult>(string name, IReadOnlyList<TItem> items, Func<TItem, TResult> convert)
+        where TItem : class
+    {
+        var results = new TResult[items.Count];
+        for (int i = 0; i < results.Length; i++)
+        {
+            try
+            {
+                results[i] = convert(items[i] ?? throw ApiException.Invalid("The item is null."));
+            }
+            catch (ApiException exception)
+            {
+                throw new ApiException(exception.Error, $"{name}[{i}]: {exception.Message}");
+            }
+        }
+
+        return results;
+    }
+
     private static KeyPattern Pattern(string? prefix, string? match)
     {
         if (prefix is not null && match is not null) throw ApiException.Invalid("Send prefix or match, but not both.");

@@ -196,7 +196,7 @@ internal sealed class CacheService(
     public override async Task<BatchSetResponse> BatchSet(BatchSetRequest request, ServerCallContext context)
     {
         Keyspace keyspace = Open(request.Group, context);
-        BatchWrite[] writes = [.. request.Items.Select(ToWrite)];
+        BatchWrite[] writes = ApiArguments.Items("items", request.Items, ToWrite);
         foreach (BatchWrite write in writes) ValidateLength(write.Value);
 
         var response = new BatchSetResponse();

@@ -15,12 +15,7 @@ internal static class RequestMapper
 
     public static CacheKey ToKey(ByteString key) => ApiArguments.Key(key.Memory);
 
-    public static CacheKey[] ToKeys(IList<ByteString> keys)
-    {
-        var result = new CacheKey[keys.Count];
-        for (int i = 0; i < result.Length; i++) result[i] = ToKey(keys[i]);
-        return result;
-    }
+    public static CacheKey[] ToKeys(IReadOnlyList<ByteString> keys) => ApiArguments.Items("keys", keys, ToKey);
 
     public static CacheValue ToValue(ReadOnlyMemory<byte> bytes, EntryOptions? options) => ApiArguments.Value(
         bytes,

@@ -62,7 +62,7 @@ internal sealed partial class BatchHandler(
             BatchBodyParser.Parse(body.Bytes.Span, Json.BatchSetRequest, EntriesExample).Entries;
 
         IReadOnlyList<BatchSetResult> results =
-            await request.Keyspace.SetManyAsync(ConvertAll("entries", entries, ToItem), request.Aborted);
+            await request.Keyspace.SetManyAsync(ApiArguments.Items("entries", entries, ToItem), request.Aborted);
 
         var response = new BatchSetResponse
         {
@@ -107,8 +107,8 @@ internal sealed partial class BatchHandler(
     private static CacheKey[] ToKeys(IReadOnlyList<string>? keys, IReadOnlyList<byte[]>? keysBase64) =>
         (keys, keysBase64) switch
         {
-            (not null, null) => ConvertAll("keys", keys, key => ApiArguments.Key(Encoding.UTF8.GetBytes(key))),
-            (null, not null) => ConvertAll("keysBase64", keysBase64, key => ApiArguments.Key(key)),
+            (not null, null) => ApiArguments.Items("keys", keys, key => ApiArguments.Key(Encoding.UTF8.GetBytes(key))),
+            (null, not null) => ApiArguments.Items("keysBase64", keysBase64, key => ApiArguments.Key(key)),
             _ => throw ApiException.Invalid($"The body needs either keys or keysBase64, as in {KeysExample}."),
         };
 
@@ -129,27 +129,6 @@ internal sealed partial class BatchHandler(
         ulong? version = entry.IfVersion is { } text ? ApiArguments.Version("ifVersion", text) : null;
         WriteCondition condition = ApiArguments.Condition(entry.IfAbsent is true, version);
         return new BatchWrite(ApiArguments.Key(entry.GetKeyBytes()), value, condition);
-    }
-
-    /// <summary>Converts the items of a list, and adds the list's name and an item's index to its error.</summary>
-    private static TResult[] ConvertAll<TItem, TResult>(
-        string name, IReadOnlyList<TItem> items, Func<TItem, TResult> convert)
-        where TItem : class
-    {
-        var results = new TResult[items.Count];
-        for (int i = 0; i < results.Length; i++)
-        {
-            try
-            {
-                results[i] = convert(items[i] ?? throw ApiException.Invalid("The item is null."));
-            }
-            catch (ApiException exception)
-            {
-                throw new ApiException(exception.Error, $"{name}[{i}]: {exception.Message}");
-            }
-        }
-
-        return results;
     }
 
     private ItemError? ToItemError(CacheException? exception, Func<CacheFailure, ApiError> describe)
