@@ -17,7 +17,7 @@ internal static class ResponseMapper
         Length = entry.Length,
         Version = entry.Version,
         ContentType = ToContentType(entry.ContentType, entry.Flags),
-        Ttl = entry.TimeToLive?.ToDuration(),
+        Ttl = ToDuration(entry.TimeToLive),
     };
 
     /// <summary>Returns the metadata of an entry, without its value.</summary>
@@ -26,7 +26,7 @@ internal static class ResponseMapper
         Length = entry.Length,
         Version = entry.Version,
         ContentType = ToContentType(entry.ContentType, entry.Flags),
-        Ttl = entry.TimeToLive?.ToDuration(),
+        Ttl = ToDuration(entry.TimeToLive),
     };
 
     public static ListEntriesResponse.Types.Item ToItem(ExportedEntry entry) => new()
@@ -38,9 +38,9 @@ internal static class ResponseMapper
             Length = entry.Length,
             Version = entry.Version,
             ContentType = ToContentType(entry.ContentType, entry.Flags),
-            Ttl = entry.TimeToLive?.ToDuration(),
+            Ttl = ToDuration(entry.TimeToLive),
         },
-        Idle = entry.TimeToIdle?.ToDuration(),
+        Idle = ToDuration(entry.TimeToIdle),
         Tags = { entry.Tags },
     };
 
@@ -59,7 +59,7 @@ internal static class ResponseMapper
         Found = key.IsFound,
         Version = key.Version,
         Age = key.Age?.ToDuration(),
-        Ttl = key.TimeToLive?.ToDuration(),
+        Ttl = ToDuration(key.TimeToLive),
         Hot = key.IsHot,
         NearCacheHolders = { key.LeaseHolders },
     };
@@ -88,6 +88,10 @@ internal static class ResponseMapper
         else member.Error = status.Error ?? "";
         return member;
     }
+
+    /// <summary>Converts an expiration time. Limits it to 10,000 years, because clients reject a longer one.</summary>
+    private static Duration? ToDuration(TimeSpan? time) =>
+        time?.TotalSeconds > Duration.MaxSeconds ? new Duration { Seconds = Duration.MaxSeconds } : time?.ToDuration();
 
     /// <summary>Returns the stored content type. The compatibility APIs mark JSON with a flag instead.</summary>
     private static string ToContentType(string? stored, uint flags) =>

@@ -107,6 +107,15 @@ public sealed class GrpcInputTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
+    public async Task TimeToLive_AboveTheRangeOfADuration_IsReturnedAsTheLongestDuration()
+    {
+        var url = new Uri($"http://127.0.0.1:{server.HttpPort}/v1/groups/default/keys/long-lived?ttl=9000000d");
+        using HttpResponseMessage stored = await _http.PutAsync(url, content: null, Cancellation);
+
+        (await server.Client.GetAsync("long-lived")).ShouldNotBeNull().Ttl.ShouldBe(Seconds(Duration.MaxSeconds));
+    }
+
+    [Fact]
     public async Task Request_AboveALimit_IsResourceExhausted()
     {
         byte[] header = Frame(new UploadRequest { Header = new() { Key = Key } }.ToByteArray());
