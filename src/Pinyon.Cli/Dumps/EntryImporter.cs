@@ -19,6 +19,9 @@ internal sealed class EntryImporter(NodeClient client, TimeProvider time, DumpHe
     /// <summary>The size of the keys and values at which a batch is sent. Its JSON is larger.</summary>
     private const int MaxBatchBytes = 256 << 10;
 
+    /// <summary>The error code of a write that may have been applied, for example by an owner that failed.</summary>
+    private const string OutcomeUnknown = "outcome_unknown";
+
     private long _loaded;
     private long _expired;
     private long _existing;
@@ -135,15 +138,15 @@ internal sealed class EntryImporter(NodeClient client, TimeProvider time, DumpHe
 
             batch = CountOutcomes(batch, outcomes, out ItemError? transientError);
             if (transientError is null) return;
-            if (time.GetElapsedTime(start) + NodeClient.RetryDelay >= client.Timeout)
-            {
-                throw new CommandException(
-                    ExitCode.Unavailable, transientError.Detail, "'pinyon doctor' checks the cluster.");
-            }
-
-            await Task.Delay(NodeClient.RetryDelay, time, cancellationToken);
+            await WaitForRetryAsync(start, transientError.Detail, cancellationToken);
         }
     }
+
+    /// <summary>Pauses before a retry, or throws <paramref name="error"/> if the timeout would be exceeded.</summary>
+    private Task WaitForRetryAsync(long startTimestamp, string error, CancellationToken cancellationToken) =>
+        time.GetElapsedTime(startTimestamp) + NodeClient.RetryDelay < client.Timeout
+            ? Task.Delay(NodeClient.RetryDelay, time, cancellationToken)
+            : throw new CommandException(ExitCode.Unavailable, error, "'pinyon doctor' checks the cluster.");
 
     /// <summary>Stores the halves of a refused batch separately, so that only the offending entries fail.</summary>
     private async Task SplitBatchAsync(DumpEntry[] batch, NodeException refusal, CancellationToken cancellationToken)
@@ -194,7 +197,7 @@ internal sealed class EntryImporter(NodeClient client, TimeProvider time, DumpHe
                 case null:
                     Interlocked.Increment(ref _existing);
                     break;
-                case { Retryable: true } or { Code: "outcome_unknown" }:
+                case { Retryable: true } or { Code: OutcomeUnknown }:
                     transientError = outcome.Error;
                     retries.Add(entry);
                     break;
@@ -207,7 +210,25 @@ internal sealed class EntryImporter(NodeClient client, TimeProvider time, DumpHe
         return [.. retries];
     }
 
+    /// <summary>Stores a large value, and repeats a write whose outcome is unknown until the timeout.</summary>
     private async Task StoreLargeValueAsync(DumpEntry entry, CancellationToken cancellationToken)
+    {
+        long start = time.GetTimestamp();
+        while (true)
+        {
+            try
+            {
+                await SendLargeValueAsync(entry, cancellationToken);
+                return;
+            }
+            catch (NodeException exception) when (exception.Code is OutcomeUnknown)
+            {
+                await WaitForRetryAsync(start, exception.Message, cancellationToken);
+            }
+        }
+    }
+
+    private async Task SendLargeValueAsync(DumpEntry entry, CancellationToken cancellationToken)
     {
         string path = ApiPath.Key(header.Groups[entry.GroupIndex], entry.Key)
             .With("idle", ToDuration(entry.IdleMs))

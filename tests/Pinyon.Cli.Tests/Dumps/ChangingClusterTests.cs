@@ -145,6 +145,25 @@ public sealed class ChangingClusterTests : IAsyncLifetime
         batchSizes.ShouldBe([2, 1]);
     }
 
+    [Fact]
+    public async Task Load_OfALargeValueWhoseOwnerFails_RepeatsTheWrite()
+    {
+        _direct.Input = new byte[100_000];
+        await _direct.RunAsync("set", "large");
+        await _direct.RunAsync("dump", DumpFile);
+        await _direct.RunAsync("delete", "large");
+        int writes = 0;
+        var cli = new TestCli((request, token) => request.Method == HttpMethod.Put && ++writes == 1
+            ? Task.FromResult(TestCli.Problem(504, "outcome_unknown"))
+            : ForwardAsync(request, token))
+        { Time = _time };
+
+        Task<CliResult> run = cli.RunAsync("load", DumpFile);
+        await _time.PassAsync(1);
+
+        (await run).ShouldSucceed().ShouldStartWith("Loaded 1 entry.");
+    }
+
     private static JsonNode MigrationOf(JsonNode cluster) => cluster["members"]![0]!["report"]!["migration"]!;
 
     /// <summary>Returns a command whose responses pass through <paramref name="alter"/> with their paths.</summary>
