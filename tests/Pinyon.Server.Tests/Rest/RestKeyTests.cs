@@ -2,6 +2,7 @@ using System.Globalization;
 using System.Net.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.Server.Http.Limits;
+using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Server.Tests.Rest;
@@ -266,11 +267,11 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
         await using NetworkStream connection =
             await server.ConnectAsync($"PUT {Key} HTTP/1.1\r\nHost: localhost\r\n{rest}");
         var bodies = server.App.Services.GetRequiredService<RequestBodyReader>();
-        await UntilAsync(() => bodies.ReservedBytes > 0);
+        await Wait.UntilAsync(() => bodies.ReservedBytes > 0);
 
         connection.Socket.Shutdown(SocketShutdown.Send);
 
-        await UntilAsync(() => bodies.ReservedBytes == 0);
+        await Wait.UntilAsync(() => bodies.ReservedBytes == 0);
         (await _client.SendAsync($"GET {Key}")).Text.ShouldBe("old");
     }
 
@@ -282,12 +283,6 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
                 + $"Content-Length: {RestServer.MaxBodyBytes + 1}\r\n\r\n");
 
         (await RestServer.ReceiveAsync(connection)).ShouldContain("\"code\":\"too_large\"");
-    }
-
-    private static async Task UntilAsync(Func<bool> condition)
-    {
-        using var timeout = new CancellationTokenSource(RestClient.Timeout);
-        while (!condition()) await Task.Delay(TimeSpan.FromMilliseconds(5), TimeProvider.System, timeout.Token);
     }
 
     private static TimeSpan TimeToLive(RestReply reply) =>

@@ -45,12 +45,7 @@ internal sealed class BatchLimiter(long maxBytes, TimeProvider time)
     public ValueTask<BatchReservation> ReservePageAsync(CancellationToken cancellationToken) =>
         ReserveAsync(keys: 0, PageBytes, cancellationToken);
 
-    /// <summary>Waits until there is memory for a batch get whose values have a typical size.</summary>
-    /// <exception cref="BadHttpRequestException">The wait timed out.</exception>
-    public ValueTask<BatchReservation> ReserveReadAsync(int keys, CancellationToken cancellationToken) =>
-        ReserveReadAsync(keys, extraBytes: 0, cancellationToken);
-
-    /// <summary>Waits until there is memory for a batch get, and for the decoded contents of its request.</summary>
+    /// <summary>Waits until there is memory for the typical values and the decoded request of a batch get.</summary>
     /// <exception cref="BadHttpRequestException">The wait timed out.</exception>
     public async ValueTask<BatchReservation> ReserveReadAsync(
         int keys, long extraBytes, CancellationToken cancellationToken)

@@ -58,6 +58,8 @@ internal sealed class DataEndpoints(
             Responses = [new(204, "The value is stored.") { Headers = [ETag] }],
             Errors = [ApiError.LeaseRefused, ApiError.ConditionFailed, ApiError.OutcomeUnknown],
         },
+
+        // This row only describes HEAD in the OpenAPI document. The row "Get" matches those requests first.
         new("Head", "HEAD", Key, Read, _reads.GetAsync)
         {
             Summary = "Reads the length, content type, version and time to live of a value.",

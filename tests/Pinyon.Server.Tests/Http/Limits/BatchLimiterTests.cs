@@ -33,9 +33,9 @@ public sealed class BatchLimiterTests
     public async Task Extend_OfAFullBatchGet_SucceedsUnlessOthersHoldTheMemory()
     {
         var limiter = new BatchLimiter(MaxBytes, _time);
-        using BatchReservation read = await limiter.ReserveReadAsync(ApiArguments.MaxBatchKeys, Cancellation);
+        using BatchReservation read = await limiter.ReserveReadAsync(ApiArguments.MaxBatchKeys, 0, Cancellation);
 
-        using (await limiter.ReserveReadAsync(ApiArguments.MaxBatchKeys, Cancellation))
+        using (await limiter.ReserveReadAsync(ApiArguments.MaxBatchKeys, 0, Cancellation))
         {
             read.TryExtend(read.MaxExtraBytes).ShouldBeFalse();
         }
