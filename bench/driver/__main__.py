@@ -11,6 +11,7 @@ import traceback
 from pathlib import Path
 
 import builds
+import command
 import environment
 import eviction
 import failover
@@ -24,6 +25,8 @@ from rounds import Plan, progress
 # The function that measures each section, and the programs that it needs besides dotnet.
 SECTIONS = {
     "http": (speed.measure_http, ["wrk"]),
+    "command": (command.measure_get, ["curl"]),
+    "dump": (command.measure_dump, ["time"]),
     "peers": (speed.measure_peers, ["go"]),
     "redis": (speed.measure_redis, ["redis-server"]),
     "memory": (memory.measure, ["redis-server"]),
@@ -42,7 +45,7 @@ def parse_arguments():
     parser.add_argument("--quick", action="store_true",
                         help="a smoke test with meaningless figures; writes only to artifacts/bench/quick")
     parser.add_argument("--render", action="store_true", help="only write the page from the stored results")
-    parser.add_argument("--no-build", action="store_true", help="use the existing Release build of this checkout")
+    parser.add_argument("--no-build", action="store_true", help="use the existing builds of this checkout")
     parser.add_argument("--traces", type=Path, metavar="DIR",
                         default=os.environ.get("PINYON_TRACES") or ROOT.parent / "shared" / "traces",
                         help="the request traces and their reference.csv (default: PINYON_TRACES or ../shared/traces)")
@@ -72,6 +75,8 @@ def measure(names, plan, results_directory, build):
         names = [name for name in names if name != "eviction"]
     if build:
         builds.build_current()
+        if {"command", "dump"} & set(names):
+            builds.build_command()
     if "go" in programs:
         builds.build_groupcache()
 

@@ -12,6 +12,7 @@ from rounds import progress
 ROOT = Path(__file__).resolve().parents[2]
 ARTIFACTS = ROOT / "artifacts" / "bench"
 RELEASE = "bin/Release/net10.0"
+COMMAND = ROOT / "artifacts" / "native" / "pinyon"
 GROUPCACHE = ARTIFACTS / "groupcache"
 HIT_RATES = ROOT / "bench/Pinyon.HitRates" / RELEASE / "Pinyon.HitRates.dll"
 
@@ -27,6 +28,10 @@ class Build:
     def server(self):
         return self.checkout / "src/Pinyon.Server" / RELEASE / "pinyon-server.dll"
 
+    @property
+    def has_rest_api(self):
+        return (self.checkout / "src/Pinyon.Server/Rest").exists()
+
 
 CURRENT = Build(ROOT, ROOT / "bench/Pinyon.Benchmarks" / RELEASE / "Pinyon.Benchmarks.dll")
 
@@ -35,6 +40,11 @@ def build_current():
     for project in ("src/Pinyon.Server", "bench/Pinyon.Benchmarks", "bench/Pinyon.HitRates"):
         progress(f"Building {project}")
         dotnet_build(project)
+
+
+def build_command():
+    progress("Building the native pinyon command")
+    run(["./build.sh", "native-cli", "-p:RunAnalyzers=false"])
 
 
 def build_baseline(checkout):

@@ -51,6 +51,7 @@ def versions():
         "groupcache": output("dpkg-query", "-W", "-f", "${Version}", "golang-github-golang-groupcache-dev"),
         "Go": find(r" go(\d\S+)", output("go", "version")),
         "wrk": find(r"wrk \D*(\d[\d.]+)", output("wrk", "--version")),
+        "curl": find(r"^curl (\S+)", output("curl", "--version")),
         **{name: find(rf'"{re.escape(name)}" Version="\[(.*?)\]"', packages) for name in PACKAGES},
     }
     return ", ".join(f"{name} {version}" for name, version in found.items() if version)

@@ -5,12 +5,11 @@ from the scheduled time. A stall therefore shows in every request that it delays
 """
 
 import asyncio
-import json
 import random
 import signal
 
 from builds import CURRENT
-from processes import KEY_COUNT, KEY_FORMAT, VALUE, Processes, fill_over_http
+from processes import KEY_COUNT, KEY_FORMAT, KEYS_PATH, VALUE, Processes, fill_over_http
 from rounds import progress
 
 REQUESTS_PER_SECOND = 500
@@ -71,13 +70,13 @@ class Client:
         self.idle = []
 
     async def read(self, number):
-        status = await self.send("GET", "/" + KEY_FORMAT % number, "")
+        status = await self.send("GET", KEYS_PATH + KEY_FORMAT % number, "")
         return {200: "hit", 404: "miss"}.get(status, "failed")
 
     async def write(self, number):
         # Writes have their own keys. Otherwise they would restore lost entries and hide misses.
-        status = await self.send("POST", "/", json.dumps({KEY_FORMAT % (KEY_COUNT + number): VALUE}))
-        return "written" if status == 200 else "failed"
+        status = await self.send("PUT", KEYS_PATH + KEY_FORMAT % (KEY_COUNT + number), VALUE)
+        return "written" if status == 204 else "failed"
 
     def close(self):
         for _, writer in self.idle:
@@ -96,9 +95,10 @@ class Client:
         writer.write(request)
         status_line, *lines = (await reader.readuntil(b"\r\n\r\n")).decode().lower().strip().split("\r\n")
         headers = dict(line.split(": ", 1) for line in lines)
-        if "content-length" in headers:
-            await reader.readexactly(int(headers["content-length"]))
+        status = int(status_line.split()[1])
+        if status == 204 or "content-length" in headers:
+            await reader.readexactly(int(headers.get("content-length", 0)))
             self.idle.append((reader, writer))
         else:
             writer.close()
-        return int(status_line.split()[1])
+        return status

@@ -1,11 +1,10 @@
 """The memory section: the resident memory of an empty server, and its growth per entry."""
 
-import json
 import socket
 import time
 
 from builds import CURRENT
-from processes import KEY_FORMAT, TIMEOUT_SECONDS, VALUE, Processes, fill_over_http, http_request, resident_bytes
+from processes import KEY_FORMAT, TIMEOUT_SECONDS, VALUE, Processes, fill_over_http, read_statistics, resident_bytes
 from rounds import progress
 
 
@@ -37,7 +36,7 @@ def measure_server(name, process, fill, count):
 
 def fill_pinyon(port, count):
     fill_over_http(port, count)
-    return json.loads(http_request(port, "/statz"))["groups"]["default"]["store"]["entries"]
+    return read_statistics(port)["groups"]["default"]["store"]["entries"]
 
 
 def fill_redis(port, count):

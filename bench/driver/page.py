@@ -5,6 +5,7 @@ import statistics
 import textwrap
 
 import charts
+import command
 import failover
 import speed
 from eviction import DEFAULT_POLICY, LRU, OPTIMUM
@@ -15,13 +16,14 @@ from rounds import median
 TIE_FACTOR = 1.1
 MAX_BACKGROUND_LOAD = 0.2
 MIN_GAP = 0.02
+MAX_MEMORY_GROWTH = 1.1
 
 
 class Page:
-    """Collects Markdown blocks, chart files, and the comparisons for the summary."""
+    """Collects Markdown blocks, chart files, and the comparisons and aims for the summary."""
 
     def __init__(self):
-        self.blocks, self.charts, self.comparisons = [], {}, []
+        self.blocks, self.charts, self.comparisons, self.aims = [], {}, [], []
 
     def prose(self, text):
         for paragraph in inspect.cleandoc(text).split("\n\n"):
@@ -44,6 +46,15 @@ class Page:
             verdict = "win" if best(low, high) == pinyon else "loss"
         self.comparisons.append((verdict, [label, name, format_value(pinyon), format_value(others[name])]))
 
+    def aim(self, label, samples, references, field, at_most=None, at_least=None):
+        """Adds the ratio of a field of `samples` to that of `references`, round by round, to the table of aims."""
+        ratios = [sample[field] / reference[field] for sample, reference in zip(samples, references)]
+        ratio = statistics.median(ratios)
+        is_met = ratio <= at_most if at_most else ratio >= at_least
+        limit = f"≤ {at_most:.2f}" if at_most else f"≥ {at_least:.2f}"
+        self.aims.append([label, limit, f"{ratio:.2f}", f"{min(ratios):.2f} to {max(ratios):.2f}",
+                          "met" if is_met else "**missed**"])
+
 
 def medians(subjects, field):
     return {name: median(samples, field) for name, samples in subjects.items()}
@@ -61,17 +72,62 @@ def spread(samples):
 def render_http(page, data):
     subjects = data["GET"]
     page.prose(f"""
-        wrk sends GET requests over {speed.WRK_CONNECTIONS} connections from {speed.WRK_THREADS} threads. The bare
-        Kestrel returns a constant response of the same size, so it shows the cost of HTTP alone. With three nodes,
-        the connections are divided evenly, and about two thirds of the requests need a hop to the key's owner.
-        CPU time is the sum over the server processes, without wrk.""")
+        wrk sends GET requests to the REST API over {speed.WRK_CONNECTIONS} connections from {speed.WRK_THREADS}
+        threads. The bare Kestrel has the same settings and returns a constant response with the same headers and size,
+        so it shows the cost of HTTP alone. With three nodes, the connections are divided evenly, and about two thirds
+        of the keys need a hop to their owner. The run checks that near caches do not serve them.
+
+        For gRPC, {speed.GRPC_CALLERS} callers in a .NET client get batches of {speed.GRPC_BATCH_KEYS} keys, chosen from
+        {speed.GRPC_KEY_COUNT:,}, from the same three nodes. The latency is that of a whole batch. In all rows, CPU time
+        is the sum over the server processes, without the client.""")
     cpu = medians(subjects, "cpu")
-    page.chart("http", charts.bar_chart, "Server CPU time per HTTP request (lower is better)", {"GET": cpu}, duration)
-    page.table(["Server", "Requests", "Spread", "p99 latency", "CPU per request"], [
+    page.chart("http", charts.bar_chart, "Server CPU time per key (lower is better)", {"GET": cpu}, duration)
+    page.table(["Server", "Keys", "Spread", "p99 latency", "CPU per key"], [
         [name, rate(median(samples, "rate")), spread(samples), duration(median(samples, "p99")), duration(cpu[name])]
         for name, samples in subjects.items()])
-    for nodes in ("one node", "three nodes"):
-        page.compare(f"HTTP get, {nodes}: CPU", cpu[f"Pinyon, {nodes}"], without_pinyon(cpu), duration)
+    for label, name, limit in (("one node", speed.ONE_NODE, 1.1), ("three nodes", speed.THREE_NODES, 1.8)):
+        page.compare(f"REST get, {label}: CPU", cpu[name], without_pinyon(cpu), duration)
+        page.aim(f"CPU of a REST get on {label} ÷ bare Kestrel", subjects[name], subjects[speed.BARE], "cpu", limit)
+    page.aim("CPU per key of a gRPC batch get ÷ REST get, both on three nodes",
+             subjects[speed.GRPC], subjects[speed.THREE_NODES], "cpu", at_most=0.15)
+
+
+def render_command(page, subjects):
+    page.prose("""
+        The native `pinyon get` and `curl` each fetch one key from one node over HTTP. The time is that of the whole
+        process, from its start to its exit. Most of curl's time goes into loading its libraries, so it depends on how
+        curl was built.""")
+    page.table(["Command", "Time", "Spread", "CPU"], [
+        [name, duration(median(samples, "time")), spread(samples), duration(median(samples, "cpu"))]
+        for name, samples in subjects.items()])
+    times = medians(subjects, "time")
+    page.compare("Get from the command line", times["Pinyon"], without_pinyon(times), duration)
+    page.aim("Time of the native `pinyon get` ÷ `curl`", subjects["Pinyon"], subjects["curl"], "time", at_most=2)
+
+
+def render_dump(page, data):
+    small, large = data["small"], data["large"]
+    direct = large["routes"][command.DIRECT]
+    page.prose(f"""
+        Each of the {len(direct["dump"])} rounds starts two nodes, of which one owns 99% of the keys. The native command
+        loads {large["entries"]:,} entries from a file, and dumps them again. It talks either to the owner, so that an
+        entry makes one hop as in a migration, or to the other node, so that it makes two as in a large cluster. Then
+        the owner leaves, and migrates its entries without a rate limit.
+
+        The command is timed from its start to its exit, and the migration without the rest of the shutdown. The rows
+        with {small["entries"]:,} entries come from a single node, and show whether the command's memory depends on the
+        number of entries.""")
+    page.table(["Operation", "Entries", "Rate", "Spread", "Peak memory of the command"], [
+        [name if name == "migration" else f"`pinyon {name}` {route}", f"{case['entries']:,}",
+         rate(median(samples, "rate")), spread(samples), "" if name == "migration" else size(median(samples, "memory"))]
+        for case in (large, small) for route, operations in case["routes"].items()
+        for name, samples in operations.items()])
+    for name in ("dump", "load"):
+        for route, operations in large["routes"].items():
+            page.aim(f"Rate of `pinyon {name}` {route} ÷ slot migration",
+                     operations[name], operations["migration"], "rate", at_least=0.5)
+        page.aim(f"Peak memory of `pinyon {name}`, {large['entries']:,} ÷ {small['entries']:,} entries",
+                 direct[name], small["routes"][command.DIRECT][name], "memory", at_most=MAX_MEMORY_GROWTH)
 
 
 def render_remote(page, data, chart_name, label):
@@ -241,7 +297,9 @@ def render_failover(page, data):
 
 
 SECTIONS = {
-    "http": ("HTTP and a bare Kestrel", render_http),
+    "http": ("REST, gRPC and a bare Kestrel", render_http),
+    "command": ("The pinyon command and curl", render_command),
+    "dump": ("Dump, load and slot migration", render_dump),
     "peers": ("Peer gets and groupcache", render_peers),
     "redis": ("IDistributedCache and Redis", render_redis),
     "memory": ("Memory", render_memory),
@@ -281,6 +339,13 @@ def render_summary(page, comparisons):
             page.table(["Case", "Compared with", "Pinyon", "Other"], rows, text_columns=2)
 
 
+def render_aims(page, aims):
+    page.blocks.append("### Aims")
+    page.prose("These are the project's aims for its APIs and its command. Each round gives one ratio, and the median "
+               "of these ratios decides whether an aim is met.")
+    page.table(["Ratio", "Aim", "Median", "Range of the rounds", "Result"], aims)
+
+
 def render_deviations(page, own, setup):
     """Notes how a section that was measured separately, or on a busy machine, differs from the setup."""
     differences = [own[field] for field in ("date", "revision", "machine", "versions") if own[field] != setup[field]]
@@ -309,6 +374,8 @@ def write(target, results):
     if setup:
         render_setup(head, setup)
         render_summary(head, body.comparisons)
+    if body.aims:
+        render_aims(head, body.aims)
 
     chart_directory = target.with_suffix("")
     chart_directory.mkdir(parents=True, exist_ok=True)

@@ -1,5 +1,6 @@
 """Starts, observes and stops the processes under test. All of them listen on the loopback interface only."""
 
+import base64
 import json
 import os
 import select
@@ -14,6 +15,8 @@ TIMEOUT_SECONDS = 120
 KEY_COUNT = 10_000  # These three match Pinyon.Benchmarks/Keys.cs.
 KEY_FORMAT = "user:%015d"
 VALUE = "x" * 100
+GROUP_PATH = "/v1/groups/default"
+KEYS_PATH = GROUP_PATH + "/keys/"
 
 HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
@@ -33,16 +36,18 @@ class Processes:
         for child in self.children:
             child.wait()
         if error_type and issubclass(error_type, Exception):
-            self.log.seek(0)
-            print(self.log.read()[-4000:], flush=True)
+            print(self.read_log()[-4000:], flush=True)
         self.log.close()
         self.directory.cleanup()
 
+    def read_log(self):
+        self.log.seek(0)
+        return self.log.read()
+
     def start(self, *command, piped=False):
-        variables = {name: value for name, value in os.environ.items() if not name.startswith("PINYON__")}
         child = subprocess.Popen(
-            [str(word) for word in command], cwd=self.directory.name, env=variables, text=True, stderr=self.log,
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE if piped else self.log)
+            [str(word) for word in command], cwd=self.directory.name, env=child_environment(), text=True,
+            stdin=subprocess.PIPE, stdout=subprocess.PIPE if piped else self.log, stderr=self.log)
         self.children.append(child)
         return child
 
@@ -62,13 +67,20 @@ class Processes:
         members = [f"{name}=127.0.0.1:{port}" for name, port in zip(names, free_ports(2))]
         return self.start_workers(*(["dotnet", build.worker, "pinyon", name, *members] for name in names))
 
-    def start_cluster(self, build, count, *flags):
+    def start_node(self, build, name, http_port, peer_port, *flags):
+        return self.start("dotnet", build.server, "--name", name, "--http", http_port, "--peer-listen", peer_port,
+                          "--memory", "1GB", *flags)
+
+    def start_cluster(self, build, count, *flags, grpc_ports=()):
         """Starts pinyon-server processes with a static member list, and returns them and their HTTP ports."""
-        ports = free_ports(2 * count)
-        http_ports, peer_ports = ports[:count], ports[count:]
+        ports = [port for port in free_ports(3 * count) if port not in grpc_ports]
+        http_ports, peer_ports = ports[:count], ports[count:2 * count]
         members = ",".join(f"node{i}=127.0.0.1:{port}" for i, port in enumerate(peer_ports))
-        nodes = [self.start("dotnet", build.server, "--name", f"node{i}", "--http", http_ports[i], "--memory", "1GB",
-                            "--peer-listen", peer_ports[i], "--static", members, *flags) for i in range(count)]
+        nodes = []
+        for i in range(count):
+            grpc = ("--grpc", grpc_ports[i]) if grpc_ports else ()
+            node = self.start_node(build, f"node{i}", http_ports[i], peer_ports[i], "--static", members, *grpc, *flags)
+            nodes.append(node)
         for node, port in zip(nodes, http_ports):
             wait_until_ready(node, lambda: http_request(port, "/healthz"))
         if count > 1:
@@ -98,17 +110,17 @@ class Worker:
 
     def in_process(self, workload):
         """Returns a function that measures one caller of a workload that does not leave the process."""
-        return lambda seconds: self.measure(workload, 1, 1000, seconds, server=None)
+        return lambda seconds: self.measure(workload, 1, 1000, seconds, servers=[])
 
-    def remote(self, workload, callers, server):
-        """Returns a function that measures a workload whose requests go to the process `server`."""
-        return lambda seconds: self.measure(workload, callers, 1, seconds, server)
+    def remote(self, workload, callers, *servers):
+        """Returns a function that measures a workload whose requests go to the processes `servers`."""
+        return lambda seconds: self.measure(workload, callers, 1, seconds, servers)
 
-    def measure(self, workload, callers, batch_size, seconds, server):
-        server_before = cpu_seconds([server]) if server else 0
+    def measure(self, workload, callers, batch_size, seconds, servers):
+        server_before = cpu_seconds(servers)
         print(workload, callers, batch_size, seconds, file=self.process.stdin, flush=True)
         reply = json.loads(self.read_line())
-        server_cpu = cpu_seconds([server]) - server_before if server else 0
+        server_cpu = cpu_seconds(servers) - server_before
         operations = reply["operations"]
         return {
             "rate": operations / reply["seconds"],
@@ -118,6 +130,12 @@ class Worker:
             "allocated": reply["allocatedBytes"] / operations,
             "p99": reply["p99Seconds"],
         }
+
+
+def child_environment():
+    """Returns this process's environment without the variables that configure Pinyon or select a proxy."""
+    return {name: value for name, value in os.environ.items()
+            if not name.startswith("PINYON_") and not name.lower().endswith("_proxy")}
 
 
 def free_ports(count):
@@ -145,9 +163,16 @@ def http_request(port, path, body=None):
 
 
 def fill_over_http(port, count=KEY_COUNT):
+    value = base64.b64encode(VALUE.encode()).decode()
     for first in range(0, count, 500):
-        entries = {KEY_FORMAT % number: VALUE for number in range(first, min(first + 500, count))}
-        http_request(port, "/", json.dumps(entries).encode())
+        entries = [{"key": KEY_FORMAT % number, "value": value} for number in range(first, min(first + 500, count))]
+        response = http_request(port, GROUP_PATH + "/batch/set", json.dumps({"entries": entries}).encode())
+        if response.count(b'"stored":true') != len(entries):
+            raise RuntimeError(f"Not all entries were stored: {response[:1000]}")
+
+
+def read_statistics(port):
+    return json.loads(http_request(port, "/statz"))
 
 
 def cpu_seconds(processes):

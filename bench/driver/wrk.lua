@@ -1,5 +1,5 @@
 -- The wrk script: GET requests for uniformly random keys. Each thread connects to one of the given ports.
--- Environment: KEY_FORMAT, KEY_COUNT, and PORTS as a list separated by spaces.
+-- Environment: PATH_FORMAT, KEY_COUNT, and PORTS as a list separated by spaces.
 
 local ports, requests, threads = {}, {}, 0
 for port in os.getenv("PORTS"):gmatch("%d+") do
@@ -15,7 +15,7 @@ end
 function init()
   math.randomseed(seed)
   for i = 1, tonumber(os.getenv("KEY_COUNT")) do
-    requests[i] = wrk.format("GET", "/" .. os.getenv("KEY_FORMAT"):format(i - 1))
+    requests[i] = wrk.format("GET", os.getenv("PATH_FORMAT"):format(i - 1))
   end
 end
 
