@@ -73,14 +73,13 @@ def measure_dump(plan):
             fill_over_http(port, large)
             transfer("dump", file, port, large)
 
-        for _ in range(rounds):
-            for route, samples in large_samples.items():
-                progress(f"  {large:,} entries, {route}")
-                with Processes() as processes:
-                    owner, ports = start_unequal_pair(processes)
-                    load = transfer("load", file, ports[route], large)
-                    dump = transfer("dump", file, ports[route], large)
-                    append(samples, dump=dump, load=load, migration=leave(processes, owner))
+        for route in [DIRECT] * rounds + [FORWARDED]:
+            progress(f"  {large:,} entries, {route}")
+            with Processes() as processes:
+                owner, ports = start_unequal_pair(processes)
+                load = transfer("load", file, ports[route], large)
+                dump = transfer("dump", file, ports[route], large)
+                append(large_samples[route], dump=dump, load=load, migration=leave(processes, owner))
     return {"small": {"entries": small, "routes": small_samples}, "large": {"entries": large, "routes": large_samples}}
 
 

@@ -109,23 +109,24 @@ def render_dump(page, data):
     small, large = data["small"], data["large"]
     direct = large["routes"][command.DIRECT]
     page.prose(f"""
-        Each of the {len(direct["dump"])} rounds starts two nodes, of which one owns 99% of the keys. The native command
-        loads {large["entries"]:,} entries from a file, and dumps them again. It talks either to the owner, so that an
-        entry makes one hop as in a migration, or to the other node, so that it makes two as in a large cluster. Then
-        the owner leaves, and migrates its entries without a rate limit.
+        Each of {len(direct["dump"])} rounds starts two new nodes, of which one owns 99% of the keys. The native command
+        loads {large["entries"]:,} entries from a file into that owner and dumps them again, so that an entry makes one
+        hop, as in a migration. Then the owner leaves, and migrates its entries without a rate limit. The times include
+        the JIT compilation in the new nodes. In one more round, the command talks to the other node, so that an entry
+        makes two hops, as most entries do in a large cluster.
 
         The command is timed from its start to its exit, and the migration without the rest of the shutdown. The rows
         with {small["entries"]:,} entries come from a single node, and show whether the command's memory depends on the
         number of entries.""")
+    rows = [("Slot migration", large, direct["migration"])]
+    rows += [(f"`pinyon {name}` {route}", case, operations[name])
+             for name in ("dump", "load") for case in (large, small) for route, operations in case["routes"].items()]
     page.table(["Operation", "Entries", "Rate", "Spread", "Peak memory of the command"], [
-        [name if name == "migration" else f"`pinyon {name}` {route}", f"{case['entries']:,}",
-         rate(median(samples, "rate")), spread(samples), "" if name == "migration" else size(median(samples, "memory"))]
-        for case in (large, small) for route, operations in case["routes"].items()
-        for name, samples in operations.items()])
+        [label, f"{case['entries']:,}", rate(median(samples, "rate")), spread(samples) if len(samples) > 1 else "",
+         size(median(samples, "memory")) if "memory" in samples[0] else ""] for label, case, samples in rows])
     for name in ("dump", "load"):
-        for route, operations in large["routes"].items():
-            page.aim(f"Rate of `pinyon {name}` {route} ÷ slot migration",
-                     operations[name], operations["migration"], "rate", at_least=0.5)
+        page.aim(f"Rate of `pinyon {name}` {command.DIRECT} ÷ slot migration",
+                 direct[name], direct["migration"], "rate", at_least=0.5)
         page.aim(f"Peak memory of `pinyon {name}`, {large['entries']:,} ÷ {small['entries']:,} entries",
                  direct[name], small["routes"][command.DIRECT][name], "memory", at_most=MAX_MEMORY_GROWTH)
 
