@@ -14,7 +14,9 @@ namespace Pinyon.Cli.Dumps;
 internal sealed class EntryImporter(NodeClient client, TimeProvider time, DumpHeader header)
 {
     private const int MaxConcurrentBatches = 4;
-    private const int MaxBatchEntries = 1_000;
+
+    /// <summary>Keeps the node's arrays for a batch off the large object heap, which is costly to collect.</summary>
+    private const int MaxBatchEntries = 250;
 
     /// <summary>The size of the keys and values at which a batch is sent. Its JSON is larger.</summary>
     private const int MaxBatchBytes = 256 << 10;

@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using System.Text.Json.Serialization;
 
 namespace Pinyon.Server.Rest.Contracts;
 
@@ -6,26 +7,27 @@ namespace Pinyon.Server.Rest.Contracts;
 internal sealed record BatchSetEntry : KeyedItem
 {
     [Description("The value in base64.")]
-    public required ReadOnlyMemory<byte>? Value { get; init; }
+    [JsonRequired]
+    public ReadOnlyMemory<byte>? Value { get; set; }
 
     [Description("The media type to store with the value.")]
-    public string? ContentType { get; init; }
+    public string? ContentType { get; set; }
 
     [Description("The time to live in milliseconds. If absent, the group's default applies.")]
-    public long? TtlMs { get; init; }
+    public long? TtlMs { get; set; }
 
     [Description("The time to idle in milliseconds. If absent, the group's default applies.")]
-    public long? IdleMs { get; init; }
+    public long? IdleMs { get; set; }
 
     [Description("The tags by which the entry can be invalidated.")]
-    public IReadOnlyList<string>? Tags { get; init; }
+    public IReadOnlyList<string>? Tags { get; set; }
 
     [Description("The flags that a scan of entries returned, for restoring the entry.")]
-    public long? Flags { get; init; }
+    public long? Flags { get; set; }
 
     [Description("If true, the value is stored only if the key has no entry.")]
-    public bool? IfAbsent { get; init; }
+    public bool? IfAbsent { get; set; }
 
     [Description("If present, the value is stored only if the entry has this version.")]
-    public string? IfVersion { get; init; }
+    public string? IfVersion { get; set; }
 }

@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using System.Text.Json.Serialization;
 
 namespace Pinyon.Server.Rest.Contracts;
 
@@ -6,11 +7,12 @@ namespace Pinyon.Server.Rest.Contracts;
 internal sealed record BatchSetOutcome : KeyedItem
 {
     [Description("Whether the value was stored. False without an error means that the condition failed.")]
-    public required bool Stored { get; init; }
+    [JsonRequired]
+    public bool Stored { get; set; }
 
     [Description("The new version, or the version of the entry that failed the condition.")]
-    public string? Version { get; init; }
+    public string? Version { get; set; }
 
     [Description("The reason why the operation failed for this key.")]
-    public ItemError? Error { get; init; }
+    public ItemError? Error { get; set; }
 }

@@ -6,15 +6,19 @@ using System.Text.Unicode;
 namespace Pinyon.Server.Rest.Contracts;
 
 /// <summary>A JSON object that names a cache key, either as text or, if the key is not UTF-8, in base64.</summary>
+/// <remarks>
+/// The items that a dump or load transfers have ordinary setters, because the serializer boxes the value of every
+/// <c>init</c> or <c>required</c> property.
+/// </remarks>
 internal abstract record KeyedItem
 {
     [Description("The key as text. Exactly one of key and keyBase64 is present.")]
     [JsonPropertyOrder(-1)]
-    public string? Key { get; init; }
+    public string? Key { get; set; }
 
     [Description("The key in base64, for a key that is not UTF-8 or that the request sent in base64.")]
     [JsonPropertyOrder(-1)]
-    public byte[]? KeyBase64 { get; init; }
+    public byte[]? KeyBase64 { get; set; }
 
     /// <summary>Returns the values of <see cref="Key"/> and <see cref="KeyBase64"/> for the bytes of a key.</summary>
     public static (string? Key, byte[]? KeyBase64) Encode(ReadOnlySpan<byte> key) =>

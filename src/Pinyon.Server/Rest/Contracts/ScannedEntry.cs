@@ -1,4 +1,5 @@
 using System.ComponentModel;
+using System.Text.Json.Serialization;
 
 namespace Pinyon.Server.Rest.Contracts;
 
@@ -6,26 +7,28 @@ namespace Pinyon.Server.Rest.Contracts;
 internal sealed record ScannedEntry : KeyedItem
 {
     [Description("The length of the value in bytes.")]
-    public required long Length { get; init; }
+    [JsonRequired]
+    public long Length { get; set; }
 
     [Description("The value in base64. Absent if the value is larger than 64 KB.")]
-    public ReadOnlyMemory<byte>? Value { get; init; }
+    public ReadOnlyMemory<byte>? Value { get; set; }
 
     [Description("The stored media type. Absent if the entry has none.")]
-    public string? ContentType { get; init; }
+    public string? ContentType { get; set; }
 
     [Description("The version of the entry.")]
-    public required string Version { get; init; }
+    [JsonRequired]
+    public string Version { get; set; } = "";
 
     [Description("The remaining time to live in milliseconds. Absent if the entry does not expire.")]
-    public long? TtlMs { get; init; }
+    public long? TtlMs { get; set; }
 
     [Description("The time to idle in milliseconds. Absent if the entry has none.")]
-    public long? IdleMs { get; init; }
+    public long? IdleMs { get; set; }
 
     [Description("The tags of the entry. Absent if it has none.")]
-    public IReadOnlyList<string>? Tags { get; init; }
+    public IReadOnlyList<string>? Tags { get; set; }
 
     [Description("The application-defined flags of the entry. Absent if they are 0.")]
-    public long? Flags { get; init; }
+    public long? Flags { get; set; }
 }
