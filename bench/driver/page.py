@@ -95,8 +95,8 @@ def render_http(page, data):
 def render_command(page, subjects):
     page.prose("""
         The native `pinyon get` and `curl` each fetch one key from one node over HTTP. The time is that of the whole
-        process, from its start to its exit. Most of curl's time goes into loading its libraries, so it depends on how
-        curl was built.""")
+        process, from its start to its exit. It includes loading shared libraries, so curl's time depends on how curl
+        was built.""")
     page.table(["Command", "Time", "Spread", "CPU"], [
         [name, duration(median(samples, "time")), spread(samples), duration(median(samples, "cpu"))]
         for name, samples in subjects.items()])
