@@ -7,9 +7,10 @@ namespace Pinyon.Cli;
 internal sealed class GlobalOptions
 {
     private readonly Option<string?> _node = CliCommand.TextOption(
-        "--node", "url", $"Any node, as URL or HOST:PORT. [PINYON_NODE, or {NodeAddress.Default}]");
+        "--node", "url", $"Any node's HTTP address, as URL or HOST:PORT. [PINYON_NODE, or {NodeAddress.Default}]");
 
-    private readonly Option<string?> _group = CliCommand.TextOption("--group", "name", "The group. [PINYON_GROUP]");
+    private readonly Option<string?> _group = CliCommand.TextOption(
+        "--group", "name", "The cache group. [PINYON_GROUP, or default; all groups for top, dump and load]");
 
     private readonly Option<bool> _json = CliCommand.Switch("--json", "Print the result as JSON.");
 

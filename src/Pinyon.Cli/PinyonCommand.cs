@@ -122,8 +122,12 @@ internal static class PinyonCommand
 
         if (FindUnknownOption(arguments) is { } option)
         {
-            throw new CommandException(
-                ExitCode.Usage, $"There is no option {option}. Put -- before a key or value that begins with -.", hint);
+            // Only the name is shown, because the text after = can be a secret.
+            string name = option.Split('=')[0];
+            string advice = name == "--token"
+                ? "Set PINYON_TOKEN, or use --token-file."
+                : "Put -- before a key or value that begins with -.";
+            throw new CommandException(ExitCode.Usage, $"There is no option {name}. {advice}", hint);
         }
 
         if (arguments.Action is not ParseErrorAction) return;

@@ -17,6 +17,8 @@ public sealed class CommandLineTests
     [InlineData("get", "pinyon get --help")]
     [InlineData("get a b", "'b' is not an expected argument")]
     [InlineData("get --jsno", "no option --jsno")]
+    [InlineData("get a --token secret", "no option --token. Set PINYON_TOKEN")]
+    [InlineData("get a --token=secret", "no option --token. Set PINYON_TOKEN")]
     [InlineData("set a --if-absnet", "no option --if-absnet")]
     [InlineData("set a --json --if-absnet", "no option --if-absnet")]
     [InlineData("set a b --if-absent --if-version 1", "cannot be combined")]

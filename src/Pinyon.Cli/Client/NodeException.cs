@@ -10,6 +10,7 @@ namespace Pinyon.Cli.Client;
 internal sealed class NodeException : CommandException
 {
     private const string AddressHint = "Set --node or PINYON_NODE to the HTTP address of a running node.";
+    private const string PortHint = "Set --node or PINYON_NODE to the node's --http port, not its gRPC or peer port.";
 
     private NodeException(ExitCode exitCode, string message, string? hint)
         : base(exitCode, message, hint)
@@ -37,9 +38,13 @@ internal sealed class NodeException : CommandException
             (_, 401) => (ExitCode.Denied, "Set PINYON_TOKEN or --token-file to a token that the node accepts."),
             (_, 403) => (ExitCode.Denied, null),
             (_, 408 or 503 or 504) => (ExitCode.Unavailable, "'pinyon doctor' checks the cluster."),
+            (null, 400) => (ExitCode.Failed, PortHint),
+            ("path_not_found", _) when address.EndsWith("/v1", StringComparison.Ordinal) =>
+                (ExitCode.Failed, "Remove /v1 from --node or PINYON_NODE, because the command adds it."),
             (null or "path_not_found", _) => (ExitCode.Failed, AddressHint),
             ("key_not_found", _) => (ExitCode.NotFound, null),
-            ("group_not_found", _) => (ExitCode.Usage, "Select a group with --group or PINYON_GROUP."),
+            ("group_not_found", _) =>
+                (ExitCode.Usage, "Select a group with --group or PINYON_GROUP. The server's --groups defines them."),
             (_, 400) => (ExitCode.Usage, null),
             (_, 412) => (ExitCode.ConditionFailed, null),
             _ => (ExitCode.Failed, null),

@@ -44,6 +44,22 @@ public sealed class NodeClientTests : IDisposable
     }
 
     [Fact]
+    public async Task Response_OfAnHttp2OnlyPort_AsksForTheHttpPort()
+    {
+        var cli = new TestCli(_ => TestCli.Json("This is the gRPC port of a Pinyon node.", 400));
+
+        (await cli.RunAsync("get", "a")).ShouldFail(ExitCode.Failed, "not its gRPC or peer port");
+    }
+
+    [Fact]
+    public async Task Node_WithTheApiPrefix_SaysToRemoveIt()
+    {
+        var cli = new TestCli(_ => TestCli.Problem(404, "path_not_found"));
+
+        (await cli.RunAsync("get", "a", "--node", "http://cache/v1/")).ShouldFail(ExitCode.Failed, "Remove /v1");
+    }
+
+    [Fact]
     public async Task Overload_IsRetriedWithTheWholeBodyAsRetryAfterSays()
     {
         List<(double Seconds, string Body)> requests = [];

@@ -16,7 +16,8 @@ internal static class HealthCheck
                 $"{node.Name} is not ready. {node.NotReadyReason}",
                 node.Status is "separated"
                     ? "Stop this node, and give each node a unique --name."
-                    : "Wait; 'pinyon members' shows the progress. If the migration is slow, raise --migration-rate.");
+                    : "Wait; 'pinyon members' shows the progress. The --migration-rate of the sending members "
+                        + "limits the speed.");
         }
 
         string[] explainedCodes = [.. FindExplainedCodes(cluster)];
