@@ -45,10 +45,11 @@ public sealed class ExpirationChangeTests
 
         result.ShouldBe(new SetResult(IsStored: false, version));
         CancellationToken token = TestContext.Current.CancellationToken;
+        ExpirationChange zero = change with { TimeToLive = TimeSpan.Zero };
         await Assert.ThrowsAsync<ArgumentException>(
             () => group.ChangeExpirationAsync("k", default, default, token).AsTask());
         await Assert.ThrowsAsync<ArgumentOutOfRangeException>(
-            () => group.ChangeExpirationAsync("k", change with { TimeToLive = TimeSpan.Zero }, default, token).AsTask());
+            () => group.ChangeExpirationAsync("k", zero, default, token).AsTask());
         (await group.TouchAsync("k")).ShouldNotBeNull().Version.ShouldBe(version);
     });
 

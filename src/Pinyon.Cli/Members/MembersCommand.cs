@@ -64,8 +64,8 @@ internal sealed class MembersCommand() : CliCommand("members", "List the members
     {
         { SlotsMigrating: > 0, Progress: { } progress } =>
             $"sending {migration.SlotsMigrating:N0}: {Math.Min(progress, 0.99):0%}",
-        { SlotsMigrating: > 0 } => $"sending {migration.SlotsMigrating:N0}",
         { SlotsImporting: > 0 } => $"importing {migration.SlotsImporting:N0}",
+        { SlotsMigrating: > 0 } => $"{migration.SlotsMigrating:N0} pending",
         _ => "-",
     };
 

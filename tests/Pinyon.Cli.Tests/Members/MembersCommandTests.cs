@@ -35,6 +35,17 @@ public sealed class MembersCommandTests
             """);
     }
 
+    [Fact]
+    public async Task Members_WithSlotsForAStoppedMember_ShowsThemAsPending()
+    {
+        ClusterInfo cluster = SampleCluster.Healthy()
+            .WithReport(1, node => node with { Migration = node.Migration with { SlotsMigrating = 2_730 } });
+
+        CliResult result = await new TestCli(_ => cluster.ToResponse()).RunAsync("members");
+
+        result.ShouldSucceed().ShouldContain("2,730 pending");
+    }
+
     [Theory]
     [InlineData(80)]
     [InlineData(30)]
