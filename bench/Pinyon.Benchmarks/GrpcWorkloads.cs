@@ -16,7 +16,8 @@ internal static class GrpcWorkloads
         ByteString[] keys = [.. Keys.All.Take(keyCount).Select(ByteString.CopyFromUtf8)];
         Cache.CacheClient[] nodes =
             [.. ports.Select(port => new Cache.CacheClient(GrpcChannel.ForAddress($"http://127.0.0.1:{port}")))];
-        var workload = Workload.Create(nodes, node => GetBatchAsync(node, Random.Shared.GetItems(keys, batchKeys)));
+        var random = new ThreadLocal<Random>(() => new Random(Environment.CurrentManagedThreadId));
+        var workload = Workload.Create(nodes, node => GetBatchAsync(node, random.Value!.GetItems(keys, batchKeys)));
         return Worker.ServeAsync(_ => Task.FromResult(workload));
     }
 

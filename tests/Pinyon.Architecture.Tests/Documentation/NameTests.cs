@@ -12,6 +12,9 @@ public sealed partial class NameTests
         "ConfigureAwait", "HttpClient", "Random", "Socket.ReceiveAsync", "SocketsHttpHandler", "SslStream",
         "TimeProvider", "appsettings.json", "ServiceCollection", "WebApplicationFactory", "FakeTimeProvider",
 
+        // Protocol Buffers
+        "go_package",
+
         // The stores of .NET
         "IBufferDistributedCache", "IDistributedCache",
         "DisableDistributedCacheWrite", "HybridCache", "HybridCacheEntryFlags", "HybridCacheEntryOptions",
