@@ -126,6 +126,8 @@ public sealed class BulkServiceTests : IAsyncLifetime
     [Fact]
     public async Task Send_StallsBeforeItsFirstByte_EndsLongBeforeItsDeadline()
     {
+        // Connect first, because the handshake's timer has the same duration as the timer that this test waits for.
+        await new Health.HealthClient(_client.Channel).CheckAsync(new HealthCheckRequest(), cancellationToken: Token);
         Task<StatusCode> stalling = _client.StallAsync(null, Token);
         // until the service waits for the first byte
         while (_time.TimeUntilNextTimer != BulkCallTimeouts.ProgressTimeout) await Task.Yield();
