@@ -107,6 +107,7 @@ public sealed class ContainerTests(Engine engine, ITestOutputHelper output) : IA
         state.ShouldContain("Uid:\t65532");
         state.ShouldContain("CapBnd:\t0000000000000000");
         state.ShouldContain("NoNewPrivs:\t1");
-        (await shell.RunAsync($"podman port {container}")).ShouldBe("8000/tcp -> 127.0.0.1:9529");
+        string ports = await shell.RunAsync($"podman port {container}");
+        ports.ShouldBe("8000/tcp -> 127.0.0.1:9529\n8001/tcp -> 127.0.0.1:9629");
     }
 }
