@@ -38,7 +38,7 @@ public sealed class GrpcClientTests
         await RequireGrpcioAsync();
         var page = new GuidePage("../protocols/grpc.md")
         {
-            Preparation = $"ln -s '{ProtoDirectory}' proto; ln -s {Python} python3",
+            Preparation = $"ln -s '{ProtoDirectory}' proto; ln -s {Python} .bin/python3",
         };
 
         await page.TypeAsync(page.Titles);

@@ -63,9 +63,11 @@ internal sealed partial class GuidePage(string name)
         string directory = Directory.CreateTempSubdirectory("pinyon-page-").FullName;
         try
         {
-            await WriteProgramAsync("pinyon-server", $"exec {string.Join(' ', ServerNode.Command)} \"$@\"");
-            await WriteProgramAsync("pinyon", $"exec {string.Join(' ', CliProgram.Command)} \"$@\"");
-            await WriteProgramAsync("sudo", "exec \"$@\"");
+            // Keep the programs out of the working directory, in which a page may create a folder named "pinyon".
+            Directory.CreateDirectory(Path.Combine(directory, ".bin"));
+            await WriteProgramAsync(".bin/pinyon-server", $"exec {string.Join(' ', ServerNode.Command)} \"$@\"");
+            await WriteProgramAsync(".bin/pinyon", $"exec {string.Join(' ', CliProgram.Command)} \"$@\"");
+            await WriteProgramAsync(".bin/sudo", "exec \"$@\"");
             await WriteProgramAsync("page", ScriptOf(commands, isApart));
 
             // If a command hangs, "timeout" also stops the nodes.
@@ -94,8 +96,8 @@ internal sealed partial class GuidePage(string name)
     private string ScriptOf(ShownCommand[] commands, bool isApart) =>
         $"""
         trap 'kill -KILL $(jobs -p); wait' EXIT
-        PATH=$PWD:$PATH
-        chmod +x pinyon-server pinyon sudo
+        PATH=$PWD/.bin:$PATH
+        chmod +x .bin/*
         {(isApart ? "ip link set lo up; cp /etc/hosts hosts; mount --bind hosts /etc/hosts" : "")}
         {Preparation}
         exec 2>errors {(ShowsErrors ? "2>&1" : "")}
