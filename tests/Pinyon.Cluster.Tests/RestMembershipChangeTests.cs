@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests;
 
@@ -100,7 +101,7 @@ public sealed class RestMembershipChangeTests
         range.Headers["Content-Type"].ShouldBe("a/b");
         (await client.SendAsync($"PATCH {key}?ttl=1h", null, $"If-Match: {tag}")).ShouldHaveStatus(204);
         (await client.SendAsync($"GET {Group}/explain/{name}")).ShouldHaveStatus(200);
-        (await client.SendAsync($"POST {Group}/invalidate?tag={name}")).ShouldHaveStatus(204);
+        (await SendRetryingAsync($"POST {Group}/invalidate?tag={name}")).ShouldHaveStatus(204);
 
         // A lease ends when its key moves to another owner.
         string lease = (await client.SendAsync($"GET {key}?lease=1s")).ShouldHaveStatus(404).Headers["Pinyon-Lease"];
@@ -114,12 +115,20 @@ public sealed class RestMembershipChangeTests
         await BatchAsync("set", new { entries = keys.Select(each => new { key = each, value = "" }) }, "stored");
         await BatchAsync("get", new { keys }, "found");
         await BatchAsync("delete", new { keys = keys[1..] }, "deleted");
-        (await client.SendAsync($"POST {Group}/invalidate?prefix={name}")).ShouldHaveStatus(204);
+        (await SendRetryingAsync($"POST {Group}/invalidate?prefix={name}")).ShouldHaveStatus(204);
         (await client.SendAsync($"HEAD {key}:0")).ShouldHaveStatus(404);
 
         await ScanAsync("keys");
         await ScanAsync("entries");
-        (await client.SendAsync("POST /v1/groups/other/clear")).ShouldHaveStatus(204);
+        (await SendRetryingAsync("POST /v1/groups/other/clear")).ShouldHaveStatus(204);
+
+        // As docs/guarantees.md states, an operation on all members can fail when a leaving member exits.
+        async Task<RestReply> SendRetryingAsync(string request)
+        {
+            RestReply reply = null!;
+            await Wait.UntilAsync(async () => (reply = await client.SendAsync(request)).Status != 503, request);
+            return reply;
+        }
 
         async Task BatchAsync(string operation, object body, string success)
         {
@@ -132,7 +141,7 @@ public sealed class RestMembershipChangeTests
         {
             for (string? cursor = ""; cursor is not null;)
             {
-                RestReply page = await client.SendAsync($"GET {Group}/{list}?prefix={name}&cursor={cursor}");
+                RestReply page = await SendRetryingAsync($"GET {Group}/{list}?prefix={name}&cursor={cursor}");
                 page.ShouldHaveStatus(200).Json.GetProperty(list).GetArrayLength().ShouldBe(0, page.Text);
                 cursor = page.Json.GetProperty("cursor").GetString();
             }
