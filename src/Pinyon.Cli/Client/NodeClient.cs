@@ -171,9 +171,11 @@ internal sealed class NodeClient(
         message.Content = new UploadContent(body, timer);
         if (request.ContentType is not { } contentType) return message;
 
-        if (contentType is "" || contentType.AsSpan().ContainsAnyExceptInRange(' ', '~'))
+        // A header cannot carry control characters, and loses the spaces at both ends.
+        if (contentType is "" or [' ', ..] or [.., ' '] || contentType.AsSpan().ContainsAnyExceptInRange(' ', '~'))
         {
-            throw new CommandException(ExitCode.Usage, $"'{contentType}' is not a content type such as text/plain.");
+            message.Dispose();
+            throw NodeException.FromInvalidRequest($"'{contentType}' is not a content type such as text/plain.");
         }
 
         message.Content.Headers.TryAddWithoutValidation("Content-Type", contentType);

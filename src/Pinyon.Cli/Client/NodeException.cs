@@ -53,6 +53,10 @@ internal sealed class NodeException : CommandException
         return new NodeException(exitCode, message, hint) { Status = (int)status, Code = problem?.Code };
     }
 
+    /// <summary>Describes a request that HTTP cannot carry, as if the node had refused it with status 400.</summary>
+    public static NodeException FromInvalidRequest(string message) =>
+        new(ExitCode.Usage, message, hint: null) { Status = (int)HttpStatusCode.BadRequest };
+
     /// <summary>Describes a successful response whose content is not what the API specifies.</summary>
     public static NodeException FromInvalidResponse(string address) =>
         new(ExitCode.Failed, $"The response of {address} is not in the format of Pinyon's REST API.", AddressHint);

@@ -52,7 +52,7 @@ internal sealed class EntryImporter(NodeClient client, TimeProvider time, DumpHe
     }
 
     /// <summary>Returns whether the node refused a request because of an entry, or because of the size.</summary>
-    private static bool IsContentRefused(NodeException exception) => exception.Status is 400 or 413;
+    private static bool IsContentRefused(NodeException exception) => exception.Status is 400 or 413 or 414 or 431;
 
     private static BatchSetEntry ToBatchEntry(DumpEntry entry, long now)
     {

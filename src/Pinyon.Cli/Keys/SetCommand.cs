@@ -109,6 +109,14 @@ internal sealed class SetCommand : KeyCommand
         ReadOnlyMemory<byte> value = isInput
             ? await Task.Run(() => ReadInput(context.Terminal.Input), cancellationToken).WaitAsync(cancellationToken)
             : Encoding.UTF8.GetBytes(text!);
+        if (text is null && value.IsEmpty)
+        {
+            throw new CommandException(
+                ExitCode.Usage,
+                "The value is missing, and standard input is empty.",
+                "To store an empty value, give \"\" after the key, or - to accept empty input.");
+        }
+
         string path = ApiPath.Key(context.Group, key)
             .With("ttl", arguments.GetValue(_timeToLive))
             .With("idle", arguments.GetValue(_timeToIdle))

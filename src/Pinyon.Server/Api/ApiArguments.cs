@@ -81,7 +81,8 @@ internal static class ApiArguments
         if (contentType is not null && !ContentTypes.IsValid(contentType))
         {
             throw ApiException.Invalid(
-                $"A content type must consist of at most {ContentTypes.MaxLength} printable ASCII characters.");
+                $"A content type must consist of at most {ContentTypes.MaxLength} printable ASCII characters, "
+                    + "and must not begin or end with a space.");
         }
 
         if (tags is not null) Tags(tags);

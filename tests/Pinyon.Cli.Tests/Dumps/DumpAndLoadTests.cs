@@ -1,6 +1,7 @@
 using System.Buffers.Text;
 using System.Security.Cryptography;
 using System.Text.Json;
+using Pinyon.Cli.Dumps;
 using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Cli.Tests.Dumps;
@@ -145,6 +146,28 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
         load.Output.ShouldBe("{\"loaded\":200,\"expired\":0,\"existing\":0,\"failed\":2}\n");
         load.ExitCode.ShouldBe(ExitCode.ProblemsFound);
         load.Error.ShouldContain("refused 2 entries");
+    }
+
+    [Theory]
+    [InlineData(10)]
+    [InlineData(100_000)]
+    public async Task Load_OfInvalidEntries_CountsThemAsFailedAndStoresTheOthers(int length)
+    {
+        byte[] value = new byte[length];
+        await using (FileStream file = File.Create(DumpFile))
+        {
+            using var dump = new DumpWriter(file, new DumpHeader(0, ["default"]));
+            dump.WriteEntry(new DumpEntry { GroupIndex = 0, Key = [1], Value = value, ContentType = "a/b\n" });
+            dump.WriteEntry(new DumpEntry { GroupIndex = 0, Key = [2], Value = value, ContentType = " a/b " });
+            dump.WriteEntry(new DumpEntry { GroupIndex = 0, Key = [3], Value = value, Tags = [new('t', 60_000)] });
+            dump.WriteEntry(new DumpEntry { GroupIndex = 0, Key = [4], Value = value, ContentType = "a/b;  c=d" });
+            dump.Complete();
+        }
+
+        CliResult load = await _cli.RunAsync("load", DumpFile, "--json");
+
+        load.Output.ShouldBe("{\"loaded\":1,\"expired\":0,\"existing\":0,\"failed\":3}\n", load.Error);
+        (await ScanAsync(_source, "default")).ShouldHaveSingleItem().ContentType.ShouldBe("a/b;  c=d");
     }
 
     [Fact]

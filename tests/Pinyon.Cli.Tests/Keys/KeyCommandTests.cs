@@ -60,11 +60,23 @@ public sealed class KeyCommandTests : IAsyncLifetime
         _cli.Input = new byte[length];
         new Random(1).NextBytes(_cli.Input);
 
-        (await _cli.RunAsync("set", "a")).ShouldSucceed();
+        (await _cli.RunAsync("set", "a", "-")).ShouldSucceed();
         CliResult result = await _cli.RunAsync("get", "a");
 
         result.ShouldSucceed();
         result.OutputBytes.AsSpan().SequenceEqual(_cli.Input).ShouldBeTrue();
+    }
+
+    [Fact]
+    public async Task Set_WithoutAValueAndWithEmptyInput_KeepsTheEntry()
+    {
+        await _cli.RunAsync("set", "a", "nut");
+
+        (await _cli.RunAsync("set", "a")).ShouldFail(ExitCode.Usage, "standard input is empty");
+
+        (await _cli.RunAsync("get", "a")).Output.ShouldBe("nut");
+        (await _cli.RunAsync("set", "a", "")).ShouldSucceed();
+        (await _cli.RunAsync("get", "a")).Output.ShouldBe("");
     }
 
     [Fact]
