@@ -2,6 +2,7 @@ using Pinyon.Messages;
 using Pinyon.Messages.Budget;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests;
 
@@ -63,7 +64,7 @@ public sealed class DisposedPeerTests : IAsyncLifetime
         // a single value would be streamed and use no budget
         PeerRequest set = PeerRequests.Set("k"u8, new byte[Large]);
         Task<PeerReply> asked = SendAsync(set with { Items = [set.Items[0], new PeerItem("other")] });
-        while (_transport.Budgets.RequestsSent.Statistics.Waiting == 0 && !asked.IsCompleted) await Task.Yield();
+        await Wait.UntilAsync(() => _transport.Budgets.RequestsSent.Statistics.Waiting > 0 || asked.IsCompleted);
 
         _peer.Dispose();
 

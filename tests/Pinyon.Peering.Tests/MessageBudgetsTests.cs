@@ -7,6 +7,7 @@ using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Tests.Bulk;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests;
 
@@ -133,7 +134,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         using BudgetReservation all = TakeAll(_slow.Budgets.RequestsSent);
         Task<PeerReply> asked =
             Connect(_heldHost, _slow).SendAsync(Set("k", new byte[Large]), LongTimeout, Token).AsTask();
-        while (_slow.Budgets.RequestsSent.Statistics.Waiting == 0 && !asked.IsCompleted) await Task.Yield();
+        await Wait.UntilAsync(() => _slow.Budgets.RequestsSent.Statistics.Waiting > 0 || asked.IsCompleted);
 
         _time.Advance(LongTimeout);
 

@@ -9,78 +9,82 @@ namespace Pinyon.AspNetCore.Tests.Distributed;
 
 /// <summary>Tests calls for keys whose owner, another process, has blocked all threads of its thread pool.</summary>
 [Trait("Tier", "integration")]
-public sealed class BlockedOwnerTests
+public sealed class BlockedOwnerTests : IAsyncLifetime
 {
     public const string Command = "blocked-owner";
 
     private const int LargeValueBytes = 100_000;
 
+    private readonly string _signalFile = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
+    private readonly WebApplication _app;
+    private readonly RunningProcess _owner;
+
+    public BlockedOwnerTests()
+    {
+        string[] ports = [$"{TestKit.Processes.Ports.Next()}", $"{TestKit.Processes.Ports.Next()}"];
+        string program = typeof(BlockedOwnerTests).Assembly.Location;
+        _app = Build(0, ports);
+        _owner = RunningProcess.Start("dotnet", [program, Command, _signalFile, .. ports]);
+    }
+
     private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    private IDistributedCache Cache => _app.Services.GetRequiredService<IDistributedCache>();
+
+    private PinyonNode Node => _app.Services.GetRequiredService<PinyonNode>();
+
+    public async ValueTask InitializeAsync()
+    {
+        await _owner.LineAsync("ready", Token);
+        await _app.StartAsync(Token);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        File.Delete(_signalFile);
+        await _app.DisposeAsync();
+        await _owner.DisposeAsync();
+    }
 
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public async Task LargeValue_OfABlockedOwner_FailsOverUntilThePoolRuns(bool startsWithRead)
     {
-        string[] ports = [$"{TestKit.Processes.Ports.Next()}", $"{TestKit.Processes.Ports.Next()}"];
-        string signalFile = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
-        string program = typeof(BlockedOwnerTests).Assembly.Location;
-        await using var owner = RunningProcess.Start("dotnet", [program, Command, signalFile, .. ports]);
-        await owner.LineAsync("ready", Token);
-        await using WebApplication app = Build(0, ports);
-        await app.StartAsync(Token);
-        var cache = app.Services.GetRequiredService<IDistributedCache>();
-        var node = app.Services.GetRequiredService<PinyonNode>();
-        string[] keys = [.. Instances.KeysOf(app, 1).Take(2)];
+        string[] keys = [.. Instances.KeysOf(_app, 1).Take(2)];
         byte[] newValue = Segments.Bytes(LargeValueBytes + 1);
-        await cache.SetAsync(keys[0], Segments.Bytes(LargeValueBytes), Token);
-        await cache.SetAsync(keys[1], [1], Token);
+        await Cache.SetAsync(keys[0], Segments.Bytes(LargeValueBytes), Token);
+        await Cache.SetAsync(keys[1], [1], Token);
 
-        await File.WriteAllTextAsync(signalFile, "", Token);
-        await owner.LineAsync("blocked", Token);
-        (await cache.GetAsync(keys[1], Token)).ShouldNotBeNull("the owner still serves small values");
-        if (startsWithRead) (await cache.GetAsync(keys[0], Token)).ShouldBe(Segments.Bytes(LargeValueBytes));
-        await cache.SetAsync(keys[0], newValue, Token);
+        await File.WriteAllTextAsync(_signalFile, "", Token);
+        await _owner.LineAsync("blocked", Token);
+        (await Cache.GetAsync(keys[1], Token)).ShouldNotBeNull("the owner still serves small values");
+        if (startsWithRead) (await Cache.GetAsync(keys[0], Token)).ShouldBe(Segments.Bytes(LargeValueBytes));
+        await Cache.SetAsync(keys[0], newValue, Token);
 
-        (await cache.GetAsync(keys[0], Token)).ShouldBe(newValue);
-        node.Statistics.LinksDown.ShouldBe(1);
+        (await Cache.GetAsync(keys[0], Token)).ShouldBe(newValue);
+        Node.Statistics.LinksDown.ShouldBe(1);
 
-        File.Delete(signalFile);
-        await Wait.UntilAsync(() => node.Statistics.LinksDown == 0 && node.View.Links[0].Hints.IsCaughtUp);
+        File.Delete(_signalFile);
+        await Wait.UntilAsync(() => Node.Statistics.LinksDown == 0 && Node.View.Links[0].Hints.IsCaughtUp);
 
-        (await cache.GetAsync(keys[0], Token)).ShouldBe(newValue);
-        (await cache.GetAsync(keys[1], Token)).ShouldNotBeNull();
+        (await Cache.GetAsync(keys[0], Token)).ShouldBe(newValue);
+        (await Cache.GetAsync(keys[1], Token)).ShouldNotBeNull();
     }
 
     [Fact]
     public async Task LargeWrites_InFlightWhenThePoolBlocks_FailOver()
     {
-        string[] ports = [$"{TestKit.Processes.Ports.Next()}", $"{TestKit.Processes.Ports.Next()}"];
-        string signalFile = Path.Combine(Path.GetTempPath(), Path.GetRandomFileName());
-        string program = typeof(BlockedOwnerTests).Assembly.Location;
-        await using var owner = RunningProcess.Start("dotnet", [program, Command, signalFile, .. ports]);
-        await owner.LineAsync("ready", Token);
-        await using WebApplication app = Build(0, ports);
-        await app.StartAsync(Token);
-        var cache = app.Services.GetRequiredService<IDistributedCache>();
-        var node = app.Services.GetRequiredService<PinyonNode>();
-        string[] keys = [.. Instances.KeysOf(app, 1).Take(16)];
+        string[] keys = [.. Instances.KeysOf(_app, 1).Take(16)];
         byte[] value = Segments.Bytes(LargeValueBytes);
-        await Task.WhenAll(keys.Select(key => cache.SetAsync(key, value, Token)));
+        await Task.WhenAll(keys.Select(key => Cache.SetAsync(key, value, Token)));
 
         var writers = Task.WhenAll(keys.Select(async key =>
         {
-            while (node.Statistics.LinksDown == 0) await cache.SetAsync(key, value, Token);
+            while (Node.Statistics.LinksDown == 0) await Cache.SetAsync(key, value, Token);
         }));
-        await File.WriteAllTextAsync(signalFile, "", Token);
-        try
-        {
-            await writers.WaitAsync(TimeSpan.FromSeconds(8), TimeProvider.System, Token);
-        }
-        finally
-        {
-            File.Delete(signalFile);
-        }
+        await File.WriteAllTextAsync(_signalFile, "", Token);
+        await writers.WaitAsync(TimeSpan.FromSeconds(8), TimeProvider.System, Token);
     }
 
     /// <summary>Runs the owner, which blocks its thread pool for as long as a file exists.</summary>

@@ -1,3 +1,5 @@
+using Pinyon.TestKit;
+
 namespace Pinyon.Cluster.Tests.Soak;
 
 /// <summary>Distributes requests in turn among the nodes that pass their readiness probe. Thread-safe.</summary>
@@ -23,10 +25,7 @@ internal sealed class LoadBalancer
             _targets.Remove(target);
         }
 
-        while (Volatile.Read(ref target.InFlight) > 0)
-        {
-            await Task.Delay(TimeSpan.FromMilliseconds(10), TimeProvider.System);
-        }
+        await Wait.UntilAsync(() => Volatile.Read(ref target.InFlight) == 0);
     }
 
     /// <summary>Runs the readiness probe of every node once.</summary>

@@ -5,6 +5,7 @@ using Pinyon.Messages.Budget;
 using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Bulk;
 
@@ -76,8 +77,10 @@ public sealed class BulkClientTests : IAsyncLifetime
         }));
         using BulkClient client = Connect(host.Address.Port);
         Task<PeerException> failing = FailAsync(client.CallAsync(PeerRequests.Get("k"u8), LongTimeout, Token));
-        // until the client waits for the rest
-        while (_time.TimeUntilNextTimer != BulkCallTimeouts.ProgressTimeout) await Task.Yield();
+
+        // The handshake's timer has the same duration, but has ended by the time the client reserves the reply.
+        await Wait.UntilAsync(() => _budgets.RepliesReceived.Statistics.Bytes > 0);
+        await Wait.UntilAsync(() => _time.TimeUntilNextTimer == BulkCallTimeouts.ProgressTimeout);
 
         _time.Advance(BulkCallTimeouts.ProgressTimeout);
 
@@ -181,7 +184,7 @@ public sealed class BulkClientTests : IAsyncLifetime
         };
         Task<PeerReply>[] asking = [.. Enumerable.Range(0, 24).Select(
             _ => _client.CallAsync(request, LongTimeout, Token).AsTask())];
-        while (_owners.RequestsReceived.Statistics.Waiting < 3) await Task.Yield();
+        await Wait.UntilAsync(() => _owners.RequestsReceived.Statistics.Waiting >= 3);
 
         all.Dispose();
 

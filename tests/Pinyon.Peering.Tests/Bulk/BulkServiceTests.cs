@@ -7,6 +7,7 @@ using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Bulk;
 
@@ -130,7 +131,7 @@ public sealed class BulkServiceTests : IAsyncLifetime
         await new Health.HealthClient(_client.Channel).CheckAsync(new HealthCheckRequest(), cancellationToken: Token);
         Task<StatusCode> stalling = _client.StallAsync(null, Token);
         // until the service waits for the first byte
-        while (_time.TimeUntilNextTimer != BulkCallTimeouts.ProgressTimeout) await Task.Yield();
+        await Wait.UntilAsync(() => _time.TimeUntilNextTimer == BulkCallTimeouts.ProgressTimeout);
 
         _time.Advance(BulkCallTimeouts.ProgressTimeout);
 
