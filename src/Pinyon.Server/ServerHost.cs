@@ -4,6 +4,7 @@ using Microsoft.Extensions.Logging.Console;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.Server.Access;
+using Pinyon.Server.Api;
 using Pinyon.Server.Configuration;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Grpc;
@@ -136,6 +137,7 @@ internal static class ServerHost
         services.AddSingleton(options.CompatibilityApis);
         services.AddSingleton(new RequestBodyReader((int)options.MaxBodyBytes, GetRequestBodyBudget(options), time));
         services.AddSingleton(new BatchLimiter(options.Node.MemoryPlan.BatchBytes, time));
+        services.AddSingleton<ReportLimiter>();
         services.AddSingleton<StreamingResponse>();
         services.AddSingleton<MemberList>();
         services.AddSingleton<NodeLeaver>();

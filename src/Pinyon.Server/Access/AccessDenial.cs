@@ -12,7 +12,8 @@ internal sealed record AccessDenial(int Status, string Challenge, string Message
     public static AccessDenial MissingToken(ClientPermissions required) => new(
         StatusCodes.Status401Unauthorized,
         "Bearer",
-        $"This request needs a token with {Describe(required)}. Send it in the header 'Authorization: Bearer TOKEN'.");
+        $"This request needs a token{(required is ClientPermissions.None ? "" : $" with {Describe(required)}")}. "
+            + "Send it in the header 'Authorization: Bearer TOKEN'.");
 
     /// <summary>Creates the denial for a valid token that lacks a permission.</summary>
     /// <param name="required">The permissions that the request needs.</param>

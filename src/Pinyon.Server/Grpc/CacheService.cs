@@ -19,6 +19,7 @@ internal sealed class CacheService(
     PinyonNode node,
     RequestBodyReader bodies,
     BatchLimiter batches,
+    ReportLimiter reports,
     GrpcErrorMapper errors) : Cache.CacheBase
 {
     /// <summary>The size of the largest value that <see cref="Get"/> returns. The rest is for its metadata.</summary>
@@ -28,6 +29,9 @@ internal sealed class CacheService(
     private const int ResultOverheadBytes = 128;
 
     private const int DownloadChunkBytes = 32 << 10;
+
+    /// <summary>The maximum number of characters of a client's argument that an error message repeats.</summary>
+    private const int MaxQuotedLength = 256;
 
     public override async Task<GetResponse> Get(GetRequest request, ServerCallContext context)
     {
@@ -42,19 +46,31 @@ internal sealed class CacheService(
             return new GetResponse { Entry = metadata is null ? null : ToEntry(metadata) };
         }
 
-        if (lease is not { } duration)
+        var call = GrpcCall.Of(context);
+        CacheEntry? found;
+        string leaseToken = "";
+        if (lease is { } duration)
         {
-            CacheEntry? entry = await keyspace.GetAsync(key, load, context.CancellationToken);
-            return new GetResponse { Entry = await ReadWholeAsync(entry, context) };
+            call.BeginWaiting();
+            GetOrLeaseResult result = await keyspace.GetOrLeaseAsync(key, duration, load, context.CancellationToken);
+            found = result.Entry;
+            leaseToken = result.Lease?.ToString() ?? "";
+        }
+        else
+        {
+            found = await keyspace.GetAsync(key, load, context.CancellationToken);
         }
 
-        GrpcCall.Of(context).BeginWaiting();
-        GetOrLeaseResult result = await keyspace.GetOrLeaseAsync(key, duration, load, context.CancellationToken);
-        return new GetResponse
+        // A streamed value that had to wait for memory has been closed, and is read again.
+        long reservedBytes = 0;
+        while (found is { } large && large.Length > reservedBytes && !await ReserveValueAsync(large, context))
         {
-            Entry = await ReadWholeAsync(result.Entry, context),
-            LeaseToken = result.Lease?.ToString() ?? "",
-        };
+            reservedBytes = large.Length;
+            found = await keyspace.GetAsync(key, load, context.CancellationToken);
+            if (found is null && lease is not null) throw new ApiException(ApiError.Busy);
+        }
+
+        return new GetResponse { Entry = await ReadWholeAsync(found, context), LeaseToken = leaseToken };
     }
 
     public override Task<SetResponse> Set(SetRequest request, ServerCallContext context) => StoreAsync(
@@ -280,7 +296,7 @@ internal sealed class CacheService(
             GroupSummary? summary = null;
             if (!request.SkipStatistics && grant.AllowsGroup(name, ClientPermissions.Admin))
             {
-                cluster ??= await node.Reports.CollectAsync(diagnose: false, context.CancellationToken);
+                cluster ??= await CollectReportsAsync(context);
                 summary = cluster.Summarize(name);
             }
 
@@ -293,7 +309,7 @@ internal sealed class CacheService(
     public override async Task<ListMembersResponse> ListMembers(ListMembersRequest request, ServerCallContext context)
     {
         GrpcErrorMapper.ThrowIfDenied(GrpcCall.Of(context).Grant.CheckNode(ClientPermissions.Admin));
-        ClusterReport cluster = await node.Reports.CollectAsync(diagnose: false, context.CancellationToken);
+        ClusterReport cluster = await CollectReportsAsync(context);
         return new ListMembersResponse { Node = cluster.Self, Members = { cluster.Members.Select(ToMember) } };
     }
 
@@ -304,7 +320,19 @@ internal sealed class CacheService(
         string name = group is "" ? PinyonNodeOptions.DefaultGroup : group;
         GrpcErrorMapper.ThrowIfDenied(
             keyspaces.Open(call.Grant, name, call.RequiredPermissions | extraPermissions, out Keyspace? keyspace));
-        return keyspace ?? throw new ApiException(ApiError.GroupNotFound);
+        return keyspace ?? throw new ApiException(ApiError.GroupNotFound, DescribeMissingGroup(name));
+    }
+
+    // The message is sent in a header, whose size clients limit.
+    private static string DescribeMissingGroup(string name) =>
+        $"The node has no group '{name[..Math.Min(name.Length, MaxQuotedLength)]}'. ListGroups lists them.";
+
+    /// <summary>Collects the members' reports, and acquires the call's permit to respond with them.</summary>
+    private async Task<ClusterReport> CollectReportsAsync(ServerCallContext context)
+    {
+        ClusterReport cluster = await node.Reports.CollectAsync(diagnose: false, context.CancellationToken);
+        GrpcCall.Of(context).ReportPermit = reports.Acquire();
+        return cluster;
     }
 
     private async Task<SetResponse> StoreAsync(
@@ -319,24 +347,39 @@ internal sealed class CacheService(
         if (value.Bytes.Length > bodies.MaxBytes) throw GrpcRequestReader.ValueTooLarge(bodies.MaxBytes);
     }
 
-    /// <summary>Converts an entry with its whole value. A large value first waits for memory.</summary>
-    private async ValueTask<Entry?> ReadWholeAsync(CacheEntry? found, ServerCallContext context)
+    /// <summary>
+    /// Reserves the memory for a large value in the response to <see cref="Get"/>. Closes the value's stream before it
+    /// waits, because the value's owner aborts a transfer that this node does not read.
+    /// </summary>
+    /// <returns>False if the value's stream has been closed.</returns>
+    private async ValueTask<bool> ReserveValueAsync(CacheEntry entry, ServerCallContext context)
     {
-        if (found is not { } entry) return null;
+        if (entry is { Stream: null, Length: < RequestMemoryBudget.MinCountedBytes }) return true;
 
-        Entry result = ToEntry(entry);
-        if (entry is { Stream: null, Length: < RequestMemoryBudget.MinCountedBytes }) return result;
+        var call = GrpcCall.Of(context);
+        call.BeginWaiting();
+        call.Memory?.Dispose();
+        call.Memory = entry.Length <= MaxGetValueBytes ? batches.TryReserve(entry.Length) : null;
+        if (call.Memory is not null) return true;
 
-        await using Stream? stream = entry.Stream;
+        if (entry.Stream is { } stream) await stream.DisposeAsync();
         if (entry.Length > MaxGetValueBytes)
         {
             throw new ApiException(
                 ApiError.ResponseFull, $"The value has {entry.Length} bytes, too many for one message. Use Download.");
         }
 
-        var call = GrpcCall.Of(context);
-        call.BeginWaiting();
         call.Memory = await batches.ReserveAsync(keys: 0, entry.Length, context.CancellationToken);
+        return entry.Stream is null;
+    }
+
+    /// <summary>Converts an entry with its whole value, and disposes the value's stream.</summary>
+    private static async ValueTask<Entry?> ReadWholeAsync(CacheEntry? found, ServerCallContext context)
+    {
+        if (found is not { } entry) return null;
+
+        await using Stream? stream = entry.Stream;
+        Entry result = ToEntry(entry);
         if (stream is null) return result;
 
         byte[] value = GC.AllocateUninitializedArray<byte>((int)entry.Length);

@@ -58,6 +58,7 @@ internal sealed class GrpcFrontEnd(
             if (context.Response.HasStarted) return;
             WriteError(
                 context.Response, errors.ToRpcException(exception, context.RequestAborted.IsCancellationRequested));
+            if (IsUpload(context.Request)) await call.DiscardRequestAsync(context.Request.BodyReader);
         }
         finally
         {
@@ -97,6 +98,10 @@ internal sealed class GrpcFrontEnd(
     private static bool IsGrpc(HttpRequest request) => HttpMethods.IsPost(request.Method)
         && request.ContentType?.Split(';')[0] is ContentType or $"{ContentType}+proto";
 
+    private static bool IsUpload(HttpRequest request) =>
+        GrpcMethods.ByPath.GetValueOrDefault(request.Path.Value ?? "")?.Descriptor
+            is { IsClientStreaming: true, IsServerStreaming: false };
+
     private static GrpcMethod FindMethod(HttpRequest request) =>
         GrpcMethods.ByPath.GetValueOrDefault(request.Path.Value ?? "") ?? throw new RpcException(
             new Status(StatusCode.Unimplemented, "The node has no such method. Its service is pinyon.v1.Cache."));
@@ -120,7 +125,7 @@ internal sealed class GrpcFrontEnd(
         return response.WriteAsync(GrpcEndpoint.WrongProtocolMessage);
     }
 
-    /// <summary>Writes a response that consists of a status, which gRPC calls "Trailers-Only".</summary>
+    /// <summary>Sets a response that consists of a status ("Trailers-Only"). It is sent when the call ends.</summary>
     private static void WriteError(HttpResponse response, RpcException error)
     {
         response.ContentType = ContentType;

@@ -75,6 +75,16 @@ internal static class ClientRows
         },
         new()
         {
+            Resource = "REST responses to batches and scans that a client has not read",
+            Bound = "They hold their part of the memory for batch requests",
+            Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes}; "
+                + "{MessageBudget.StallTimeout} for each {BatchReservation.MinProgressBytes:bytes} while other "
+                + "requests wait for the memory",
+            WhenFull = "The connection is closed",
+            Test = "StreamingResponseTests.Json_WhileAnotherRequestWaitsForItsMemory_IsAbortedOnceItsClientStalls",
+        },
+        new()
+        {
             Resource = "Size of a batch request to the REST or gRPC API",
             Bound = "{ApiArguments.MaxBatchKeys} keys and {ApiArguments.MaxBatchBytes:bytes}",
             WhenFull = "The request fails with 413",

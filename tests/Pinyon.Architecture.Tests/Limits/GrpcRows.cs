@@ -59,9 +59,18 @@ internal static class GrpcRows
             Bound = "{GrpcMethod.MaxMessageBytes:bytes} for a message, which shares the memory of batches if it is "
                 + "large; {CacheService.DownloadChunkBytes:bytes} for a download",
             Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes}; "
-                + "{MessageBudget.StallTimeout} while other requests wait for the memory",
+                + "{MessageBudget.StallTimeout} for each {BatchReservation.MinProgressBytes:bytes} while other "
+                + "requests wait for the memory",
             WhenFull = "The call is reset",
             Test = "GrpcLimitTests.Response_ThatIsNotRead_GivesItsMemoryToAWaitingCall",
+        },
+        new()
+        {
+            Resource = "The rest of a refused gRPC upload, which the node discards before it sends the status",
+            Bound = "The upload still counts as a concurrent call",
+            Time = "{TransferTimeout.GracePeriod}",
+            WhenFull = "The status is sent at once",
+            Test = "GrpcLimitTests.Upload_ThatIsRefusedAndNeverEnds_GetsItsStatusAtTheTimeout",
         },
     ];
 }

@@ -15,10 +15,10 @@ internal static class ReportRows
         },
         new()
         {
-            Resource = "REST responses with reports or statistics that are being sent",
-            Bound = "{ClusterEndpoints.MaxConcurrentResponses}",
-            Time = "{WriteTimeoutPipe.WriteTimeout} without progress",
-            WhenFull = "Further requests fail with 503",
+            Resource = "REST and gRPC responses with reports or statistics that are being sent",
+            Bound = "{ReportLimiter.MaxConcurrentResponses}",
+            Time = "{WriteTimeoutPipe.WriteTimeout} without progress, or the limit of a gRPC response",
+            WhenFull = "Further requests fail with 503 or `UNAVAILABLE`",
             Test = "RestClusterTests.Responses_ThatAreNotRead_AreBoundedAndLeaveTheGroupListAvailable",
         },
         new()

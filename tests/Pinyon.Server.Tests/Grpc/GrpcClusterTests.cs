@@ -129,7 +129,10 @@ public sealed class GrpcClusterTests(ITestOutputHelper output)
         await changing;
     }
 
-    /// <summary>Makes concurrent calls. On a slow machine, some may fail as busy, but in no other way.</summary>
+    /// <summary>
+    /// Makes concurrent calls. On a slow machine, some may fail as busy, or be reset because this process has not read
+    /// for a second. They must not fail in any other way.
+    /// </summary>
     private async Task CallHundredTimesAsync(string method, Func<int, Task> call)
     {
         long start = TimeProvider.System.GetTimestamp();
@@ -142,12 +145,13 @@ public sealed class GrpcClusterTests(ITestOutputHelper output)
             }
             catch (RpcException error)
             {
+                bool isReset = error.StatusCode is StatusCode.ResourceExhausted && error.Trailers.Count == 0;
+                if (error.StatusCode is not StatusCode.Unavailable && !isReset) throw;
                 failures.Add(error.Status);
             }
         }));
         string counts = string.Join(", ", failures.CountBy(status => $"{status.StatusCode} {status.Detail}"));
         output.WriteLine($"{method}: {TimeProvider.System.GetElapsedTime(start).TotalSeconds:F1} s {counts}");
-        failures.ShouldAllBe(status => status.StatusCode == StatusCode.Unavailable);
         failures.Count.ShouldBeLessThan(100);
     }
 }

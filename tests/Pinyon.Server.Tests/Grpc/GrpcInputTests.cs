@@ -162,8 +162,9 @@ public sealed class GrpcInputTests(GrpcServer server) : IClassFixture<GrpcServer
         (await CallAsync(method, Convert.FromHexString(hex))).Status.ShouldBe(StatusCode.Unimplemented);
 
     [Fact]
-    public Task Request_ForAnUnknownGroup_IsNotFound() =>
-        server.Client.GetAsync("k", group: "none").ShouldFailAsync(StatusCode.NotFound, "group_not_found");
+    public async Task Request_ForAnUnknownGroup_IsNotFound() =>
+        (await server.Client.GetAsync("k", group: "none").ShouldFailAsync(StatusCode.NotFound, "group_not_found"))
+            .ShouldContain("'none'");
 
     [Fact]
     public async Task Upload_ThatIsCancelled_StoresNothing()

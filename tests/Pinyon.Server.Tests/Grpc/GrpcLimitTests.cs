@@ -2,6 +2,7 @@ using Google.Protobuf;
 using Grpc.Core;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.TestKit;
+using Pinyon.TestKit.Processes;
 using Pinyon.V1;
 using static Pinyon.Server.Tests.Grpc.GrpcCalls;
 
@@ -18,6 +19,8 @@ public sealed class GrpcLimitTests : IAsyncLifetime
 
     public GrpcLimitTests() =>
         _server = new GrpcServer { Time = _time, Flags = ["--max-connections", $"{MaxConnections}"] };
+
+    private static CallOptions WithTooMuchMetadata => Options.WithHeaders([new("padding", new string('x', 9_000))]);
 
     public ValueTask InitializeAsync() => _server.InitializeAsync();
 
@@ -118,10 +121,81 @@ public sealed class GrpcLimitTests : IAsyncLifetime
         await Wait.UntilAsync(() => _server.BodyBytes > GrpcServer.MaxBodyBytes);
         Task<SetResponse> waiting = _server.Client.SetAsync("k", RandomBytes(4_000_000));
 
-        await AdvanceUntilAsync(stalled.ResponseAsync);
+        await AdvanceUntilAsync(waiting);
 
-        await stalled.ResponseAsync.ShouldFailAsync(StatusCode.Unavailable, "upload_timed_out");
         (await waiting).Stored.ShouldBeTrue();
+        await stalled.RequestStream.WriteAsync(new UploadRequest { Data = first.Data }, Cancellation);
+        await stalled.RequestStream.CompleteAsync();
+        await stalled.ResponseAsync.ShouldFailAsync(StatusCode.Unavailable, "upload_timed_out");
+    }
+
+    [Fact]
+    public async Task Upload_ThatIsRefusedAndNeverEnds_GetsItsStatusAtTheTimeout()
+    {
+        using AsyncClientStreamingCall<UploadRequest, SetResponse> call = _server.Client.Upload(WithTooMuchMetadata);
+        await call.RequestStream.WriteAsync(new UploadRequest { Data = RandomBytes(1 << 20) }, Cancellation);
+
+        _time.Advance(TimeSpan.FromSeconds(11));
+
+        await call.ResponseAsync.ShouldFailAsync(StatusCode.ResourceExhausted, "too_large");
+        await Wait.UntilAsync(() => _server.CallCount == 0);
+    }
+
+    [Fact]
+    public async Task Uploads_ThatAreRefusedWhileTheyWrite_FailWithTheStatus()
+    {
+        var message = new UploadRequest { Data = RandomBytes(256 << 10) };
+
+        await Task.WhenAll(Enumerable.Range(0, 50).Select(
+            _ => UploadAsync().ShouldFailAsync(StatusCode.ResourceExhausted, "too_large")));
+
+        async Task UploadAsync()
+        {
+            using var call = _server.Client.Upload(WithTooMuchMetadata);
+            await call.RequestStream.WriteAsync(message, Cancellation);
+            await call.RequestStream.CompleteAsync();
+            await call;
+        }
+    }
+
+    [Fact]
+    public async Task Reports_ThatAreNotRead_ShareTheLimitOfTheRestApi()
+    {
+        RawGrpcClient client = await ConnectAsync();
+        for (int i = 0; i < 16; i++)
+        {
+            await client.CallAsync("ListMembers", new ListMembersRequest());
+            await client.ReadHeadersAsync();
+        }
+
+        await _server.Client.ListGroupsAsync(new(), Options).ShouldFailAsync(StatusCode.Unavailable, "busy");
+        await _server.Client.ListGroupsAsync(new() { SkipStatistics = true }, Options);
+        using var rest = new RestClient(new Uri($"http://127.0.0.1:{_server.HttpPort}"));
+        (await rest.SendAsync("GET /v1/members")).ShouldBeProblem(503, "busy");
+
+        client.Dispose();
+        await Wait.UntilAsync(async () => (await rest.SendAsync("GET /v1/members")).Status == 200);
+    }
+
+    [Fact]
+    public async Task Response_ThatIsReadSteadily_KeepsItsMemoryWhileAnotherCallWaits()
+    {
+        await _server.Client.SetAsync("k", RandomBytes(4_000_000));
+        RawGrpcClient client = await ConnectAsync();
+        await client.CallAsync("Get", new GetRequest { Key = Bytes("k") });
+        await client.ReadHeadersAsync();
+        Task<Entry?> waiting = _server.Client.GetAsync("k");
+        await Wait.UntilAsync(() => _server.CallCount == 2);
+
+        for (int i = 0; i < 10; i++)
+        {
+            await client.ReadDataAsync(128 << 10);
+            _time.Advance(TimeSpan.FromMilliseconds(600));
+        }
+
+        waiting.IsCompleted.ShouldBeFalse();
+        client.Dispose();
+        (await waiting)!.Length.ShouldBe(4_000_000);
     }
 
     [Fact]

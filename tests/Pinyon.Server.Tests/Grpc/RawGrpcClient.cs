@@ -6,7 +6,7 @@ using Google.Protobuf;
 
 namespace Pinyon.Server.Tests.Grpc;
 
-/// <summary>An HTTP/2 client that writes frames by hand, so that it can stall. It never opens its windows.</summary>
+/// <summary>An HTTP/2 client that writes frames by hand, so that it can stall. It opens no window by itself.</summary>
 internal sealed class RawGrpcClient : IDisposable
 {
     public const int RefusedStream = 0x7;
@@ -16,6 +16,7 @@ internal sealed class RawGrpcClient : IDisposable
     private const byte HeadersFrame = 1;
     private const byte ResetFrame = 3;
     private const byte SettingsFrame = 4;
+    private const byte WindowUpdateFrame = 8;
     private const byte EndStream = 1;
     private const byte EndHeaders = 4;
 
@@ -60,6 +61,16 @@ internal sealed class RawGrpcClient : IDisposable
     public Task SendDataAsync(int stream, byte[] data) => SendAsync(DataFrame, 0, stream, data);
 
     public Task ResetAsync(int stream) => SendAsync(ResetFrame, 0, stream, [0, 0, 0, 8]);
+
+    /// <summary>Lets the server send more bytes of the latest call's response, and waits until they arrive.</summary>
+    public async Task ReadDataAsync(int bytes)
+    {
+        byte[] increment = new byte[sizeof(int)];
+        BinaryPrimitives.WriteInt32BigEndian(increment, bytes);
+        await SendAsync(WindowUpdateFrame, 0, 0, increment);
+        await SendAsync(WindowUpdateFrame, 0, _lastStream, increment);
+        while (bytes > 0) bytes -= (await ReadAsync(DataFrame)).ShouldNotBeNull().Length;
+    }
 
     /// <summary>Waits for the next response headers or trailers, and returns them as they are encoded.</summary>
     public async Task<string> ReadHeadersAsync() => Encoding.ASCII.GetString((await ReadAsync(HeadersFrame))!);

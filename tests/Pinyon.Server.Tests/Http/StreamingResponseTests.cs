@@ -5,6 +5,7 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.Extensions.Hosting.Internal;
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Responses;
 using Pinyon.Server.Rest;
 using Pinyon.Server.Rest.Contracts;
@@ -64,9 +65,47 @@ public sealed class StreamingResponseTests
         streaming.SendAsync(context, new CacheEntry(new byte[10 << 20], 0, 1, null), default, default, false));
 
     [Fact]
-    public Task Json_ThatTheClientDoesNotRead_EndsItsConnection() => ShouldAbortAsync((streaming, context) =>
-        streaming.SendJsonAsync(
-            context, new IncrementResponse { Value = 1 }, RestJsonContext.Strict.IncrementResponse, 10 << 20));
+    public Task Json_ThatTheClientDoesNotRead_EndsItsConnection() => ShouldAbortAsync(async (streaming, context) =>
+    {
+        using BatchReservation memory = new BatchLimiter(1 << 20, _time).TryReserve(1 << 20)!;
+        await streaming.SendJsonAsync(
+            context, new IncrementResponse { Value = 1 }, RestJsonContext.Strict.IncrementResponse, 10 << 20, memory);
+    });
+
+    [Fact]
+    public async Task Json_WhileAnotherRequestWaitsForItsMemory_IsAbortedOnceItsClientStalls()
+    {
+        CancellationToken cancellation = TestContext.Current.CancellationToken;
+        var pipe = new Pipe(new PipeOptions(pauseWriterThreshold: 1, resumeWriterThreshold: 1));
+        var context = new DefaultHttpContext();
+        var aborted = new Aborted();
+        context.Features.Set<IHttpRequestLifetimeFeature>(aborted);
+        context.Features.Set<IHttpResponseBodyFeature>(new PipeBody(pipe.Writer));
+        var batches = new BatchLimiter(2 << 20, _time);
+        BatchReservation memory = await batches.ReservePageAsync(cancellation);
+        Task<BatchReservation> waiting = batches.ReservePageAsync(cancellation).AsTask();
+        var body = new BatchGetResponse { Results = [new() { Found = true, Value = new byte[1 << 20] }] };
+        Task sending = new StreamingResponse(_time)
+            .SendJsonAsync(context, body, RestJsonContext.Strict.BatchGetResponse, 1 << 20, memory);
+
+        Task<ReadResult> ReadAsync() =>
+            pipe.Reader.ReadAsync(cancellation).AsTask().WaitAsync(TimeSpan.FromSeconds(30), cancellation);
+        for (int i = 0; i < 6; i++)
+        {
+            ReadResult chunk = await ReadAsync();
+            _time.Advance(TimeSpan.FromMilliseconds(600));
+            pipe.Reader.AdvanceTo(chunk.Buffer.End);
+        }
+
+        await ReadAsync();
+        sending.IsCompleted.ShouldBeFalse("the client has made progress");
+        _time.Advance(TimeSpan.FromMilliseconds(1_100));
+
+        await sending.WaitAsync(TimeSpan.FromSeconds(30), cancellation);
+        aborted.IsAborted.ShouldBeTrue();
+        memory.Dispose();
+        (await waiting).Dispose();
+    }
 
     [Fact]
     public async Task OpenApiDocument_ThatTheClientDoesNotRead_EndsItsConnection()

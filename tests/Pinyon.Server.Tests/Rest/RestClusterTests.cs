@@ -37,7 +37,9 @@ public sealed class RestClusterTests : IAsyncDisposable
     {
         (RestClient a, RestClient b) = await StartBothAsync("--groups", "users;ttl=5m");
         for (int i = 0; i < 20; i++) await a.SendAsync($"PUT /v1/groups/users/keys/key{i}", "value");
-        for (int i = 0; i < 30; i++) await b.SendAsync($"GET /v1/groups/users/keys/key{i % 3}");
+
+        // Each thread samples one read in eight for the hot keys, so every key needs a long run of reads.
+        for (int i = 0; i < 300; i++) await b.SendAsync($"GET /v1/groups/users/keys/key{i / 100}");
 
         JsonElement group = (await a.SendAsync("GET /v1/groups/users")).ShouldHaveStatus(200).Json;
 
@@ -45,7 +47,7 @@ public sealed class RestClusterTests : IAsyncDisposable
         group.GetProperty("settings").GetProperty("TimeToLive").GetString().ShouldBe("5m");
         group.GetProperty("settings").GetProperty("Eviction").GetString().ShouldBe("w-tinylfu");
         group.GetProperty("statistics").GetProperty("entries").GetInt64().ShouldBe(20);
-        group.GetProperty("statistics").GetProperty("reads").GetInt64().ShouldBe(30);
+        group.GetProperty("statistics").GetProperty("reads").GetInt64().ShouldBe(300);
         Select(group, "hotKeys", "key").ShouldBe(["key0", "key1", "key2"], ignoreOrder: true);
         (await a.SendAsync("GET /v1/groups?statistics=false")).Text.ShouldNotContain("statistics");
     }
@@ -90,7 +92,9 @@ public sealed class RestClusterTests : IAsyncDisposable
         list.GetProperty("groups").EnumerateArray().Select(group => group.TryGetProperty("hotKeys", out _))
             .ShouldBe([true, false]);
         (await a.SendAsync("GET /v1/groups/users", null, header)).Text.ShouldNotContain("statistics");
-        (await a.SendAsync("GET /v1/groups")).ShouldBeProblem(401, "unauthenticated");
+        RestReply anonymous = await a.SendAsync("GET /v1/groups");
+        anonymous.ShouldBeProblem(401, "unauthenticated");
+        anonymous.Json.GetProperty("detail").GetString().ShouldStartWith("This request needs a token. Send it");
         foreach (string request in new[] { "GET /v1/members", "GET /v1/node", "POST /v1/node/leave" })
         {
             (await a.SendAsync(request, null, header)).ShouldBeProblem(403, "permission_denied");

@@ -1,8 +1,10 @@
+using System.IO.Pipelines;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
 using Pinyon.Peering.Port;
 using Pinyon.Server.Access;
+using Pinyon.Server.Api;
 using Pinyon.Server.Http.Limits;
 
 namespace Pinyon.Server.Grpc.Calls;
@@ -29,6 +31,7 @@ internal sealed class GrpcCall
     private readonly Task _streamEnded;
     private readonly ITimer _timer;
     private ClientConnectionLimiter.Permit? _permit;
+    private volatile PipeReader? _discardedRequest;
     private bool _isExecuting;
     private bool _isAborted;
 
@@ -38,7 +41,7 @@ internal sealed class GrpcCall
         _connection = connection;
         _stream = context.Features.GetRequiredFeature<IHttpResetFeature>();
         _streamId = context.Features.GetRequiredFeature<IHttp2StreamIdFeature>().StreamId;
-        _streamEnded = connection.TrackStream(_streamId);
+        _streamEnded = connection.TrackStream(_streamId, this);
         _timer = time.CreateTimer(
             static call => ((GrpcCall)call!).Abort(), this, TransferTimeout.ForSize(0), Timeout.InfiniteTimeSpan);
         connection.Quota.Acquire();
@@ -64,6 +67,9 @@ internal sealed class GrpcCall
     /// <summary>The memory for the parsed request and for the response. The call disposes the reservation.</summary>
     public BatchReservation? Memory { get; set; }
 
+    /// <summary>The permit for a response that is built from members' reports. The call disposes the permit.</summary>
+    public IDisposable? ReportPermit { get; set; }
+
     /// <summary>The size that was passed to <see cref="BeginSending"/>.</summary>
     public long ResponseBytes { get; private set; }
 
@@ -81,12 +87,12 @@ internal sealed class GrpcCall
     public void SetTimeout(TimeSpan timeout) => _timer.Change(timeout, Timeout.InfiniteTimeSpan);
 
     /// <summary>Marks the call as active, and stops its timeout.</summary>
-    /// <exception cref="OperationCanceledException">The call has been aborted, and must have no effect.</exception>
+    /// <exception cref="ApiException">The call has been aborted, and must have no effect.</exception>
     public void BeginExecuting()
     {
         lock (_lock)
         {
-            if (_isAborted) throw new OperationCanceledException();
+            if (_isAborted) throw new ApiException(ApiError.Busy);
             IsRepeatable = false;
         }
 
@@ -110,9 +116,37 @@ internal sealed class GrpcCall
         ResponseBytes = bytes;
         Body?.Dispose();
         Body = null;
-        Memory?.MarkStalled(Abort);
+        Memory?.BeginSending(Abort);
         BeginWaiting();
         SetTimeout(TransferTimeout.ForSize(bytes));
+    }
+
+    /// <summary>
+    /// Discards the rest of a refused upload, until the client ends it or the call times out or is evicted. If the
+    /// status arrived during a write, a .NET client could report <c>CANCELLED</c> instead of the status.
+    /// </summary>
+    public async Task DiscardRequestAsync(PipeReader input)
+    {
+        _discardedRequest = input;
+        BeginSending(0);
+        try
+        {
+            ReadResult read;
+            do
+            {
+                read = await input.ReadAsync();
+                input.AdvanceTo(read.Buffer.End);
+            }
+            while (!read.IsCompleted && !read.IsCanceled);
+        }
+        catch (Exception exception) when (exception is IOException or OperationCanceledException)
+        {
+            // The client has cancelled the call, or has disconnected.
+        }
+        finally
+        {
+            _discardedRequest = null;
+        }
     }
 
     /// <summary>Records that the whole response is buffered. The call is released once it has been sent.</summary>
@@ -142,6 +176,7 @@ internal sealed class GrpcCall
         await _streamEnded;
         _timer.Dispose();
         Memory?.Dispose();
+        ReportPermit?.Dispose();
         _permit?.Dispose();
         _connection.Quota.Release();
     }
@@ -149,6 +184,13 @@ internal sealed class GrpcCall
     /// <summary>Resets the call, unless its response has been sent. It can be called on any thread.</summary>
     private void Abort()
     {
+        // A refused upload needs no reset, because it ends with its status as soon as it stops discarding.
+        if (_discardedRequest is { } input)
+        {
+            RequestBodyReader.CancelRead(input);
+            return;
+        }
+
         int errorCode;
         lock (_lock)
         {

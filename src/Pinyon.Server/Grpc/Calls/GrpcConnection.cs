@@ -8,7 +8,7 @@ namespace Pinyon.Server.Grpc.Calls;
 internal sealed class GrpcConnection : IDisposable
 {
     private readonly Lock _lock = new();
-    private readonly Dictionary<int, TaskCompletionSource> _openStreams = [];
+    private readonly Dictionary<int, (GrpcCall Call, TaskCompletionSource Ended)> _openStreams = [];
     private readonly ConnectionContext _context;
     private readonly ClientConnectionLimiter.Permit? _permit;
     private readonly Http2OutputMonitor _output;
@@ -22,7 +22,7 @@ internal sealed class GrpcConnection : IDisposable
     {
         _context = context;
         _permit = context.Features.Get<ClientConnectionLimiter.Permit>();
-        _output = new Http2OutputMonitor(context.Transport, EndStream);
+        _output = new Http2OutputMonitor(context.Transport, EndStream, OnDataSent);
         Quota = quota;
         ResetGuard = new RapidResetGuard(context);
         context.Transport = new ThrottledHttp2Transport(_output, quota, ResetGuard);
@@ -36,13 +36,13 @@ internal sealed class GrpcConnection : IDisposable
     public Task Flush => _output.Flush;
 
     /// <summary>Returns a task that completes when the stream's last frame is sent, or the connection closes.</summary>
-    public Task TrackStream(int streamId)
+    public Task TrackStream(int streamId, GrpcCall call)
     {
         var ended = new TaskCompletionSource();
         lock (_lock)
         {
             if (_isClosed) return Task.CompletedTask;
-            _openStreams.Add(streamId, ended);
+            _openStreams.Add(streamId, (call, ended));
         }
 
         return ended.Task;
@@ -52,7 +52,7 @@ internal sealed class GrpcConnection : IDisposable
     public void EndStream(int streamId)
     {
         TaskCompletionSource? ended;
-        lock (_lock) _openStreams.Remove(streamId, out ended);
+        lock (_lock) ended = _openStreams.Remove(streamId, out var stream) ? stream.Ended : null;
         ended?.SetResult();
     }
 
@@ -83,5 +83,12 @@ internal sealed class GrpcConnection : IDisposable
         }
 
         foreach (int streamId in streamIds) EndStream(streamId);
+    }
+
+    private void OnDataSent(int streamId, int bytes)
+    {
+        GrpcCall? call;
+        lock (_lock) call = _openStreams.GetValueOrDefault(streamId).Call;
+        call?.Memory?.OnSent(bytes);
     }
 }

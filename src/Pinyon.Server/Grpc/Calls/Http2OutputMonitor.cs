@@ -10,7 +10,9 @@ namespace Pinyon.Server.Grpc.Calls;
 /// </summary>
 /// <param name="transport">The underlying connection.</param>
 /// <param name="onStreamEnded">Receives the ID of a stream that has ended or was reset. It must not block.</param>
-internal sealed class Http2OutputMonitor(IDuplexPipe transport, Action<int> onStreamEnded) : PipeWriter, IDuplexPipe
+/// <param name="onDataSent">Receives the stream ID and the length of each large DATA frame. It must not block.</param>
+internal sealed class Http2OutputMonitor(IDuplexPipe transport, Action<int> onStreamEnded, Action<int, int> onDataSent)
+    : PipeWriter, IDuplexPipe
 {
     // A frame has this format:
     //   length u24 | type u8 | flags u8 | stream ID u32 | payload …
@@ -20,6 +22,9 @@ internal sealed class Http2OutputMonitor(IDuplexPipe transport, Action<int> onSt
     private const byte HeadersFrame = 1;
     private const byte ResetFrame = 3;
     private const byte EndStreamFlag = 1;
+
+    /// <summary>Smaller DATA frames are not reported, which saves small responses a lookup of their stream.</summary>
+    private const int MinReportedDataBytes = 4 << 10;
 
     private readonly PipeWriter _output = transport.Output;
     private readonly byte[] _header = new byte[HeaderLength];
@@ -88,6 +93,8 @@ internal sealed class Http2OutputMonitor(IDuplexPipe transport, Action<int> onSt
         _payloadBytesLeft = BinaryPrimitives.ReadInt32BigEndian(_header) >>> 8;
         byte type = _header[3];
         bool endsStream = type is DataFrame or HeadersFrame && (_header[4] & EndStreamFlag) != 0;
-        if (endsStream || type is ResetFrame) onStreamEnded(BinaryPrimitives.ReadInt32BigEndian(_header.AsSpan(5)));
+        int streamId = BinaryPrimitives.ReadInt32BigEndian(_header.AsSpan(5));
+        if (type is DataFrame && _payloadBytesLeft >= MinReportedDataBytes) onDataSent(streamId, _payloadBytesLeft);
+        if (endsStream || type is ResetFrame) onStreamEnded(streamId);
     }
 }

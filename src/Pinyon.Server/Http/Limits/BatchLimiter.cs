@@ -40,6 +40,10 @@ internal sealed class BatchLimiter(long maxBytes, TimeProvider time)
         int keys, long extraBytes, CancellationToken cancellationToken) =>
         new(_budget, await WaitAsync(keys, extraBytes, cancellationToken));
 
+    /// <summary>Reserves memory for one value without waiting. Returns null if the memory is in use.</summary>
+    public BatchReservation? TryReserve(long bytes) =>
+        _budget.TryReserve(bytes) is { } reservation ? new BatchReservation(_budget, reservation) : null;
+
     /// <summary>Waits until there is memory for one page of a scan.</summary>
     /// <exception cref="BadHttpRequestException">The wait timed out.</exception>
     public ValueTask<BatchReservation> ReservePageAsync(CancellationToken cancellationToken) =>

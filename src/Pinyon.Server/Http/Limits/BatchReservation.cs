@@ -7,7 +7,12 @@ namespace Pinyon.Server.Http.Limits;
 /// <param name="initial">The reservation that the request has waited for.</param>
 internal sealed class BatchReservation(RequestMemoryBudget budget, BudgetReservation initial) : IDisposable
 {
+    /// <summary>The bytes of its response that a client must read to count as making progress.</summary>
+    public const int MinProgressBytes = 64 << 10;
+
     private BudgetReservation? _extension;
+    private volatile Action? _abort;
+    private int _bytesSinceProgress;
 
     /// <summary>The part of the initial reservation that is for the values of a batch get, in bytes.</summary>
     public long ValueBytes { get; init; }
@@ -27,13 +32,24 @@ internal sealed class BatchReservation(RequestMemoryBudget budget, BudgetReserva
     }
 
     /// <summary>
-    /// Records that the request now waits for its client to read the response. If that takes longer than
+    /// Records that the request now waits for its client to read the response. If the client makes no progress for
     /// <see cref="MessageBudget.StallTimeout"/> while other requests wait for memory, <paramref name="abort"/> runs.
     /// </summary>
-    public void MarkStalled(Action abort)
+    /// <param name="abort">Aborts the response. It runs on any thread, and possibly just after the response.</param>
+    public void BeginSending(Action abort)
     {
+        _abort = abort;
         initial.MarkStalled(abort);
         _extension?.MarkStalled(abort);
+    }
+
+    /// <summary>Records that the client has accepted a part of the response. Calls must not overlap.</summary>
+    public void OnSent(int bytes)
+    {
+        _bytesSinceProgress += bytes;
+        if (_bytesSinceProgress < MinProgressBytes || _abort is not { } abort) return;
+        _bytesSinceProgress = 0;
+        BeginSending(abort);
     }
 
     public void Dispose()

@@ -135,13 +135,8 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
         GC.Collect();
     }
 
-    private static bool IsIdentityEncoding(StringValues encoding) =>
-        encoding.All(each => each is null or "" || each.Equals("identity", StringComparison.OrdinalIgnoreCase));
-
-    private static void MarkStalled(RequestBody body, PipeReader input) =>
-        body.Reservation?.MarkStalled(() => CancelRead(input));
-
-    private static void CancelRead(object? input)
+    /// <summary>Cancels the pending or next read of a request's <see cref="PipeReader"/>. Never throws.</summary>
+    public static void CancelRead(object? input)
     {
         try
         {
@@ -153,6 +148,12 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
             // callback, where an unhandled exception would terminate the process.
         }
     }
+
+    private static bool IsIdentityEncoding(StringValues encoding) =>
+        encoding.All(each => each is null or "" || each.Equals("identity", StringComparison.OrdinalIgnoreCase));
+
+    private static void MarkStalled(RequestBody body, PipeReader input) =>
+        body.Reservation?.MarkStalled(() => CancelRead(input));
 
     private async ValueTask FillAsync(HttpContext context, RequestBody body, bool yieldsWhenStalled)
     {

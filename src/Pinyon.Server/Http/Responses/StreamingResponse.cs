@@ -60,14 +60,16 @@ internal sealed class StreamingResponse(TimeProvider time)
         context, new CacheEntry { Stream = value }, length, prefix: default, suffix: default, escapeAsJson: false);
 
     /// <summary>
-    /// Sends a large JSON response as it is serialized. Disconnects a client that reads too slowly, because the caller
-    /// holds reserved memory meanwhile.
+    /// Sends a large JSON response as it is serialized. Disconnects a client that reads too slowly, or that stalls
+    /// while other requests wait for <paramref name="memory"/>.
     /// </summary>
     /// <param name="context">The HTTP request and response.</param>
     /// <param name="body">The object to serialize.</param>
     /// <param name="type">The object's JSON metadata.</param>
     /// <param name="bytes">The approximate size of the response, which determines the timeout.</param>
-    public async Task SendJsonAsync<T>(HttpContext context, T body, JsonTypeInfo<T> type, long bytes)
+    /// <param name="memory">The memory that the response holds until it has been sent.</param>
+    public async Task SendJsonAsync<T>(
+        HttpContext context, T body, JsonTypeInfo<T> type, long bytes, BatchReservation memory)
     {
         using var timeout = new CancellationTokenSource(TransferTimeout.ForSize(bytes), time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, context.RequestAborted);
@@ -75,7 +77,9 @@ internal sealed class StreamingResponse(TimeProvider time)
         {
             context.Response.ContentType = "application/json; charset=utf-8";
             await context.Response.StartAsync(linked.Token);
-            await JsonSerializer.SerializeAsync(context.Response.BodyWriter, body, type, linked.Token);
+            memory.BeginSending(() => CancelUnlessDisposed(timeout));
+            await using var output = new ProgressReportingStream(context.Response.Body, memory);
+            await JsonSerializer.SerializeAsync(output, body, type, linked.Token);
             context.Response.BodyWriter.Write("\n"u8);
         }
         catch (OperationCanceledException) when (timeout.IsCancellationRequested)
@@ -123,6 +127,18 @@ internal sealed class StreamingResponse(TimeProvider time)
             {
                 ConnectionLimitSetup.SetSendBuffer(context, ConnectionLimitSetup.DefaultSendBufferSize);
             }
+        }
+    }
+
+    private static void CancelUnlessDisposed(CancellationTokenSource timeout)
+    {
+        try
+        {
+            timeout.Cancel();
+        }
+        catch (ObjectDisposedException)
+        {
+            // The response has just been completed.
         }
     }
 

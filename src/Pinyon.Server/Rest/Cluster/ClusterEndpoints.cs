@@ -7,14 +7,9 @@ using Pinyon.Server.Rest.Contracts;
 namespace Pinyon.Server.Rest.Cluster;
 
 /// <summary>The REST operations on groups, members and this node. docs/protocols/rest.md describes them.</summary>
-internal sealed class ClusterEndpoints(ReportCollector reports, NodeLeaver leaver) : IRestEndpoints
+internal sealed class ClusterEndpoints(ReportCollector reports, ReportLimiter limiter, NodeLeaver leaver)
+    : IRestEndpoints
 {
-    /// <summary>
-    /// The maximum number of responses with reports that are being sent. In a large cluster, a response holds megabytes
-    /// of memory until its client has read it.
-    /// </summary>
-    public const int MaxConcurrentResponses = 16;
-
     private const ClientPermissions Admin = ClientPermissions.Admin;
 
     private static readonly RestParameter Statistics = new(
@@ -32,8 +27,6 @@ internal sealed class ClusterEndpoints(ReportCollector reports, NodeLeaver leave
     /// <summary>The settings of this node's groups, sorted by name. They never change.</summary>
     private readonly GroupInfo[] _groups =
         [.. reports.DeclaredGroups.Values.Select(ReportMapper.ToInfo).OrderBy(g => g.Name, StringComparer.Ordinal)];
-
-    private int _activeResponses;
 
     public IJsonTypeInfoResolver JsonTypes => ClusterJsonContext.Default;
 
@@ -158,24 +151,13 @@ internal sealed class ClusterEndpoints(ReportCollector reports, NodeLeaver leave
             : group;
 
     /// <summary>
-    /// Creates and sends a response. Only responses that are built from reports count against
-    /// <see cref="MaxConcurrentResponses"/>, so a client without the admin permission cannot use up that limit.
+    /// Creates and sends a response. Only responses that are built from reports count against the
+    /// <see cref="ReportLimiter"/>, so a client without the admin permission cannot use up that limit.
     /// </summary>
     private async Task WriteAsync<T>(RestRequest request, JsonTypeInfo<T> type, bool hasReports, Func<T> createBody)
     {
-        try
-        {
-            if (hasReports && Interlocked.Increment(ref _activeResponses) > MaxConcurrentResponses)
-            {
-                throw new ApiException(ApiError.Busy, "Too many reports are being sent. Try again.");
-            }
-
-            request.Context.Response.Headers.CacheControl = "no-store";
-            await request.WriteJsonAsync(createBody(), type);
-        }
-        finally
-        {
-            if (hasReports) Interlocked.Decrement(ref _activeResponses);
-        }
+        using IDisposable? permit = hasReports ? limiter.Acquire() : null;
+        request.Context.Response.Headers.CacheControl = "no-store";
+        await request.WriteJsonAsync(createBody(), type);
     }
 }

@@ -32,7 +32,7 @@ internal sealed partial class BatchHandler(
             await request.Keyspace.GetManyAsync(ToKeys(batch.Keys, batch.KeysBase64), memory, request.Aborted);
 
         var outcomes = new BatchGetOutcome[results.Count];
-        long bytes = body.Bytes.Length;
+        long bytes = ReleaseBody(body);
         for (int i = 0; i < outcomes.Length; i++)
         {
             CacheEntry? entry = results[i].Entry;
@@ -51,7 +51,7 @@ internal sealed partial class BatchHandler(
         }
 
         var response = new BatchGetResponse { Results = outcomes };
-        await streaming.SendJsonAsync(request.Context, response, Json.BatchGetResponse, bytes);
+        await streaming.SendJsonAsync(request.Context, response, Json.BatchGetResponse, bytes, memory);
     }
 
     public async Task SetAsync(RestRequest request)
@@ -75,7 +75,7 @@ internal sealed partial class BatchHandler(
                 Error = ToItemError(result.Error, ApiError.From),
             })],
         };
-        await streaming.SendJsonAsync(request.Context, response, Json.BatchSetResponse, body.Bytes.Length);
+        await streaming.SendJsonAsync(request.Context, response, Json.BatchSetResponse, ReleaseBody(body), memory);
     }
 
     public async Task DeleteAsync(RestRequest request)
@@ -97,12 +97,20 @@ internal sealed partial class BatchHandler(
                 Error = ToItemError(result.Error, ApiError.From),
             })],
         };
-        await streaming.SendJsonAsync(request.Context, response, Json.BatchDeleteResponse, body.Bytes.Length);
+        await streaming.SendJsonAsync(request.Context, response, Json.BatchDeleteResponse, ReleaseBody(body), memory);
     }
 
     private ValueTask<BatchReservation> ReserveAsync(RequestBody body, CancellationToken cancellationToken) =>
         batches.ReserveAsync(
             BatchBodyParser.CountItems(body.Bytes.Span), ParsedBytesPerByte * body.Bytes.Length, cancellationToken);
+
+    /// <summary>Releases a parsed body, so that an unread response does not hold it, and returns its length.</summary>
+    private static int ReleaseBody(RequestBody body)
+    {
+        int length = body.Bytes.Length;
+        body.Dispose();
+        return length;
+    }
 
     private static CacheKey[] ToKeys(IReadOnlyList<string>? keys, IReadOnlyList<byte[]>? keysBase64) =>
         (keys, keysBase64) switch

@@ -20,7 +20,7 @@ internal sealed class GroupHandler(BatchLimiter batches, StreamingResponse strea
             Cursor = page.IsLast ? null : page.Next.ToString(),
         };
         await streaming.SendJsonAsync(
-            request.Context, response, RestJsonContext.Strict.ScanKeysResponse, EntryScanPage.MaxBytes);
+            request.Context, response, RestJsonContext.Strict.ScanKeysResponse, EntryScanPage.MaxBytes, memory);
     }
 
     public async Task ScanEntriesAsync(RestRequest request)
@@ -34,7 +34,7 @@ internal sealed class GroupHandler(BatchLimiter batches, StreamingResponse strea
             Cursor = page.IsLast ? null : page.Next.ToString(),
         };
         await streaming.SendJsonAsync(
-            request.Context, response, RestJsonContext.Strict.ScanEntriesResponse, EntryScanPage.MaxBytes);
+            request.Context, response, RestJsonContext.Strict.ScanEntriesResponse, EntryScanPage.MaxBytes, memory);
     }
 
     public static async Task InvalidateAsync(RestRequest request)

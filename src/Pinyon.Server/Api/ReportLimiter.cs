@@ -1,0 +1,29 @@
+namespace Pinyon.Server.Api;
+
+/// <summary>
+/// Limits the REST and gRPC responses that are built from members' reports and are being sent. In a large cluster, such
+/// a response holds megabytes of memory until its client has read it.
+/// </summary>
+internal sealed class ReportLimiter
+{
+    public const int MaxConcurrentResponses = 16;
+
+    private int _activeResponses;
+
+    /// <summary>Returns the permit for one response. Dispose it once, after the response has been sent.</summary>
+    /// <exception cref="ApiException">All permits are in use.</exception>
+    public IDisposable Acquire()
+    {
+        if (Interlocked.Increment(ref _activeResponses) <= MaxConcurrentResponses) return new Permit(this);
+
+        Release();
+        throw new ApiException(ApiError.Busy, "Too many reports are being sent. Try again.");
+    }
+
+    private void Release() => Interlocked.Decrement(ref _activeResponses);
+
+    private sealed class Permit(ReportLimiter limiter) : IDisposable
+    {
+        public void Dispose() => limiter.Release();
+    }
+}
