@@ -165,6 +165,9 @@ public sealed class PinyonOptions
     /// <inheritdoc cref="PinyonNodeOptions.MemoryPlan"/>
     internal MemoryPlan MemoryPlan { get; set; } = MemoryPlan.Embedded;
 
+    /// <inheritdoc cref="PeeringOptions.CoalescesRequests"/>
+    internal bool CoalescesPeerRequests { get; set; }
+
     /// <summary>Replaces the network transport in tests and simulations. Null selects the real one.</summary>
     internal IPeerTransport? Transport { get; set; }
 

@@ -58,6 +58,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
             KeepAliveTimeout = KeepAlive,
             Identity = options.Identity,
             Verifier = options.Verifier,
+            CoalescesRequests = options.CoalescesRequests,
             Time = options.TimeProvider,
         };
     }

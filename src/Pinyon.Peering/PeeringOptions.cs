@@ -62,6 +62,13 @@ internal sealed record PeeringOptions
     /// </summary>
     public int MaxConnections { get; init; } = 1_000;
 
+    /// <summary>
+    /// Whether a request may wait for the thread pool's pending work, so that concurrent requests share one socket
+    /// write. Only the standalone server enables this: an application may block its thread pool, and its requests must
+    /// still be sent.
+    /// </summary>
+    public bool CoalescesRequests { get; init; }
+
     /// <summary>The clock for request deadlines and timeouts. Defaults to the system clock.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 

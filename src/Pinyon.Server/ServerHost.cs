@@ -193,7 +193,7 @@ internal static class ServerHost
     private static void AddNode(IServiceCollection services, ServerOptions options, TimeProvider time)
     {
         services.AddSingleton<IOptionsFactory<PinyonOptions>, NodeOptionsFactory>();
-        OptionsBuilder<PinyonOptions> node = services.AddPinyon(_ => { }).Options;
+        OptionsBuilder<PinyonOptions> node = services.AddPinyon(pinyon => pinyon.CoalescesPeerRequests = true).Options;
         node.Configure<ServerGroups>((pinyon, groups) =>
         {
             pinyon.Groups.Clear();

@@ -59,6 +59,7 @@ internal static class NodeFactory
             Identity =
                 options.CreateIdentity(services.GetRequiredService<ILoggerFactory>(), services.GetTimeProvider()),
             InsecurePeers = options.InsecurePeers,
+            CoalescesRequests = options.CoalescesPeerRequests,
             MaxConnections = FileDescriptorBudget.GetPeerConnections(FileDescriptorBudget.Limit),
             TimeProvider = services.GetTimeProvider(),
         };

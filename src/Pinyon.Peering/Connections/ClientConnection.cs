@@ -64,7 +64,10 @@ internal sealed class ClientConnection
         _observer = observer;
         _groups = observer?.Groups;
         _fetchDeferredReply = fetchDeferredReply;
-        Writer = new FrameWriter(Close, options.Time);
+        Writer = new FrameWriter(Close, options.Time)
+        {
+            TryQueueFlush = options.CoalescesRequests ? FrameWriter.TryQueueBehindPendingWork : null,
+        };
         _pendingRequests = new PendingRequests(CreateTimeoutException, observer, options.Time)
         {
             OnLoadCancelled = requestId => Writer.Add(requestId, FrameType.Cancel),

@@ -11,14 +11,15 @@ namespace Pinyon.Peering.Connections;
 /// <remarks>
 /// A thread that finds the writer idle sends its frame immediately. Frames that are added during a write are sent
 /// together in the next write. A thread that is about to add several frames can batch them with a
-/// <see cref="WriteCoalescer"/>.
+/// <see cref="WriteCoalescer"/>. Requests from separate thread-pool work items can be batched with
+/// <see cref="TryQueueFlush"/>.
 /// </remarks>
 /// <param name="onError">
 /// Called once if a write fails. The exception is a <see cref="TimeoutException"/> if the other side has stopped
 /// reading.
 /// </param>
 /// <param name="time">The clock for the write timeout.</param>
-internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
+internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) : IThreadPoolWorkItem
 {
     /// <summary>
     /// The timeout for one socket write of up to <see cref="MaxWriteBytes"/> bytes. It expires when the other side
@@ -44,16 +45,32 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
     private Stream? _stream;
     private int _coalescingThreadId;
     private int _coalescedFrames;
+    private bool _isFlushQueued;
 
     // True while a socket write is in progress, during which new frames are only queued. It starts as true, so that
     // nothing is sent before the connection is opened.
     private bool _isSending = true;
+
+    /// <summary>
+    /// Queues a work item that flushes this writer, or returns false if a request should be sent immediately. Until the
+    /// work item runs, requests are delayed so that they share one socket write. Null disables this delay.
+    /// </summary>
+    public Func<IThreadPoolWorkItem, bool>? TryQueueFlush { get; init; }
 
     /// <summary>The number of bytes that are queued behind the write in progress.</summary>
     public int QueuedBytes => Volatile.Read(ref _queued).Length;
 
     /// <summary>The total size in bytes of the buffered frames, including the write in progress.</summary>
     public long BufferedBytes => (long)QueuedBytes + Volatile.Read(ref _sending).Length;
+
+    /// <summary>
+    /// Queues <paramref name="flush"/> behind the thread pool's pending work, which may add more requests. Returns
+    /// false if the caller is not on the thread pool or no work is pending, so an idle node delays nothing.
+    /// </summary>
+    public static bool TryQueueBehindPendingWork(IThreadPoolWorkItem flush) =>
+        Thread.CurrentThread.IsThreadPoolThread
+        && ThreadPool.PendingWorkItemCount > 0
+        && ThreadPool.UnsafeQueueUserWorkItem(flush, preferLocal: false);
 
     /// <summary>
     /// Starts sending on <paramref name="stream"/>: first the hello message, then this node's invalidation watermarks,
@@ -102,7 +119,7 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
                 return false;
             }
 
-            if (_isSending || ShouldCoalesceLocked())
+            if (_isSending || ShouldCoalesceLocked(type))
             {
                 return true;
             }
@@ -155,12 +172,25 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time)
             .Start(scheduler);
     }
 
-    // Returns whether to delay the frame that was just added, in order to send it in one socket write with this
-    // thread's next frames. Only a few frames are delayed, so that the other side can start processing them while this
-    // thread adds more.
-    private bool ShouldCoalesceLocked() =>
-        ++_coalescedFrames < MaxCoalescedFrames
-        && (WriteCoalescer.TryDeferFlush(this) || Environment.CurrentManagedThreadId == _coalescingThreadId);
+    /// <summary>Sends the requests that were delayed because of <see cref="TryQueueFlush"/>.</summary>
+    void IThreadPoolWorkItem.Execute()
+    {
+        lock (_lock) _isFlushQueued = false;
+        Flush();
+    }
+
+    // Returns whether to delay the frame that was just added, in order to send it in one socket write with the next
+    // frames. Only a few frames are delayed, so that the other side can start processing them while more are added.
+    private bool ShouldCoalesceLocked(FrameType type)
+    {
+        if (++_coalescedFrames >= MaxCoalescedFrames) return false;
+        if (WriteCoalescer.TryDeferFlush(this)) return true;
+        if (Environment.CurrentManagedThreadId == _coalescingThreadId) return true;
+        if (type is not FrameType.Request || TryQueueFlush is null) return false;
+
+        _isFlushQueued = _isFlushQueued || TryQueueFlush(this);
+        return _isFlushQueued;
+    }
 
     private async Task SendAsync(FrameBuffer? buffer)
     {

@@ -21,6 +21,9 @@ internal sealed record PeerConnectionOptions
     /// <inheritdoc cref="PeeringOptions.Verifier"/>
     public ClusterVerifier Verifier { get; init; } = new();
 
+    /// <inheritdoc cref="PeeringOptions.CoalescesRequests"/>
+    public bool CoalescesRequests { get; init; }
+
     /// <summary>The clock for request deadlines and keep-alive timers.</summary>
     public TimeProvider Time { get; init; } = TimeProvider.System;
 }

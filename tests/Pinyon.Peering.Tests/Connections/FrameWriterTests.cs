@@ -57,6 +57,46 @@ public sealed class FrameWriterTests : IAsyncLifetime
     }
 
     [Fact]
+    public void Add_RequestsWhileAFlushIsQueued_AreSentInOneWrite()
+    {
+        Queue<IThreadPoolWorkItem> flushes = [];
+        using var stream = new WatchedStream();
+        var writer = new FrameWriter(_errors.Add, _time) { TryQueueFlush = Enqueue };
+        writer.Open(stream, hello: default, watermarks: []);
+
+        foreach (int requests in (int[])[2, 3])
+        {
+            for (uint id = 0; id < requests; id++) writer.Add(id, FrameType.Request);
+            writer.QueuedBytes.ShouldBe(requests * FrameHeader.HeaderLength);
+
+            flushes.Dequeue().Execute();
+
+            flushes.ShouldBeEmpty();
+            stream.LongestWrite.ShouldBe(requests * FrameHeader.HeaderLength);
+        }
+
+        bool Enqueue(IThreadPoolWorkItem flush)
+        {
+            flushes.Enqueue(flush);
+            return true;
+        }
+    }
+
+    [Theory]
+    [InlineData(true, false)]
+    [InlineData(false, true)]
+    public void Add_OtherFrameOrWithoutAQueuedFlush_IsSentImmediately(bool isRequest, bool canQueueFlush)
+    {
+        using var stream = new WatchedStream();
+        var writer = new FrameWriter(_errors.Add, _time) { TryQueueFlush = _ => canQueueFlush };
+        writer.Open(stream, hello: default, watermarks: []);
+
+        writer.Add(1, isRequest ? FrameType.Request : FrameType.Ping);
+
+        stream.Length.ShouldBe(FrameHeader.HeaderLength);
+    }
+
+    [Fact]
     public async Task Add_ByACoalescingThread_IsDelayedAndOthersAreNot()
     {
         _writer.Open(_socket, hello: default, watermarks: []);
