@@ -19,6 +19,9 @@ DUMP_ROUNDS = 3
 OWNER_WEIGHT = 100  # The maximum. The other node has weight 1, because it must be able to take over the entries.
 DIRECT, FORWARDED = "at the owner", "through another node"
 
+# A transfer takes only seconds, in which a new node would mostly run unoptimized code. The native server never does.
+OPTIMIZE_AT_ONCE = {"DOTNET_TieredCompilation": "0"}
+
 
 def measure_get(plan):
     with Processes() as processes:
@@ -62,7 +65,7 @@ def measure_dump(plan):
     small_samples, large_samples = {DIRECT: {}}, {DIRECT: {}, FORWARDED: {}}
     with tempfile.TemporaryDirectory() as directory:
         file = Path(directory) / "entries.dump"
-        with Processes() as processes:
+        with Processes(OPTIMIZE_AT_ONCE) as processes:
             progress(f"  {small:,} entries")
             _, [port] = processes.start_cluster(CURRENT, 1)
             fill_over_http(port, small)
@@ -75,7 +78,7 @@ def measure_dump(plan):
 
         for route in [DIRECT] * rounds + [FORWARDED]:
             progress(f"  {large:,} entries, {route}")
-            with Processes() as processes:
+            with Processes(OPTIMIZE_AT_ONCE) as processes:
                 owner, ports = start_unequal_pair(processes)
                 load = transfer("load", file, ports[route], large)
                 dump = transfer("dump", file, ports[route], large)

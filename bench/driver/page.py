@@ -111,9 +111,12 @@ def render_dump(page, data):
     page.prose(f"""
         Each of {len(direct["dump"])} rounds starts two new nodes, of which one owns 99% of the keys. The native command
         loads {large["entries"]:,} entries from a file into that owner and dumps them again, so that an entry makes one
-        hop, as in a migration. Then the owner leaves, and migrates its entries without a rate limit. The times include
-        the JIT compilation in the new nodes. In one more round, the command talks to the other node, so that an entry
-        makes two hops, as most entries do in a large cluster.
+        hop, as in a migration. Then the owner leaves, and migrates its entries without a rate limit. In one more round,
+        the command talks to the other node, so that an entry makes two hops, as most entries do in a large cluster.
+
+        For all three operations, the nodes run on .NET with tiered compilation off. Like the native server, they then
+        have no phase of unoptimized code; unlike it, they still compile each method once. With tiered compilation, a
+        new node is much slower in its first seconds, which affects a load most.
 
         The command is timed from its start to its exit, and the migration without the rest of the shutdown. The rows
         with {small["entries"]:,} entries come from a single node, and show whether the command's memory depends on the

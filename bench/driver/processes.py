@@ -24,6 +24,10 @@ HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 class Processes:
     """A scope for child processes, which kills them on exit. If the scope fails, it prints their last output."""
 
+    def __init__(self, variables=None):
+        """`variables` are additional environment variables for the child processes."""
+        self.environment = child_environment() | (variables or {})
+
     def __enter__(self):
         self.children = []
         self.directory = tempfile.TemporaryDirectory()
@@ -46,7 +50,7 @@ class Processes:
 
     def start(self, *command, piped=False):
         child = subprocess.Popen(
-            [str(word) for word in command], cwd=self.directory.name, env=child_environment(), text=True,
+            [str(word) for word in command], cwd=self.directory.name, env=self.environment, text=True,
             stdin=subprocess.PIPE, stdout=subprocess.PIPE if piped else self.log, stderr=self.log)
         self.children.append(child)
         return child
