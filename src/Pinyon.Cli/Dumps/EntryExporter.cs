@@ -12,21 +12,26 @@ internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWr
     /// <summary>The number of large values that changed or were removed between the scan and their download.</summary>
     public long Changed { get; private set; }
 
-    /// <summary>Writes all entries of a group. The next page is requested before the current page is decoded.</summary>
+    /// <summary>
+    /// Writes all entries of a group. Requests the next page as soon as the headers of the current page have arrived,
+    /// so that the cluster scans one page while it sends another.
+    /// </summary>
     public async Task ExportAsync(string group, int groupIndex, CancellationToken cancellationToken)
     {
         string path = $"{ApiPath.Group(group)}/entries?count=10000";
-        Task<(ReadOnlyMemory<byte>, long)>? next = FetchPageAsync(path, cancellationToken);
+        Task<PendingPage>? next = RequestPageAsync(path, cancellationToken);
         while (next is not null)
         {
-            (ReadOnlyMemory<byte> json, long requestedAt) = await next;
-            string? cursor = client.ParseJson(json, DumpJsonContext.Default.PageCursor).Cursor;
-            next = cursor is null ? null : FetchPageAsync(path.With("cursor", cursor), cancellationToken);
+            PendingPage pending = await next;
+            next = null;
+            RequestNextPage(pending.NextCursor);
 
-            ScanEntriesResponse page = client.ParseJson(json, RestJsonContext.Default.ScanEntriesResponse);
+            ScanEntriesResponse page =
+                client.ParseJson(await pending.Json, RestJsonContext.Default.ScanEntriesResponse);
+            RequestNextPage(page.Cursor); // A proxy may have removed the header.
             foreach (ScannedEntry scanned in page.Entries)
             {
-                DumpEntry entry = ToDumpEntry(scanned, groupIndex, requestedAt);
+                DumpEntry entry = ToDumpEntry(scanned, groupIndex, pending.RequestedAt);
                 if (scanned.Value is null)
                 {
                     await ExportLargeValueAsync(group, entry, scanned, cancellationToken);
@@ -36,6 +41,11 @@ internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWr
                 writer.WriteEntry(entry);
                 Entries++;
             }
+        }
+
+        void RequestNextPage(string? cursor)
+        {
+            if (cursor is not null) next ??= RequestPageAsync(path.With("cursor", cursor), cancellationToken);
         }
     }
 
@@ -52,12 +62,16 @@ internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWr
         Tags = scanned.Tags,
     };
 
-    /// <summary>Returns a page as JSON, and the Unix time in milliseconds at which it was requested.</summary>
-    private async Task<(ReadOnlyMemory<byte>, long)> FetchPageAsync(string path, CancellationToken cancellationToken)
+    private async Task<PendingPage> RequestPageAsync(string path, CancellationToken cancellationToken)
     {
         long requestedAt = 0;
-        using NodeResponse response = await client.SendAsync(CreateRequest, cancellationToken);
-        return (await response.ReadBytesAsync(), requestedAt);
+        NodeResponse response = await client.SendAsync(CreateRequest, cancellationToken);
+        return new PendingPage(requestedAt, response.NextCursor, DownloadAsync());
+
+        async Task<ReadOnlyMemory<byte>> DownloadAsync()
+        {
+            using (response) return await response.ReadBytesAsync();
+        }
 
         NodeRequest CreateRequest()
         {

@@ -175,6 +175,19 @@ public sealed class RestBatchTests(RestServer server) : IClassFixture<RestServer
     }
 
     [Fact]
+    public async Task ScanEntries_OfTwoPages_RepeatsTheCursorInAHeader()
+    {
+        for (int i = 0; i < 10; i++) await _client.SendBytesAsync($"PUT {Group}/keys/{i}", new byte[60_000]);
+
+        RestReply first = await _client.SendAsync($"GET {Group}/entries");
+        string cursor = first.Headers["Pinyon-Next-Cursor"];
+        RestReply last = await _client.SendAsync($"GET {Group}/entries?cursor={cursor}");
+
+        Uri.UnescapeDataString(cursor).ShouldBe(first.Json.GetProperty("cursor").GetString());
+        last.ShouldHaveStatus(200).Headers.ContainsKey("Pinyon-Next-Cursor").ShouldBeFalse();
+    }
+
+    [Fact]
     public async Task Invalidate_ByTagOrPrefix_RemovesOnlyThoseEntries()
     {
         string[] paths = ["a?tag=x&tag=y", "b?tag=x", "user:1", "user:2", "users"];

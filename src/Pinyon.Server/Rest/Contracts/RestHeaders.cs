@@ -8,4 +8,7 @@ internal static class RestHeaders
 
     /// <summary>The request and response header with the token of a load lease.</summary>
     public const string Lease = "Pinyon-Lease";
+
+    /// <summary>The response header with the percent-encoded cursor of the next page of entries.</summary>
+    public const string NextCursor = "Pinyon-Next-Cursor";
 }

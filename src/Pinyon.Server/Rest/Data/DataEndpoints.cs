@@ -123,7 +123,7 @@ internal sealed class DataEndpoints(
         {
             Summary = "Lists one page of the group's entries, with their values and metadata.",
             Parameters = [Cursor, Count, Prefix, Match],
-            Responses = [new(200, "A page of entries.", typeof(ScanEntriesResponse))],
+            Responses = [new(200, "A page of entries.", typeof(ScanEntriesResponse)) { Headers = [NextCursor] }],
         },
         new("Invalidate", "POST", Group + "/invalidate", Write, GroupHandler.InvalidateAsync)
         {

@@ -75,6 +75,9 @@ internal static class DataParameters
     public static readonly RestParameter RemainingTime = RestParameter.Header(
         RestHeaders.TimeToLive, "The remaining time to live in milliseconds. Absent if the entry does not expire.");
 
+    public static readonly RestParameter NextCursor = RestParameter.Header(
+        RestHeaders.NextCursor, "The cursor of the next page, percent-encoded. Absent on the last page.");
+
     public static readonly RestParameter ContentRange =
         RestParameter.Header(HeaderNames.ContentRange, "The returned range, and the length of the whole value.");
 }

@@ -33,6 +33,11 @@ internal sealed class GroupHandler(BatchLimiter batches, StreamingResponse strea
             Entries = [.. page.Entries.Select(ToScannedEntry)],
             Cursor = page.IsLast ? null : page.Next.ToString(),
         };
+        if (response.Cursor is { } cursor)
+        {
+            request.Context.Response.Headers[RestHeaders.NextCursor] = Uri.EscapeDataString(cursor);
+        }
+
         await streaming.SendJsonAsync(
             request.Context, response, RestJsonContext.Strict.ScanEntriesResponse, EntryScanPage.MaxBytes, memory);
     }
