@@ -137,7 +137,7 @@ internal static class ServerHost
         services.AddSingleton(options.CompatibilityApis);
         services.AddSingleton(new RequestBodyReader((int)options.MaxBodyBytes, GetRequestBodyBudget(options), time));
         services.AddSingleton(new BatchLimiter(options.Node.MemoryPlan.BatchBytes, time));
-        services.AddSingleton<ReportLimiter>();
+        services.AddSingleton<ReportResponseLimiter>();
         services.AddSingleton<StreamingResponse>();
         services.AddSingleton<MemberList>();
         services.AddSingleton<NodeLeaver>();

@@ -19,7 +19,7 @@ internal sealed class CacheService(
     PinyonNode node,
     RequestBodyReader bodies,
     BatchLimiter batches,
-    ReportLimiter reports,
+    ReportResponseLimiter reports,
     GrpcErrorMapper errors) : Cache.CacheBase
 {
     /// <summary>The size of the largest value that <see cref="Get"/> returns. The rest is for its metadata.</summary>

@@ -16,7 +16,7 @@ internal static class ReportRows
         new()
         {
             Resource = "REST and gRPC responses with reports or statistics that are being sent",
-            Bound = "{ReportLimiter.MaxConcurrentResponses}",
+            Bound = "{ReportResponseLimiter.MaxConcurrentResponses}",
             Time = "{WriteTimeoutPipe.WriteTimeout} without progress, or the limit of a gRPC response",
             WhenFull = "Further requests fail with 503 or `UNAVAILABLE`",
             Test = "RestClusterTests.Responses_ThatAreNotRead_AreBoundedAndLeaveTheGroupListAvailable",

@@ -7,7 +7,7 @@ using Pinyon.Server.Rest.Contracts;
 namespace Pinyon.Server.Rest.Cluster;
 
 /// <summary>The REST operations on groups, members and this node. docs/protocols/rest.md describes them.</summary>
-internal sealed class ClusterEndpoints(ReportCollector reports, ReportLimiter limiter, NodeLeaver leaver)
+internal sealed class ClusterEndpoints(ReportCollector reports, ReportResponseLimiter limiter, NodeLeaver leaver)
     : IRestEndpoints
 {
     private const ClientPermissions Admin = ClientPermissions.Admin;
@@ -152,7 +152,7 @@ internal sealed class ClusterEndpoints(ReportCollector reports, ReportLimiter li
 
     /// <summary>
     /// Creates and sends a response. Only responses that are built from reports count against the
-    /// <see cref="ReportLimiter"/>, so a client without the admin permission cannot use up that limit.
+    /// <see cref="ReportResponseLimiter"/>, so a client without the admin permission cannot use up that limit.
     /// </summary>
     private async Task WriteAsync<T>(RestRequest request, JsonTypeInfo<T> type, bool hasReports, Func<T> createBody)
     {

@@ -4,7 +4,7 @@ namespace Pinyon.Server.Api;
 /// Limits the REST and gRPC responses that are built from members' reports and are being sent. In a large cluster, such
 /// a response holds megabytes of memory until its client has read it.
 /// </summary>
-internal sealed class ReportLimiter
+internal sealed class ReportResponseLimiter
 {
     public const int MaxConcurrentResponses = 16;
 
@@ -22,7 +22,7 @@ internal sealed class ReportLimiter
 
     private void Release() => Interlocked.Decrement(ref _activeResponses);
 
-    private sealed class Permit(ReportLimiter limiter) : IDisposable
+    private sealed class Permit(ReportResponseLimiter limiter) : IDisposable
     {
         public void Dispose() => limiter.Release();
     }
