@@ -75,16 +75,6 @@ internal static class ClientRows
         },
         new()
         {
-            Resource = "REST responses to batches and scans that a client has not read",
-            Bound = "They hold their part of the memory for batch requests",
-            Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes}; "
-                + "{MessageBudget.StallTimeout} for each {BatchReservation.MinProgressBytes:bytes} while other "
-                + "requests wait for the memory",
-            WhenFull = "The connection is closed",
-            Test = "StreamingResponseTests.Json_WhileAnotherRequestWaitsForItsMemory_IsAbortedOnceItsClientStalls",
-        },
-        new()
-        {
             Resource = "Size of a batch request to the REST or gRPC API",
             Bound = "{ApiArguments.MaxBatchKeys} keys and {ApiArguments.MaxBatchBytes:bytes}",
             WhenFull = "The request fails with 413",
@@ -101,9 +91,11 @@ internal static class ClientRows
         {
             Resource = "Responses to REST batches and scans that a client has not read",
             Bound = "They count towards the memory for batch requests",
-            Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes}",
+            Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes}; "
+                + "{MessageBudget.StallTimeout} for each {BatchReservation.MinProgressBytes:bytes} while other "
+                + "requests wait for the memory",
             WhenFull = "The connection is closed",
-            Test = "StreamingResponseTests.Json_ThatTheClientDoesNotRead_EndsItsConnection",
+            Test = "StreamingResponseTests.Json_WhileAnotherRequestWaitsForItsMemory_IsAbortedOnceItsClientStalls",
         },
         new()
         {
