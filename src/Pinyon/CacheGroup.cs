@@ -496,7 +496,8 @@ public sealed class CacheGroup
     /// <remarks>
     /// A key that exists during the whole scan, and whose slot does not migrate, is returned at least once. Keys that
     /// are added or removed during the scan may or may not be returned, and a key may be returned twice. Scanning does
-    /// not reset idle timers, except for loaded or tagged entries above 64 KB.
+    /// not reset idle timers, except for loaded or tagged entries above 64 KB. The keys of a member that is down are
+    /// listed from its fallback nodes, so the scan returns the keys that reads would find.
     /// </remarks>
     /// <param name="cursor">
     /// <c>default</c> to start a scan, or <see cref="ScanPage.Next"/> of the previous page.
@@ -507,7 +508,7 @@ public sealed class CacheGroup
     /// <param name="pattern">The pattern that returned keys must match. The default matches every key.</param>
     /// <param name="cancellationToken">Cancels waiting for the result.</param>
     /// <exception cref="CacheException">
-    /// The member that is being scanned did not reply. You can retry with the same cursor.
+    /// The member that is being scanned is up, but did not reply. You can retry with the same cursor.
     /// </exception>
     public ValueTask<ScanPage> ScanAsync(
         ScanCursor cursor,
@@ -537,20 +538,21 @@ public sealed class CacheGroup
     /// Enumerates the group's keys across the whole cluster by calling <see cref="ScanAsync"/> for 1,000 entries at a
     /// time. A key may be returned twice.
     /// </summary>
-    /// <exception cref="CacheException">A member did not reply.</exception>
+    /// <exception cref="CacheException">A member is up, but did not reply.</exception>
     public IAsyncEnumerable<CacheKey> ScanAllAsync(
         KeyPattern pattern = default, CancellationToken cancellationToken = default) =>
         _scanner.ListAllAsync(pattern, cancellationToken);
 
     /// <summary>
     /// Counts the group's entries across the whole cluster, excluding replicas. The cost is linear: every entry is
-    /// examined, in requests of 100,000 entries.
+    /// examined, in requests of 100,000 entries. The entries of a member that is down are counted on fallback nodes.
     /// </summary>
-    /// <exception cref="CacheException">A member did not reply, or counting exceeded the request timeout.</exception>
+    /// <exception cref="CacheException">A member is up but did not reply, or counting timed out.</exception>
     public ValueTask<long> CountAsync(CancellationToken cancellationToken = default) =>
         _scanner.CountAsync(cancellationToken);
 
     /// <summary>Removes all entries that have <paramref name="tag"/>, on every member.</summary>
+    /// <remarks>A member that is down does not fail the call. It applies the removal when it reconnects.</remarks>
     /// <exception cref="CacheException">The removal failed on some members, which the message lists.</exception>
     public ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default) =>
         _broadcaster.BroadcastAsync(
@@ -559,6 +561,7 @@ public sealed class CacheGroup
     /// <summary>Removes all entries whose keys start with <paramref name="prefix"/>, on every member.</summary>
     /// <remarks>
     /// The time that the call takes does not depend on the number of entries, whose memory is freed in the background.
+    /// A member that is down does not fail the call. It applies the removal when it reconnects.
     /// </remarks>
     /// <exception cref="ArgumentException">
     /// <paramref name="prefix"/> is empty or longer than <see cref="MaxPrefixLength"/> bytes.
@@ -569,6 +572,7 @@ public sealed class CacheGroup
             PeerOperation.RemovePrefix, ItemMapper.ToPrefixItem(prefix), _router.CreateDeadline(), cancellationToken);
 
     /// <summary>Removes all entries of the group, on every member.</summary>
+    /// <remarks>A member that is down does not fail the call. It applies the clear when it reconnects.</remarks>
     /// <exception cref="CacheException">The clear failed on some members, which the message lists.</exception>
     public ValueTask ClearAsync(CancellationToken cancellationToken = default) =>
         _broadcaster.BroadcastAsync(PeerOperation.Clear, default, _router.CreateDeadline(), cancellationToken);

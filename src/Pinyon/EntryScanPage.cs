@@ -10,4 +10,10 @@ public sealed record EntryScanPage(IReadOnlyList<ExportedEntry> Entries, ScanCur
 
     /// <summary>Whether this is the last page of the scan.</summary>
     public bool IsLast => Next == default;
+
+    /// <summary>
+    /// Whether the page was listed by a fallback node, because the entries' owner is down. The scan then misses the
+    /// entries that only the owner has.
+    /// </summary>
+    public bool IsFromFallback { get; init; }
 }

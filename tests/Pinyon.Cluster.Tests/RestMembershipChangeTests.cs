@@ -1,5 +1,4 @@
 using System.Text.Json;
-using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests;
 
@@ -41,13 +40,17 @@ public sealed class RestMembershipChangeTests
         await cluster.Nodes[1].Process.ExitAsync(Cancellation);
         await RepeatDuringAsync(SettleAsync, async key =>
         {
-            // Plain reads and writes fail over at once. All other operations need the owner, or every member.
+            // Plain reads and writes, scans and invalidations fail over at once. The other operations need the owner.
+            (await client.SendAsync($"PUT {Group}/keys/{key}", "1")).ShouldHaveStatus(204);
+            (await ScanAsync(client, "keys", key)).ShouldContain(key);
+            (await client.SendAsync($"POST {Group}/invalidate?prefix={key}")).ShouldHaveStatus(204);
+            (await client.SendAsync($"GET {Group}/keys/{key}")).ShouldHaveStatus(404);
             (await client.SendAsync($"PUT {Group}/keys/{key}", "1")).ShouldHaveStatus(204);
             (await client.SendAsync($"GET {Group}/keys/{key}")).ShouldHaveStatus(200);
             string[] requests =
             [
                 $"POST {Group}/increment/{key}", $"PATCH {Group}/keys/{key}?ttl=1h", $"GET {Group}/explain/{key}",
-                $"GET {Group}/keys/{key}:x?lease=1s", $"POST {Group}/invalidate?tag=x", $"GET {Group}/keys",
+                $"GET {Group}/keys/{key}:x?lease=1s",
             ];
             foreach (string request in requests)
             {
@@ -101,7 +104,7 @@ public sealed class RestMembershipChangeTests
         range.Headers["Content-Type"].ShouldBe("a/b");
         (await client.SendAsync($"PATCH {key}?ttl=1h", null, $"If-Match: {tag}")).ShouldHaveStatus(204);
         (await client.SendAsync($"GET {Group}/explain/{name}")).ShouldHaveStatus(200);
-        (await SendRetryingAsync($"POST {Group}/invalidate?tag={name}")).ShouldHaveStatus(204);
+        (await client.SendAsync($"POST {Group}/invalidate?tag={name}")).ShouldHaveStatus(204);
 
         // A lease ends when its key moves to another owner.
         string lease = (await client.SendAsync($"GET {key}?lease=1s")).ShouldHaveStatus(404).Headers["Pinyon-Lease"];
@@ -115,20 +118,12 @@ public sealed class RestMembershipChangeTests
         await BatchAsync("set", new { entries = keys.Select(each => new { key = each, value = "" }) }, "stored");
         await BatchAsync("get", new { keys }, "found");
         await BatchAsync("delete", new { keys = keys[1..] }, "deleted");
-        (await SendRetryingAsync($"POST {Group}/invalidate?prefix={name}")).ShouldHaveStatus(204);
+        (await client.SendAsync($"POST {Group}/invalidate?prefix={name}")).ShouldHaveStatus(204);
         (await client.SendAsync($"HEAD {key}:0")).ShouldHaveStatus(404);
 
-        await ScanAsync("keys");
-        await ScanAsync("entries");
-        (await SendRetryingAsync("POST /v1/groups/other/clear")).ShouldHaveStatus(204);
-
-        // As docs/guarantees.md states, an operation on all members can fail when a leaving member exits.
-        async Task<RestReply> SendRetryingAsync(string request)
-        {
-            RestReply reply = null!;
-            await Wait.UntilAsync(async () => (reply = await client.SendAsync(request)).Status != 503, request);
-            return reply;
-        }
+        (await ScanAsync(client, "keys", name)).ShouldBeEmpty();
+        (await ScanAsync(client, "entries", name)).ShouldBeEmpty();
+        (await client.SendAsync("POST /v1/groups/other/clear")).ShouldHaveStatus(204);
 
         async Task BatchAsync(string operation, object body, string success)
         {
@@ -136,15 +131,20 @@ public sealed class RestMembershipChangeTests
             reply.ShouldHaveStatus(200).Json.GetProperty("results").EnumerateArray()
                 .ShouldAllBe(result => result.GetProperty(success).GetBoolean(), reply.Text);
         }
+    }
 
-        async Task ScanAsync(string list)
+    /// <summary>Returns the keys with a prefix from all pages of a scan of "keys" or "entries".</summary>
+    private static async Task<List<string?>> ScanAsync(RestClient client, string list, string prefix)
+    {
+        List<string?> keys = [];
+        for (string? cursor = ""; cursor is not null;)
         {
-            for (string? cursor = ""; cursor is not null;)
-            {
-                RestReply page = await SendRetryingAsync($"GET {Group}/{list}?prefix={name}&cursor={cursor}");
-                page.ShouldHaveStatus(200).Json.GetProperty(list).GetArrayLength().ShouldBe(0, page.Text);
-                cursor = page.Json.GetProperty("cursor").GetString();
-            }
+            RestReply reply = await client.SendAsync($"GET {Group}/{list}?prefix={prefix}&cursor={cursor}");
+            JsonElement page = reply.ShouldHaveStatus(200).Json;
+            keys.AddRange(page.GetProperty(list).EnumerateArray().Select(item => item.GetProperty("key").GetString()));
+            cursor = page.GetProperty("cursor").GetString();
         }
+
+        return keys;
     }
 }

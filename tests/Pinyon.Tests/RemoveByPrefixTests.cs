@@ -74,10 +74,7 @@ public sealed class RemoveByPrefixTests
             string others = "abc".Replace($"{missing}", "", StringComparison.Ordinal);
             await cluster.SetAsync('c', Key, "old");
             await cluster.CutOffAsync(missing, others);
-            CacheException error =
-                await Assert.ThrowsAsync<CacheException>(
-                    () => cluster.On('c').RemoveByPrefixAsync("key-", TestContext.Current.CancellationToken).AsTask());
-            error.Message.ShouldStartWith($"The operation failed on {missing};");
+            await cluster.On('c').RemoveByPrefixAsync("key-", TestContext.Current.CancellationToken);
             await cluster.PassAsync(15 * 60_000); // Longer than a watermark is retained while all members are up.
             cluster.StoredAt(missing, Key).ShouldBe("old");
 

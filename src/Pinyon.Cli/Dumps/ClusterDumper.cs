@@ -25,9 +25,9 @@ internal sealed class ClusterDumper(
             DumpSummary summary = await WriteAsync(EstimateEntries(before), attempt, cancellationToken);
             if (before is null) return summary;
 
-            bool isComplete = before.IsSettled && before == await SlotLayout.ReadAsync(client, cancellationToken);
+            bool isUnchanged = before.IsSettled && before == await SlotLayout.ReadAsync(client, cancellationToken);
             bool canRepeat = destination.IsFile && before.IsSettled && attempt < MaxAttempts;
-            if (isComplete || !canRepeat) return summary with { Complete = isComplete };
+            if (isUnchanged || !canRepeat) return summary with { Complete = summary.Complete ?? isUnchanged };
         }
     }
 
@@ -66,6 +66,7 @@ internal sealed class ClusterDumper(
         }
 
         writer.Complete();
-        return new DumpSummary(header.Groups, exporter.Entries, writer.Length, exporter.Changed, Complete: null);
+        bool? isComplete = exporter.UsedFallback ? false : null;
+        return new DumpSummary(header.Groups, exporter.Entries, writer.Length, exporter.Changed, isComplete);
     }
 }

@@ -32,14 +32,14 @@ internal sealed class DumpCommand : CliCommand
         if (summary.Complete is null)
         {
             terminal.Warn(
-                "If a node joined, left or failed during the dump, keys can be missing.",
+                "If a node joined or left during the dump, keys can be missing.",
                 "With an admin token for all groups, the command detects that.");
         }
         else if (summary.Complete is false)
         {
             terminal.Warn(
-                "Keys can be missing, because a node joined, left or failed during the dump.",
-                "Dump again when 'pinyon members' shows no migration.");
+                "Keys can be missing, because a member was down, joined or left during the dump.",
+                "Dump again when 'pinyon members' shows no unreachable member and no migration.");
         }
 
         return summary.Complete is false ? ExitCode.ProblemsFound : ExitCode.Success;

@@ -12,6 +12,9 @@ internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWr
     /// <summary>The number of large values that changed or were removed between the scan and their download.</summary>
     public long Changed { get; private set; }
 
+    /// <summary>Whether any page came from a fallback node, because a member was down.</summary>
+    public bool UsedFallback { get; private set; }
+
     /// <summary>
     /// Writes all entries of a group. Requests the next page as soon as the headers of the current page have arrived,
     /// so that the cluster scans one page while it sends another.
@@ -29,6 +32,7 @@ internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWr
             ScanEntriesResponse page =
                 client.ParseJson(await pending.Json, RestJsonContext.Default.ScanEntriesResponse);
             RequestNextPage(page.Cursor); // A proxy may have removed the header.
+            UsedFallback |= page.FromFallback is true;
             foreach (ScannedEntry scanned in page.Entries)
             {
                 DumpEntry entry = ToDumpEntry(scanned, groupIndex, pending.RequestedAt);

@@ -36,7 +36,6 @@ internal sealed record SlotLayout(string Fingerprint, bool IsSettled, int OwnerC
         return new SlotLayout(string.Join('\n', owners), !cluster.Members.Any(IsJoiningOrLeaving), owners.Length);
     }
 
-    // SlotsMigrating does not tell. It also counts slots that wait for a stopped member of a static list to return.
     private static bool IsJoiningOrLeaving(MemberInfo member) =>
         member is { Report.Migration.SlotsImporting: > 0 } or { State: "leaving", Report.ServedSlots: > 0 };
 }

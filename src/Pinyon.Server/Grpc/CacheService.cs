@@ -265,6 +265,7 @@ internal sealed class CacheService(
         return new ListEntriesResponse
         {
             Items = { page.Entries.Select(ToItem) },
+            FromFallback = page.IsFromFallback,
             NextPageToken = page.IsLast ? "" : page.Next.ToString(),
         };
     }

@@ -178,13 +178,21 @@ internal sealed class ClusterView
         bool isTakingOver = IsAssignedOwner(slot) && currentOwner is { State: LinkState.Down };
         link = isTakingOver ? null : currentOwner;
         if (link is not { State: LinkState.Down }) return 0;
+        int rank = FindFallbackRank(slot);
+        if (rank > 0) link = GetLinkAtRank(slot, rank);
+        return rank;
+    }
+
+    /// <summary>
+    /// Returns the rank of the slot's first fallback node that is not down, or 0 if there is no such node.
+    /// </summary>
+    public int FindFallbackRank(int slot)
+    {
         for (int rank = 1; rank <= MaxFallbackNodes && rank < Members.Length; rank++)
         {
-            link = GetLinkAtRank(slot, rank);
-            if (link is not { State: LinkState.Down }) return rank;
+            if (GetLinkAtRank(slot, rank) is not { State: LinkState.Down }) return rank;
         }
 
-        link = currentOwner;
         return 0;
     }
 

@@ -15,10 +15,10 @@ namespace Pinyon.Cluster;
 internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
 {
     /// <summary>
-    /// The maximum number of attempts of one ping. If the connection breaks on every attempt, the member is marked as
-    /// down.
+    /// The maximum number of attempts of a ping or another idempotent request whose connection breaks. If every attempt
+    /// of a ping fails, the member is marked as down.
     /// </summary>
-    private const int MaxPingAttempts = 3;
+    private const int MaxAttempts = 3;
 
     private readonly IPeer _peer;
     private readonly NodeContext _node;
@@ -30,7 +30,6 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     private PeerHello _hello = PeerHello.Unknown;
     private ulong _lastRingChecksum;
     private volatile bool _isClosed;
-    private volatile bool _wentDownWhileLeaving;
 
     /// <summary>Creates the link to a member.</summary>
     /// <param name="member">The other member.</param>
@@ -182,26 +181,30 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     }
 
     /// <summary>
-    /// Sends an idempotent request that concerns all entries of the member, such as a clear or a scan, unless the
-    /// member has left gracefully. Such a member has no entries, but stays in a static member list while it restarts.
+    /// Sends an idempotent request that concerns all entries of the member, such as a clear or a scan. If the request
+    /// gets no reply, a ping decides whether the member is down. After a broken connection, the request is resent.
     /// </summary>
-    /// <returns>The reply, or null if the member has left and has not joined again.</returns>
-    /// <exception cref="PeerException">The member may have entries, but did not reply.</exception>
-    public async ValueTask<PeerReply?> SendUnlessLeftAsync(
+    /// <returns>The reply, or null if the member is down, or has left the cluster and cannot be reached.</returns>
+    /// <exception cref="PeerException">The member replies to pings, but the request failed.</exception>
+    public async ValueTask<PeerReply?> SendUnlessDownAsync(
         PeerRequest request, Deadline deadline, CancellationToken cancellationToken)
     {
-        try
+        for (int attempt = 1; State is not LinkState.Down; attempt++)
         {
-            return await SendAsync(request, deadline.Remaining, cancellationToken);
+            try
+            {
+                return await SendAsync(request, deadline.Remaining, cancellationToken);
+            }
+            catch (PeerException exception) when (exception.Failure is PeerFailure.Unreachable or PeerFailure.TimedOut)
+            {
+                bool isTimeout = exception.Failure is PeerFailure.TimedOut;
+                if (State is not LinkState.Down) await ProbeAsync().WaitAsync(cancellationToken);
+                if (State is LinkState.Down || (IsClosed && !isTimeout)) return null;
+                if (isTimeout || attempt == MaxAttempts || deadline.Remaining == default) throw;
+            }
         }
-        catch (PeerException exception)
-            when (exception.Failure is PeerFailure.Unreachable && (IsLeaving || _wentDownWhileLeaving))
-        {
-            bool isReachable = await ProbeAsync().WaitAsync(cancellationToken);
-            if (isReachable) return await SendAsync(request, deadline.Remaining, cancellationToken);
-            if (HasExited || Volatile.Read(ref _lastFailure) is { IsStarting: true }) return null;
-            throw;
-        }
+
+        return null;
     }
 
     PeerHello IPeerObserver.Hello => _node.Hello;
@@ -269,7 +272,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
                 // and the member may have replied in time.
                 bool wasPaused = exception.Failure is PeerFailure.TimedOut
                     && _node.TimeProvider.GetElapsedTime(sentAt) > timeout + timeout / 2;
-                if ((IsBrokenConnection(exception) || wasPaused) && attempt < MaxPingAttempts) continue;
+                if ((IsBrokenConnection(exception) || wasPaused) && attempt < MaxAttempts) continue;
 
                 // Mark the member as down, unless it has left the cluster and only its connection broke. Such a member
                 // may still be running, and may pass a write that it has applied to the new owner. Marking it as down
@@ -411,7 +414,6 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     private void MarkOpen()
     {
         HasReplied = true;
-        _wentDownWhileLeaving = false;
         if (Interlocked.Exchange(ref _state, (int)LinkState.Open) != (int)LinkState.Open && !_isClosed)
         {
             _observer.OnLinkOpened(this, Volatile.Read(ref _hello));
@@ -435,7 +437,6 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     private void MarkDown(PeerException reason)
     {
         Volatile.Write(ref _lastFailure, reason);
-        if (IsLeaving) _wentDownWhileLeaving = true;
         if (Interlocked.Exchange(ref _state, (int)LinkState.Down) != (int)LinkState.Down && !_isClosed)
         {
             _observer.OnLinkDown(this, reason);

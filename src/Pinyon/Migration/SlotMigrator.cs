@@ -147,15 +147,18 @@ internal sealed class SlotMigrator(
         NodeLog.MigrationTimedOut(node.Logger, slots.Count, missing, entries, node.DescribeOption("MigrationTimeout"));
     }
 
-    /// <summary>Returns the slots that this node still has to migrate to other members.</summary>
+    /// <summary>
+    /// Returns the slots that this node still has to migrate to other members. Slots that it serves until their stopped
+    /// owner returns do not count, unless this node is leaving.
+    /// </summary>
     private SlotSet GetSlotsToMigrate()
     {
         ClusterView view = views.Current;
-        SlotSet own = view.ServedSlots & view.AssignedSlots;
-        SlotSet toMigrate = MigratedSlots.Transferring | (view.ServedSlots - own);
-        return node.IsLeaving
-            ? toMigrate | own.Where(slot => MigrationPlan.FindTarget(view, slot, isLeaving: true) is not null)
-            : toMigrate;
+        SlotSet others = view.ServedSlots - view.AssignedSlots;
+        SlotSet due = node.IsLeaving ? others | view.ServedSlots.Where(HasTarget) : others.Where(HasTarget);
+        return MigratedSlots.Transferring | due;
+
+        bool HasTarget(int slot) => MigrationPlan.FindTarget(view, slot, node.IsLeaving) is not null;
     }
 
     void IViewObserver.OnViewChanged(ClusterView before, ClusterView after)

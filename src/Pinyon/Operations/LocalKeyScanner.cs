@@ -1,6 +1,7 @@
 using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Messages;
+using Pinyon.Routing;
 using Pinyon.Store;
 using Pinyon.Timing;
 
@@ -9,7 +10,7 @@ namespace Pinyon.Operations;
 /// <summary>Lists, counts and exports the entries of a group that this node owns, one page at a time.</summary>
 /// <remarks>
 /// An entry that exists during the whole scan is visited at least once. The scan skips invalidated and stale entries,
-/// cached "not found" results, and entries that this node stores for other owners.
+/// cached "not found" results, and entries that this node stores for other owners, unless it is asked for their slots.
 /// </remarks>
 internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, EntryWriter writer, MonotonicTime time)
 {
@@ -33,11 +34,25 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
     /// </summary>
     /// <param name="view">The cluster view that decides which keys this node owns.</param>
     /// <param name="scan">The start position, the number of entries to examine, and the key pattern.</param>
-    public PeerScanPage ScanNextPage(ClusterView view, PeerScan scan)
+    /// <param name="fallbackSlots">
+    /// The slots of an unreachable owner to scan, or null to scan the slots that this node owns. Slots that this node
+    /// has taken over from that owner are left out, because the scan of its own slots lists them.
+    /// </param>
+    public PeerScanPage ScanNextPage(ClusterView view, PeerScan scan, SlotSet? fallbackSlots = null)
+    {
+        if (fallbackSlots is null) return ScanSlots(view.ServedSlots, scan);
+
+        SlotSet slots = fallbackSlots - view.ServedSlots;
+        return slots.IsEmpty
+            ? new PeerScanPage(NextCursor: 0, Count: 0, Keys: [])
+            : ScanSlots(slots, scan) with { IsFromFallback = true };
+    }
+
+    private PeerScanPage ScanSlots(SlotSet slots, PeerScan scan)
     {
         int maxEntries = Math.Min(scan.Count, scan.CountOnly ? MaxCountedPerPage : MaxListedPerPage);
         bool isBounded = !scan.CountOnly || !scan.Pattern.IsEmpty;
-        var collector = new PageCollector(reader, view, scan, hasNoLoader: !writer.HasLoadedEntries);
+        var collector = new PageCollector(reader, slots, scan, hasNoLoader: !writer.HasLoadedEntries);
         ulong position = scan.Cursor;
         do
         {
@@ -93,7 +108,7 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
             metadata.Tags.IsEmpty ? default : TagList.Decode(metadata.Tags.Span));
     }
 
-    private struct PageCollector(EntryReader reader, ClusterView view, PeerScan scan, bool hasNoLoader)
+    private struct PageCollector(EntryReader reader, SlotSet slots, PeerScan scan, bool hasNoLoader)
         : IEntryFilter, IScanSink
     {
         private readonly KeyPattern _pattern = new(scan.Pattern);
@@ -108,13 +123,13 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
 
         public readonly bool IsFull => _keyBytes >= MaxPageKeyBytes || _estimatedExportBytes >= EntryScanPage.MaxBytes;
 
-        // Selects the live entries that this node owns. This filter runs under a store lock, so the slower pattern
+        // Selects the live entries of the scanned slots. This filter runs under a store lock, so the slower pattern
         // matching is left to Visit.
         public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info)
         {
             Examined++;
             _keyBytes += key.Length;
-            return !info.IsTombstone && view.IsServing(reader.GetSlot(key)) ? 1u : 0;
+            return !info.IsTombstone && slots.Contains(reader.GetSlot(key)) ? 1u : 0;
         }
 
         public void Visit(scoped in ScannedEntry entry)

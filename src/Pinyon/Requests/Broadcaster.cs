@@ -1,4 +1,3 @@
-using System.Collections.Concurrent;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
@@ -27,15 +26,18 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     // The membership can change during a broadcast. The broadcast is also sent to a member that joins meanwhile,
     // because that member may already store older entries, and to a leaving member until it has migrated its slots.
 
-    /// <summary>
-    /// Whether an invalidation succeeds even though some members are down, provided that at least one slot owner
-    /// is up. A skipped member learns of the invalidation when it reconnects.
-    /// </summary>
-    public bool SkipUnreachableMembers { get; init; }
+    // A member that is down does not fail the broadcast. No other node serves the invalidated entries, whether as
+    // replicas, fallback entries or near-cache entries, and the member receives the watermark when it reconnects. The
+    // member may be unreachable only from this node, however, and still serve other nodes. Each round that skips a
+    // member is therefore also relayed through a second member, just as a fallback node pings the owner before it
+    // accepts a write.
 
-    /// <summary>Executes a clear, or a removal by tag or prefix, on every member, including this node.</summary>
+    /// <summary>The ring checksum with which a request asks its receiver to relay it.</summary>
+    private const ulong RelayChecksum = 0;
+
+    /// <summary>Executes a clear, or a removal by tag or prefix, on this node and every member that is up.</summary>
     /// <exception cref="CacheException">
-    /// The operation failed on the members that the message lists. It succeeded on all other members.
+    /// The operation failed on the members that the message lists. It succeeded on all other members that are up.
     /// </exception>
     public async ValueTask BroadcastAsync(
         PeerOperation operation, PeerItem item, Deadline deadline, CancellationToken cancellationToken)
@@ -47,145 +49,153 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             deadline = Deadline.After(timeout, node.TimeProvider);
         }
 
+        // 1. Collect the highest watermark.
         using RequestMeasurement? watch = node.Meter.StartRequest(operation, localGroup.Name);
-        var request = new PeerRequest(operation, localGroup.Name, CreateHeader(deadline), [item]);
-        ConcurrentQueue<MemberFailure> failed = [];
-        ulong highestWatermark = await BroadcastAsync(request, failed, deadline, cancellationToken);
+        var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
+        var request = new PeerRequest(operation, localGroup.Name, header, [item]);
+        BroadcastRound first = await RunRoundAsync(request, deadline, cancellationToken);
 
-        if (SkipUnreachableMembers && !failed.IsEmpty) deadline = CreateFollowUpDeadline();
-        PeerHeader header = CreateHeader(deadline) with { RingChecksum = request.Header.RingChecksum };
-        request =
-            request with { Header = header, Items = [item with { State = new PeerEntryState(highestWatermark) }] };
-        if (deadline.Remaining > TimeSpan.Zero) await BroadcastAsync(request, failed, deadline, cancellationToken);
+        // 2. Send that watermark to all members. Use a new deadline, because an unresponsive member may have used up
+        //    the first one.
+        request = request with { Items = [item with { State = new PeerEntryState(first.HighestWatermark) }] };
+        deadline = Deadline.After(views.OldViewTimeout, node.TimeProvider);
+        BroadcastRound second = await RunRoundAsync(request, deadline, cancellationToken);
 
-        if (SkipUnreachableMembers && !failed.IsEmpty)
+        // 3. Send the watermark to the skipped members anyway. A member that has just reconnected may have exchanged
+        //    watermarks with this node before this watermark was raised.
+        PeerRequest late = request with { Header = header with { IsFinal = true, NotAfter = ulong.MaxValue } };
+        foreach (MemberLink link in second.Skipped) _ = link.TrySendAsync(late, views.OldViewTimeout);
+
+        ThrowIfAnyFailed([.. first.Failures.Concat(second.Failures).DistinctBy(each => each.Link).Where(IsRelevant)]);
+        if (views.Current.SlotsWithOwnerDown.Count == KeySlot.Count)
         {
-            await NotifyUnreachableAsync(request, [.. failed], cancellationToken);
+            throw new CacheException(CacheFailure.OwnerUnreachable, "No member that stores entries is reachable.");
         }
 
-        ThrowIfAnyFailed([.. failed.Where(IsFailure)]);
         if (watch is not null) watch.Result = RequestMeasurement.Done;
     }
 
     /// <summary>
-    /// Forwards another member's clear or tag removal to all members that this node knows, because the sender may not
-    /// know all of them.
+    /// Forwards another member's invalidation to all members that this node knows, if the sender asks for that because
+    /// it cannot reach them all, or if the sender has a different member list and may not know them all.
     /// </summary>
-    public Task RelayAsync(PeerRequest request, CancellationToken cancellationToken)
+    /// <param name="request">One round of the other member's broadcast.</param>
+    /// <param name="result">The result of the request on this node.</param>
+    /// <param name="cancellationToken">Cancels waiting for replies.</param>
+    /// <returns>The result for the sender. If the sender asked for the relay, it covers all members.</returns>
+    public async ValueTask<PeerResult> RelayIfNeededAsync(
+        PeerRequest request, PeerResult result, CancellationToken cancellationToken)
     {
+        ulong ringChecksum = views.Current.RingChecksum;
+        bool isRequested = request.Header.RingChecksum == RelayChecksum;
+        bool isNeeded = isRequested || (IsSecondRound(request) && request.Header.RingChecksum != ringChecksum);
+        if (!isNeeded || request.Header.IsFinal || result.Status is not PeerStatus.Stored) return result;
+
+        var round = new BroadcastRound();
+        request = request with { Header = request.Header with { RingChecksum = ringChecksum, IsFinal = true } };
         var deadline = Deadline.After(request.BudgetTimeout, node.TimeProvider);
-        request =
-            request with { Header = request.Header with { RingChecksum = views.Current.RingChecksum, IsFinal = true } };
-        return Task.WhenAll(
-            views.CurrentAndDepartingLinks.Select(
-                link => SendAsync(link, request, deadline, cancellationToken).AsTask()));
+        await SendToAllAsync(request, round, deadline, cancellationToken);
+        if (!isRequested) return result;
+
+        return round.Failures.Any(IsRelevant)
+            ? new PeerResult(PeerStatus.Busy)
+            : result with { Version = Math.Max(result.Version, round.HighestWatermark) };
     }
 
+    private static bool IsSecondRound(PeerRequest request) => request.Items[0].State is not null;
+
     /// <summary>Runs one round of the broadcast: executes the request locally and on every other member.</summary>
-    /// <param name="request">The clear or tag removal.</param>
-    /// <param name="failed">
-    /// Collects the members on which the request failed. Members that are already listed are skipped, because their
-    /// earlier request may still arrive.
-    /// </param>
-    /// <param name="deadline">The time by which the round must complete.</param>
-    /// <param name="cancellationToken">Cancels waiting for replies.</param>
-    /// <returns>The highest watermark that any member reported.</returns>
-    private async ValueTask<ulong> BroadcastAsync(
-        PeerRequest request,
-        ConcurrentQueue<MemberFailure> failed,
-        Deadline deadline,
-        CancellationToken cancellationToken)
+    private async ValueTask<BroadcastRound> RunRoundAsync(
+        PeerRequest request, Deadline deadline, CancellationToken cancellationToken)
     {
-        HashSet<MemberLink> contacted = [.. failed.Select(member => member.Link)];
-        Task<ulong> self = ExecuteLocallyAsync();
-        ulong highestWatermark = 0;
+        var round = new BroadcastRound();
+        PeerHeader header = request.Header with { NotAfter = ulong.MaxValue };
+        Task<PeerResult[]> local =
+            localGroup.Writes.WriteAsync(request with { Header = header }, cancellationToken).AsTask();
+        await SendToAllAsync(request, round, deadline, cancellationToken);
+        round.AddWatermark((await local)[0].Version);
+        if (!round.Skipped.IsEmpty) await RequestRelayAsync(request, round, cancellationToken);
+        return round;
+    }
+
+    private async Task SendToAllAsync(
+        PeerRequest request, BroadcastRound round, Deadline deadline, CancellationToken cancellationToken)
+    {
+        HashSet<MemberLink> contacted = [];
         for (ClusterView? view = null; view != views.Current;)
         {
             view = views.Current;
-            ulong[] watermarks =
-                await Task.WhenAll(views.CurrentAndDepartingLinks.Where(contacted.Add).Select(SendToMemberAsync));
-            highestWatermark = Math.Max(highestWatermark, watermarks.DefaultIfEmpty().Max());
+            await Task.WhenAll(views.CurrentAndDepartingLinks.Where(contacted.Add).Select(SendToMemberAsync));
         }
 
-        return Math.Max(highestWatermark, await self);
-
-        async Task<ulong> SendToMemberAsync(MemberLink link)
+        async Task SendToMemberAsync(MemberLink link)
         {
-            ItemOutcome outcome =
-                FailureMapper.ResolveStatus(await SendAsync(link, request, deadline, cancellationToken));
-
-            // Ignore "no such group" from a lite member (weight 0, owns no keys). It need not have this group, and then
-            // has nothing to invalidate.
-            if (link.Member.Weight == 0 && outcome.Error?.Failure is CacheFailure.NoSuchGroup) return 0;
-            if (outcome.Error is { } error) failed.Enqueue(new MemberFailure(link, error));
-            return outcome.Result.Version;
-        }
-
-        async Task<ulong> ExecuteLocallyAsync()
-        {
-            PeerHeader header = request.Header with { NotAfter = ulong.MaxValue };
-            return (await localGroup.Writes.WriteAsync(request with { Header = header }, cancellationToken))[0].Version;
+            ItemOutcome? outcome = await SendAsync(link, request, deadline, cancellationToken);
+            if (outcome is null) round.Skipped.Enqueue(link);
+            else if (outcome.Value.Error is { } error) round.Failures.Enqueue(new MemberFailure(link, error));
+            else round.AddWatermark(outcome.Value.Result.Version);
         }
     }
 
-    // Tries two more ways to deliver the invalidation watermark (the version up to which entries are cleared) to the
-    // members that did not reply:
-    // * Asks another member to relay the request, in case they are unreachable only from this node. A ring checksum of
-    //   0 in the request makes that member relay it.
-    // * Sends the request to them directly, without a deadline. A member that has just reconnected may have exchanged
-    //   watermarks with this node before this watermark was raised, and would otherwise miss it.
-    private async Task NotifyUnreachableAsync(
-        PeerRequest request, MemberFailure[] failed, CancellationToken cancellationToken)
+    // Asks one member that is up to repeat a round, in case it can reach the members that this node has skipped. If the
+    // relay fails, those members may still serve the invalidated entries, so the round has failed on them.
+    private async Task RequestRelayAsync(PeerRequest request, BroadcastRound round, CancellationToken cancellationToken)
     {
-        MemberLink[] unreachable = [.. failed.Select(member => member.Link)];
-        Task pings = Task.WhenAll(unreachable
-            .Where(link => link is { Member.Weight: > 0, State: not LinkState.Down })
-            .Select(link => link.ProbeAsync()));
-        PeerRequest watermarkRequest =
-            request with { Header = request.Header with { IsFinal = true, NotAfter = ulong.MaxValue } };
-        foreach (MemberLink link in unreachable) _ = link.TrySendAsync(watermarkRequest, views.OldViewTimeout);
-        if (views.Current.Links.Except(unreachable).FirstOrDefault() is { } other)
+        request = request with { Header = request.Header with { RingChecksum = RelayChecksum } };
+        IEnumerable<MemberLink> candidates =
+            views.Current.Links.Except(round.Skipped).Except(round.Failures.Select(failure => failure.Link));
+        foreach (MemberLink relay in candidates)
         {
-            Deadline deadline = CreateFollowUpDeadline();
-            PeerRequest relayed = request with { Header = CreateHeader(deadline) with { RingChecksum = 0 } };
-            await SendAsync(other, relayed, deadline, cancellationToken);
+            // Allow the relaying member time to find out for itself that a member is down.
+            var deadline = Deadline.After(views.OldViewTimeout + (2 * LinkProber.PingTimeout), node.TimeProvider);
+            if (await SendAsync(relay, request, deadline, cancellationToken) is not { } outcome) continue;
+
+            round.AddWatermark(outcome.Result.Version);
+            if (outcome.Error is null) return;
+            if (relay.Member.Weight == 0) continue; // A lite member need not have the group.
+
+            string message = $"The member is unreachable, and relaying through {relay.Member.Name} failed.";
+            var error = new CacheException(CacheFailure.OwnerUnreachable, message, outcome.Error);
+            foreach (MemberLink link in round.Skipped) round.Failures.Enqueue(new MemberFailure(link, error));
+            return;
         }
-
-        await pings;
     }
 
-    // Returns a new deadline for the second round of a broadcast and for relaying it. Waiting for an unresponsive
-    // member may have used up the original deadline, but the other members must still get these requests.
-    private Deadline CreateFollowUpDeadline() => Deadline.After(views.OldViewTimeout, node.TimeProvider);
+    // Returns whether a failure on a member fails the broadcast. It does not if the member is gone, or is a lite member
+    // (weight 0), whose cached copies the key owners have already invalidated.
+    private bool IsRelevant(MemberFailure failure) =>
+        failure.Link.Member.Weight > 0 && views.CurrentAndDepartingLinks.Contains(failure.Link);
 
-    private PeerHeader CreateHeader(Deadline deadline)
-    {
-        ulong now = node.Clock.Now;
-        return new PeerHeader(
-            views.Current.RingChecksum, now, IsFinal: false, HybridClock.Add(now, deadline.Remaining));
-    }
-
-    private bool IsFailure(MemberFailure member) =>
-        views.CurrentAndDepartingLinks.Contains(member.Link) && !(SkipUnreachableMembers && MaySkip(member.Link));
-
-    // Returns whether the broadcast may succeed without a member on which it failed. That is true for a lite member
-    // (weight 0), because the key owners have already invalidated its cached copies. It is also true for a member that
-    // is down, as long as at least one slot owner is up.
-    private bool MaySkip(MemberLink link) => link.Member.Weight == 0
-        || (link.State is LinkState.Down && !(SlotSet.All - views.Current.SlotsWithOwnerDown).IsEmpty);
-
-    private async ValueTask<ItemOutcome> SendAsync(
+    /// <summary>Sends one round's request to a member, and returns its outcome, or null if it is down.</summary>
+    private async ValueTask<ItemOutcome?> SendAsync(
         MemberLink link, PeerRequest request, Deadline deadline, CancellationToken cancellationToken)
     {
-        for (int attempt = 1; ; attempt++)
+        ulong memberClock = 0;
+        for (int attempt = 1; link.State is not LinkState.Down; attempt++)
         {
+            // In the first round, a member uses its current clock as the watermark. A frozen member must not do that
+            // after the broadcast has returned, or it would invalidate later writes. So the first attempt is valid only
+            // briefly, and is waited out if the member turns out to be unresponsive.
+            TimeSpan validity = deadline.Remaining;
+            if (attempt == 1 && validity > FailoverPolicy.SmallWriteAttemptTimeout)
+            {
+                validity = FailoverPolicy.SmallWriteAttemptTimeout;
+            }
+
+            var expiration = Deadline.After(validity, node.TimeProvider);
+            ulong now = node.Clock.Now;
+            ulong notAfter = HybridClock.Add(Math.Max(now, memberClock), validity);
+            request = request with { Header = request.Header with { Clock = now, NotAfter = notAfter } };
             ItemOutcome outcome;
             try
             {
-                PeerReply? reply = SkipUnreachableMembers
-                    ? await link.SendAsync(request, deadline.Remaining, cancellationToken)
-                    : await link.SendUnlessLeftAsync(request, deadline, cancellationToken);
-                if (reply is null) return new ItemOutcome(new PeerResult(PeerStatus.Stored));
+                if (await link.SendUnlessDownAsync(request, deadline, cancellationToken) is not { } reply)
+                {
+                    bool mayRaiseLater = !IsSecondRound(request) && link is { HasExited: false, IsClosed: false };
+                    if (mayRaiseLater) await Task.Delay(expiration.Remaining, node.TimeProvider, cancellationToken);
+                    return null;
+                }
+
                 outcome = FailureMapper.ToOutcome(reply.Results[0], request.Operation, request.Items[0]);
             }
             catch (PeerException exception)
@@ -197,15 +207,15 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             if (outcome.Result.Status is not PeerStatus.DeadlineExceeded || attempt == PeerRequest.MaxDeadlineRejections
                 || deadline.Remaining == default)
             {
-                return outcome;
+                return FailureMapper.ResolveStatus(outcome);
             }
 
-            // Retry with a later deadline, computed from the clock value in the member's reply. The member's clock is
-            // ahead of this node's, so it rejected the request as too late.
-            ulong now = node.Clock.Now;
-            ulong notAfter = HybridClock.Add(Math.Max(now, outcome.Result.Version), deadline.Remaining);
-            request = request with { Header = request.Header with { Clock = now, NotAfter = notAfter } };
+            // Retry with a later deadline, computed from the clock value in the member's reply. The member rejected
+            // the request as too late, because it is slow or its clock is ahead of this node's.
+            memberClock = outcome.Result.Version;
         }
+
+        return null;
     }
 
     /// <summary>Throws an exception that lists the failed members, unless <paramref name="failed"/> is empty.</summary>

@@ -2,6 +2,7 @@ using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.Operations;
+using Pinyon.Routing;
 
 namespace Pinyon.Requests;
 
@@ -13,6 +14,13 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     // A scan visits the members in name order, and its cursor names the member to ask next. If that member has left,
     // the scan continues with the member after it. Each member lists only the keys that it owns, not its replicas, so
     // no key is listed twice as long as the members agree on the owners.
+    //
+    // If the member whose turn it is turns out to be down, the scan visits all members once more, and asks each for
+    // those of that member's slots for which it is the fallback node. It thus lists the keys that reads would find:
+    //
+    //   a ──► b is down ──► b's slots on a ──► b's slots on c ──► c
+    //
+    // A cursor only ever moves forward, so a scan ends even if it runs through nodes that disagree on who is down.
 
     private const int EnumerationPageSize = 1_000;
 
@@ -21,7 +29,7 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     private readonly LocalGroup _localGroup = router.LocalGroup;
 
     /// <summary>Returns the next page of keys from the member that <paramref name="cursor"/> points to.</summary>
-    /// <exception cref="CacheException">That member did not reply.</exception>
+    /// <exception cref="CacheException">That member is up, but did not reply.</exception>
     public async ValueTask<ScanPage> ListAsync(
         ScanCursor cursor, int count, KeyPattern pattern, CancellationToken cancellationToken)
     {
@@ -31,13 +39,16 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     }
 
     /// <summary>Returns the next page of entries from the member that <paramref name="cursor"/> points to.</summary>
-    /// <exception cref="CacheException">That member did not reply.</exception>
+    /// <exception cref="CacheException">That member is up, but did not reply.</exception>
     public async ValueTask<EntryScanPage> ExportAsync(
         ScanCursor cursor, int count, KeyPattern pattern, CancellationToken cancellationToken)
     {
         (PeerScanPage page, ScanCursor next) =
             await ScanAsync(cursor, count, pattern, returnsEntries: true, cancellationToken);
-        return new EntryScanPage(page.Entries.Select(ItemMapper.ToExportedEntry).ToArray(), next);
+        return new EntryScanPage(page.Entries.Select(ItemMapper.ToExportedEntry).ToArray(), next)
+        {
+            IsFromFallback = page.IsFromFallback,
+        };
     }
 
     private async ValueTask<(PeerScanPage Page, ScanCursor Next)> ScanAsync(
@@ -50,24 +61,62 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
         if (memberIndex == view.Members.Length) return (EmptyPage, default);
 
         Member member = view.Members[memberIndex];
-        ulong position = member.Name == cursor.Member ? cursor.Position : 0;
-        var scan = new PeerScan(position, count, pattern.Bytes) { ReturnsEntries = returnsEntries };
-        PeerScanPage page = await FetchPageAsync(view, member, scan, router.CreateDeadline(), cancellationToken);
-
-        bool isMemberDone = page.NextCursor == 0;
-        bool isLastMember = memberIndex == view.Members.Length - 1;
-        ScanCursor next = default;
-        if (!isMemberDone)
+        if (member.Name != cursor.Member) cursor = new ScanCursor(member.Name, 0);
+        var scan = new PeerScan(cursor.Position, count, pattern.Bytes) { ReturnsEntries = returnsEntries };
+        if (cursor.FallbackNode is { } fallbackNode)
         {
-            next = new ScanCursor(member.Name, page.NextCursor);
-        }
-        else if (!isLastMember)
-        {
-            next = new ScanCursor(view.Members[memberIndex + 1].Name, 0);
+            return await ScanFallbackNodeAsync(view, memberIndex, fallbackNode, scan, cancellationToken);
         }
 
-        return (page, next);
+        Deadline deadline = router.CreateDeadline();
+        if (await FetchPageAsync(view, member, scan, fallbackSlots: null, deadline, cancellationToken) is not { } page)
+        {
+            await ProbeMembersAsync(view, cancellationToken);
+            return (EmptyPage, new ScanCursor(member.Name, 0) { FallbackNode = view.Members[0].Name });
+        }
+
+        return (page, page.NextCursor != 0 ? new ScanCursor(member.Name, page.NextCursor) : After(view, memberIndex));
     }
+
+    /// <summary>Returns the next page of the keys that one fallback node has for an owner that is down.</summary>
+    private async ValueTask<(PeerScanPage Page, ScanCursor Next)> ScanFallbackNodeAsync(
+        ClusterView view, int ownerIndex, string fallbackNode, PeerScan scan, CancellationToken cancellationToken)
+    {
+        int index = FindMemberIndex(view, fallbackNode);
+        if (index == view.Members.Length) return (EmptyPage, After(view, ownerIndex));
+
+        Member member = view.Members[index];
+        if (member.Name != fallbackNode) scan = scan with { Cursor = 0 };
+        SlotSet slots = SelectFallbackSlots(view, view.Slots.SlotsAtRank(ownerIndex, rank: 0), index);
+        PeerScanPage page = await FetchPageAsync(view, member, scan, slots, router.CreateDeadline(), cancellationToken)
+            ?? EmptyPage with { IsFromFallback = true };
+
+        if (page.NextCursor == 0) index++;
+        if (index == view.Members.Length) return (page, After(view, ownerIndex));
+
+        var next = new ScanCursor(view.Members[ownerIndex].Name, page.NextCursor);
+        return (page, next with { FallbackNode = view.Members[index].Name });
+    }
+
+    /// <summary>Returns the cursor of the member after the given one, or the end of the scan.</summary>
+    private static ScanCursor After(ClusterView view, int memberIndex) =>
+        memberIndex + 1 < view.Members.Length ? new ScanCursor(view.Members[memberIndex + 1].Name, 0) : default;
+
+    /// <summary>Pings the members, so that no slots are assigned to a fallback node that is down too.</summary>
+    private static Task ProbeMembersAsync(ClusterView view, CancellationToken cancellationToken) => Task
+        .WhenAll(view.Links
+            .Where(link => link is { Member.Weight: > 0, State: not LinkState.Down })
+            .Select(link => link.ProbeAsync()))
+        .WaitAsync(cancellationToken);
+
+    /// <summary>Returns those of <paramref name="slots"/> for which a member is the fallback node now.</summary>
+    /// <exception cref="CacheException">One of the slots has no reachable fallback node.</exception>
+    private static SlotSet SelectFallbackSlots(ClusterView view, SlotSet slots, int memberIndex) =>
+        slots.Where(slot => view.FindFallbackRank(slot) is > 0 and var rank
+            ? view.Slots.MemberAt(slot, rank) == memberIndex
+            : throw new CacheException(
+                CacheFailure.OwnerUnreachable,
+                $"{view.GetAssignedOwner(slot).Name} is unreachable, and so are the fallback nodes of its keys."));
 
     /// <summary>
     /// Enumerates all keys that match <paramref name="pattern"/>, page by page. A key may be returned twice.
@@ -85,23 +134,35 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     }
 
     /// <summary>Counts the keys of all members in parallel, and returns the sum.</summary>
-    /// <exception cref="CacheException">A member did not reply, or counting exceeded the request timeout.</exception>
+    /// <exception cref="CacheException">A member is up but did not reply, or counting timed out.</exception>
     public async ValueTask<long> CountAsync(CancellationToken cancellationToken)
     {
         await node.StartGate.WaitAsync(cancellationToken);
         ClusterView view = views.Current;
-        Deadline deadline = router.CreateDeadline();
-        long[] counts = await Task.WhenAll(view.Members.Select(CountMemberAsync));
-        return counts.Sum();
-
-        async Task<long> CountMemberAsync(Member member)
+        long?[] counts =
+            await Task.WhenAll(view.Members.Select(member => CountMemberAsync(member, fallbackSlots: null)));
+        SlotSet downSlots = SlotSet.Empty;
+        for (int index = 0; index < counts.Length; index++)
         {
+            if (counts[index] is null) downSlots |= view.Slots.SlotsAtRank(index, rank: 0);
+        }
+
+        long?[] fallbackCounts = await Task.WhenAll(view.Members.Select(
+            (member, index) => CountMemberAsync(member, SelectFallbackSlots(view, downSlots, index))));
+        return counts.Concat(fallbackCounts).Sum(count => count ?? 0);
+
+        // Returns null if the member is down.
+        async Task<long?> CountMemberAsync(Member member, SlotSet? fallbackSlots)
+        {
+            Deadline deadline = router.CreateDeadline();
             long count = 0;
             ulong position = 0;
             do
             {
                 var scan = new PeerScan(position, LocalKeyScanner.MaxCountedPerPage, CountOnly: true);
-                PeerScanPage page = await FetchPageAsync(view, member, scan, deadline, cancellationToken);
+                PeerScanPage? page =
+                    await FetchPageAsync(view, member, scan, fallbackSlots, deadline, cancellationToken);
+                if (page is null) return null;
                 count += page.Count;
                 position = page.NextCursor;
             }
@@ -111,26 +172,34 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
         }
     }
 
-    private async ValueTask<PeerScanPage> FetchPageAsync(
-        ClusterView view, Member member, PeerScan scan, Deadline deadline, CancellationToken cancellationToken)
+    // Returns a page of the member's own keys or, if fallback slots are given, of its keys in those slots. Returns null
+    // if the member is down.
+    private async ValueTask<PeerScanPage?> FetchPageAsync(
+        ClusterView view,
+        Member member,
+        PeerScan scan,
+        SlotSet? fallbackSlots,
+        Deadline deadline,
+        CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
+        if (fallbackSlots is { IsEmpty: true }) return EmptyPage;
         if (view.FindLink(member.Name) is not { } link)
         {
             if (deadline.Remaining == default) throw new CacheException(CacheFailure.TimedOut, "The scan timed out.");
             // Yield between pages, so that a long scan of local keys does not monopolize the thread.
             await Task.Yield();
-            return _localGroup.KeyScanner.ScanNextPage(view, scan);
+            return _localGroup.KeyScanner.ScanNextPage(view, scan, fallbackSlots);
         }
 
         var header = new PeerHeader(view.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
-        var item = new PeerItem { Scan = scan };
+        var item = new PeerItem { Scan = scan, Value = fallbackSlots?.ToBytes() };
         ItemOutcome outcome;
         try
         {
             var request = new PeerRequest(PeerOperation.Scan, _localGroup.Name, header, [item]);
-            PeerReply? reply = await link.SendUnlessLeftAsync(request, deadline, cancellationToken);
-            if (reply is null) return EmptyPage;
+            PeerReply? reply = await link.SendUnlessDownAsync(request, deadline, cancellationToken);
+            if (reply is null) return null;
             outcome = FailureMapper.ResolveStatus(FailureMapper.ToOutcome(reply.Results[0], PeerOperation.Scan, item));
         }
         catch (PeerException exception)
@@ -143,7 +212,8 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
         return outcome switch
         {
             { Error: { } error } => throw error,
-            { Result.Page: { } page } when page.NextCursor == 0 || page.NextCursor > scan.Cursor => page,
+            { Result.Page: { } page } when page.NextCursor == 0 || page.NextCursor > scan.Cursor =>
+                page with { IsFromFallback = (outcome.Result.Flags & PeerScanPage.FallbackFlag) != 0 },
             _ => throw new CacheException(
                 CacheFailure.InvalidReply, $"{member.Name} sent a scan page that is missing or does not advance."),
         };

@@ -41,7 +41,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     private static readonly TimeSpan RefusalRetryDelay = TimeSpan.FromMilliseconds(100);
 
     /// <summary>How long one attempt of an unconditional write of up to 64 KB stays valid after it is sent.</summary>
-    private static readonly TimeSpan SmallWriteAttemptTimeout = TimeSpan.FromSeconds(1.5);
+    public static readonly TimeSpan SmallWriteAttemptTimeout = TimeSpan.FromSeconds(1.5);
 
     /// <summary>
     /// Returns how long a write attempt stays valid after it is sent. The receiving member rejects the attempt after

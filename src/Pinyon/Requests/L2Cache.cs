@@ -14,7 +14,7 @@ namespace Pinyon.Requests;
 /// </summary>
 internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeContext node)
 {
-    private readonly Broadcaster _broadcaster = new(router.LocalGroup, views, node) { SkipUnreachableMembers = true };
+    private readonly Broadcaster _broadcaster = new(router.LocalGroup, views, node);
 
     public NodeContext Node => node;
 

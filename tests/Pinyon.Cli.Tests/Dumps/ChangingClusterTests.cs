@@ -93,6 +93,21 @@ public sealed class ChangingClusterTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Dump_WhileAMemberIsDown_WarnsThatItIsIncomplete()
+    {
+        TestCli cli = CreateProxy((_, json) =>
+        {
+            if (json["entries"] is JsonArray) json["fromFallback"] = true;
+        });
+
+        CliResult result = await cli.RunAsync("dump", DumpFile, "--json");
+
+        result.ExitCode.ShouldBe(ExitCode.ProblemsFound);
+        result.Output.ShouldContain("\"complete\":false");
+        result.Error.ShouldContain("a member was down");
+    }
+
+    [Fact]
     public async Task Dump_WithATokenThatCannotListMembers_SaysThatItCouldNotCheck()
     {
         var cli = new TestCli((request, token) => request.RequestUri!.AbsolutePath == "/v1/members"

@@ -64,7 +64,7 @@ public sealed class MissedClearTests
     {
         await using ReplicaCluster cluster = With(replicas: 0);
         cluster.Set(cluster.Owner, InProcessLinkState.Refused);
-        await Should.ThrowAsync<CacheException>(ClearAsync(cluster, cluster.Other, isTag: false));
+        await ClearAsync(cluster, cluster.Other, isTag: false);
         cluster.Time.Advance(TimeSpan.FromSeconds(1));
         await SetAsync(cluster, cluster.Owner, "new");
 
@@ -117,8 +117,7 @@ public sealed class MissedClearTests
     private static async Task MissAsync(ReplicaCluster cluster, string missing, string clearing, bool isTag)
     {
         cluster.Set(missing, InProcessLinkState.Refused);
-        CacheException error = await Should.ThrowAsync<CacheException>(ClearAsync(cluster, clearing, isTag));
-        error.Message.ShouldStartWith($"The operation failed on {missing};");
+        await ClearAsync(cluster, clearing, isTag);
         (await cluster.TextAtAsync(missing)).ShouldBe("old");
         cluster.Set(missing, InProcessLinkState.Up);
         await cluster.PingAsync();

@@ -52,14 +52,7 @@ public sealed class RemovalsTests
         {
             await cluster.SetAsync('b', Key, "old");
             SetLinksOfA(cluster, InProcessLinkState.Silent);
-            try
-            {
-                await RemoveAsync(cluster.On('c'), Key, removal);
-            }
-            catch (CacheException fault)
-            {
-                fault.Message.ShouldContain("The operation failed on a");
-            }
+            await RemoveAsync(cluster.On('c'), Key, removal);
 
             await cluster.PassAsync(3 * ExpirationPolicy.TombstoneLifetime);
             SetLinksOfA(cluster, InProcessLinkState.Up);

@@ -364,8 +364,7 @@ public sealed class ChangeDuringLossTests
             CacheKey key = ChangingCluster.KeyInOrder("ba");
             await cluster.SetAsync('b', key, "cleared");
             await cluster.CutOffAsync('a', "b");
-            Task clear = cluster.On('a').ClearAsync(CancellationToken.None).AsTask();
-            await Assert.ThrowsAsync<CacheException>(() => clear);
+            await cluster.On('a').ClearAsync(CancellationToken.None);
 
             Task leave = cluster['a'].LeaveAsync();
             await cluster.PassAsync(5_000);

@@ -84,7 +84,7 @@ public sealed class MovingReplicaTests
         RunWithAMissedWrite(
             async cluster =>
             {
-                if (isClear) await ClearInVainAsync(cluster);
+                if (isClear) await cluster.On('a').ClearAsync();
                 else await cluster.On('a').RemoveAsync(Key);
                 ChangingCluster.TextOf(await cluster.On('a').GetAsync(Key)).ShouldBe("loaded");
                 await cluster.PassAsync(5000);
@@ -154,13 +154,6 @@ public sealed class MovingReplicaTests
             await cluster.SetAsync('c', Key, "two");
             await test(cluster);
         });
-
-    private static async Task ClearInVainAsync(ChangingCluster cluster)
-    {
-        Task clear = cluster.On('a').ClearAsync().AsTask();
-        while (!clear.IsCompleted) await cluster.PassAsync(100);
-        clear.Exception.ShouldNotBeNull().Message.ShouldContain("The operation failed on b");
-    }
 
     /// <summary>Lets b receive the writes that it missed.</summary>
     private static Task ReachAgainAsync(ChangingCluster cluster)

@@ -1,6 +1,5 @@
 using System.Text;
 using Pinyon.Messages;
-using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Operations;
 
@@ -114,32 +113,6 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Scan_OfAMemberThatIsAway_FailsAndCanBeTriedAgain()
-    {
-        string[] keys = await FillAsync(100);
-        _cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Refused);
-        ScanPage first = await On("a").ScanAsync(default, int.MaxValue, cancellationToken: Cancellation);
-
-        (await Should.ThrowAsync<CacheException>(
-            On("a").ScanAsync(first.Next, 10, cancellationToken: Cancellation).AsTask())).Failure
-            .ShouldBe(CacheFailure.OwnerUnreachable);
-        (await Should.ThrowAsync<CacheException>(On("a").CountAsync(Cancellation).AsTask())).Failure
-            .ShouldBe(CacheFailure.OwnerUnreachable);
-
-        _cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Up);
-        await _cluster.PingAsync();
-        List<string> seen = [.. first.Keys.Select(key => key.ToString())];
-        for (ScanCursor cursor = first.Next; cursor != default;)
-        {
-            ScanPage page = await On("a").ScanAsync(cursor, 100, cancellationToken: Cancellation);
-            seen.AddRange(page.Keys.Select(key => key.ToString()));
-            cursor = page.Next;
-        }
-
-        seen.ShouldBe(keys, ignoreOrder: true);
-    }
-
-    [Fact]
     public async Task Cursor_OfAMemberThatHasLeft_GoesOnWithTheNext()
     {
         string[] keys = await FillAsync(100);
@@ -162,6 +135,10 @@ public sealed class ScanTests : IAsyncDisposable
     [InlineData("xyz.a")]
     [InlineData("0.")]
     [InlineData("-1.a")]
+    [InlineData("0-0.ab")]
+    [InlineData("0-2.ab")]
+    [InlineData("0-ffffffff.ab")]
+    [InlineData("0-1-1.ab")]
     [InlineData("11112222333344445.a")]
     public void Cursor_FromInvalidText_IsRejected(string? text) => ScanCursor.TryParse(text, out _).ShouldBeFalse();
 

@@ -12,4 +12,8 @@ internal sealed record ScanEntriesResponse
     [Description("The cursor of the next page, or null on the last page.")]
     [JsonIgnore(Condition = JsonIgnoreCondition.Never)]
     public string? Cursor { get; init; }
+
+    [Description("True if a fallback node listed the page because the entries' owner is down, so that the scan can "
+        + "miss entries. Otherwise absent.")]
+    public bool? FromFallback { get; init; }
 }

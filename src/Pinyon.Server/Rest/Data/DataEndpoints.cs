@@ -129,12 +129,12 @@ internal sealed class DataEndpoints(
         {
             Summary = "Removes the entries with a tag, or those whose keys start with a prefix.",
             Parameters = [Tag, Prefix],
-            Responses = [new(204, "Every member has removed the entries.")],
+            Responses = [new(204, "Every member that is up has removed the entries.")],
         },
         new("Clear", "POST", Group + "/clear", Write, GroupHandler.ClearAsync)
         {
             Summary = "Removes all entries of the group.",
-            Responses = [new(204, "Every member has removed the entries.")],
+            Responses = [new(204, "Every member that is up has removed the entries.")],
         },
         new("Explain", "GET", Group + "/explain/{key}", ClientPermissions.Admin, KeyReadHandler.ExplainAsync)
         {

@@ -31,6 +31,7 @@ internal sealed class GroupHandler(BatchLimiter batches, StreamingResponse strea
         var response = new ScanEntriesResponse
         {
             Entries = [.. page.Entries.Select(ToScannedEntry)],
+            FromFallback = page.IsFromFallback ? true : null,
             Cursor = page.IsLast ? null : page.Next.ToString(),
         };
         if (response.Cursor is { } cursor)

@@ -7,6 +7,7 @@ using Pinyon.Migration;
 using Pinyon.NearCaching.Leases;
 using Pinyon.Reports;
 using Pinyon.Requests;
+using Pinyon.Routing;
 
 namespace Pinyon.Operations.Inbound;
 
@@ -92,7 +93,7 @@ internal sealed class PeerRequestHandler(
             _ when request.Operation.IsLoadLeaseOperation() =>
                 (await group.LoadLeases.HandleAsync(request, cancellationToken), BudgetReservation.None),
             _ when request.Operation.IsBroadcast() =>
-                (await ClearAsync(group, view, request, cancellationToken), BudgetReservation.None),
+                (await ClearAsync(group, request, cancellationToken), BudgetReservation.None),
             _ => (await group.Writes.WriteAsync(request, cancellationToken), BudgetReservation.None),
         };
         ReadLeaseGrant lease = views.ReadLeases.EndRequest(readLease, request);
@@ -121,19 +122,12 @@ internal sealed class PeerRequestHandler(
         return [.. request.Items.Select(_ => new PeerResult(PeerStatus.Found))];
     }
 
-    // Applies a clear or a tag removal. If the sender has a different member list (its ring checksum differs), it may
-    // not know every member. This node then also forwards the request to all members that it knows.
+    // Applies a clear, or a removal by tag or prefix, and forwards it to the members that the sender may have missed.
     private async ValueTask<PeerResult[]> ClearAsync(
-        LocalGroup group, ClusterView view, PeerRequest request, CancellationToken cancellationToken)
+        LocalGroup group, PeerRequest request, CancellationToken cancellationToken)
     {
         PeerResult[] results = await group.Writes.WriteAsync(request, cancellationToken);
-        bool isSecondRound = request.Items[0].State is not null;
-        if (isSecondRound && !request.Header.IsFinal && request.Header.RingChecksum != view.RingChecksum)
-        {
-            await new Broadcaster(group, views, node).RelayAsync(request, cancellationToken);
-        }
-
-        return results;
+        return [await new Broadcaster(group, views, node).RelayIfNeededAsync(request, results[0], cancellationToken)];
     }
 
     // Serves an explain or touch request. An explain result lists the members that cache the key and can be large, so
@@ -174,10 +168,13 @@ internal sealed class PeerRequestHandler(
     private async ValueTask<(PeerResult[] Results, BudgetReservation Share)> ScanAsync(
         LocalGroup group, ClusterView view, PeerRequest request, CancellationToken cancellationToken)
     {
-        PeerScanPage page = group.KeyScanner.ScanNextPage(view, request.Items[0].Scan!);
+        PeerItem item = request.Items[0];
+        SlotSet? fallbackSlots = item.Value.IsEmpty ? null : SlotSet.FromBytes(item.Value.Span);
+        PeerScanPage page = group.KeyScanner.ScanNextPage(view, item.Scan!, fallbackSlots);
+        uint flags = page.IsFromFallback ? PeerScanPage.FallbackFlag : 0;
         long bytes = page.Keys.Sum(static key => (long)key.Length) + page.Entries.Sum(static entry => entry.Bytes);
         return await budget.ReserveAsync(bytes, request.BudgetTimeout, cancellationToken) is { } share
-            ? ([new PeerResult(PeerStatus.Found) { Page = page }], share)
+            ? ([new PeerResult(PeerStatus.Found, Flags: flags) { Page = page }], share)
             : ([new PeerResult(PeerStatus.Busy)], BudgetReservation.None);
     }
 
