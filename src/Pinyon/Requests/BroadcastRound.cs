@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Pinyon.Cluster;
+using Pinyon.Timing;
 
 namespace Pinyon.Requests;
 
@@ -15,7 +16,7 @@ internal sealed class BroadcastRound
     public ConcurrentQueue<MemberLink> Skipped { get; } = [];
 
     /// <summary>The members that are up, or may be up, but have not applied the request.</summary>
-    public ConcurrentQueue<Broadcaster.MemberFailure> Failures { get; } = [];
+    public ConcurrentQueue<Broadcaster.MemberFailure> Failures { get; init; } = [];
 
     public void AddWatermark(ulong watermark) => Atomic.Raise(ref _highestWatermark, watermark);
 }

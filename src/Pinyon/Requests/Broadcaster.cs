@@ -53,20 +53,22 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         using RequestMeasurement? watch = node.Meter.StartRequest(operation, localGroup.Name);
         var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
         var request = new PeerRequest(operation, localGroup.Name, header, [item]);
-        BroadcastRound first = await RunRoundAsync(request, deadline, cancellationToken);
+        var first = new BroadcastRound();
+        await RunRoundAsync(request, first, deadline, cancellationToken);
 
-        // 2. Send that watermark to all members. Use a new deadline, because an unresponsive member may have used up
-        //    the first one.
+        // 2. Send that watermark to all members on which the first round has not failed. Use a new deadline, because an
+        //    unresponsive member may have used up the first one.
         request = request with { Items = [item with { State = new PeerEntryState(first.HighestWatermark) }] };
         deadline = Deadline.After(views.OldViewTimeout, node.TimeProvider);
-        BroadcastRound second = await RunRoundAsync(request, deadline, cancellationToken);
+        var second = new BroadcastRound { Failures = first.Failures };
+        await RunRoundAsync(request, second, deadline, cancellationToken);
 
         // 3. Send the watermark to the skipped members anyway. A member that has just reconnected may have exchanged
         //    watermarks with this node before this watermark was raised.
         PeerRequest late = request with { Header = header with { IsFinal = true, NotAfter = ulong.MaxValue } };
         foreach (MemberLink link in second.Skipped) _ = link.TrySendAsync(late, views.OldViewTimeout);
 
-        ThrowIfAnyFailed([.. first.Failures.Concat(second.Failures).DistinctBy(each => each.Link).Where(IsRelevant)]);
+        ThrowIfAnyFailed([.. second.Failures.DistinctBy(each => each.Link).Where(IsRelevant)]);
         if (views.Current.SlotsWithOwnerDown.Count == KeySlot.Count)
         {
             throw new CacheException(CacheFailure.OwnerUnreachable, "No member that stores entries is reachable.");
@@ -93,7 +95,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
         var round = new BroadcastRound();
         request = request with { Header = request.Header with { RingChecksum = ringChecksum, IsFinal = true } };
-        var deadline = Deadline.After(request.BudgetTimeout, node.TimeProvider);
+        var deadline = Deadline.After(views.OldViewTimeout, node.TimeProvider);
         await SendToAllAsync(request, round, deadline, cancellationToken);
         if (!isRequested) return result;
 
@@ -105,23 +107,21 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     private static bool IsSecondRound(PeerRequest request) => request.Items[0].State is not null;
 
     /// <summary>Runs one round of the broadcast: executes the request locally and on every other member.</summary>
-    private async ValueTask<BroadcastRound> RunRoundAsync(
-        PeerRequest request, Deadline deadline, CancellationToken cancellationToken)
+    private async ValueTask RunRoundAsync(
+        PeerRequest request, BroadcastRound round, Deadline deadline, CancellationToken cancellationToken)
     {
-        var round = new BroadcastRound();
         PeerHeader header = request.Header with { NotAfter = ulong.MaxValue };
         Task<PeerResult[]> local =
             localGroup.Writes.WriteAsync(request with { Header = header }, cancellationToken).AsTask();
         await SendToAllAsync(request, round, deadline, cancellationToken);
         round.AddWatermark((await local)[0].Version);
         if (!round.Skipped.IsEmpty) await RequestRelayAsync(request, round, cancellationToken);
-        return round;
     }
 
     private async Task SendToAllAsync(
         PeerRequest request, BroadcastRound round, Deadline deadline, CancellationToken cancellationToken)
     {
-        HashSet<MemberLink> contacted = [];
+        HashSet<MemberLink> contacted = [.. round.Failures.Select(failure => failure.Link)];
         for (ClusterView? view = null; view != views.Current;)
         {
             view = views.Current;

@@ -36,10 +36,11 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
     {
         var onItsWay = new TaskCompletionSource();
         var arrived = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        _cluster.Transport.BeforeDelivery = (_, _) => new ValueTask(onItsWay.Task);
-        _cluster.Transport.BeforeReply = (_, _) =>
+        _cluster.Transport.BeforeDelivery =
+            (_, request) => new ValueTask(request.Operation == operation ? onItsWay.Task : Task.CompletedTask);
+        _cluster.Transport.BeforeReply = (_, request) =>
         {
-            arrived.SetResult();
+            if (request.Operation == operation) arrived.SetResult();
             return ValueTask.CompletedTask;
         };
         Task write = WriteAsync(operation);
