@@ -103,7 +103,7 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
         memberIndex + 1 < view.Members.Length ? new ScanCursor(view.Members[memberIndex + 1].Name, 0) : default;
 
     /// <summary>Pings the members, so that no slots are assigned to a fallback node that is down too.</summary>
-    private static Task ProbeMembersAsync(ClusterView view, CancellationToken cancellationToken) => Task
+    private static Task<bool[]> ProbeMembersAsync(ClusterView view, CancellationToken cancellationToken) => Task
         .WhenAll(view.Links
             .Where(link => link is { Member.Weight: > 0, State: not LinkState.Down })
             .Select(link => link.ProbeAsync()))

@@ -11,6 +11,8 @@ public sealed class DownMemberTests
 
     private static readonly string[] Keys = [.. Enumerable.Range(0, 600).Select(i => $"nut-{i}")];
 
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
     [Theory]
     [InlineData(InProcessLinkState.Refused)]
     [InlineData(InProcessLinkState.Silent)]
@@ -55,7 +57,7 @@ public sealed class DownMemberTests
             };
 
             CacheException error =
-                await Assert.ThrowsAsync<CacheException>(() => cluster.On('a').ClearAsync().AsTask());
+                await Assert.ThrowsAsync<CacheException>(() => cluster.On('a').ClearAsync(Cancellation).AsTask());
 
             error.Message.ShouldStartWith("The operation failed on b;");
         });
@@ -125,7 +127,7 @@ public sealed class DownMemberTests
             await cluster.CutOffAsync('C', "ab");
 
             await Assert.ThrowsAsync<CacheException>(() => ScanAsync(cluster.On('C'), default));
-            await Assert.ThrowsAsync<CacheException>(() => cluster.On('C').CountAsync().AsTask());
+            await Assert.ThrowsAsync<CacheException>(() => cluster.On('C').CountAsync(Cancellation).AsTask());
         });
 
     [Fact]
