@@ -508,7 +508,8 @@ public sealed class CacheGroup
     /// <param name="pattern">The pattern that returned keys must match. The default matches every key.</param>
     /// <param name="cancellationToken">Cancels waiting for the result.</param>
     /// <exception cref="CacheException">
-    /// The member that is being scanned is up, but did not reply. You can retry with the same cursor.
+    /// The member that is being scanned is up but did not reply, or a key's owner and all its fallback nodes are down.
+    /// You can retry with the same cursor.
     /// </exception>
     public ValueTask<ScanPage> ScanAsync(
         ScanCursor cursor,
@@ -538,7 +539,9 @@ public sealed class CacheGroup
     /// Enumerates the group's keys across the whole cluster by calling <see cref="ScanAsync"/> for 1,000 entries at a
     /// time. A key may be returned twice.
     /// </summary>
-    /// <exception cref="CacheException">A member is up, but did not reply.</exception>
+    /// <exception cref="CacheException">
+    /// A member is up but did not reply, or a key's owner and all its fallback nodes are down.
+    /// </exception>
     public IAsyncEnumerable<CacheKey> ScanAllAsync(
         KeyPattern pattern = default, CancellationToken cancellationToken = default) =>
         _scanner.ListAllAsync(pattern, cancellationToken);
@@ -547,7 +550,9 @@ public sealed class CacheGroup
     /// Counts the group's entries across the whole cluster, excluding replicas. The cost is linear: every entry is
     /// examined, in requests of 100,000 entries. The entries of a member that is down are counted on fallback nodes.
     /// </summary>
-    /// <exception cref="CacheException">A member is up but did not reply, or counting timed out.</exception>
+    /// <exception cref="CacheException">
+    /// A member is up but did not reply, a key's owner and all its fallback nodes are down, or counting timed out.
+    /// </exception>
     public ValueTask<long> CountAsync(CancellationToken cancellationToken = default) =>
         _scanner.CountAsync(cancellationToken);
 

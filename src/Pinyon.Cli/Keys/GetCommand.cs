@@ -5,7 +5,10 @@ using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Cli.Keys;
 
-/// <summary><c>pinyon get</c>: prints a value, exactly into a pipe or file, and escaped on a terminal.</summary>
+/// <summary>
+/// <c>pinyon get</c>: prints a key's value. A pipe or file receives the unchanged bytes, and a terminal receives
+/// escaped text.
+/// </summary>
 internal sealed class GetCommand : KeyCommand
 {
     private readonly Option<bool> _noLoad = Switch("--no-load", "Do not load a missing key from the group's origin.");

@@ -71,7 +71,8 @@ internal sealed class TopSampler(string? selectedGroup)
             before is null ? null : Math.Max(counter(now) - counter(before), 0) / seconds;
     }
 
-    // A key's owner and the members that have the key in their near caches each report their part of its reads.
+    // Returns the cluster's most frequently read keys. Sums each key's read rates over all reports, because the key's
+    // owner and every member that has the key in its near cache report only the reads that they served.
     private IEnumerable<TopKey> FindHotKeys(NodeInfo[] reports) => reports
         .SelectMany(SelectGroups)
         .SelectMany(group => group.HotKeys, (group, hot) => (Group: group.Name, Hot: hot))

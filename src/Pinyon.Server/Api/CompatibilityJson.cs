@@ -4,8 +4,8 @@ using System.Text.Unicode;
 namespace Pinyon.Server.Api;
 
 /// <summary>
-/// The convention by which the compatibility APIs mark a stored value as JSON text. They embed a marked value in their
-/// responses without escaping it, so a client must not be able to mark any other value.
+/// Defines the entry flags that mark a stored value as JSON text. The compatibility APIs embed a marked value in their
+/// responses without escaping it, so a client must not be able to set these flags on a value that is not valid JSON.
 /// </summary>
 internal static class CompatibilityJson
 {

@@ -4,7 +4,7 @@ using Pinyon.Server.Http.Responses;
 
 namespace Pinyon.Server.Rest;
 
-/// <summary>A request to the REST API whose permission is checked, and whose path and query are decoded.</summary>
+/// <summary>A REST request that has passed the permission check, with its decoded path and query.</summary>
 /// <param name="Context">The HTTP request and response.</param>
 /// <param name="Grant">The permissions of the request's token.</param>
 /// <param name="Keyspace">The group that the path names. Null if the operation's path has no group.</param>

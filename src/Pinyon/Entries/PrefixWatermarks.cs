@@ -25,7 +25,10 @@ internal sealed class PrefixWatermarks(long maxBytes)
     /// <summary>The number of watermarks that were merged into others because the table was full.</summary>
     public long MergedCount => Interlocked.Read(ref _mergedCount);
 
-    /// <summary>The version above which no watermark is the result of a merge on this node.</summary>
+    /// <summary>
+    /// An upper bound for the versions of the watermarks that this node has merged to free memory, or 0 if it has
+    /// merged none. This node has not shortened the prefix of any watermark with a higher version.
+    /// </summary>
     public ulong HighestMerged => Volatile.Read(ref _highestMerged);
 
     /// <inheritdoc cref="PrefixTrie.Covers"/>

@@ -76,7 +76,10 @@ internal sealed record MemberReport
     /// <summary>Whether a full cache would leave too little of the memory limit for the rest of the process.</summary>
     public bool IsMemoryOvercommitted { get; init; }
 
-    /// <summary>The number of file descriptors in use. Set only in a diagnosis, and only on Linux.</summary>
+    /// <summary>
+    /// The number of file descriptors in use. Set only on Linux, and only in a diagnosis (the extended report that
+    /// <c>pinyon doctor</c> requests).
+    /// </summary>
     public int? OpenFiles { get; init; }
 
     /// <summary>The process's limit on file descriptors, or null if it is unknown or unlimited.</summary>

@@ -15,8 +15,8 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     // the scan continues with the member after it. Each member lists only the keys that it owns, not its replicas, so
     // no key is listed twice as long as the members agree on the owners.
     //
-    // If the member whose turn it is turns out to be down, the scan visits all members once more, and asks each for
-    // those of that member's slots for which it is the fallback node. It thus lists the keys that reads would find:
+    // If the next owner is down, the scan visits all members once more. Each member lists its keys in the slots for
+    // which it is that owner's fallback node. The scan thus returns the keys that reads would find:
     //
     //   a ──► b is down ──► b's slots on a ──► b's slots on c ──► c
     //
