@@ -32,7 +32,7 @@ internal sealed class DumpCommand : CliCommand
         if (summary.Complete is null)
         {
             terminal.Warn(
-                "If a node joined or left during the dump, keys can be missing.",
+                "If a node joined, left or failed during the dump, keys can be missing.",
                 "With an admin token for all groups, the command detects that.");
         }
         else if (summary.Complete is false)

@@ -136,8 +136,9 @@ internal sealed class ClientConnection
         }
 
         // If the caller is synchronous, send the queued frames now. The writer may have delayed them to batch them with
-        // this thread's later frames, but this thread is about to block until the reply arrives.
-        if (isBlocking) Writer.Flush();
+        // this thread's later frames, but this thread is about to block until the reply arrives. Also send pings and
+        // lease renewals now, because a delay could make a healthy member appear to be down.
+        if (isBlocking || request.Operation is PeerOperation.RenewReadLease) Writer.Flush();
         pending.RegisterCancellation();
         return replyTask;
     }

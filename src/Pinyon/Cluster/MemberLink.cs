@@ -181,11 +181,11 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     }
 
     /// <summary>
-    /// Sends an idempotent request that concerns all entries of the member, such as a clear or a scan. If the request
-    /// gets no reply, a ping decides whether the member is down. After a broken connection, the request is resent.
+    /// Sends an idempotent request that concerns all entries of the member, such as a clear or a scan. If the
+    /// connection breaks, a ping decides whether the member is down or the request is resent.
     /// </summary>
     /// <returns>The reply, or null if the member is down, or has left the cluster and cannot be reached.</returns>
-    /// <exception cref="PeerException">The member replies to pings, but the request failed.</exception>
+    /// <exception cref="PeerException">The request failed or timed out, but the member is not down.</exception>
     public async ValueTask<PeerReply?> SendUnlessDownAsync(
         PeerRequest request, Deadline deadline, CancellationToken cancellationToken)
     {
@@ -195,12 +195,11 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
             {
                 return await SendAsync(request, deadline.Remaining, cancellationToken);
             }
-            catch (PeerException exception) when (exception.Failure is PeerFailure.Unreachable or PeerFailure.TimedOut)
+            catch (PeerException exception) when (exception.Failure is PeerFailure.Unreachable)
             {
-                bool isTimeout = exception.Failure is PeerFailure.TimedOut;
                 if (State is not LinkState.Down) await ProbeAsync().WaitAsync(cancellationToken);
-                if (State is LinkState.Down || (IsClosed && !isTimeout)) return null;
-                if (isTimeout || attempt == MaxAttempts || deadline.Remaining == default) throw;
+                if (State is LinkState.Down || IsClosed) return null;
+                if (attempt == MaxAttempts || deadline.Remaining == default) throw;
             }
         }
 

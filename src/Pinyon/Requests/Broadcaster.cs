@@ -152,7 +152,6 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
             round.AddWatermark(outcome.Result.Version);
             if (outcome.Error is null) return;
-            if (relay.Member.Weight == 0) continue; // A lite member need not have the group.
 
             string message = $"The member is unreachable, and relaying through {relay.Member.Name} failed.";
             var error = new CacheException(CacheFailure.OwnerUnreachable, message, outcome.Error);

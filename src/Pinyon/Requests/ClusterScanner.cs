@@ -149,6 +149,11 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
 
         long?[] fallbackCounts = await Task.WhenAll(view.Members.Select(
             (member, index) => CountMemberAsync(member, SelectFallbackSlots(view, downSlots, index))));
+        if (fallbackCounts.Contains(null))
+        {
+            throw new CacheException(CacheFailure.OwnerUnreachable, "A second member failed during the count.");
+        }
+
         return counts.Concat(fallbackCounts).Sum(count => count ?? 0);
 
         // Returns null if the member is down.

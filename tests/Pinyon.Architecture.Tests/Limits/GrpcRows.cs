@@ -67,7 +67,7 @@ internal static class GrpcRows
         new()
         {
             Resource = "The rest of a refused gRPC upload, which the node discards before it sends the status",
-            Bound = "The upload still counts as a concurrent call",
+            Bound = "The upload still counts as a call of its connection",
             Time = "{TransferTimeout.GracePeriod}",
             WhenFull = "The status is sent at once",
             Test = "GrpcLimitTests.Upload_ThatIsRefusedAndNeverEnds_GetsItsStatusAtTheTimeout",

@@ -46,9 +46,11 @@ public sealed class DownMemberTests
             foreach (char name in "bc") (await cluster.GetAsync(name, Key)).ShouldBeNull();
         });
 
-    [Fact]
-    public void Clear_ThatTheRelayCannotDeliverToAReachableMember_Fails() =>
-        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+    [Theory]
+    [InlineData("abc")]
+    [InlineData("abC")]
+    public void Clear_ThatTheRelayCannotDeliverToAReachableMember_Fails(string members) =>
+        ChangingCluster.Run(members, ChangingCluster.Group(), async cluster =>
         {
             cluster.SetLinks("a", "b", InProcessLinkState.Refused);
             cluster.Transport.BeforeDelivery = async (member, request) =>
@@ -87,6 +89,26 @@ public sealed class DownMemberTests
             if (replicas >= down.Length) readable.Count.ShouldBe(Keys.Length);
             listed.ShouldBe(readable, ignoreOrder: true);
             count.ShouldBe(readable.Count);
+        });
+
+    [Fact]
+    public void Count_WhoseFallbackNodeFailsToo_Fails() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            await FillAsync(cluster);
+            cluster.SetLinks("b", "ac", InProcessLinkState.Refused);
+            cluster.Transport.BeforeDelivery = async (_, request) =>
+            {
+                bool isForFallbackSlots = request.Operation is PeerOperation.Scan && !request.Items[0].Value.IsEmpty;
+                if (!isForFallbackSlots) return;
+                cluster.SetLinks("c", "a", InProcessLinkState.Silent);
+                await cluster.PassAsync(60_000);
+            };
+
+            CacheException error =
+                await Assert.ThrowsAsync<CacheException>(() => cluster.On('a').CountAsync(Cancellation).AsTask());
+
+            error.Failure.ShouldBe(CacheFailure.OwnerUnreachable);
         });
 
     [Fact]
