@@ -190,7 +190,7 @@ internal static class Messages
     }
 
     private static string? AnyContentType(Random random) =>
-        IsYes(random) ? null : new string(random.GetItems<char>("abc/+; =~", random.Next(1, 40)));
+        IsYes(random) ? null : $"a{new string(random.GetItems<char>("abc/+; =~", random.Next(1, 40)))}".TrimEnd();
 
     private static bool IsYes(Random random) => random.Next(2) == 0;
 
