@@ -35,6 +35,12 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     /// <summary>The ring checksum with which a request asks its receiver to relay it.</summary>
     private const ulong RelayChecksum = 0;
 
+    /// <summary>
+    /// The minimum time to wait for a member's reply, even if the request timeout is shorter. The transport needs this
+    /// long to detect that a silent member is down.
+    /// </summary>
+    private static readonly TimeSpan MinReplyTimeout = 2 * LinkProber.PingTimeout;
+
     /// <summary>Executes a clear, or a removal by tag or prefix, on this node and every member that is up.</summary>
     /// <exception cref="CacheException">
     /// The operation failed on the members that the message lists. It succeeded on all other members that are up.
@@ -185,10 +191,12 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             ulong now = node.Clock.Now;
             ulong notAfter = HybridClock.Add(Math.Max(now, memberClock), validity);
             request = request with { Header = request.Header with { Clock = now, NotAfter = notAfter } };
+            Deadline replyDeadline =
+                deadline.Remaining < MinReplyTimeout ? Deadline.After(MinReplyTimeout, node.TimeProvider) : deadline;
             ItemOutcome outcome;
             try
             {
-                if (await link.SendUnlessDownAsync(request, deadline, cancellationToken) is not { } reply)
+                if (await link.SendUnlessDownAsync(request, replyDeadline, cancellationToken) is not { } reply)
                 {
                     bool mayRaiseLater = !IsSecondRound(request) && link is { HasExited: false, IsClosed: false };
                     if (mayRaiseLater) await Task.Delay(expiration.Remaining, node.TimeProvider, cancellationToken);
