@@ -99,6 +99,13 @@ internal sealed class EntryStore : IDisposable
         }
     }
 
+    /// <summary>Called for every entry that expires or is evicted, or null.</summary>
+    public EntryDroppedHandler? EntryDropped
+    {
+        get => _shared.EntryDropped;
+        set => _shared.EntryDropped = value;
+    }
+
     // The shards, which are created now if the store has none yet.
     private Shard[] Shards => _shards ?? CreateShards();
 

@@ -20,4 +20,7 @@ internal enum WriteStatus : byte
     /// (values that are pinned or still being written). Nothing was changed or evicted.
     /// </summary>
     TooLarge,
+
+    /// <summary>The store is full, and may not evict entries to make space. Nothing was changed.</summary>
+    OutOfMemory,
 }

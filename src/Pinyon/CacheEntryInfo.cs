@@ -16,4 +16,7 @@ public readonly record struct CacheEntryInfo(
 {
     /// <inheritdoc cref="CacheEntry.ContentType"/>
     public string? ContentType { get; init; }
+
+    /// <summary>The data type of the value.</summary>
+    internal EntryType Type { get; init; }
 }

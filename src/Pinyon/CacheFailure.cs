@@ -67,4 +67,16 @@ public enum CacheFailure
 
     /// <summary>An increment failed because the sum would overflow a 64-bit integer. The entry is unchanged.</summary>
     Overflow,
+
+    /// <summary>
+    /// The key's value cannot be read or updated as bytes, because it is a Redis collection, such as a hash. The entry
+    /// is unchanged. It can still be replaced, removed or given another expiration.
+    /// </summary>
+    WrongType,
+
+    /// <summary>
+    /// The group is full on the key's owner, and its eviction settings forbid evicting entries to make space. The write
+    /// was not applied.
+    /// </summary>
+    OutOfMemory,
 }

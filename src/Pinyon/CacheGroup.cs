@@ -1,3 +1,4 @@
+using System.Buffers;
 using Pinyon.Messages;
 using Pinyon.Requests;
 
@@ -68,6 +69,9 @@ public sealed class CacheGroup
     /// </summary>
     internal L2Cache AsL2Cache() => _router.AsL2Cache();
 
+    /// <summary>Reads and writes keys synchronously, when no other member has to be awaited.</summary>
+    internal LocalAccessor Local => _router.Local;
+
     /// <summary>A snapshot of this node's counters and memory usage for the group.</summary>
     public GroupStatistics Statistics => _router.LocalGroup.Statistics;
 
@@ -82,6 +86,30 @@ public sealed class CacheGroup
     /// <exception cref="CacheException">The key's owner could not be reached, or the load failed.</exception>
     public ValueTask<CacheEntry?> GetAsync(CacheKey key, CancellationToken cancellationToken = default) =>
         _router.ReadAsync(key, load: true, streamLargeValue: false, cancellationToken);
+
+    /// <summary>
+    /// Appends the value of <paramref name="key"/> to <paramref name="destination"/>. Loads a missing key in the same
+    /// way as <see cref="GetAsync"/>.
+    /// </summary>
+    /// <remarks>
+    /// If a value of up to 64 KB is in this node's store or near cache, the call completes synchronously and allocates
+    /// nothing. A larger value is streamed in chunks.
+    /// </remarks>
+    /// <returns>True if the key has a value; false if nothing was written.</returns>
+    /// <exception cref="CacheException">
+    /// The key's owner could not be reached, or the load failed. Part of a large value may already have been written.
+    /// </exception>
+    /// <example>
+    /// <code>
+    /// if (!await group.TryGetAsync("page:7", response.BodyWriter)) response.StatusCode = 404;
+    /// </code>
+    /// </example>
+    public ValueTask<bool> TryGetAsync(
+        CacheKey key, IBufferWriter<byte> destination, CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(destination);
+        return _router.ReadAsync(key, destination, cancellationToken);
+    }
 
     /// <summary>
     /// Opens the value of a key as a stream. Loads a missing key in the same way as <see cref="GetAsync"/>.
@@ -516,7 +544,12 @@ public sealed class CacheGroup
         int count,
         KeyPattern pattern = default,
         CancellationToken cancellationToken = default) =>
-        _scanner.ListAsync(cursor, count, pattern, cancellationToken);
+        _scanner.ListAsync(cursor, count, pattern, type: null, cancellationToken);
+
+    /// <summary>Returns one page of the keys whose entries have a data type, or any type if it is null.</summary>
+    internal ValueTask<ScanPage> ScanByTypeAsync(
+        ScanCursor cursor, int count, KeyPattern pattern, EntryType? type, CancellationToken cancellationToken) =>
+        _scanner.ListAsync(cursor, count, pattern, type, cancellationToken);
 
     /// <summary>
     /// Returns one page of the group's entries, with their metadata and their values of up to 64 KB. The page ends
@@ -524,7 +557,7 @@ public sealed class CacheGroup
     /// </summary>
     /// <remarks>
     /// The guarantees are those of <see cref="ScanAsync"/>. The call does not count as a read of the entries, so it
-    /// neither resets their idle timers nor protects them from eviction.
+    /// neither resets their idle timers nor protects them from eviction. Redis collections are skipped.
     /// </remarks>
     /// <inheritdoc cref="ScanAsync" path="/param"/>
     /// <inheritdoc cref="ScanAsync" path="/exception"/>

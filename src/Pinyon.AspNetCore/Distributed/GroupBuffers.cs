@@ -9,9 +9,6 @@ namespace Pinyon.AspNetCore.Distributed;
 /// </summary>
 internal static class GroupBuffers
 {
-    /// <summary>The maximum number of bytes that is requested from a destination buffer writer at a time.</summary>
-    private const int MaxChunkSize = 16 << 10;
-
     /// <summary>
     /// Returns the entry's value as an array, or null if there is no entry. The entry's memory already belongs to the
     /// caller, so the value is copied only if it does not span a whole array.
@@ -24,25 +21,12 @@ internal static class GroupBuffers
         return isWholeArray ? segment.Array : value.ToArray();
     }
 
-    /// <summary>
-    /// Reads the value of a key into <paramref name="destination"/>. A large value is streamed in chunks, without an
-    /// intermediate copy of the whole value.
-    /// </summary>
-    /// <returns>True if the key was found.</returns>
-    /// <exception cref="CacheException">
-    /// The value could not be read. Part of it may already have been written to <paramref name="destination"/>.
-    /// </exception>
-    public static async ValueTask<bool> ReadAsync(
-        CacheGroup group, CacheKey key, IBufferWriter<byte> destination, CancellationToken cancellationToken)
-    {
-        cancellationToken.ThrowIfCancellationRequested();
-        if (await group.OpenAsync(key, cancellationToken) is not { } entry) return false;
-
-        await using Stream? stream = entry.Stream;
-        if (stream is null) destination.Write(entry.Value.Span);
-        else await CopyAsync(stream, destination, cancellationToken);
-        return true;
-    }
+    /// <inheritdoc cref="CacheGroup.TryGetAsync" path="/summary"/>
+    public static ValueTask<bool> ReadAsync(
+        CacheGroup group, CacheKey key, IBufferWriter<byte> destination, CancellationToken cancellationToken) =>
+        cancellationToken.IsCancellationRequested
+            ? ValueTask.FromCanceled<bool>(cancellationToken)
+            : group.TryGetAsync(key, destination, cancellationToken);
 
     /// <summary>
     /// Stores <paramref name="bytes"/> under a key, with the expiration and tags of <paramref name="value"/>. A single
@@ -73,26 +57,6 @@ internal static class GroupBuffers
             bytes.CopyTo(joined);
             await group.SetAsync(key, value with { Bytes = joined.AsMemory(0, length) }, cancellationToken);
             ArrayPool<byte>.Shared.Return(joined);
-        }
-    }
-
-    private static async ValueTask CopyAsync(
-        Stream value, IBufferWriter<byte> destination, CancellationToken cancellationToken)
-    {
-        try
-        {
-            while (value.Length - value.Position is > 0 and var remaining)
-            {
-                Memory<byte> buffer = destination.GetMemory((int)Math.Min(remaining, MaxChunkSize));
-                destination.Advance(await value.ReadAsync(buffer, cancellationToken));
-            }
-        }
-        catch (IOException exception)
-        {
-            throw new CacheException(
-                CacheFailure.InvalidReply,
-                $"The transfer of the value was interrupted: {exception.Message}",
-                exception);
         }
     }
 }

@@ -22,6 +22,7 @@ internal static class ItemCodec
     //   scan              cursor u64 | count u32 | mode u8 | pattern length u16 | pattern
     //   read options      start u32 (the highest bit means "from the end") | maximum length u32
     //   content type      length u16 | ASCII
+    //   data type         u8; in a scan, the type that entries must have
 
     /// <summary>
     /// The encoded size in bytes of an item with no key and no fields, such as the item of a clear request.
@@ -53,8 +54,9 @@ internal static class ItemCodec
         Scan = 1 << 10,
         ReadOptions = 1 << 11,
         ContentType = 1 << 12,
+        Type = 1 << 13,
         Details = State | Update | Scan | ReadOptions,
-        All = (ContentType << 1) - 1,
+        All = (Type << 1) - 1,
     }
 
     private enum ScanMode : byte
@@ -92,6 +94,7 @@ internal static class ItemCodec
         size += fields.HasFlag(Fields.Tags) ? TagsCodec.SizeOf(item.Tags) : 0;
         size += fields.HasFlag(Fields.ReadOptions) ? ReadOptionsSize : 0;
         size += fields.HasFlag(Fields.ContentType) ? MessageWriter.SizeOf(item.ContentType!) : 0;
+        size += fields.HasFlag(Fields.Type) ? 1 : 0;
         return size;
     }
 
@@ -120,6 +123,7 @@ internal static class ItemCodec
         if (item.Scan is { } scan) Write(scan, ref message);
         if (item.ReadOptions is { } options) Write(options, ref message);
         if (item.ContentType is { } contentType) message.Write(contentType);
+        if (fields.HasFlag(Fields.Type)) message.Write((byte)(item.Scan?.Type ?? item.Type));
     }
 
     /// <summary>
@@ -166,6 +170,7 @@ internal static class ItemCodec
             item = item with { ContentType = message.ReadContentType() };
         }
 
+        if (error is ProtocolError.None && fields.HasFlag(Fields.Type)) error = ReadType(ref message, ref item);
         if (message.IsMalformed) return ProtocolError.Malformed;
         if (error is not ProtocolError.None) return error;
         if ((item.TimeToLive | item.TimeToIdle) < 0) return ProtocolError.BadDuration;
@@ -185,7 +190,8 @@ internal static class ItemCodec
         | (item.Update is null ? Fields.None : Fields.Update)
         | (item.Scan is null ? Fields.None : Fields.Scan)
         | (item.ReadOptions is null ? Fields.None : Fields.ReadOptions)
-        | (item.ContentType is null ? Fields.None : Fields.ContentType);
+        | (item.ContentType is null ? Fields.None : Fields.ContentType)
+        | (item.Type is EntryType.String && item.Scan?.Type is null ? Fields.None : Fields.Type);
 
     private static byte ToWire(Condition condition) => condition <= Condition.IfVersion
         ? (byte)condition
@@ -258,6 +264,13 @@ internal static class ItemCodec
             default:
                 return ProtocolError.Malformed;
         }
+    }
+
+    private static ProtocolError ReadType(ref MessageReader message, ref PeerItem item)
+    {
+        var type = (EntryType)message.ReadByte();
+        item = item.Scan is { } scan ? item with { Scan = scan with { Type = type } } : item with { Type = type };
+        return Enum.IsDefined(type) ? ProtocolError.None : ProtocolError.Unsupported;
     }
 
     private static PeerEntryState ReadState(ref MessageReader message)

@@ -20,6 +20,7 @@ internal static class ResultCodec
     //   expired         no data
     //   not loaded      no data
     //   content type    length u16 | ASCII
+    //   data type       u8
 
     /// <summary>The encoded size in bytes of a result that has only a status.</summary>
     public const int MinSize = 1 + sizeof(ushort);
@@ -43,8 +44,9 @@ internal static class ResultCodec
         Expired = 1 << 9,
         NotLoaded = 1 << 10,
         ContentType = 1 << 11,
+        Type = 1 << 12,
         Details = Metadata | Page,
-        All = (ContentType << 1) - 1,
+        All = (Type << 1) - 1,
     }
 
     /// <summary>Returns the encoded size of a result in bytes, excluding its value.</summary>
@@ -58,7 +60,8 @@ internal static class ResultCodec
             + (fields.HasFlag(Fields.TimeToLive) ? sizeof(long) : 0)
             + (fields.HasFlag(Fields.NearCacheTime) ? sizeof(long) : 0)
             + (fields.HasFlag(Fields.Metadata) ? MetadataSize : 0)
-            + (fields.HasFlag(Fields.ContentType) ? MessageWriter.SizeOf(result.ContentType!) : 0);
+            + (fields.HasFlag(Fields.ContentType) ? MessageWriter.SizeOf(result.ContentType!) : 0)
+            + (fields.HasFlag(Fields.Type) ? 1 : 0);
         if (result.Owner is { } owner)
         {
             size += MessageWriter.SizeOf(owner.Name) + MessageWriter.SizeOf(owner.Address.ToString()) + 1;
@@ -99,6 +102,7 @@ internal static class ResultCodec
 
         if (result.Page is { } page) Write(page, ref message);
         if (result.ContentType is { } contentType) message.Write(contentType);
+        if (fields.HasFlag(Fields.Type)) message.Write((byte)result.Type);
     }
 
     /// <summary>Decodes and validates one result. Returns <see cref="ProtocolError.None"/> on success.</summary>
@@ -134,6 +138,12 @@ internal static class ResultCodec
             result = result with { ContentType = message.ReadContentType() };
         }
 
+        if (error is ProtocolError.None && fields.HasFlag(Fields.Type))
+        {
+            result = result with { Type = (EntryType)message.ReadByte() };
+            if (!Enum.IsDefined(result.Type)) error = ProtocolError.Unsupported;
+        }
+
         if (message.IsMalformed) return ProtocolError.Malformed;
         if (error is not ProtocolError.None) return error;
         if ((result.TimeToLive | result.NearCacheMilliseconds) < 0) return ProtocolError.BadDuration;
@@ -157,7 +167,8 @@ internal static class ResultCodec
         | (result.NearCacheMilliseconds == 0 ? Fields.None : Fields.NearCacheTime)
         | (result.Metadata is null ? Fields.None : Fields.Metadata)
         | (result.Page is null ? Fields.None : Fields.Page)
-        | (result.ContentType is null ? Fields.None : Fields.ContentType);
+        | (result.ContentType is null ? Fields.None : Fields.ContentType)
+        | (result.Type is EntryType.String ? Fields.None : Fields.Type);
 
     private static void Write(PeerScanPage page, ref MessageWriter message)
     {

@@ -41,6 +41,9 @@ internal sealed record ApiError(string Code, int Status, bool IsRetryable, strin
 
     public static readonly ApiError Overflow = Permanent("overflow", 409, "The sum does not fit into 64 bits.");
 
+    public static readonly ApiError WrongType =
+        Permanent("wrong_type", 409, "The key holds a Redis collection, not a string.");
+
     public static readonly ApiError ConditionFailed =
         Permanent("condition_failed", 412, "The key's entry does not meet the condition of the request.");
 
@@ -86,6 +89,9 @@ internal sealed record ApiError(string Code, int Status, bool IsRetryable, strin
     public static readonly ApiError OutcomeUnknown = Permanent(
         "outcome_unknown", 504, "The write may or may not have been applied. Read the key before you retry.");
 
+    public static readonly ApiError OutOfMemory =
+        Permanent("out_of_memory", 507, "The group is full on the key's owner, and may not evict entries.");
+
     public static IReadOnlyList<ApiError> All => Table;
 
     /// <summary>Returns the error for a failed cache operation.</summary>
@@ -102,6 +108,8 @@ internal sealed record ApiError(string Code, int Status, bool IsRetryable, strin
         CacheFailure.OutcomeUnknown => OutcomeUnknown,
         CacheFailure.NotANumber => NotANumber,
         CacheFailure.Overflow => Overflow,
+        CacheFailure.WrongType => WrongType,
+        CacheFailure.OutOfMemory => OutOfMemory,
         _ => InvalidReply,
     };
 

@@ -28,6 +28,7 @@ internal sealed partial class GrpcErrorMapper(ILogger<GrpcErrorMapper> logger)
             StatusCodes.Status415UnsupportedMediaType => StatusCode.Unimplemented,
             StatusCodes.Status416RangeNotSatisfiable => StatusCode.OutOfRange,
             StatusCodes.Status504GatewayTimeout => StatusCode.DeadlineExceeded,
+            StatusCodes.Status507InsufficientStorage => StatusCode.ResourceExhausted,
             _ => StatusCode.Internal,
         };
     }

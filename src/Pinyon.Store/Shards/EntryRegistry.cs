@@ -1,3 +1,4 @@
+using System.Buffers;
 using Pinyon.Store.Budget;
 using Pinyon.Store.Entries;
 using Pinyon.Store.Eviction;
@@ -21,6 +22,7 @@ internal sealed unsafe class EntryRegistry : IDisposable
     // the counters. Every change that lock-free readers can observe happens between the sequence lock's BeginWrite and
     // EndWrite.
     private readonly SequenceLock _sequence;
+    private readonly SharedShardState _shared;
     private readonly ChargeCalculator _charge;
     private readonly long _initialPolicyBytes;
     private ShardCounters _counters;
@@ -28,6 +30,7 @@ internal sealed unsafe class EntryRegistry : IDisposable
     public EntryRegistry(in ShardLimits limits, PageSource source, SequenceLock sequence, SharedShardState shared)
     {
         _sequence = sequence;
+        _shared = shared;
         var classes = new SizeClasses(limits.PageBytes, limits.PageCount);
         Memory = new EntryMemory(source.Region.Memory, classes);
         CountsEntries = limits.MaxEntries > 0;
@@ -225,6 +228,11 @@ internal sealed unsafe class EntryRegistry : IDisposable
         bool isTombstone = Memory.IsTombstone(entry);
         if (isTombstone) Tombstones.Remove(entry);
         else Policy.Remove(entry, hash);
+        if (!isTombstone && reason is RemovalReason.Expired or RemovalReason.Evicted)
+        {
+            ReportDropped(entry, hasExpired: reason is RemovalReason.Expired);
+        }
+
         UnlinkAndFree(entry, hash);
         if (!isTombstone) CountRemoval(reason);
     }
@@ -240,6 +248,7 @@ internal sealed unsafe class EntryRegistry : IDisposable
         uint victim = Policy.Evict(now);
         if (victim == 0) return false;
         bool isExpired = Memory.GetExpirationOrNever(victim) <= now;
+        ReportDropped(victim, isExpired);
         UnlinkAndFree(victim, _charge.GetVictimHash(victim));
         CountRemoval(isExpired ? RemovalReason.Expired : RemovalReason.Evicted);
         return true;
@@ -375,6 +384,17 @@ internal sealed unsafe class EntryRegistry : IDisposable
         Index.Remove(entry, hash);
         Held.Free(entry);
         _sequence.EndWrite();
+    }
+
+    private void ReportDropped(uint entry, bool hasExpired)
+    {
+        if (_shared.EntryDropped is not { } handler) return;
+        EntryShape shape = Memory.ReadShape(entry);
+        byte[] buffer = ArrayPool<byte>.Shared.Rent(shape.KeyLength);
+        Span<byte> key = buffer.AsSpan(0, shape.KeyLength);
+        _ = new PayloadReader(Memory, entry, in shape).TryCopyTo(key);
+        handler(key, hasExpired);
+        ArrayPool<byte>.Shared.Return(buffer);
     }
 
     private void CountRemoval(RemovalReason reason)

@@ -14,6 +14,9 @@ internal sealed class SharedShardState(StoreOptions options)
 
     public TombstoneWatermarks Watermarks { get; } = new(options);
 
+    /// <summary>Called for every entry that expires or is evicted, or null.</summary>
+    public EntryDroppedHandler? EntryDropped { get; set; }
+
     public MidpointSettings Midpoint { get; } = new()
     {
         OldPercent = options.MidpointOldPercent,

@@ -29,6 +29,9 @@ internal readonly record struct EntryLookupResult(
     /// </summary>
     public ValueStream? Stream { get; init; }
 
+    /// <summary>The data type of the value.</summary>
+    public EntryType Type { get; init; }
+
     /// <inheritdoc cref="CacheEntry.ContentType"/>
     public string? ContentType { get; init; }
 

@@ -3,9 +3,9 @@ using System.Buffers.Binary;
 namespace Pinyon.Entries;
 
 /// <summary>
-/// Optional entry metadata for which the store has no fields: the content type, tags, refresh times and the "not found"
-/// marker. It is stored in front of the value. The store's mark bit (<see cref="Store.EntryInfo.IsMarked"/>) shows
-/// whether an entry has a prefix.
+/// Optional entry metadata for which the store has no fields: the data type, content type, tags, refresh times and the
+/// "not found" marker. It is stored in front of the value. The store's mark bit
+/// (<see cref="Store.EntryInfo.IsMarked"/>) shows whether an entry has a prefix.
 /// </summary>
 internal readonly ref struct EntryPrefix
 {
@@ -17,6 +17,7 @@ internal readonly ref struct EntryPrefix
     //     bit 2: tags are present
     //     bit 3: the entry was loaded by a fallback node
     //     bit 4: a content type is present
+    //     bits 5 to 7: the data type. A string is 0, so a string needs no prefix.
     //
     // The store removes the entry at its own expiration time, which is later than "expires at" by the group's
     // stale-if-error period.
@@ -29,7 +30,11 @@ internal readonly ref struct EntryPrefix
     private const byte TagsBit = 4;
     private const byte ProvisionalBit = 8;
     private const byte ContentTypeBit = 16;
+    private const int TypeShift = 5;
     private const int TimesLength = 16;
+
+    /// <summary>The data type of the value.</summary>
+    public EntryType Type { get; init; }
 
     /// <summary>
     /// Whether this is a negative cache entry, which records that the loader found no value for the key.
@@ -61,7 +66,7 @@ internal readonly ref struct EntryPrefix
     public ReadOnlySpan<byte> Tags { get; init; }
 
     /// <summary>Whether the prefix contains any information and must therefore be stored with the value.</summary>
-    public bool IsNeeded => IsNegative || IsProvisional || Length > 1;
+    public bool IsNeeded => IsNegative || IsProvisional || Type is not EntryType.String || Length > 1;
 
     public int Length => 1 + (RefreshAt == 0 ? 0 : TimesLength) + ContentType.Length + Tags.Length;
 
@@ -88,6 +93,7 @@ internal readonly ref struct EntryPrefix
         ReadOnlySpan<byte> tags = (kind & TagsBit) == 0 ? default : rest[..TagList.GetEncodedLength(rest)];
         return new EntryPrefix
         {
+            Type = (EntryType)(kind >> TypeShift),
             IsNegative = (kind & NegativeBit) != 0,
             IsProvisional = (kind & ProvisionalBit) != 0,
             RefreshAt = refreshAt,
@@ -116,7 +122,7 @@ internal readonly ref struct EntryPrefix
     public void WriteTo(scoped Span<byte> stored)
     {
         bool hasTimes = RefreshAt != 0;
-        stored[0] = 0;
+        stored[0] = (byte)((int)Type << TypeShift);
         if (IsNegative) stored[0] |= NegativeBit;
         if (hasTimes) stored[0] |= TimesBit;
         if (!Tags.IsEmpty) stored[0] |= TagsBit;

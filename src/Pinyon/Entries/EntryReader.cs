@@ -11,7 +11,8 @@ namespace Pinyon.Entries;
 /// </summary>
 /// <remarks>
 /// Only the methods that serve a client's read count as an access, which restarts the time to idle and protects the
-/// entry from eviction: <c>Lookup</c>, <see cref="TryPin"/>, <see cref="Locate"/> and <see cref="Touch"/>.
+/// entry from eviction: <c>Read</c>, <c>Lookup</c>, <see cref="TryPin"/>, <see cref="Locate"/> and <see cref="Touch"/>.
+/// Only those methods wait for a transaction on the key (see <see cref="KeyLockTable"/>).
 /// </remarks>
 internal sealed class EntryReader(EntryStore store, InvalidationWatermarks watermarks, MonotonicTime time)
 {
@@ -20,6 +21,9 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
 
     /// <inheritdoc cref="GroupOptions.UseHashTags"/>
     public bool UsesHashTags { get; init; }
+
+    /// <summary>The locks of the group's keys.</summary>
+    public KeyLockTable Locks { get; } = new();
 
     /// <summary>Returns the slot that a stored key has in this group.</summary>
     public int GetSlot(ReadOnlySpan<byte> key) => KeySlot.Of(key, UsesHashTags);
@@ -34,16 +38,30 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// </param>
     public EntryLookupResult Lookup(in CacheKey key, int maxBytes = int.MaxValue)
     {
-        long now = time.Now;
-        var sink = new CopySink(maxBytes);
-        if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found)
-        {
-            return new EntryLookupResult(EntryState.Absent);
-        }
+        ArraySink sink = default;
+        return Read(key.StoreKey, key.Slot, maxBytes, ref sink) with { Value = sink.Value };
+    }
 
-        return sink.Value is null
-            ? new EntryLookupResult(EntryState.TooLarge, Version: sink.Info.Version)
-            : Evaluate(key, sink, now);
+    /// <summary>Looks up a key and copies its value into <paramref name="sink"/>, without allocating.</summary>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="slot">The key's slot in this group.</param>
+    /// <param name="maxBytes">
+    /// The maximum number of bytes to copy. A larger entry is reported as <see cref="EntryState.TooLarge"/>.
+    /// </param>
+    /// <param name="sink">Receives the value, if the entry is found and the sink accepts its data type.</param>
+    /// <returns>The lookup result, without the value.</returns>
+    public EntryLookupResult Read<TSink>(scoped EntryKey key, int slot, int maxBytes, ref TSink sink)
+        where TSink : IValueSink, allows ref struct
+    {
+        long now = time.Now;
+        var entry = new ValueSinkAdapter<TSink>(sink, maxBytes);
+        if (ReadStore(key, now, ref entry) is not ReadStatus.Found) return new EntryLookupResult(EntryState.Absent);
+        if (entry.IsTooLarge) return new EntryLookupResult(EntryState.TooLarge, Version: entry.Info.Version);
+
+        EntryLookupResult lookup = Evaluate(key.Bytes, slot, entry.Info, entry.Stored, now, out int valueOffset);
+        if (lookup.State is EntryState.Found) entry.CommitValue(lookup.Type, valueOffset);
+        sink = entry.Sink;
+        return lookup;
     }
 
     /// <summary>Looks up a key and pins its entry, so that the value can be read in place.</summary>
@@ -57,11 +75,15 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         long now = time.Now;
         lookup = new EntryLookupResult(EntryState.Absent);
         valueOffset = 0;
-        if (!TryPinWithPrefix(key, isAccess: true, out pin, out byte[] prefix)) return false;
+        byte[] prefix;
+        lock (Locks.GetLock(key.Hash))
+        {
+            if (!TryPinWithPrefix(key, isAccess: true, out pin, out prefix)) return false;
+        }
+
         if (pin is null) return true;
 
-        if (pin.Info.IsMarked) valueOffset = EntryPrefix.Read(prefix).Length;
-        lookup = Evaluate(key, new CopySink(prefix, pin.Info), now) with { Value = default };
+        lookup = Evaluate(key.Bytes.Span, key.Slot, pin.Info, prefix, now, out valueOffset);
         if (lookup.State is EntryState.Found) return true;
 
         pin.Dispose();
@@ -100,15 +122,13 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         var sink = new BoundedSink(NoValue);
         info = default;
         valueOffset = 0;
-        if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found)
+        if (ReadStore(key.StoreKey, now, ref sink) is not ReadStatus.Found)
         {
             return new EntryLookupResult(EntryState.Absent);
         }
 
         info = sink.Info;
-        byte[] prefix = sink.Stored ?? [];
-        if (info.IsMarked) valueOffset = EntryPrefix.Read(prefix).Length;
-        return Evaluate(key, new CopySink(prefix, info), now) with { Value = default };
+        return Evaluate(key.Bytes.Span, key.Slot, info, sink.Stored, now, out valueOffset);
     }
 
     /// <inheritdoc cref="EntryStore.TryReadRange"/>
@@ -148,13 +168,33 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         var sink = new BoundedSink(maxLength);
         metadata = default;
         ReadStatus status =
-            isAccess ? store.Read(key.StoreKey, now, ref sink) : store.Peek(key.StoreKey, now, ref sink);
+            isAccess ? ReadStore(key.StoreKey, now, ref sink) : store.Peek(key.StoreKey, now, ref sink);
         if (status is not ReadStatus.Found) return new EntryLookupResult(EntryState.Absent);
 
         byte[] stored = sink.Stored ?? [];
         metadata = EntryMetadata.From(sink.Info, stored);
-        EntryLookupResult lookup = Evaluate(key, new CopySink(stored, sink.Info), now);
-        return metadata.Length > maxLength ? lookup with { Value = default } : lookup;
+        EntryLookupResult lookup = Evaluate(key.Bytes.Span, key.Slot, sink.Info, stored, now, out int valueOffset);
+        bool hasValue = lookup.State is EntryState.Found or EntryState.Stale && metadata.Length <= maxLength;
+        return hasValue ? lookup with { Value = stored.AsMemory(valueOffset) } : lookup;
+    }
+
+    // Reads the store for a client. Takes the key's lock only if the read overlaps a transaction.
+    private ReadStatus ReadStore<TSink>(scoped EntryKey key, long now, ref TSink sink)
+        where TSink : IEntrySink, allows ref struct
+    {
+        if (Locks.TryBeginRead(key.Hash, out int sequence))
+        {
+            ReadStatus status = store.Read(key, now, ref sink);
+            if (Locks.IsReadValid(key.Hash, sequence)) return status;
+        }
+
+        return ReadStoreLocked(key, now, ref sink);
+    }
+
+    private ReadStatus ReadStoreLocked<TSink>(scoped EntryKey key, long now, ref TSink sink)
+        where TSink : IEntrySink, allows ref struct
+    {
+        lock (Locks.GetLock(key.Hash)) return store.Read(key, now, ref sink);
     }
 
     /// <summary>
@@ -223,6 +263,10 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         return !prefix.IsNegative && !isStale && !watermarks.IsInvalidated(info.Version, entry.Key, slot, prefix.Tags);
     }
 
+    /// <summary>Returns the data type of an entry found by a scan.</summary>
+    public EntryType GetEntryType(scoped in ScannedEntry entry) =>
+        entry.Info.IsMarked ? Peek(CreateKey(entry.Key), out _).Type : EntryType.String;
+
     /// <summary>
     /// Returns whether an entry found by a scan has been invalidated, for example by a clear or a tag removal.
     /// </summary>
@@ -247,14 +291,16 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         return watermarks.IsInvalidated(version, entry.Key, slot, tags);
     }
 
+    // Returns the state and metadata of an entry, without its value. The stored bytes must include the whole prefix.
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    private EntryLookupResult Evaluate(in CacheKey key, in CopySink sink, long now)
+    private EntryLookupResult Evaluate(
+        ReadOnlySpan<byte> key, int slot, in EntryInfo info, ReadOnlySpan<byte> stored, long now, out int valueOffset)
     {
-        EntryInfo info = sink.Info;
-        if (info.IsMarked) return EvaluateWithPrefix(key, sink, now);
-        return watermarks.IsInvalidated(info.Version, key, tags: default)
+        if (info.IsMarked) return EvaluateWithPrefix(key, slot, info, stored, now, out valueOffset);
+        valueOffset = 0;
+        return watermarks.IsInvalidated(info.Version, key, slot, tags: default)
             ? new EntryLookupResult(EntryState.Absent, Version: info.Version)
-            : new EntryLookupResult(EntryState.Found, sink.Value, info.Flags, info.Version)
+            : new EntryLookupResult(EntryState.Found, Value: default, info.Flags, info.Version)
             {
                 TimeToLive = ExpirationPolicy.ToRemaining(info.ExpiresAt, now),
                 IsExpired = info.Version <= watermarks.Expired,
@@ -262,11 +308,12 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
             };
     }
 
-    private EntryLookupResult EvaluateWithPrefix(in CacheKey key, in CopySink sink, long now)
+    private EntryLookupResult EvaluateWithPrefix(
+        ReadOnlySpan<byte> key, int slot, in EntryInfo info, ReadOnlySpan<byte> stored, long now, out int valueOffset)
     {
-        EntryInfo info = sink.Info;
-        var prefix = EntryPrefix.Read(sink.Value!);
-        if (watermarks.IsInvalidated(info.Version, key, prefix.Tags))
+        var prefix = EntryPrefix.Read(stored);
+        valueOffset = prefix.Length;
+        if (watermarks.IsInvalidated(info.Version, key, slot, prefix.Tags))
         {
             return new EntryLookupResult(EntryState.Absent, Version: info.Version);
         }
@@ -287,12 +334,13 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         bool isStale = isRefreshDue && expiresAt != 0 && now >= expiresAt;
         return new EntryLookupResult(
             isStale ? EntryState.Stale : EntryState.Found,
-            sink.Value.AsMemory(prefix.Length),
+            Value: default,
             info.Flags,
             info.Version,
             ExpirationPolicy.ToRemaining(expiresAt, now),
             isRefreshDue && !isStale)
         {
+            Type = prefix.Type,
             ContentType = ContentTypeCodec.Decode(prefix.ContentType),
             IsExpired = info.Version <= watermarks.Expired,
             NearCacheLifetime = isRefreshDue
@@ -335,13 +383,6 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     {
         public byte[]? Value;
         public EntryInfo Info;
-
-        public CopySink(byte[] value, in EntryInfo info)
-            : this(int.MaxValue)
-        {
-            Value = value;
-            Info = info;
-        }
 
         public Span<byte> Reserve(scoped in EntryInfo info) =>
             Value = info.Length <= maxBytes ? GC.AllocateUninitializedArray<byte>((int)info.Length) : null;

@@ -34,7 +34,7 @@ internal sealed class LoadResultStore(
 
     public LoadOutcome? LookupStale(in CacheKey key)
     {
-        EntryLookupResult lookup = reader.Lookup(key);
+        EntryLookupResult lookup = reader.Lookup(key, int.MaxValue, out _);
         return lookup.State is EntryState.Found or EntryState.Stale ? ToOutcome(lookup) : null;
     }
 
@@ -59,7 +59,10 @@ internal sealed class LoadResultStore(
     }
 
     private static LoadOutcome ToOutcome(in EntryLookupResult lookup) =>
-        new(LoadStatus.Found, lookup.Value, lookup.Flags, lookup.Version, lookup.TimeToLive, lookup.ContentType);
+        new(LoadStatus.Found, lookup.Value, lookup.Flags, lookup.Version, lookup.TimeToLive, lookup.ContentType)
+        {
+            Type = lookup.Type,
+        };
 
     private LoadOutcome StoreValue(in CacheKey key, ulong version, LoadResult result, bool shouldStore)
     {
@@ -129,7 +132,7 @@ internal sealed class LoadResultStore(
     private void WriteIfNewer(in CacheKey key, in EntryPrefix prefix, ReadOnlySpan<byte> value, in WriteOptions options)
     {
         WriteStatus status = writer.Write(key, prefix, value, options with { When = Condition.IfNewer }).Status;
-        if (status is WriteStatus.TooLarge) RemoveSuperseded(key, options.Version);
+        if (status is WriteStatus.TooLarge or WriteStatus.OutOfMemory) RemoveSuperseded(key, options.Version);
     }
 
     // Returns the time at which the entry should be reloaded: after the group's refresh interval if that precedes

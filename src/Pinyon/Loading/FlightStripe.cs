@@ -3,11 +3,11 @@ namespace Pinyon.Loading;
 /// <summary>
 /// One stripe of a <see cref="FlightTable"/>: a lock, and the loads in progress for the keys that hash to it.
 /// </summary>
-internal sealed class FlightStripe
+internal sealed class FlightStripe(Lock keyLock)
 {
     private readonly Dictionary<CacheKey, Flight> _flights = [];
 
-    public Lock Lock { get; } = new();
+    public Lock Lock { get; } = keyLock;
 
     public Flight? FindLocked(in CacheKey key) => _flights.GetValueOrDefault(key);
 

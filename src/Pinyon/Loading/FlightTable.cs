@@ -8,13 +8,12 @@ namespace Pinyon.Loading;
 /// therefore atomic with respect to each other: rechecking the store and then joining or starting a load; applying a
 /// write and detaching the load; and storing a load's result and removing the load.
 /// </remarks>
-internal sealed class FlightTable
+/// <param name="keyLocks">The locks under which the group's keys are written. Their number is a power of two.</param>
+internal sealed class FlightTable(IReadOnlyList<Lock> keyLocks)
 {
-    private const int StripeCount = 64;
+    private readonly FlightStripe[] _stripes = [.. keyLocks.Select(static keyLock => new FlightStripe(keyLock))];
 
-    private readonly FlightStripe[] _stripes = [.. Enumerable.Range(0, StripeCount).Select(_ => new FlightStripe())];
-
-    public FlightStripe this[in CacheKey key] => _stripes[(int)key.Hash & (StripeCount - 1)];
+    public FlightStripe this[in CacheKey key] => _stripes[(int)key.Hash & (_stripes.Length - 1)];
 
     /// <summary>
     /// Detaches all loads in progress after a clear or a tag removal, so that their results are not stored.

@@ -29,6 +29,9 @@ internal sealed record LoadOutcome(
 
     public static LoadOutcome Busy { get; } = new(LoadStatus.Busy);
 
+    /// <summary>The data type of the value. It is a string unless the key was already cached.</summary>
+    public EntryType Type { get; init; }
+
     // Creates a failed outcome. The message is truncated without splitting a surrogate pair, and invalid characters are
     // replaced when it is encoded as UTF-8.
     public static LoadOutcome Failed(string message)

@@ -48,6 +48,9 @@ internal readonly record struct PeerItem(
     /// </summary>
     public long TimeToIdle { get; init; }
 
+    /// <summary>The data type of the value.</summary>
+    public EntryType Type { get; init; }
+
     /// <summary>The content type to store with the value, or null. It satisfies <see cref="ContentTypes"/>.</summary>
     public string? ContentType { get; init; }
 

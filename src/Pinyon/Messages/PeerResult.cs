@@ -41,6 +41,9 @@ internal readonly record struct PeerResult(
 
     private readonly PeerDetail? _detail;
 
+    /// <summary>The data type of the entry that a read found. The caller must check it.</summary>
+    public EntryType Type { get; init; }
+
     /// <summary>The entry's content type, or null if it has none.</summary>
     public string? ContentType { get; init; }
 

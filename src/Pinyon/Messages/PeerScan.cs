@@ -14,4 +14,7 @@ internal sealed record PeerScan(
 {
     /// <summary>Whether to return the entries with their values and metadata instead of only the keys.</summary>
     public bool ReturnsEntries { get; init; }
+
+    /// <summary>The data type that entries must have, or null to match all types.</summary>
+    public EntryType? Type { get; init; }
 }

@@ -87,4 +87,10 @@ internal enum PeerStatus : byte
     /// holds <c>LoadLeaseFlags</c>.
     /// </summary>
     LoadLeaseGranted,
+
+    /// <summary>An update needs a string, but the entry has another data type. Nothing changed.</summary>
+    WrongType,
+
+    /// <summary>The receiver's store is full, and may not evict entries to make space. Nothing changed.</summary>
+    OutOfMemory,
 }

@@ -8,14 +8,14 @@ using Pinyon.Timing;
 namespace Pinyon.NearCaching;
 
 /// <summary>The near cache: a size-bounded local cache of hot entries that other members own.</summary>
-/// <remarks>A read takes no lock and allocates only the value.</remarks>
+/// <remarks>A read takes no lock.</remarks>
 internal sealed class NearCache : IDisposable
 {
     // The near cache has its own EntryStore, which provides memory accounting, eviction and expiration. An entry is
     // valid only while this node holds the read lease under which the entry was granted. Each read checks the lease, so
     // losing a lease invalidates all its entries at once, without a scan.
     //
-    // An entry consists of a NearCacheHeader, the content type if the store's mark bit is set, and the value.
+    // An entry consists of a NearCacheHeader, an EntryPrefix if the store's mark bit is set, and the value.
     //
     // An invalidation can overtake the reply that grants an entry:
     //
@@ -98,38 +98,45 @@ internal sealed class NearCache : IDisposable
     /// </param>
     /// <param name="now">The current time in monotonic milliseconds, read after the request started.</param>
     /// <param name="entryTime">The same moment on the clock by which entries expire.</param>
-    /// <param name="result">The cached entry, if a valid entry was found.</param>
-    /// <returns>True on a hit.</returns>
-    public bool TryRead(scoped EntryKey key, HeldLease lease, long now, long entryTime, out PeerResult result)
+    /// <param name="maxBytes">The maximum number of bytes to copy, not counting the near cache's own header.</param>
+    /// <param name="sink">Receives the value.</param>
+    /// <param name="entry">The entry's metadata, if a valid entry was found.</param>
+    /// <returns><see cref="LocalReadStatus.NeedsRequest"/> if there is no valid entry within the size limit.</returns>
+    public LocalReadStatus Read<TSink>(
+        scoped EntryKey key,
+        HeldLease lease,
+        long now,
+        long entryTime,
+        int maxBytes,
+        ref TSink sink,
+        out LocalEntry entry)
+        where TSink : IValueSink, allows ref struct
     {
-        CopySink sink = default;
-        result = default;
-        if (_store.Read(key, now, ref sink) is not ReadStatus.Found) return false;
+        entry = default;
+        var cached = new ValueSinkAdapter<TSink>(sink, (long)NearCacheHeader.Length + maxBytes);
+        if (_store.Read(key, now, ref cached) is not ReadStatus.Found) return LocalReadStatus.NeedsRequest;
 
-        NearCacheHeader header = MemoryMarshal.Read<NearCacheHeader>(sink.Bytes);
-        bool isInvalidated = header.LastInvalidation < Volatile.Read(ref _lastFullInvalidation);
-        if (isInvalidated || header.LeaseId != lease.Id || entryTime >= header.ValidUntil)
+        NearCacheHeader header = cached.IsTooLarge ? default : MemoryMarshal.Read<NearCacheHeader>(cached.Stored);
+        if (cached.IsTooLarge || !IsValid(header, lease, entryTime))
         {
             Interlocked.Increment(ref _invalidHits);
-            return false;
+            return LocalReadStatus.NeedsRequest;
         }
 
         lease.MarkUsed(now);
-        ReadOnlyMemory<byte> value = sink.Bytes.AsMemory(NearCacheHeader.Length);
-        string? contentType = null;
-        if (sink.Info.IsMarked)
+        EntryInfo info = cached.Info;
+        entry = new LocalEntry(info.Version, info.Flags, ExpirationPolicy.ToRemaining(header.ExpiresAt, entryTime));
+        int valueOffset = NearCacheHeader.Length;
+        if (info.IsMarked)
         {
-            int encodedLength = ContentTypeCodec.GetEncodedLength(value.Span);
-            contentType = ContentTypeCodec.Decode(value.Span[..encodedLength]);
-            value = value[encodedLength..];
+            var prefix = EntryPrefix.Read(cached.Stored[valueOffset..]);
+            entry = entry with { Type = prefix.Type, ContentType = ContentTypeCodec.Decode(prefix.ContentType) };
+            valueOffset += prefix.Length;
         }
 
-        long remaining = header.ExpiresAt == 0 ? 0 : Math.Max(1, header.ExpiresAt - entryTime);
-        result = new PeerResult(PeerStatus.Found, value, sink.Info.Flags, sink.Info.Version, remaining)
-        {
-            ContentType = contentType,
-        };
-        return true;
+        cached.CommitValue(entry.Type, valueOffset);
+        sink = cached.Sink;
+        return entry.Status;
     }
 
     /// <summary>
@@ -144,13 +151,13 @@ internal sealed class NearCache : IDisposable
     /// <param name="now">The current time in monotonic milliseconds.</param>
     public void Add(scoped EntryKey key, in PeerResult entry, in NearCacheHeader header, long expiresAt, long now)
     {
-        ReadOnlySpan<byte> contentType = ContentTypeCodec.Encode(entry.ContentType);
-        Span<byte> prefix = stackalloc byte[NearCacheHeader.Length + contentType.Length];
+        var metadata = new EntryPrefix { Type = entry.Type, ContentType = ContentTypeCodec.Encode(entry.ContentType) };
+        Span<byte> prefix = stackalloc byte[NearCacheHeader.Length + (metadata.IsNeeded ? metadata.Length : 0)];
         if (entry.Value.Length > _maxEntryBytes - prefix.Length) return;
 
         MemoryMarshal.Write(prefix, header);
-        contentType.CopyTo(prefix[NearCacheHeader.Length..]);
-        var options = new WriteOptions(entry.Version, entry.Flags, expiresAt) { IsMarked = !contentType.IsEmpty };
+        if (metadata.IsNeeded) metadata.WriteTo(prefix[NearCacheHeader.Length..]);
+        var options = new WriteOptions(entry.Version, entry.Flags, expiresAt) { IsMarked = metadata.IsNeeded };
         Stripe stripe = GetStripe(key);
         lock (stripe.Lock)
         {
@@ -191,6 +198,11 @@ internal sealed class NearCache : IDisposable
 
     public void Dispose() => _store.Dispose();
 
+    private bool IsValid(in NearCacheHeader header, HeldLease lease, long entryTime) =>
+        header.LastInvalidation >= Volatile.Read(ref _lastFullInvalidation)
+        && header.LeaseId == lease.Id
+        && entryTime < header.ValidUntil;
+
     private Stripe GetStripe(scoped EntryKey key) =>
         LazyInitializer.EnsureInitialized(ref _stripes[(int)key.Hash & (StripeCount - 1)], static () => new Stripe());
 
@@ -199,15 +211,5 @@ internal sealed class NearCache : IDisposable
         public Lock Lock { get; } = new();
 
         public long LastInvalidation { get; set; }
-    }
-
-    private struct CopySink : IEntrySink
-    {
-        public byte[] Bytes;
-        public EntryInfo Info;
-
-        public Span<byte> Reserve(scoped in EntryInfo info) => Bytes = new byte[info.Length];
-
-        public void Commit(scoped in EntryInfo info) => Info = info;
     }
 }

@@ -84,14 +84,30 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// Reads a key from the near cache. Succeeds only if the entry is cached and this node holds a valid read lease
     /// from <paramref name="owner"/>.
     /// </summary>
-    public bool TryRead(ClusterView view, MemberLink owner, in CacheKey key, out PeerResult cached)
+    public LocalReadStatus Read<TSink>(
+        ClusterView view, MemberLink owner, scoped EntryKey key, int maxBytes, ref TSink sink, out LocalEntry entry)
+        where TSink : IValueSink, allows ref struct
     {
         // Read the time once, and check both the lease and the entry against it. Even if the process is paused after
         // this line, the returned value was valid at this moment, which is within the caller's request.
         long now = _node.Time.Now;
-        cached = default;
+        entry = default;
         return owner.HeldLeases.GetValidLease(view.RingChecksum, now) is { } lease
-            && Cache.TryRead(key.StoreKey, lease, now, _node.GetEntryTime(now), out cached);
+            ? Cache.Read(key, lease, now, _node.GetEntryTime(now), maxBytes, ref sink, out entry)
+            : LocalReadStatus.NeedsRequest;
+    }
+
+    /// <summary>Reads a key like <see cref="Read"/>, and returns the entry as its owner would.</summary>
+    public bool TryRead(ClusterView view, MemberLink owner, in CacheKey key, out PeerResult cached)
+    {
+        ArraySink sink = default;
+        LocalReadStatus status = Read(view, owner, key.StoreKey, int.MaxValue, ref sink, out LocalEntry entry);
+        cached = new PeerResult(PeerStatus.Found, sink.Value, entry.Flags, entry.Version, entry.TimeToLive)
+        {
+            Type = entry.Type,
+            ContentType = entry.ContentType,
+        };
+        return status is not LocalReadStatus.NeedsRequest;
     }
 
     /// <summary>

@@ -50,6 +50,21 @@ internal sealed class NearCacheInvalidator(
     }
 
     /// <summary>
+    /// Begins the write of one key like <see cref="BeginWriteAsync"/>, if no member has to be waited for. Call
+    /// <see cref="EndWrite"/> after the write.
+    /// </summary>
+    /// <returns>False if a member has the key in its near cache. The write has then not begun.</returns>
+    public bool TryBeginWrite(in CacheKey key)
+    {
+        if (!table.TryBeginWrite(key.Hash, node.Time)) return false;
+        changeCounters.Increment(key);
+        return true;
+    }
+
+    /// <summary>Allows members to cache a key again after <see cref="TryBeginWrite"/>.</summary>
+    public void EndWrite(in CacheKey key) => table.EndWrite(key.Hash, invalidatedHolders: 0);
+
+    /// <summary>
     /// Invalidates all near-cache entries of the group before a clear or a tag removal, and prevents members from
     /// caching entries again until the returned scope is disposed.
     /// </summary>

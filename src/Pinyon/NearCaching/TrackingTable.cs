@@ -1,6 +1,7 @@
 using System.Numerics;
 using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
+using Pinyon.Timing;
 
 namespace Pinyon.NearCaching;
 
@@ -138,6 +139,30 @@ internal sealed class TrackingTable
             int balance = Math.Max(MinBalance, record.Balance - 1 - BitOperations.PopCount(holders));
             record = record.WithAccess(holders, balance, now);
             return holders;
+        }
+    }
+
+    /// <summary>
+    /// Marks the start of a write like <see cref="BeginWrite"/>, unless a member has cached the key. In that case it
+    /// changes nothing and returns false.
+    /// </summary>
+    /// <param name="keyHash">The hash of the key.</param>
+    /// <param name="time">The monotonic clock, which is read only if the key is tracked.</param>
+    public bool TryBeginWrite(ulong keyHash, MonotonicTime time)
+    {
+        Stripe stripe = GetStripe(keyHash);
+        lock (stripe.Lock)
+        {
+            if (!stripe.Records.ContainsKey(keyHash))
+            {
+                stripe.ActiveWrites++;
+                return true;
+            }
+
+            long now = time.Now;
+            if (GetHolders(keyHash, now) != 0) return false;
+            BeginWrite(keyHash, now);
+            return true;
         }
     }
 

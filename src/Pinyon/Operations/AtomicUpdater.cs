@@ -81,9 +81,9 @@ internal sealed class AtomicUpdater(
             {
                 case WriteStatus.Stored or WriteStatus.Removed:
                     return CreateResult(item.Update!, lookup, metadata, value.Length, options.Version, value);
-                case WriteStatus.TooLarge:
+                case (WriteStatus.TooLarge or WriteStatus.OutOfMemory) and var refusal:
                     lookup.Stream?.Dispose();
-                    return new PeerResult(PeerStatus.TooLarge);
+                    return WriteRules.Refused(refusal);
             }
 
             lookup.Stream?.Dispose();
@@ -104,6 +104,7 @@ internal sealed class AtomicUpdater(
         long offset = update.Kind is PeerUpdateKind.Append ? oldLength : update.Amount;
         long length = Math.Max(oldLength, offset + item.Value.Length);
         bool canUpdateInStore = length > PeerResult.MaxInlineValueLength
+            && (!exists || lookup.Type is EntryType.String)
             && offset <= writer.MaxValueBytes - item.Value.Length
             && WriteRules.IsConditionMet(item, lookup.VisibleVersion);
         if (!canUpdateInStore) return null;
@@ -173,6 +174,12 @@ internal sealed class AtomicUpdater(
             return WriteRules.ConditionFailed(lookup.VisibleVersion);
         }
 
+        if (exists && lookup.Type is not EntryType.String && !update.ChangesExpiration)
+        {
+            lookup.Stream?.Dispose();
+            return new PeerResult(PeerStatus.WrongType);
+        }
+
         if (!exists && update.NeedsEntry) return new PeerResult(PeerStatus.NotFound);
         return update.Kind is PeerUpdateKind.Persist && metadata.ExpiresAt == 0
             ? WriteRules.ConditionFailed(lookup.VisibleVersion)
@@ -216,9 +223,14 @@ internal sealed class AtomicUpdater(
         }, uncommitted).Status;
     }
 
-    // Returns the prefix with the content type and the tags of an existing entry, which an update retains.
+    // Returns the prefix with the data type, content type and tags of an existing entry, which an update retains.
     private static EntryPrefix CreateRetainedPrefix(in EntryLookupResult lookup, in EntryMetadata metadata) =>
-        new() { ContentType = ContentTypeCodec.Encode(lookup.ContentType), Tags = metadata.Tags.Span };
+        new()
+        {
+            Type = lookup.Type,
+            ContentType = ContentTypeCodec.Encode(lookup.ContentType),
+            Tags = metadata.Tags.Span,
+        };
 
     // Writes the modified value with the entry's existing metadata and expiration. If a loader created the entry, it
     // now counts as written by a caller: it is no longer reloaded in the background, nor served after it has expired.

@@ -20,47 +20,36 @@ internal sealed class EntryMutator(
 {
     private readonly AtomicUpdater _updater = new(reader, largeValues, writer, times, clock, time);
 
-    /// <summary>Applies one write to the item's key and returns the result.</summary>
-    /// <param name="operation">The kind of write: a set, a delete, an update or a set with a load lease.</param>
-    /// <param name="item">The key, with the value and the condition of the write.</param>
-    /// <param name="notAfter">
-    /// The write deadline as a clock value. If the new version would be higher, nothing is changed.
-    /// </param>
-    /// <param name="received">
-    /// A large value that has already been received into the store, or null if the value is in the item.
-    /// </param>
-    public PeerResult Apply(
-        PeerOperation operation, in PeerItem item, ulong notAfter, UncommittedEntry? received = null) =>
-        operation switch
-        {
-            PeerOperation.Update => _updater.Apply(item, notAfter),
-            PeerOperation.Set => item.When is Condition.Always
-                ? Set(item, notAfter, received)
-                : SetIf(item, notAfter, received),
-            PeerOperation.Delete => Delete(item, notAfter),
-            PeerOperation.SetWithLoadLease => SetWithLease(item, received),
-            _ => throw new ArgumentOutOfRangeException(nameof(operation), operation, "The operation is not a write."),
-        };
+    /// <summary>Applies a set, a delete, an update or a set with a load lease, and returns the result.</summary>
+    public PeerResult Apply(in KeyWrite write) => write.Operation switch
+    {
+        PeerOperation.Update => _updater.Apply(write.Item, write.NotAfter),
+        PeerOperation.Set => write.Item.When is Condition.Always ? Set(write) : SetIf(write),
+        PeerOperation.Delete => Delete(write.Item, write.NotAfter),
+        PeerOperation.SetWithLoadLease => SetWithLease(write),
+        _ => throw new ArgumentOutOfRangeException(nameof(write), write.Operation, "The operation is not a write."),
+    };
 
     /// <summary>
-    /// Returns the metadata that is stored in front of a value that a caller writes. It contains the item's content
-    /// type and tags, and marks a negative cache entry that the caller has loaded.
+    /// Returns the metadata that is stored in front of a value that a caller writes. It contains the item's data type,
+    /// content type and tags, and marks a negative cache entry that the caller has loaded.
     /// </summary>
     public static EntryPrefix CreatePrefix(in PeerItem item) =>
         new()
         {
+            Type = item.Type,
             IsNegative = item.State is { IsNegative: true },
             ContentType = ContentTypeCodec.Encode(item.ContentType),
             Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags),
         };
 
-    private PeerResult Set(in PeerItem item, ulong notAfter, UncommittedEntry? received)
+    private PeerResult Set(in KeyWrite write)
     {
         ulong conflictingVersion = 0;
         ulong version = clock.Next();
-        while (version > conflictingVersion && version <= notAfter)
+        while (version > conflictingVersion && version <= write.NotAfter)
         {
-            WriteResult result = Write(item, new WriteOptions(version, When: Condition.IfNewer), received);
+            WriteResult result = Write(write, new WriteOptions(version, When: Condition.IfNewer));
             if (result.Status is not WriteStatus.ConditionFailed) return ToResult(result.Status, version);
 
             // The write was refused because the stored entry has a higher version. Retry with a version above that one,
@@ -75,15 +64,15 @@ internal sealed class EntryMutator(
     // Stores a value that a caller computed while it held the key's load lease (the exclusive right to load the key).
     // The value gets the version that was issued with the lease, before the load started. It is therefore rejected if
     // the key has been written or invalidated since.
-    private PeerResult SetWithLease(in PeerItem item, UncommittedEntry? received)
+    private PeerResult SetWithLease(in KeyWrite write)
     {
+        ref readonly PeerItem item = ref write.Item;
         if (reader.IsSuperseded(item.ExpectedVersion, item.Key, CreatePrefix(item).Tags))
         {
             return new PeerResult(PeerStatus.NotFound);
         }
 
-        WriteStatus status =
-            Write(item, new WriteOptions(item.ExpectedVersion, When: Condition.IfNewer), received).Status;
+        WriteStatus status = Write(write, new WriteOptions(item.ExpectedVersion, When: Condition.IfNewer)).Status;
         return status is WriteStatus.ConditionFailed
             ? new(PeerStatus.NotFound)
             : ToResult(status, item.ExpectedVersion);
@@ -91,8 +80,9 @@ internal sealed class EntryMutator(
 
     // Applies a conditional set as a compare-and-set loop: check the condition, write only if the entry is unchanged,
     // and otherwise start again.
-    private PeerResult SetIf(in PeerItem item, ulong notAfter, UncommittedEntry? received)
+    private PeerResult SetIf(in KeyWrite write)
     {
+        ref readonly PeerItem item = ref write.Item;
         while (true)
         {
             EntryLookupResult lookup = reader.Peek(item.Key, out EntryMetadata metadata);
@@ -102,10 +92,10 @@ internal sealed class EntryMutator(
             }
 
             WriteOptions options = WriteRules.CompareAndSet(lookup.Version, clock.Next(lookup.Version));
-            if (options.Version > notAfter) return WriteRules.DeadlineExceeded(options.Version);
+            if (options.Version > write.NotAfter) return WriteRules.DeadlineExceeded(options.Version);
             if (reader.WasInvalidatedSince(item.Key, lookup, metadata)) continue;
 
-            WriteResult result = Write(item, options, received);
+            WriteResult result = Write(write, options);
             if (result.Status is not WriteStatus.ConditionFailed) return ToResult(result.Status, options.Version);
         }
     }
@@ -135,20 +125,20 @@ internal sealed class EntryMutator(
         }
     }
 
-    private WriteResult Write(in PeerItem item, in WriteOptions options, UncommittedEntry? received) =>
-        writer.Write(
-            item.Key,
-            CreatePrefix(item),
-            item.Value.Span,
-            options with
-            {
-                Flags = item.Flags,
-                ExpiresAt = ExpirationPolicy.ToAbsolute(times.GetTimeToLive(item.TimeToLive), time.Now),
-                TimeToIdle = times.GetTimeToIdle(item.TimeToIdle),
-            },
-            received);
+    private WriteResult Write(in KeyWrite write, in WriteOptions options)
+    {
+        ref readonly PeerItem item = ref write.Item;
+        long timeToLive = times.GetTimeToLive(item.TimeToLive);
+        WriteOptions completeOptions = options with
+        {
+            Flags = item.Flags,
+            ExpiresAt = timeToLive == 0 ? 0 : ExpirationPolicy.ToAbsolute(timeToLive, time.Now),
+            TimeToIdle = times.GetTimeToIdle(item.TimeToIdle),
+        };
+        return writer.Write(item.Key, CreatePrefix(item), write.Value, completeOptions, write.Received);
+    }
 
     private static PeerResult ToResult(WriteStatus status, ulong version) => status is WriteStatus.Stored
         ? new PeerResult(PeerStatus.Stored, Version: version)
-        : new PeerResult(PeerStatus.TooLarge);
+        : WriteRules.Refused(status);
 }

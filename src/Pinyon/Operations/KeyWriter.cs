@@ -1,10 +1,10 @@
 using Pinyon.Cluster;
+using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Loading.Leases;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.Replication;
-using Pinyon.Store;
 
 namespace Pinyon.Operations;
 
@@ -32,90 +32,123 @@ internal sealed class KeyWriter(
     /// </summary>
     public required LoadLeaseTable LoadLeases { get; init; }
 
-    /// <summary>Applies one item of a write request to the local store.</summary>
-    /// <param name="request">The write request.</param>
-    /// <param name="item">The item to apply.</param>
-    /// <param name="epoch">The epoch at which the item entered its slot's write barrier.</param>
-    /// <param name="received">
-    /// A large value that has already been received into the store, or null if the value is in the item.
-    /// </param>
+    /// <summary>The locks under which keys are written.</summary>
+    public required KeyLockTable Locks { get; init; }
+
+    /// <summary>Receives the changes that callers make, or null if nobody listens.</summary>
+    public IKeyObserver? Observer { get; set; }
+
+    /// <summary>Applies one write to the local store.</summary>
     /// <returns>
     /// The result of the write, or a redirect if the slot migrated away after the item entered the barrier.
     /// </returns>
-    public PeerResult Apply(PeerRequest request, in PeerItem item, int epoch, UncommittedEntry? received)
+    public PeerResult Apply(in KeyWrite write)
     {
-        if (request.Operation.IsBroadcast()) return invalidator.Apply(request.Operation, item, request.Header.NotAfter);
+        ref readonly PeerItem item = ref write.Item;
+        if (write.Operation.IsBroadcast()) return invalidator.Apply(write.Operation, item, write.NotAfter);
 
-        if (ApplyUnderLoadLease(request, item, epoch, received) is { } applied) return applied;
-        if (request.Operation is PeerOperation.SetWithLoadLease) return new PeerResult(PeerStatus.NotFound);
-        PeerResult result = ApplyToKey(request, item, epoch, received);
+        if (LoadLeases.Find(item.Key) is { } lease && ApplyUnderLoadLease(write, lease) is { } applied) return applied;
+        if (write.Operation is PeerOperation.SetWithLoadLease) return new PeerResult(PeerStatus.NotFound);
+        PeerResult result;
+        lock (Locks.GetLock(item.Key.Hash)) result = ApplyLocked(write);
         // Revoke any load lease that was granted during the write, so that its holder cannot store an older value.
-        if (request.Operation.IsApplied(result.Status)) LoadLeases.Revoke(item.Key);
+        if (write.Operation.IsApplied(result.Status)) LoadLeases.Revoke(item.Key);
         return result;
+    }
+
+    /// <summary>
+    /// Completes a write that did not pass through <see cref="Apply"/>: prevents the key's loads in progress from
+    /// storing their results, and notifies the observer. The caller must hold the key's lock.
+    /// </summary>
+    public void OnWritten(in CacheKey key, KeyChange change)
+    {
+        OnWrittenLocked(key, change);
+        LoadLeases.Revoke(key);
     }
 
     /// <summary>
     /// Applies a write under the lock of the key's load lease, and revokes the lease if the write succeeds.
     /// </summary>
-    /// <returns>The result, or null if the key has no active load lease and nothing was written.</returns>
-    private PeerResult? ApplyUnderLoadLease(
-        PeerRequest request, in PeerItem item, int epoch, UncommittedEntry? received)
+    /// <returns>The result, or null if the lease has already been revoked and nothing was written.</returns>
+    private PeerResult? ApplyUnderLoadLease(in KeyWrite write, LoadLease lease)
     {
-        if (LoadLeases.Find(item.Key) is not { } lease) return null;
+        ref readonly PeerItem item = ref write.Item;
         PeerResult result;
-        bool isSetWithLease = request.Operation is PeerOperation.SetWithLoadLease;
+        bool isSetWithLease = write.Operation is PeerOperation.SetWithLoadLease;
         TaskCompletionSource<LoadLeaseFlags>? waiters = null;
-        lock (lease.Lock)
+        lock (Locks.GetLock(item.Key.Hash))
         {
-            // If the lease was revoked before this lock was acquired, continue as if the key had no lease. The key may
-            // have a new lease by now, but this lock does not protect that one.
-            if (lease.IsRevoked) return null;
-            if (isSetWithLease && !lease.HasToken(item.ExpectedVersion)) return new PeerResult(PeerStatus.NotFound);
-            result = ApplyToKey(request, item, epoch, received);
-            bool isWritten = result.Status is PeerStatus.Stored || request.Operation.IsApplied(result.Status);
-            if (isWritten) waiters = LoadLeases.RevokeLocked(item.Key, lease);
-        }
-
-        waiters?.TrySetResult(LoadLeaseFlags.None);
-        if (isSetWithLease && waiters is null) LoadLeases.Release(item with { Flags = 0 });
-        return result;
-    }
-
-    private PeerResult ApplyToKey(PeerRequest request, in PeerItem item, int epoch, UncommittedEntry? received)
-    {
-        PeerResult result;
-        if (flights is null)
-        {
-            result = ApplyIfStillOwner(request, item, epoch, received);
-        }
-        else
-        {
-            FlightStripe stripe = flights[item.Key];
-            lock (stripe.Lock)
+            lock (lease.Lock)
             {
-                result = ApplyIfStillOwner(request, item, epoch, received);
-                if (request.Operation.IsApplied(result.Status)) stripe.DetachLocked(item.Key);
+                // If the lease was revoked before this lock was acquired, continue as if the key had no lease. The key
+                // may have a new lease by now, but this lock does not protect that one.
+                if (lease.IsRevoked) return null;
+                if (isSetWithLease && !lease.HasToken(item.ExpectedVersion)) return new PeerResult(PeerStatus.NotFound);
+                result = ApplyLocked(write);
+                bool isWritten = result.Status is PeerStatus.Stored || write.Operation.IsApplied(result.Status);
+                if (isWritten) waiters = LoadLeases.RevokeLocked(item.Key, lease);
             }
         }
 
-        // Update whether the key is marked as hot (eligible for near caches), but only if the write replaces or removes
-        // the whole entry. Partial updates such as increment leave the mark unchanged.
-        bool replacesEntry = request.Operation.IsForOwner() && item.Update is null or { ReturnsOldValue: true };
-        if (replacesEntry && request.Operation.IsApplied(result.Status)) hotKeys.Mark(item.Key.Hash, item.IsHot);
+        if (waiters is null)
+        {
+            if (isSetWithLease) LoadLeases.Release(item with { Flags = 0 });
+            return result;
+        }
+
+        if (isSetWithLease) Observer?.OnChanged(item.Key.Bytes.Span, KeyChange.Loaded);
+        LoadLeases.Wake(item.Key, waiters);
         return result;
     }
 
-    private PeerResult ApplyIfStillOwner(PeerRequest request, in PeerItem item, int epoch, UncommittedEntry? received)
+    private PeerResult ApplyLocked(in KeyWrite write)
     {
-        if (request.Operation is PeerOperation.Replicate) return intake.Receive(request, item, received);
+        ref readonly PeerItem item = ref write.Item;
+        PeerResult result = ApplyIfStillOwner(write);
+        if (!write.Operation.IsApplied(result.Status)) return result;
 
-        int slot = item.Key.Slot;
-        if (!views.WriteBarrier.IsCurrentEpoch(slot, epoch)
+        OnWrittenLocked(item.Key, GetChange(write, result.Status));
+
+        // Update whether the key is marked as hot (eligible for near caches), but only if the write replaces or removes
+        // the whole entry. Partial updates such as increment leave the mark unchanged.
+        bool replacesEntry = write.Operation.IsForOwner() && item.Update is null or { ReturnsOldValue: true };
+        if (replacesEntry) hotKeys.Mark(item.Key.Hash, item.IsHot);
+        return result;
+    }
+
+    private void OnWrittenLocked(in CacheKey key, KeyChange? change)
+    {
+        flights?[key].DetachLocked(key);
+        if (change is { } reported) Observer?.OnChanged(key.Bytes.Span, reported);
+    }
+
+    private PeerResult ApplyIfStillOwner(in KeyWrite write)
+    {
+        if (write.Request is not { } request) return mutator.Apply(write);
+        if (write.Operation is PeerOperation.Replicate) return intake.Receive(request, write.Item, write.Received);
+
+        int slot = write.Item.Key.Slot;
+        if (!views.WriteBarrier.IsCurrentEpoch(slot, write.Epoch)
             && views.Current.ShouldRedirect(slot, request.Header, out PeerResult moved))
         {
             return moved;
         }
 
-        return mutator.Apply(request.Operation, item, request.Header.NotAfter, received);
+        return mutator.Apply(write);
     }
+
+    // Returns the change that an applied write has made. It is null for a replicated entry, or a missing key's removal.
+    private static KeyChange? GetChange(in KeyWrite write, PeerStatus status) => write.Operation switch
+    {
+        PeerOperation.Set => KeyChange.Set,
+        PeerOperation.Delete when status is PeerStatus.Found => KeyChange.Removed,
+        PeerOperation.Update => write.Item.Update switch
+        {
+            { Kind: PeerUpdateKind.GetAndSet } => KeyChange.Set,
+            { Kind: PeerUpdateKind.GetAndRemove } => KeyChange.Removed,
+            { ChangesExpiration: true } => KeyChange.ExpirationChanged,
+            _ => KeyChange.Updated,
+        },
+        _ => null,
+    };
 }

@@ -96,7 +96,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             new ExpirationPolicy(options, GroupStoreFactory.GetJitterSeed(views.Current.Self.Name, options.Name));
         Expiration = times;
         KeyScanner = new LocalKeyScanner(_store, _reader, writer, node.EntryTime);
-        FlightTable? flights = options.HasLoader ? new FlightTable() : null;
+        FlightTable? flights = options.HasLoader ? new FlightTable(KeyLocks.Stripes) : null;
         if (flights is not null)
         {
             var loaded = new LoadResultStore(_reader, writer, times, node.Clock, node.EntryTime)
@@ -127,9 +127,13 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             : new NearCacheHitReporter(Name, NearCache, _reader, new ReadReportPeriod(_store), views, node);
         var entries = new EntryMutator(_reader, _largeValues, writer, times, node.Clock, node.EntryTime);
         var intake = new ReplicationReceiver(replicated, _watermarks, Replicas, views);
-        var keys = new KeyWriter(entries, intake, Invalidator, flights, _hotKeys, views) { LoadLeases = LoadLeases };
+        KeyWriter = new KeyWriter(entries, intake, Invalidator, flights, _hotKeys, views)
+        {
+            LoadLeases = LoadLeases,
+            Locks = KeyLocks,
+        };
         var received = new WriteValueReceiver(_largeValues.Writer, replicated, views);
-        Writes = new WritePipeline(keys, received, NearCache, Replicas, views, node);
+        Writes = new WritePipeline(KeyWriter, received, NearCache, Replicas, views, node);
     }
 
     public string Name { get; }
@@ -153,6 +157,23 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
 
     /// <summary>The pipeline through which every write to this group passes.</summary>
     public WritePipeline Writes { get; }
+
+    /// <summary>Applies the writes that have passed the first steps of <see cref="Writes"/>.</summary>
+    public KeyWriter KeyWriter { get; }
+
+    /// <summary>The locks of the group's keys.</summary>
+    public KeyLockTable KeyLocks => _reader.Locks;
+
+    /// <summary>Receives the changes of the keys that this node serves, or null if nobody listens.</summary>
+    public IKeyObserver? Observer
+    {
+        get => KeyWriter.Observer;
+        set
+        {
+            KeyWriter.Observer = value;
+            _store.EntryDropped = value is null ? null : OnEntryDropped;
+        }
+    }
 
     /// <summary>Invalidates entries in bulk after a clear, a tag removal or a change of slot ownership.</summary>
     public GroupInvalidator Invalidator { get; }
@@ -247,6 +268,16 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     {
         EntryLookupResult lookup = _reader.Lookup(key, maxBytes);
         RecordHit(key, lookup);
+        return lookup;
+    }
+
+    /// <summary>Looks up a key like <see cref="Lookup"/>, but copies the value into a sink.</summary>
+    /// <inheritdoc cref="EntryReader.Read{TSink}" path="/param"/>
+    public EntryLookupResult Read<TSink>(scoped EntryKey key, int slot, int maxBytes, ref TSink sink)
+        where TSink : IValueSink, allows ref struct
+    {
+        EntryLookupResult lookup = _reader.Read(key, slot, maxBytes, ref sink);
+        RecordHit(key.Bytes, lookup);
         return lookup;
     }
 
@@ -349,11 +380,13 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <inheritdoc cref="ReadReporter.Receive"/>
     public PeerResult[] ReceiveReadReport(PeerRequest request) => _readReporter.Receive(request);
 
-    private void RecordHit(in CacheKey key, in EntryLookupResult lookup)
+    private void RecordHit(in CacheKey key, in EntryLookupResult lookup) => RecordHit(key.Bytes.Span, lookup);
+
+    private void RecordHit(ReadOnlySpan<byte> key, in EntryLookupResult lookup)
     {
         if (lookup.State is not (EntryState.Found or EntryState.NegativeHit)) return;
         Counters.Hits.Add(1);
-        if (lookup.IsRefreshDue) _readThrough?.Refresh(key);
+        if (lookup.IsRefreshDue) _readThrough?.Refresh(_reader.CreateKey(key));
     }
 
     /// <summary>Applies a change of the expiration times or the replica count in <see cref="Options"/>.</summary>
@@ -380,10 +413,20 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     // The following methods handle completed loads and periodic maintenance.
 
     /// <inheritdoc/>
-    void IFlightObserver.OnStored(Flight flight) => NearCache?.Invalidator.InvalidateAfterLoad(flight.Key);
+    void IFlightObserver.OnStored(Flight flight)
+    {
+        NearCache?.Invalidator.InvalidateAfterLoad(flight.Key);
+        Observer?.OnChanged(flight.Key.Bytes.Span, KeyChange.Loaded);
+    }
 
     /// <inheritdoc/>
     void IFlightObserver.OnCompleted(IReadOnlyList<Flight> flights) => Replicas.ReplicateLoads(flights);
+
+    private void OnEntryDropped(ReadOnlySpan<byte> key, bool hasExpired)
+    {
+        if (!_views.Current.IsServing(_reader.GetSlot(key))) return;
+        Observer?.OnChanged(key, hasExpired ? KeyChange.Expired : KeyChange.Evicted);
+    }
 
     /// <summary>
     /// Runs periodic maintenance: frees the memory of expired and invalidated entries, reports reads to other members,

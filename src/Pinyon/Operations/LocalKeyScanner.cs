@@ -11,6 +11,7 @@ namespace Pinyon.Operations;
 /// <remarks>
 /// An entry that exists during the whole scan is visited at least once. The scan skips invalidated and stale entries,
 /// cached "not found" results, and entries that this node stores for other owners, unless it is asked for their slots.
+/// An export also skips the entries that are not strings.
 /// </remarks>
 internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, EntryWriter writer, MonotonicTime time)
 {
@@ -94,7 +95,7 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
     private PeerScanEntry? ReadEntry(in CacheKey key)
     {
         EntryLookupResult lookup = reader.PeekValue(key, PeerResult.MaxInlineValueLength, out EntryMetadata metadata);
-        if (lookup.State is not EntryState.Found) return null;
+        if (lookup is not { State: EntryState.Found, Type: EntryType.String }) return null;
 
         return new PeerScanEntry(
             key.Bytes,
@@ -136,6 +137,7 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
         {
             if (!_pattern.Matches(entry.Key)) return;
             if (!reader.IsVisible(entry, reader.GetSlot(entry.Key), hasNoLoader)) return;
+            if (scan.Type is { } type && reader.GetEntryType(entry) != type) return;
 
             Count++;
             if (!scan.CountOnly) Keys.Add(entry.Key.ToArray());

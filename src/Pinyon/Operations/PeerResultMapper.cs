@@ -14,6 +14,7 @@ internal static class PeerResultMapper
         EntryState.Found =>
             new PeerResult(PeerStatus.Found, lookup.Value, lookup.Flags, lookup.Version, lookup.TimeToLive)
             {
+                Type = lookup.Type,
                 ContentType = lookup.ContentType,
                 NearCacheMilliseconds = lookup.OmittedLength == 0 ? lookup.NearCacheLifetime : 0,
                 Metadata = lookup.OmittedLength == 0 ? null : new(lookup.OmittedLength + (lookup.Stream?.Length ?? 0)),
@@ -29,6 +30,7 @@ internal static class PeerResultMapper
         LoadStatus.Found =>
             new PeerResult(PeerStatus.Found, outcome.Value, outcome.Flags, outcome.Version, outcome.TimeToLive)
             {
+                Type = outcome.Type,
                 ContentType = outcome.ContentType,
             },
         LoadStatus.NotFound => new PeerResult(PeerStatus.NotFound),

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
@@ -23,11 +24,74 @@ internal sealed class WritePipeline(
     ViewPublisher views,
     NodeContext node)
 {
+    // The steps of a write are numbered in WriteAsync, which can wait at each of them. Most writes of local callers
+    // need to wait for nothing, or only for replicas. TryWrite and TryStartWrite run the same steps for one such key,
+    // without a request. They give up before anything has changed if a step would have to wait or to redirect.
+
     /// <summary>
     /// Marks an item that was redirected or refused, and is therefore not written. It takes the place of the epoch
     /// number that <see cref="Cluster.Slots.SlotWriteBarrier.Enter"/> returns for the other items.
     /// </summary>
     private const int NotAdmitted = -1;
+
+    /// <summary>Executes a local caller's set, delete or update synchronously, if nothing has to be awaited.</summary>
+    /// <returns>False if the write needs <see cref="TryStartWrite"/> or a request. Nothing has then changed.</returns>
+    public bool TryWrite(in KeyWrite write, out PeerResult result)
+    {
+        CacheKey key = write.Item.Key;
+        if (!TryBegin(key, out int epoch))
+        {
+            result = default;
+            return false;
+        }
+
+        try
+        {
+            result = keyWriter.Apply(write);
+            if (write.Operation.IsApplied(result.Status) && replicas.HasRecipients)
+            {
+                replicas.ForwardToReplicas(GroupReplicator.ToReplicaWrite(write.Operation, write.Item, result.Version));
+            }
+
+            return true;
+        }
+        finally
+        {
+            End(key, epoch);
+        }
+    }
+
+    /// <summary>
+    /// Executes a local caller's set, delete or update, if nothing but replicas has to be awaited. The task of a write
+    /// that is not applied completes synchronously.
+    /// </summary>
+    /// <returns>False if the write needs a request. Nothing has then changed.</returns>
+    public bool TryStartWrite(PeerOperation operation, in PeerItem item, out ValueTask<PeerResult> write)
+    {
+        bool hasBegun = TryEnter(item.Key, out int epoch);
+        write = hasBegun ? ApplyAndReplicateAsync(operation, item, epoch) : default;
+        return hasBegun;
+    }
+
+    /// <summary>
+    /// Runs steps 1 and 2 for a synchronous write of one key. Afterward, apply the write, pass it to
+    /// <see cref="GroupReplicator.ForwardToReplicas"/>, and call <see cref="End"/>.
+    /// </summary>
+    /// <returns>
+    /// False if this node does not serve the key, or the write must wait for a near cache or a replica.
+    /// </returns>
+    public bool TryBegin(in CacheKey key, out int epoch)
+    {
+        epoch = NotAdmitted;
+        return !replicas.MustWait(key.Slot) && TryEnter(key, out epoch);
+    }
+
+    /// <summary>Ends a write that <see cref="TryBegin"/> has begun.</summary>
+    public void End(in CacheKey key, int epoch)
+    {
+        nearCache?.Invalidator.EndWrite(key);
+        views.WriteBarrier.Exit(key.Slot, epoch);
+    }
 
     /// <summary>Executes a write request: a set, delete, update, invalidation or replication.</summary>
     /// <returns>One result per item, which shows whether the item was applied, rejected or redirected.</returns>
@@ -98,6 +162,38 @@ internal sealed class WritePipeline(
         }
     }
 
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<PeerResult> ApplyAndReplicateAsync(PeerOperation operation, PeerItem item, int epoch)
+    {
+        try
+        {
+            PeerResult result = keyWriter.Apply(new KeyWrite(operation, item, item.Value.Span));
+            if (!operation.IsApplied(result.Status)) return result;
+
+            ulong version =
+                await replicas.ReplicateAsync(GroupReplicator.ToReplicaWrite(operation, item, result.Version));
+            return result with { Version = version };
+        }
+        finally
+        {
+            End(item.Key, epoch);
+        }
+    }
+
+    // Runs steps 1 and 2 for one key, unless this node does not serve the key or another member has cached it. As in
+    // EnterBarrier, the view that decides is read after entering the barrier.
+    private bool TryEnter(in CacheKey key, out int epoch)
+    {
+        epoch = NotAdmitted;
+        if (!views.Current.IsServing(key.Slot)) return false;
+
+        epoch = views.WriteBarrier.Enter(key.Slot);
+        if (views.Current.IsServing(key.Slot) && nearCache?.Invalidator.TryBeginWrite(key) != false) return true;
+
+        views.WriteBarrier.Exit(key.Slot, epoch);
+        return false;
+    }
+
     // Registers each item that this node may write in the write barrier, so that its slot cannot migrate during the
     // write, and returns the epochs that are needed to unregister them. The other items get a redirect or a refusal as
     // their result. Invalidations and replicated entries need no ownership, and are not registered.
@@ -154,7 +250,12 @@ internal sealed class WritePipeline(
 
     private PeerResult Apply(PeerRequest request, in PeerItem item, int epoch, ReceivedValue? received)
     {
-        PeerResult result = keyWriter.Apply(request, item, epoch, received?.Uncommitted);
+        PeerResult result = keyWriter.Apply(new KeyWrite(request.Operation, item, item.Value.Span)
+        {
+            Request = request,
+            Epoch = epoch,
+            Received = received?.Uncommitted,
+        });
         if (result.Status is PeerStatus.DeadlineExceeded) node.Counters.WritesPastDeadline.Add(1);
         if (result.Status is PeerStatus.Moved && request.Operation.IsForOwner()) node.Counters.Redirects.Add(1);
         return result;

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Loading;
@@ -68,12 +69,42 @@ internal sealed class GroupReplicator(
         FallbackReads = FallbackReads.Value,
     };
 
+    /// <summary>Whether the group has replicas, or a slot migration is running.</summary>
+    public bool HasRecipients => Sender.Counts.Highest > 0 || activeMigrations.Plan is not null;
+
+    /// <summary>Describes an applied set, delete or update for replication.</summary>
+    public static ReplicaWrite ToReplicaWrite(PeerOperation operation, in PeerItem item, ulong version) => new(
+        item.Key,
+        version,
+        IsRemoval: operation is PeerOperation.Delete || item.Update is { Kind: PeerUpdateKind.GetAndRemove });
+
     /// <summary>
     /// Returns true if the request's writes may have to be sent to other members: the group has replicas, the request
     /// is a fallback write, or a migration is running.
     /// </summary>
-    public bool NeedsReplication(PeerRequest request) =>
-        Sender.Counts.Highest > 0 || request.Header.FallbackRank > 0 || activeMigrations.Plan is not null;
+    public bool NeedsReplication(PeerRequest request) => HasRecipients || request.Header.FallbackRank > 0;
+
+    /// <summary>
+    /// Returns whether the owner's write to a slot must wait for a replica. Otherwise
+    /// <see cref="ForwardToReplicas"/> is enough.
+    /// </summary>
+    /// <remarks>
+    /// Even without <see cref="GroupOptions.WaitForReplicas"/>, writers wait while a replica's hint queue is backed up,
+    /// so that no hints are dropped. They also wait during an unthrottled migration, which can finish only when the
+    /// hint queue is empty.
+    /// </remarks>
+    public bool MustWait(int slot)
+    {
+        ReplicaCounts counts = Sender.Counts;
+        for (int position = 0; position < counts.Highest; position++)
+        {
+            if (counts.FindReplicaLink(views.Current, slot, position) is not { } replica) continue;
+            bool isMigrating = activeMigrations.Plan is not (null or { Throttle.IsActive: true });
+            if (options.WaitForReplicas || isMigrating || replica.Hints.IsBackedUp) return true;
+        }
+
+        return false;
+    }
 
     /// <summary>
     /// Replicates the writes that a request has applied on this node. Completes when every replica has stored them or
@@ -84,7 +115,7 @@ internal sealed class GroupReplicator(
     /// The request's results. If a replica had a higher version, the write is reissued above that version, and its
     /// result is updated.
     /// </param>
-    public async ValueTask ReplicateAsync(PeerRequest request, PeerResult[] results)
+    public ValueTask ReplicateAsync(PeerRequest request, PeerResult[] results)
     {
         if (request.Operation is PeerOperation.SetWithLoadLease)
         {
@@ -93,17 +124,137 @@ internal sealed class GroupReplicator(
                 .Select(static load => new Flight(load.First.Key, load.Second.Version) { IsStored = true })]);
         }
 
-        List<ReplicaWrite> pending = GetAppliedWrites(request, results);
-        foreach (ReplicaWrite write in pending) SendToMigrationTarget(write);
-        if (Sender.Counts.Highest == 0 && request.Header.FallbackRank == 0) return;
-        if (!options.WaitForReplicas) pending.RemoveAll(TryReplicateInBackground);
+        return ReplicateAsync(request.Header, GetAppliedWrites(request, results), results);
+    }
+
+    /// <summary>Replicates applied writes. Completes when every replica has stored them or timed out.</summary>
+    /// <param name="header">The header of the request that made the writes.</param>
+    /// <param name="applied">The writes.</param>
+    /// <param name="results">
+    /// The results that <see cref="ReplicaWrite.ItemIndex"/> refers to, or an empty array. The version of a reissued
+    /// write is updated here.
+    /// </param>
+    public ValueTask ReplicateAsync(in PeerHeader header, List<ReplicaWrite> applied, PeerResult[] results)
+    {
+        if (applied is [var only] && header.FallbackRank == 0) return ReplicateOneAsync(only, results);
+
+        ClusterView view = views.Current;
+        List<ReplicaWrite> pending = [];
+        foreach (ReplicaWrite write in applied)
+        {
+            int slot = write.Key.Slot;
+            bool isFallbackWrite = header.FallbackRank > 0 && !view.IsServing(slot);
+            if (!isFallbackWrite && !MustWait(slot))
+            {
+                ForwardToReplicas(write);
+                continue;
+            }
+
+            if (isFallbackWrite) view.GetOwnerLink(slot)?.RecordFallbackWrite(write.Version);
+            pending.Add(write with { IsFallbackWrite = isFallbackWrite });
+            SendToMigrationTarget(pending[^1]);
+        }
+
+        return ReplicateWithRetriesAsync(pending, results, Deadline.After(timeout, node.TimeProvider));
+    }
+
+    /// <summary>Replicates one write that this node has applied as the key's owner.</summary>
+    /// <remarks>
+    /// The usual case, a small value that every replica stores at the first attempt, allocates little more than the
+    /// messages. All other cases continue as a batch of one write.
+    /// </remarks>
+    /// <returns>The version of the write, which is a new one if a replica had a higher version.</returns>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<ulong> ReplicateAsync(ReplicaWrite write)
+    {
+        if (!MustWait(write.Key.Slot))
+        {
+            ForwardToReplicas(write);
+            return write.Version;
+        }
+
+        // 1. Send the entry to all replicas at once.
+        SendToMigrationTarget(write);
         var deadline = Deadline.After(timeout, node.TimeProvider);
+        InlineArray3<(MemberLink Replica, ValueTask<PeerReply> Reply)> calls = default;
+        bool isSmall = entries.TryRead(write, out PeerItem item);
+        int callCount = isSmall ? SendToReplicas(write, [item], calls) : 0;
+
+        // 2. Collect the replies. A replica that does not reply gets a hint.
+        bool needsResend = !isSmall;
+        ulong conflictingVersion = 0;
+        for (int i = 0; i < callCount; i++)
+        {
+            try
+            {
+                PeerResult result = (await calls[i].Reply).Results[0];
+                if (result.Status is PeerStatus.Stored) Sender.Replicated.Add(1);
+                else if (result.Status is not PeerStatus.ConditionFailed) needsResend = true;
+                else conflictingVersion = Math.Max(conflictingVersion, result.Version);
+            }
+            catch (PeerException)
+            {
+                Sender.QueueHints(calls[i].Replica, [write]);
+            }
+        }
+
+        if (!needsResend && conflictingVersion == 0) return write.Version;
+
+        // 3. Stream a large value, or resolve a replica's refusal. Sending a state twice is harmless.
+        PeerResult[] results = [new(PeerStatus.Stored, Version: write.Version)];
+        ReplicationOutcome[]? conflict = conflictingVersion == 0 ? null : [new(conflictingVersion, needsResend)];
+        await ReplicateWithRetriesAsync([write with { ItemIndex = 0 }], results, deadline, conflict);
+        return results[0].Version;
+    }
+
+    private async ValueTask ReplicateOneAsync(ReplicaWrite write, PeerResult[] results)
+    {
+        ulong version = await ReplicateAsync(write);
+        UpdateVersion(results, write.ItemIndex, write.Version, version);
+    }
+
+    // Starts one call to each replica that is not down, and returns the number of calls.
+    private int SendToReplicas(
+        in ReplicaWrite write, PeerItem[] items, Span<(MemberLink Replica, ValueTask<PeerReply> Reply)> calls)
+    {
+        ClusterView view = views.Current;
+        ReplicaCounts counts = Sender.Counts;
+        int callCount = 0;
+        for (int position = 0; position < counts.Highest; position++)
+        {
+            if (counts.FindReplicaLink(view, write.Key.Slot, position) is not { } replica) continue;
+            if (replica.State is LinkState.Down)
+            {
+                Sender.QueueHints(replica, [write]);
+                continue;
+            }
+
+            PeerHeader header = ReplicationCall.CreateHeader(view, node.Clock.Now, counts.GetCount(replica));
+            var request = new PeerRequest(PeerOperation.Replicate, options.Name, header, items);
+            calls[callCount++] = (replica, replica.SendAsync(request, timeout, CancellationToken.None));
+        }
+
+        return callCount;
+    }
+
+    private static void UpdateVersion(PeerResult[] results, int index, ulong previousVersion, ulong version)
+    {
+        if (index < results.Length && results[index].Version == previousVersion)
+        {
+            results[index] = results[index] with { Version = version };
+        }
+    }
+
+    // Sends the writes until no replica reports a conflict or a different view. If the caller has already made the
+    // first attempt, it passes the outcomes.
+    private async ValueTask ReplicateWithRetriesAsync(
+        List<ReplicaWrite> pending, PeerResult[] results, Deadline deadline, ReplicationOutcome[]? outcomes = null)
+    {
         var viewMismatchDeadline =
             Deadline.After(timeout < ViewMismatchTimeout ? timeout : ViewMismatchTimeout, node.TimeProvider);
         while (pending.Count > 0)
         {
-            ReplicationOutcome[] outcomes =
-                await ReplicateAsync(pending, request.Items, viewMismatchDeadline.Remaining > TimeSpan.Zero, deadline);
+            outcomes ??= await ReplicateAsync(pending, viewMismatchDeadline.Remaining > TimeSpan.Zero, deadline);
             List<ReplicaWrite> retries = [];
             for (int i = 0; i < outcomes.Length; i++)
             {
@@ -114,8 +265,7 @@ internal sealed class GroupReplicator(
                     : entries.Reissue(pending[i], conflictingVersion, out previousVersion);
                 if (version != 0)
                 {
-                    ref PeerResult result = ref results[pending[i].ItemIndex];
-                    result = result.Version == previousVersion ? result with { Version = version } : result;
+                    UpdateVersion(results, pending[i].ItemIndex, previousVersion, version);
                     retries.Add(pending[i] with { Version = version });
                 }
                 else if (outcomes[i].HasViewMismatch)
@@ -127,6 +277,7 @@ internal sealed class GroupReplicator(
             bool mustWait = Array.Exists(outcomes, static outcome => outcome.HasViewMismatch);
             if (mustWait) await Task.Delay(ViewMismatchRetryDelay, node.TimeProvider);
             pending = retries;
+            outcomes = null;
         }
     }
 
@@ -158,63 +309,42 @@ internal sealed class GroupReplicator(
     }
 
     /// <summary>
-    /// Queues a write for the slot's replicas and migration target, after this node, as the current owner, has received
-    /// it from another member.
+    /// Queues a write that this node has applied as the current owner for the slot's replicas and migration target.
     /// </summary>
     public void ForwardToReplicas(in ReplicaWrite write)
     {
         SendToMigrationTarget(write);
-        foreach (MemberLink replica in Sender.Counts.GetReplicaLinks(views.Current, write.Key.Slot))
+        ClusterView view = views.Current;
+        ReplicaCounts counts = Sender.Counts;
+        for (int position = 0; position < counts.Highest; position++)
         {
-            replica.Hints.Add(Sender, [write]);
+            counts.FindReplicaLink(view, write.Key.Slot, position)?.Hints.Add(Sender, [write]);
         }
     }
 
     /// <summary>Cancels background replication. Calls for which a writer is waiting continue.</summary>
     public void Dispose() => Sender.Dispose();
 
-    // Queues a write for asynchronous replication, or returns false if the writer must wait. Writers wait while a
-    // replica's hint queue is backed up, so that no hints are dropped. They also wait during an unthrottled migration,
-    // which can finish only when the hint queue is empty.
-    private bool TryReplicateInBackground(ReplicaWrite write)
-    {
-        List<MemberLink> replicas = Sender.Counts.GetReplicaLinks(views.Current, write.Key.Slot);
-        bool isMigrating = activeMigrations.Plan is not (null or { Throttle.IsActive: true });
-        if (write.IsFallbackWrite || isMigrating || replicas.Exists(each => each.Hints.IsBackedUp)) return false;
-        foreach (MemberLink replica in replicas) replica.Hints.Add(Sender, [write]);
-        return true;
-    }
-
     // If the slot is migrating, queues the write for the migration target as well (see SlotMigrator).
     private void SendToMigrationTarget(in ReplicaWrite write) =>
         activeMigrations.FindTarget(write.Key.Slot)?.Hints.Add(Sender, [write]);
 
-    private List<ReplicaWrite> GetAppliedWrites(PeerRequest request, PeerResult[] results)
+    private static List<ReplicaWrite> GetAppliedWrites(PeerRequest request, PeerResult[] results)
     {
-        ClusterView view = views.Current;
         List<ReplicaWrite> applied = [];
         for (int i = 0; i < results.Length && request.Operation.IsForOwner(); i++)
         {
-            PeerItem item = request.Items[i];
             if (!request.Operation.IsApplied(results[i].Status)) continue;
-            bool isRemoval = request.Operation is PeerOperation.Delete
-                || item.Update is { Kind: PeerUpdateKind.GetAndRemove };
-            bool isFallbackWrite = request.Header.FallbackRank > 0 && !view.IsServing(item.Key.Slot);
-            if (isFallbackWrite) view.GetOwnerLink(item.Key.Slot)?.RecordFallbackWrite(results[i].Version);
-            applied.Add(new ReplicaWrite(item.Key, results[i].Version, isRemoval, i)
-            {
-                IsFallbackWrite = isFallbackWrite,
-            });
+            applied.Add(ToReplicaWrite(request.Operation, request.Items[i], results[i].Version) with { ItemIndex = i });
         }
 
         return applied;
     }
 
-    private async Task<ReplicationOutcome[]> ReplicateAsync(
-        List<ReplicaWrite> writes, PeerItem[] items, bool mayWait, Deadline deadline)
+    private async Task<ReplicationOutcome[]> ReplicateAsync(List<ReplicaWrite> writes, bool mayWait, Deadline deadline)
     {
         ClusterView view = views.Current;
-        var builder = new BatchBuilder<MemberLink>([.. writes.Select(write => items[write.ItemIndex])]);
+        var builder = new BatchBuilder<MemberLink>([.. writes.Select(static write => new PeerItem(write.Key))]);
         for (int i = 0; i < writes.Count; i++)
         {
             MemberLink? downOwner = writes[i].IsFallbackWrite ? view.GetOwnerLink(writes[i].Key.Slot) : null;

@@ -23,12 +23,28 @@ internal sealed class ReplicaCounts(int own, Dictionary<string, int>? differing 
     /// <summary>Returns the links to the members that must receive this node's writes to a slot.</summary>
     public List<MemberLink> GetReplicaLinks(ClusterView view, int slot)
     {
-        List<MemberLink> links = view.GetReplicaLinks(slot, Highest);
-        for (int i = links.Count - 1; i >= 0; i--)
+        List<MemberLink> links = [];
+        for (int position = 0; position < Highest; position++)
         {
-            if (i >= GetCount(links[i])) links.RemoveAt(i);
+            if (FindReplicaLink(view, slot, position) is { } link) links.Add(link);
         }
 
         return links;
+    }
+
+    /// <summary>
+    /// Returns the link to the member at <paramref name="position"/> among the other members in a slot's preference
+    /// list. Returns null if there is no such member, or if its replica count is too low for it to store the slot.
+    /// </summary>
+    public MemberLink? FindReplicaLink(ClusterView view, int slot, int position)
+    {
+        int others = 0;
+        for (int rank = 0; rank < view.Members.Length; rank++)
+        {
+            if (view.GetLinkAtRank(slot, rank) is not { } link) continue;
+            if (others++ == position) return position < GetCount(link) ? link : null;
+        }
+
+        return null;
     }
 }

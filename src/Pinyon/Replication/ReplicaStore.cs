@@ -151,6 +151,7 @@ internal sealed class ReplicaStore(
         return result.Status switch
         {
             WriteStatus.TooLarge => new PeerResult(PeerStatus.TooLarge),
+            WriteStatus.OutOfMemory => new PeerResult(PeerStatus.OutOfMemory),
             WriteStatus.ConditionFailed when IsRejectedByWatermark(item, result.CurrentVersion) => new(PeerStatus.Busy),
             WriteStatus.ConditionFailed when !HasVersion(item, state, result.CurrentVersion) =>
                 new PeerResult(PeerStatus.ConditionFailed, Version: result.CurrentVersion),
@@ -230,6 +231,7 @@ internal sealed class ReplicaStore(
             write.Key, value, info.Flags, ExpirationPolicy.ToRemaining(expiresAt, now), ExpectedVersion: knownUntil)
         {
             TimeToIdle = info.TimeToIdle,
+            Type = prefix.Type,
             ContentType = ContentTypeCodec.Decode(prefix.ContentType),
             Tags = prefix.Tags.IsEmpty ? default : TagList.Decode(prefix.Tags),
             State = new PeerEntryState(info.Version)
@@ -246,10 +248,11 @@ internal sealed class ReplicaStore(
     }
 
     /// <summary>
-    /// Builds the entry prefix (marks, times, content type and tags) that is stored before a replicated value.
+    /// Builds the entry prefix (types, marks, times and tags) that is stored before a replicated value.
     /// </summary>
     public EntryPrefix CreatePrefix(in PeerItem item) => new()
     {
+        Type = item.Type,
         IsNegative = item.State!.IsNegative,
         IsProvisional = item.State.IsProvisional,
         RefreshAt = item.State.RefreshIn == 0 ? 0 : ExpirationPolicy.ToAbsolute(item.State.RefreshIn, time.Now),
@@ -284,7 +287,7 @@ internal sealed class ReplicaStore(
             // This node may already have the entry, but not know how much the entry has been used.
             writer.MergeUsage(item.Key, state.Version, new EntryUsage(state.Frequency, state.IdleRemaining));
         }
-        else if (result.Status is WriteStatus.TooLarge)
+        else if (result.Status is WriteStatus.TooLarge or WriteStatus.OutOfMemory)
         {
             // The new value does not fit, so remove the old value, which is now stale.
             writer.Remove(item.Key, new WriteOptions(state.Version, When: Condition.IfNewer));

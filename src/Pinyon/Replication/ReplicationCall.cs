@@ -51,6 +51,19 @@ internal sealed class ReplicationCall(string group, MemberLink replica, ViewPubl
     /// <summary>The deadline for the replica's reply.</summary>
     public Deadline ReplyDeadline { get; set; }
 
+    /// <summary>Returns the header of a replication request.</summary>
+    /// <param name="view">The current cluster view.</param>
+    /// <param name="now">This node's hybrid logical clock.</param>
+    /// <param name="replicaCount">The replica count that this node assumes the receiver to have.</param>
+    /// <param name="replicaClock">The receiver's clock, if it is known to be ahead.</param>
+    public static PeerHeader CreateHeader(ClusterView view, ulong now, int replicaCount, ulong replicaClock = 0)
+    {
+        // The replica accepts delayed entries, but only within the tombstone lifetime. After that, they could resurrect
+        // removed keys.
+        ulong notAfter = HybridClock.Add(Math.Max(now, replicaClock), TombstoneLifetime);
+        return new PeerHeader(view.RingChecksum, now, IsFinal: false, notAfter) { ReplicaCount = replicaCount };
+    }
+
     /// <summary>
     /// Sends a batch of small entries, and resends those that the replica rejects because its clock is ahead.
     /// </summary>
@@ -135,16 +148,11 @@ internal sealed class ReplicationCall(string group, MemberLink replica, ViewPubl
     private ValueTask<PeerReply> SendAsync(
         PeerItem[] items, Deadline deadline, CancellationToken cancellationToken)
     {
-        // The replica accepts delayed entries, but only within the tombstone lifetime. After that, they could resurrect
-        // removed keys.
-        ulong now = node.Clock.Now;
-        _notAfter = HybridClock.Add(Math.Max(now, _replicaClock), TombstoneLifetime);
-        var header = new PeerHeader(views.Current.RingChecksum, now, IsFinal: IsForCurrentOwner, _notAfter)
-        {
-            ReplicaCount = ReplicaCount,
-        };
+        PeerHeader header = CreateHeader(views.Current, node.Clock.Now, ReplicaCount, _replicaClock);
+        _notAfter = header.NotAfter;
         foreach (ref readonly PeerItem item in items.AsSpan()) BytesSent += item.Key.Bytes.Length + item.Length;
-        var request = new PeerRequest(PeerOperation.Replicate, group, header, items);
+        var request =
+            new PeerRequest(PeerOperation.Replicate, group, header with { IsFinal = IsForCurrentOwner }, items);
         return replica.SendAsync(request, deadline.Remaining, cancellationToken);
     }
 

@@ -325,7 +325,8 @@ internal sealed class ReplicationSender(
         foreach (ref readonly PeerResult? result in results.AsSpan())
         {
             if (result is { Status: PeerStatus.Stored }) replicated++;
-            if (result is { Status: PeerStatus.TooLarge or PeerStatus.NoSuchGroup or PeerStatus.DeadlineExceeded })
+            if (result?.Status is PeerStatus.TooLarge or PeerStatus.OutOfMemory or PeerStatus.NoSuchGroup
+                or PeerStatus.DeadlineExceeded)
             {
                 skipped++;
             }

@@ -36,7 +36,8 @@ internal sealed class AtomicUpdateClient(RequestRouter router)
         ArgumentOutOfRangeException.ThrowIfNegative(offset);
         if (value.Bytes.IsEmpty)
         {
-            return await TouchAsync(key, cancellationToken) is { } entry ? entry.Length : 0;
+            if (await TouchAsync(key, cancellationToken) is not { } entry) return 0;
+            return entry.Type is EntryType.String ? entry.Length : throw FailureMapper.CreateWrongTypeException();
         }
 
         PeerItem item = ItemMapper.ToItem(key, value) with { Update = new(PeerUpdateKind.SetRange, offset) };
@@ -104,6 +105,7 @@ internal sealed class AtomicUpdateClient(RequestRouter router)
             ItemMapper.ToTimeSpan(result.TimeToLive),
             ItemMapper.ToTimeSpan(metadata.TimeToIdle))
         {
+            Type = result.Type,
             ContentType = result.ContentType,
         };
     }

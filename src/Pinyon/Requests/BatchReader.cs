@@ -64,7 +64,7 @@ internal sealed class BatchReader(RequestRouter router)
 
     private static BatchGetResult ToResult(in CacheKey key, in ItemOutcome outcome)
     {
-        if (outcome.Error is not null) return new BatchGetResult(key, null, outcome.Error);
+        if (FailureMapper.GetReadError(outcome) is { } readError) return new BatchGetResult(key, null, readError);
 
         int omittedLength = outcome.Result.OmittedLength;
         if (omittedLength == 0) return new BatchGetResult(key, ItemMapper.ToEntry(outcome.Result), null);

@@ -31,10 +31,11 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     /// <summary>Returns the next page of keys from the member that <paramref name="cursor"/> points to.</summary>
     /// <exception cref="CacheException">That member is up, but did not reply.</exception>
     public async ValueTask<ScanPage> ListAsync(
-        ScanCursor cursor, int count, KeyPattern pattern, CancellationToken cancellationToken)
+        ScanCursor cursor, int count, KeyPattern pattern, EntryType? type, CancellationToken cancellationToken)
     {
-        (PeerScanPage page, ScanCursor next) =
-            await ScanAsync(cursor, count, pattern, returnsEntries: false, cancellationToken);
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
+        var scan = new PeerScan(Cursor: 0, count, pattern.Bytes) { Type = type };
+        (PeerScanPage page, ScanCursor next) = await ScanAsync(cursor, scan, cancellationToken);
         return new ScanPage([.. page.Keys.Select(key => new CacheKey(key))], next);
     }
 
@@ -43,8 +44,9 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     public async ValueTask<EntryScanPage> ExportAsync(
         ScanCursor cursor, int count, KeyPattern pattern, CancellationToken cancellationToken)
     {
-        (PeerScanPage page, ScanCursor next) =
-            await ScanAsync(cursor, count, pattern, returnsEntries: true, cancellationToken);
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
+        var scan = new PeerScan(Cursor: 0, count, pattern.Bytes) { ReturnsEntries = true };
+        (PeerScanPage page, ScanCursor next) = await ScanAsync(cursor, scan, cancellationToken);
         return new EntryScanPage(page.Entries.Select(ItemMapper.ToExportedEntry).ToArray(), next)
         {
             IsFromFallback = page.IsFromFallback,
@@ -52,9 +54,8 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     }
 
     private async ValueTask<(PeerScanPage Page, ScanCursor Next)> ScanAsync(
-        ScanCursor cursor, int count, KeyPattern pattern, bool returnsEntries, CancellationToken cancellationToken)
+        ScanCursor cursor, PeerScan scan, CancellationToken cancellationToken)
     {
-        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
         await node.StartGate.WaitAsync(cancellationToken);
         ClusterView view = views.Current;
         int memberIndex = FindMemberIndex(view, cursor.Member);
@@ -62,7 +63,7 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
 
         Member member = view.Members[memberIndex];
         if (member.Name != cursor.Member) cursor = new ScanCursor(member.Name, 0);
-        var scan = new PeerScan(cursor.Position, count, pattern.Bytes) { ReturnsEntries = returnsEntries };
+        scan = scan with { Cursor = cursor.Position };
         if (cursor.FallbackNode is { } fallbackNode)
         {
             return await ScanFallbackNodeAsync(view, memberIndex, fallbackNode, scan, cancellationToken);
@@ -127,7 +128,7 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
         ScanPage page = new([], default);
         do
         {
-            page = await ListAsync(page.Next, EnumerationPageSize, pattern, cancellationToken);
+            page = await ListAsync(page.Next, EnumerationPageSize, pattern, type: null, cancellationToken);
             foreach (CacheKey key in page.Keys) yield return key;
         }
         while (!page.IsLast);

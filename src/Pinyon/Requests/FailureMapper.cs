@@ -85,8 +85,24 @@ internal static class FailureMapper
             PeerStatus.RejectedByFallback => Fail(CacheFailure.OwnerUnreachable, FallbackRefusedMessage),
             PeerStatus.NotANumber => Fail(CacheFailure.NotANumber, "The value is not a 64-bit decimal integer."),
             PeerStatus.Overflow => Fail(CacheFailure.Overflow, "The sum does not fit into 64 bits."),
+            PeerStatus.WrongType => new ItemOutcome(default, CreateWrongTypeException()),
+            PeerStatus.OutOfMemory => Fail(
+                CacheFailure.OutOfMemory,
+                "The group is full on the key's owner and may not evict entries. Remove entries or add memory."),
             _ => outcome,
         };
+
+    /// <summary>Returns the error for reading or updating the value of an entry that is not a string.</summary>
+    public static CacheException CreateWrongTypeException() => new(
+        CacheFailure.WrongType,
+        "The key holds a collection, not a string. Use the Redis commands for its type, or replace the entry.");
+
+    /// <summary>
+    /// Returns the error of a read whose caller expects a string: the outcome's own error, an error for another data
+    /// type, or null.
+    /// </summary>
+    public static CacheException? GetReadError(in ItemOutcome outcome) =>
+        outcome.Error ?? (outcome.Result.Type is EntryType.String ? null : CreateWrongTypeException());
 
     // Returns whether the request was certainly not applied: it was never sent, or was rejected as too large or busy.
     // For an update that returns the old value, such a rejection proves nothing, because the update may have been

@@ -75,20 +75,27 @@ internal static class ItemMapper
         ? new PeerItem(prefix)
         : throw new ArgumentException($"A prefix must have 1 to {PeerItem.MaxPrefixLength} bytes.", nameof(prefix));
 
-    public static CacheEntry? ToEntry(in PeerResult result) => result.Status is PeerStatus.Found
-        ? new CacheEntry(result.Value, result.Flags, result.Version, ToTimeSpan(result.TimeToLive))
+    /// <summary>Returns the entry that a read found, or null for a miss.</summary>
+    /// <exception cref="CacheException">The entry is not a string. The result's stream has been disposed.</exception>
+    public static CacheEntry? ToEntry(in PeerResult result)
+    {
+        if (result.Status is not PeerStatus.Found) return null;
+        if (result.Type is not EntryType.String)
+        {
+            result.Stream?.Dispose();
+            throw FailureMapper.CreateWrongTypeException();
+        }
+
+        return new CacheEntry(result.Value, result.Flags, result.Version, ToTimeSpan(result.TimeToLive))
         {
             ContentType = result.ContentType,
             OmittedLength = result.OmittedLength,
             Stream = result.Stream,
-        }
-        : null;
-
-    public static CacheEntry ToEntry(in EntryLookupResult lookup) =>
-        new(lookup.Value, lookup.Flags, lookup.Version, ToTimeSpan(lookup.TimeToLive))
-        {
-            ContentType = lookup.ContentType,
         };
+    }
+
+    public static CacheEntry ToEntry(in LocalEntry entry, ReadOnlyMemory<byte> value) =>
+        new(value, entry.Flags, entry.Version, ToTimeSpan(entry.TimeToLive)) { ContentType = entry.ContentType };
 
     public static ExportedEntry ToExportedEntry(PeerScanEntry entry) => new()
     {

@@ -59,6 +59,7 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
         long sentAtEntryTime = node.GetEntryTime(sentAt);
 
         PeerResult result = await router.ExecuteAsync(call, cancellationToken);
+        if (result.Type is not EntryType.String) throw FailureMapper.CreateWrongTypeException();
         if (!isStableLocalKey && call.ReadLease is null) return (result, null);
         long lifetime = Math.Min(result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime);
         changeToken?.Grant(call.ReadLease, sentAt + lifetime, sentAtEntryTime + lifetime);
@@ -89,7 +90,7 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
             EntryChangeToken? changeToken = isStableLocalKey[i] || leases[i] is not null ? changeTokens[i] : null;
             long lifetime = Math.Min(outcomes[i].Result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime);
             changeToken?.Grant(leases[i], sentAt + lifetime, sentAtEntryTime + lifetime);
-            results[i] = new L2Result(outcomes[i].Result, outcomes[i].Error, changeToken);
+            results[i] = new L2Result(outcomes[i].Result, FailureMapper.GetReadError(outcomes[i]), changeToken);
         }
 
         return results;

@@ -1,3 +1,4 @@
+using System.Buffers;
 using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
 using Pinyon.Entries;
@@ -50,6 +51,9 @@ internal sealed class RequestRouter(
 
     public LocalGroup LocalGroup { get; } = localGroup;
 
+    /// <summary>Serves the reads and writes that need no request.</summary>
+    public LocalAccessor Local { get; } = new(localGroup, views, node);
+
     public L2Cache AsL2Cache() => new(this, views, node);
 
     /// <summary>Returns the deadline for a request that starts now.</summary>
@@ -89,30 +93,57 @@ internal sealed class RequestRouter(
             : ReadCoreAsync(key, load, streamLargeValue, options, cancellationToken);
     }
 
+    /// <summary>
+    /// Reads one key into a buffer writer, and loads the key if it is missing. Allocates nothing if the value is small
+    /// and is in this node's store or near cache.
+    /// </summary>
+    /// <returns>True if the key has a value.</returns>
+    public ValueTask<bool> ReadAsync(CacheKey key, IBufferWriter<byte> destination, CancellationToken cancellationToken)
+    {
+        ItemMapper.ThrowIfEmpty(key);
+        key = key.WithHashTags(LocalGroup.UsesHashTags);
+        return node.Meter.StartRequest("get", LocalGroup.Name) is { } watch
+            ? watch.CompleteAsync(ReadCoreAsync(key, destination, cancellationToken), ResultTags.ForPresence)
+            : ReadCoreAsync(key, destination, cancellationToken);
+    }
+
+    private ValueTask<bool> ReadCoreAsync(
+        CacheKey key, IBufferWriter<byte> destination, CancellationToken cancellationToken)
+    {
+        var sink = new BufferWriterSink(destination);
+        return Local.Read(key.StoreKey, key.Slot, load: true, PeerResult.MaxInlineValueLength, ref sink, out _) switch
+        {
+            LocalReadStatus.Hit => new(true),
+            LocalReadStatus.Miss => new(false),
+            LocalReadStatus.WrongType => ValueTask.FromException<bool>(FailureMapper.CreateWrongTypeException()),
+            _ => ValueCopier.CopyAsync(
+                RequestEntryAsync(key, load: true, streamLargeValue: true, options: null, cancellationToken),
+                destination,
+                cancellationToken),
+        };
+    }
+
     private ValueTask<CacheEntry?> ReadCoreAsync(
         CacheKey key, bool load, bool streamLargeValue, PeerReadOptions? options, CancellationToken cancellationToken)
     {
-        LocalGroup.Counters.Gets.Add(1);
-        ClusterView view = views.Current;
-        bool isOwnerReachable = view.ChooseTarget(key.Slot, out MemberLink? link) == 0;
-        if (view.IsServing(key.Slot))
+        ArraySink sink = default;
+        int maxLength = streamLargeValue ? PeerResult.MaxInlineValueLength : int.MaxValue;
+        return Local.Read(key.StoreKey, key.Slot, load, maxLength, ref sink, out LocalEntry entry) switch
         {
-            EntryLookupResult lookup =
-                LocalGroup.Lookup(key, streamLargeValue ? PeerResult.MaxInlineValueLength : int.MaxValue);
-            if (lookup.State is EntryState.Found) return new(ItemMapper.ToEntry(lookup));
-            bool isDefiniteMiss = lookup.IsMissing
-                ? !load || !LocalGroup.HasLoader
-                : lookup.State is EntryState.NegativeHit;
-            if (isDefiniteMiss) return new((CacheEntry?)null);
-        }
-        else if (isOwnerReachable && link is not null && _nearCache is not null
-            && _nearCache.TryRead(view, link, key, out PeerResult cached))
-        {
-            return new(ItemMapper.ToEntry(cached));
-        }
+            LocalReadStatus.Hit => new(ItemMapper.ToEntry(entry, sink.Value)),
+            LocalReadStatus.Miss => new((CacheEntry?)null),
+            LocalReadStatus.WrongType => ValueTask.FromException<CacheEntry?>(FailureMapper.CreateWrongTypeException()),
+            _ => RequestEntryAsync(key, load, streamLargeValue, options, cancellationToken),
+        };
+    }
 
+    private ValueTask<CacheEntry?> RequestEntryAsync(
+        CacheKey key, bool load, bool streamLargeValue, PeerReadOptions? options, CancellationToken cancellationToken)
+    {
+        LocalGroup.Counters.Gets.Add(1);
         PeerOperation operation = load ? PeerOperation.Load : PeerOperation.Get;
-        var call = new RoutedRequest(view, operation, [new PeerItem(key) { ReadOptions = options }], CreateDeadline())
+        PeerItem[] items = [new PeerItem(key) { ReadOptions = options }];
+        var call = new RoutedRequest(views.Current, operation, items, CreateDeadline())
         {
             StreamsLargeValue = streamLargeValue,
         };
@@ -132,7 +163,9 @@ internal sealed class RequestRouter(
     /// <exception cref="CacheException">The operation failed.</exception>
     public ValueTask<PeerResult> ExecuteAsync(
         PeerOperation operation, PeerItem item, CancellationToken cancellationToken) =>
-        ExecuteAsync(CreateRequest(operation, [item]), cancellationToken);
+        node.Meter.StartRequest(operation, LocalGroup.Name) is { } watch
+            ? watch.CompleteAsync(ExecuteCoreAsync(operation, item, cancellationToken), ResultTags.ForSingle)
+            : ExecuteCoreAsync(operation, item, cancellationToken);
 
     /// <inheritdoc cref="ExecuteAsync(PeerOperation, PeerItem, CancellationToken)"/>
     public ValueTask<PeerResult> ExecuteAsync(RoutedRequest call, CancellationToken cancellationToken) =>
@@ -153,6 +186,20 @@ internal sealed class RequestRouter(
         node.Meter.StartRequest(call.Operation, LocalGroup.Name, "_many") is { } watch
             ? watch.CompleteAsync(RouteBatchAsync(call, cancellationToken), ResultTags.ForBatch)
             : RouteBatchAsync(call, cancellationToken);
+
+    private ValueTask<PeerResult> ExecuteCoreAsync(
+        PeerOperation operation, in PeerItem item, CancellationToken cancellationToken)
+    {
+        if (!Local.TryStartWrite(operation, item, out ValueTask<PeerResult> write))
+        {
+            return RouteSingleAsync(CreateRequest(operation, [item]), static result => result, cancellationToken);
+        }
+
+        // A write that is waiting for replicas has been applied, so only a completed write can have a failure status.
+        if (!write.IsCompletedSuccessfully) return write;
+        ItemOutcome outcome = FailureMapper.ResolveStatus(new ItemOutcome(write.Result));
+        return outcome.Error is { } error ? ValueTask.FromException<PeerResult>(error) : new(outcome.Result);
+    }
 
     // Routes a batch: sends each item to its owner, then resolves redirects and failures.
     private async ValueTask<ItemOutcome[]> RouteBatchAsync(RoutedRequest call, CancellationToken cancellationToken)

@@ -11,6 +11,9 @@ internal static class ResultTags
     public static Func<CacheEntry?, string> ForEntry { get; } =
         static entry => SnakeCase<PeerStatus>.Of(entry is null ? PeerStatus.NotFound : PeerStatus.Found);
 
+    public static Func<bool, string> ForPresence { get; } =
+        static isFound => SnakeCase<PeerStatus>.Of(isFound ? PeerStatus.Found : PeerStatus.NotFound);
+
     public static Func<PeerResult, string> ForSingle { get; } =
         static result => SnakeCase<PeerStatus>.Of(result.Status);
 

@@ -102,7 +102,7 @@ internal sealed class HybridClock
     /// </summary>
     public ulong Next(ulong above = 0)
     {
-        if (above > Now)
+        if (above > Volatile.Read(ref _last) && above > Physical)
         {
             AdvanceOffsetTo(above);
         }

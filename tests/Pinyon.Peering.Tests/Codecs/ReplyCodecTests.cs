@@ -43,7 +43,7 @@ public sealed class ReplyCodecTests
     [
         "Found", "NotFound", "Stored", "Moved", "DeadlineExceeded", "TooLarge", "NoSuchGroup", "NotSent", "LoadFailed",
         "ConditionFailed", "Busy", "TimedOut", "NotANumber", "Overflow", "RejectedByFallback", "Unchanged",
-        "LoadLeaseGranted",
+        "LoadLeaseGranted", "WrongType", "OutOfMemory",
     ]);
 
     [Theory]
@@ -72,6 +72,7 @@ public sealed class ReplyCodecTests
 
         Validate(found).ShouldBe(ProtocolError.None);
         Validate(found with { Status = (PeerStatus)99 }).ShouldBe(ProtocolError.UnknownStatus);
+        Validate(found with { Type = EntryType.List + 1 }).ShouldBe(ProtocolError.Unsupported);
         Validate(found with { ContentType = "a\r\nb" }).ShouldBe(ProtocolError.Malformed);
         Validate(found with { TimeToLive = -1 }).ShouldBe(ProtocolError.BadDuration);
         Validate(found with { NearCacheMilliseconds = -1 }).ShouldBe(ProtocolError.BadDuration);

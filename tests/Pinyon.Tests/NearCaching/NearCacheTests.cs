@@ -1,4 +1,5 @@
 using System.Text;
+using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.NearCaching.Leases;
@@ -22,9 +23,11 @@ public sealed class NearCacheTests : IDisposable
         HeldLease lease = Lease(7);
         Store("k", "v", lease, expiresAt: 9000);
 
-        _nearCache.TryRead(KeyOf("k"), lease, now: 5100, entryTime: 5100, out PeerResult copy).ShouldBeTrue();
+        ArraySink sink = default;
+        _nearCache.Read(KeyOf("k"), lease, now: 5100, entryTime: 5100, int.MaxValue, ref sink, out LocalEntry copy)
+            .ShouldBe(LocalReadStatus.Hit);
 
-        Encoding.ASCII.GetString(copy.Value.Span).ShouldBe("v");
+        Encoding.ASCII.GetString(sink.Value.Span).ShouldBe("v");
         (copy.Flags, copy.Version, copy.TimeToLive).ShouldBe((3u, 11ul, 3900));
         _nearCache.Statistics.ShouldBe(
             new NearCacheStatistics
@@ -130,7 +133,8 @@ public sealed class NearCacheTests : IDisposable
         long before = GC.GetAllocatedBytesForCurrentThread();
         for (int i = 0; i < 100; i++)
         {
-            _nearCache.TryRead(new EntryKey(key), lease, now: 5100, entryTime: 5100, out _);
+            ArraySink sink = default;
+            _nearCache.Read(new EntryKey(key), lease, now: 5100, entryTime: 5100, int.MaxValue, ref sink, out _);
         }
 
         long allocated = (GC.GetAllocatedBytesForCurrentThread() - before) / 100;
@@ -180,6 +184,10 @@ public sealed class NearCacheTests : IDisposable
             endsAt,
             now: 5000);
 
-    private bool Reads(string key, HeldLease lease, long now = 5200) =>
-        _nearCache.TryRead(KeyOf(key), lease, now, entryTime: now, out _);
+    private bool Reads(string key, HeldLease lease, long now = 5200)
+    {
+        ArraySink sink = default;
+        return _nearCache.Read(KeyOf(key), lease, now, entryTime: now, int.MaxValue, ref sink, out _)
+            is LocalReadStatus.Hit;
+    }
 }

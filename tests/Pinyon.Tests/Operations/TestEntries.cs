@@ -26,7 +26,13 @@ internal sealed class TestEntries
 
     public PeerResult Apply(PeerOperation operation, in PeerItem item, ulong notAfter = ulong.MaxValue)
     {
-        if (operation is not PeerOperation.Get) return _entries.Apply(operation, item, notAfter);
+        if (operation is not PeerOperation.Get)
+        {
+            var header = new PeerHeader(RingChecksum: 0, Clock: 0, IsFinal: false, notAfter);
+            var request = new PeerRequest(operation, PinyonNodeOptions.DefaultGroup, header, [item]);
+            return _entries.Apply(new KeyWrite(operation, item, item.Value.Span) { Request = request });
+        }
+
         EntryLookupResult lookup = _reader.Lookup(item.Key);
         return lookup.State is EntryState.Found
             ? new PeerResult(PeerStatus.Found, lookup.Value, lookup.Flags, lookup.Version, lookup.TimeToLive)

@@ -48,7 +48,7 @@ internal sealed class DataEndpoints(
                     Headers = [LeaseToken],
                 },
             ],
-            Errors = [ApiError.ConditionFailed, ApiError.RangeNotSatisfiable, ApiError.LoadFailed],
+            Errors = [ApiError.ConditionFailed, ApiError.RangeNotSatisfiable, ApiError.LoadFailed, ApiError.WrongType],
         },
         new("Set", "PUT", Key, Write, _writes.SetAsync)
         {
@@ -56,7 +56,7 @@ internal sealed class DataEndpoints(
             Parameters = [TimeToLive, TimeToIdle, Tags, Flags, RestKey.Encoding, IfMatch, IfNoneMatch, LeaseToken],
             RequestType = typeof(Stream),
             Responses = [new(204, "The value is stored.") { Headers = [ETag] }],
-            Errors = [ApiError.LeaseRefused, ApiError.ConditionFailed, ApiError.OutcomeUnknown],
+            Errors = [ApiError.LeaseRefused, ApiError.ConditionFailed, ApiError.OutcomeUnknown, ApiError.OutOfMemory],
         },
 
         // This row only describes HEAD in the OpenAPI document. The row "Get" matches those requests first.
@@ -65,7 +65,7 @@ internal sealed class DataEndpoints(
             Summary = "Reads the length, content type, version and time to live of a value.",
             Parameters = [Load, RestKey.Encoding, IfMatch, IfNoneMatch],
             Responses = [new(200, "The key has an entry.") { Headers = [ETag, RemainingTime] }, NotModified],
-            Errors = [ApiError.KeyNotFound, ApiError.ConditionFailed, ApiError.LoadFailed],
+            Errors = [ApiError.KeyNotFound, ApiError.ConditionFailed, ApiError.LoadFailed, ApiError.WrongType],
         },
         new("Delete", "DELETE", Key, Write, KeyWriteHandler.DeleteAsync)
         {
@@ -93,7 +93,11 @@ internal sealed class DataEndpoints(
             Summary = "Adds to a counter. A new counter starts at 0, and gets the given expiration and tags.",
             Parameters = [Amount, TimeToLive, TimeToIdle, Tags, RestKey.Encoding],
             Responses = [new(200, "The counter's new value.", typeof(IncrementResponse))],
-            Errors = [ApiError.NotANumber, ApiError.Overflow, ApiError.OutcomeUnknown],
+            Errors =
+            [
+                ApiError.NotANumber, ApiError.Overflow, ApiError.WrongType, ApiError.OutcomeUnknown,
+                ApiError.OutOfMemory,
+            ],
         },
         new("BatchGet", "POST", Group + "/batch/get", Read, _batches.GetAsync)
         {

@@ -105,12 +105,22 @@ internal sealed class LoadLeaseTable(
     }
 
     /// <summary>Revokes a load lease and removes it from the table. The caller must hold the lease's lock.</summary>
-    /// <returns>The signal that wakes the waiting callers. Complete it after releasing the lock.</returns>
+    /// <returns>The signal that wakes the waiting callers. Pass it to <see cref="Wake"/> afterward.</returns>
     public TaskCompletionSource<LoadLeaseFlags> RevokeLocked(in CacheKey key, LoadLease lease)
     {
         lease.IsRevoked = true;
         if (_leases.TryRemove(new(key, lease))) Interlocked.Add(ref _bytes, -SizeOf(key));
         return lease.Changed;
+    }
+
+    /// <summary>
+    /// Wakes the callers that wait for a revoked lease. They resume on this thread, unless it holds the key's lock, as
+    /// it does in a transaction. The caller must not hold the lease's lock.
+    /// </summary>
+    public void Wake(in CacheKey key, TaskCompletionSource<LoadLeaseFlags> waiters)
+    {
+        if (reader.Locks.GetLock(key.Hash).IsHeldByCurrentThread) _ = WakeLaterAsync(waiters);
+        else waiters.TrySetResult(LoadLeaseFlags.None);
     }
 
     /// <summary>
@@ -232,6 +242,12 @@ internal sealed class LoadLeaseTable(
     {
         TaskCompletionSource<LoadLeaseFlags>? changed;
         lock (lease.Lock) changed = predicate(key, lease) ? RevokeLocked(key, lease) : null;
-        changed?.TrySetResult(LoadLeaseFlags.None);
+        if (changed is not null) Wake(key, changed);
+    }
+
+    private static async Task WakeLaterAsync(TaskCompletionSource<LoadLeaseFlags> waiters)
+    {
+        await Task.Yield();
+        waiters.TrySetResult(LoadLeaseFlags.None);
     }
 }

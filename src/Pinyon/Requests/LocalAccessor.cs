@@ -1,0 +1,158 @@
+using System.Buffers;
+using Pinyon.Cluster;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Operations;
+using Pinyon.Routing;
+using Pinyon.Store;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// Reads and writes a group's keys synchronously and without allocating, as long as no other member and no loader has
+/// to be awaited. Otherwise it changes nothing, and the caller uses the <see cref="RequestRouter"/>.
+/// </summary>
+/// <remarks>
+/// No key or value is retained after a call, so both can be slices of a connection's input buffer. The calls are
+/// counted in the group's statistics, but their durations are neither measured nor traced.
+/// </remarks>
+internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeContext node)
+{
+    /// <inheritdoc cref="LocalGroup.Observer"/>
+    public IKeyObserver? Observer
+    {
+        get => group.Observer;
+        set => group.Observer = value;
+    }
+
+    private bool AcceptsWrites => node.StartGate.IsOpen && group.DisabledReason is null;
+
+    /// <summary>Reads a key from this node's store or, if another member owns it, from the near cache.</summary>
+    /// <param name="key">The key to read.</param>
+    /// <param name="load">Whether a missing key would have to be loaded, if the group has a loader.</param>
+    /// <param name="maxLength">The size of the largest entry to copy, in bytes, including its tags.</param>
+    /// <param name="sink">Receives the value.</param>
+    /// <param name="entry">The entry's metadata, if an entry was found.</param>
+    public LocalReadStatus Read<TSink>(
+        scoped ReadOnlySpan<byte> key, bool load, int maxLength, ref TSink sink, out LocalEntry entry)
+        where TSink : IValueSink, allows ref struct =>
+        Read(new EntryKey(key), KeySlot.Of(key, group.UsesHashTags), load, maxLength, ref sink, out entry);
+
+    /// <summary>Reads a key whose hash and slot in this group are already known.</summary>
+    public LocalReadStatus Read<TSink>(
+        scoped EntryKey key, int slot, bool load, int maxLength, ref TSink sink, out LocalEntry entry)
+        where TSink : IValueSink, allows ref struct
+    {
+        ClusterView view = views.Current;
+        LocalReadStatus status = view.IsServing(slot)
+            ? ReadStore(key, slot, load, maxLength, ref sink, out entry)
+            : ReadNearCache(view, key, slot, maxLength, ref sink, out entry);
+
+        // A read that continues asynchronously is counted there.
+        if (status is not (LocalReadStatus.NeedsRequest or LocalReadStatus.TooLarge)) group.Counters.Gets.Add(1);
+        return status;
+    }
+
+    /// <summary>Stores a value, if nothing has to be awaited.</summary>
+    /// <param name="key">The key to write.</param>
+    /// <param name="value">The value to store.</param>
+    /// <param name="options">The condition, expiration and metadata. Its key and value are ignored.</param>
+    /// <param name="result">The status of the write, which can be a failure, and the entry's version.</param>
+    /// <returns>False if the write must be made asynchronously.</returns>
+    public bool TrySet(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in PeerItem options, out PeerResult result) =>
+        TryWrite(PeerOperation.Set, key, value, options, out result);
+
+    /// <summary>Removes a key's entry, if nothing has to be awaited.</summary>
+    /// <returns>False if the removal must be made asynchronously.</returns>
+    public bool TryRemove(ReadOnlySpan<byte> key, out bool wasRemoved)
+    {
+        bool isDone = TryWrite(PeerOperation.Delete, key, value: default, options: default, out PeerResult result);
+        wasRemoved = isDone && result.Status is PeerStatus.Found;
+        return isDone && PeerOperation.Delete.IsApplied(result.Status);
+    }
+
+    /// <summary>Executes a set, delete or update, if nothing has to be awaited.</summary>
+    /// <param name="operation">The operation. Other kinds of operation always return false.</param>
+    /// <param name="item">The key, value and options.</param>
+    /// <param name="result">The status of the write, which can be a failure, and the entry's version.</param>
+    /// <returns>False if the write must be made asynchronously.</returns>
+    public bool TryWrite(PeerOperation operation, in PeerItem item, out PeerResult result)
+    {
+        result = default;
+        if (!CanWrite(operation, item)) return false;
+
+        PeerItem slotted = item with { Key = item.Key.WithHashTags(group.UsesHashTags) };
+        return group.Writes.TryWrite(new KeyWrite(operation, slotted, item.Value.Span), out result);
+    }
+
+    /// <summary>Starts a set, delete or update that has to await nothing but the key's replicas.</summary>
+    /// <inheritdoc cref="WritePipeline.TryStartWrite" path="/returns"/>
+    public bool TryStartWrite(PeerOperation operation, in PeerItem item, out ValueTask<PeerResult> write)
+    {
+        write = default;
+        if (!CanWrite(operation, item)) return false;
+
+        PeerItem slotted = item with { Key = item.Key.WithHashTags(group.UsesHashTags) };
+        return group.Writes.TryStartWrite(operation, slotted, out write);
+    }
+
+    // An update that returns the old value is excluded, because that value can be a stream.
+    private bool CanWrite(PeerOperation operation, in PeerItem item)
+    {
+        bool isSupported = operation is PeerOperation.Set or PeerOperation.Delete
+            || item.Update is { ReturnsOldValue: false };
+        return isSupported && item.Stream is null && AcceptsWrites;
+    }
+
+    private bool TryWrite(
+        PeerOperation operation,
+        ReadOnlySpan<byte> key,
+        ReadOnlySpan<byte> value,
+        in PeerItem options,
+        out PeerResult result)
+    {
+        result = default;
+        if (!AcceptsWrites) return false;
+
+        // The tables of loads and leases are keyed by CacheKey, which cannot wrap a span. They copy what they retain.
+        byte[] keyBytes = ArrayPool<byte>.Shared.Rent(key.Length);
+        key.CopyTo(keyBytes);
+        var cacheKey = new CacheKey(keyBytes.AsMemory(0, key.Length));
+        PeerItem item = options with { Key = cacheKey.WithHashTags(group.UsesHashTags) };
+        bool isDone = group.Writes.TryWrite(new KeyWrite(operation, item, value), out result);
+        ArrayPool<byte>.Shared.Return(keyBytes);
+        return isDone;
+    }
+
+    private LocalReadStatus ReadStore<TSink>(
+        scoped EntryKey key, int slot, bool load, int maxLength, ref TSink sink, out LocalEntry entry)
+        where TSink : IValueSink, allows ref struct
+    {
+        EntryLookupResult lookup = group.Read(key, slot, maxLength, ref sink);
+        if (lookup.State is EntryState.Found)
+        {
+            entry = new LocalEntry(lookup.Version, lookup.Flags, lookup.TimeToLive)
+            {
+                Type = lookup.Type,
+                ContentType = lookup.ContentType,
+            };
+            return entry.Status;
+        }
+
+        entry = default;
+        if (lookup.State is EntryState.TooLarge) return LocalReadStatus.TooLarge;
+        bool needsLoad = lookup.IsMissing && load && group.HasLoader;
+        return needsLoad ? LocalReadStatus.NeedsRequest : LocalReadStatus.Miss;
+    }
+
+    private LocalReadStatus ReadNearCache<TSink>(
+        ClusterView view, scoped EntryKey key, int slot, int maxLength, ref TSink sink, out LocalEntry entry)
+        where TSink : IValueSink, allows ref struct
+    {
+        entry = default;
+        bool isOwnerReachable = view.ChooseTarget(slot, out MemberLink? owner) == 0;
+        return isOwnerReachable && owner is not null && group.NearCache is { } nearCache
+            ? nearCache.Read(view, owner, key, maxLength, ref sink, out entry)
+            : LocalReadStatus.NeedsRequest;
+    }
+}
