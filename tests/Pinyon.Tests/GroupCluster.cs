@@ -16,6 +16,10 @@ internal static class GroupCluster
     public static CacheGroup[] GetGroups(this VirtualCluster cluster) =>
         [.. cluster.Nodes.Select(node => node.GetGroup(Name))];
 
+    /// <summary>Returns the group on the node that owns <paramref name="key"/>.</summary>
+    public static CacheGroup GetOwnerGroup(this VirtualCluster cluster, CacheKey key) =>
+        cluster.GetOwner(key, Name).GetGroup(Name);
+
     /// <summary>Returns the group on a node that does not own <paramref name="key"/>.</summary>
     public static CacheGroup GetRemoteGroup(this VirtualCluster cluster, CacheKey key) =>
         cluster.Nodes.First(node => node != cluster.GetOwner(key, Name)).GetGroup(Name);

@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Grpc.Core;
+using Microsoft.Extensions.DependencyInjection;
 using Pinyon.TestKit;
 using Pinyon.V1;
 using static Pinyon.Server.Tests.Grpc.GrpcCalls;
@@ -94,6 +95,17 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
 
         error.StatusCode.ShouldBe(StatusCode.DeadlineExceeded);
         await Wait.UntilAsync(() => server.CallCount == 0 && server.BodyBytes == 0);
+    }
+
+    [Fact]
+    public async Task GetAndIncrement_OfAHash_FailAsWrongType()
+    {
+        await server.App.Services.GetRequiredService<PinyonNode>().GetGroup("default").SetHashAsync("hash");
+
+        await _cache.GetAsync(new() { Key = Bytes("hash") }, Options)
+            .ShouldFailAsync(StatusCode.FailedPrecondition, "wrong_type");
+        await _cache.IncrementAsync(new() { Key = Bytes("hash") }, Options)
+            .ShouldFailAsync(StatusCode.FailedPrecondition, "wrong_type");
     }
 
     [Fact]

@@ -187,6 +187,16 @@ public sealed class RestKeyTests(RestServer server) : IClassFixture<RestServer>
     }
 
     [Fact]
+    public async Task GetAndIncrement_OfAHash_FailAsWrongType()
+    {
+        await server.App.Services.GetRequiredService<PinyonNode>().GetGroup("default").SetHashAsync(_name);
+
+        (await _client.SendAsync($"GET {Key}")).ShouldBeProblem(409, "wrong_type");
+        (await _client.SendAsync($"POST {RestServer.Group}/increment/{_name}")).ShouldBeProblem(409, "wrong_type");
+        (await _client.SendAsync($"DELETE {Key}")).ShouldHaveStatus(204);
+    }
+
+    [Fact]
     public async Task Increment_OfCountersAndOtherValues_AddsOrFails()
     {
         string increment = $"POST {RestServer.Group}/increment/{_name}";

@@ -1,0 +1,133 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Messages;
+using Pinyon.Peering.Connections;
+using Pinyon.Peering.Connections.Serving;
+using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
+
+namespace Pinyon.Peering.Tests.Connections;
+
+/// <summary>Counts the objects that an owner allocates for a replicated write, including its peer connection.</summary>
+public sealed class ReplicatedWriteAllocationTests
+{
+    private const int Rounds = 100;
+
+    private static readonly Member[] Members = [new("owner", "owner.test:1"), new("replica", "replica.test:1")];
+
+    private readonly ManualTimeProvider _time = new();
+
+    [Fact]
+    public void Count_KnownAllocations_FindsEachObject()
+    {
+        object[] kept = new object[3];
+
+        int?[] counts = [.. Enumerable.Range(0, Rounds).Select(i => ObjectCounter.Count(() =>
+        {
+            kept[0] = new long[i];
+            kept[1] = new string('x', i + 1);
+            kept[2] = i;
+        }))];
+
+        (counts.Min(), counts.Max()).ShouldBe((3, 3));
+    }
+
+    // With several writes in flight, the pools of asynchronous state machines are empty.
+    [Theory]
+    [InlineData(1)]
+    [InlineData(8)]
+    public async Task Set_WithAReplica_AllocatesAtMostTenObjectsAtTheOwner(int writesInFlight)
+    {
+        await using PinyonNode replica = Start("replica", new InProcessTransport(_time));
+        using var connection = new ManualConnection(replica.Handler, _time);
+        await using PinyonNode owner = Start("owner", connection);
+        CacheGroup group = owner.GetGroup(PinyonNodeOptions.DefaultGroup);
+        CacheKey key = Enumerable.Range(0, 100).Select(i => new CacheKey($"key-{i}"))
+            .First(each => group.GetOwner(each).Name == "owner");
+        var value = new CacheValue(new byte[100], TimeToLive: TimeSpan.FromHours(1));
+        CancellationToken token = TestContext.Current.CancellationToken;
+        connection.DeliverRequests();
+        connection.DeliverReplies();
+
+        List<int?> sending = [];
+        List<int?> receiving = [];
+        var writes = new ValueTask[writesInFlight];
+        for (int round = 0; round < Rounds; round++)
+        {
+            for (int i = 0; i < writes.Length; i++)
+            {
+                sending.Add(ObjectCounter.Count(() => writes[i] = group.SetAsync(key, value, token)));
+                writes[i].IsCompleted.ShouldBeFalse();
+            }
+
+            connection.DeliverRequests();
+            receiving.Add(ObjectCounter.Count(connection.DeliverReplies));
+            writes.ShouldAllBe(write => write.IsCompletedSuccessfully);
+        }
+
+        // Skip the first half, in which buffers and pools grow.
+        int sent = sending.Skip(sending.Count / 2).Max().ShouldNotBeNull();
+        int received = receiving.Skip(Rounds / 2).Max().ShouldNotBeNull();
+        TestContext.Current.TestOutputHelper!.WriteLine($"{sent} + {received} / {writesInFlight} objects");
+        (sent + ((double)received / writesInFlight)).ShouldBeInRange(1, 10);
+        group.Statistics.Replicas.Replicated.ShouldBe(Rounds * writesInFlight);
+    }
+
+    private PinyonNode Start(string name, IPeerTransport transport) => new(new PinyonNodeOptions
+    {
+        Name = name,
+        Membership = new StaticMembership(Members),
+        Transport = transport,
+        MemoryBytes = 16 << 20,
+        TimeProvider = _time,
+        Groups = [new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, ReplicaCount = 1 }],
+    });
+
+    /// <summary>A real peer connection whose bytes move only when the test says so, on the test's thread.</summary>
+    private sealed class ManualConnection : IPeerTransport, IPeer
+    {
+        private readonly MemoryStream _requests = new(capacity: 8 << 10);
+        private readonly MemoryStream _replies = new(capacity: 8 << 10);
+        private readonly TimeProvider _time;
+        private readonly ServerConnection _server;
+        private ClientConnection? _client;
+
+        public ManualConnection(IPeerHandler handler, TimeProvider time)
+        {
+            _time = time;
+            var port = new PeerPortContext(handler, new DeferredReplyStore(time), NullLogger.Instance, time);
+            _server = new ServerConnection(port, _replies);
+        }
+
+        public IPeer Connect(Member member, IPeerObserver? observer = null)
+        {
+            var options = new PeerConnectionOptions { Time = _time };
+            _client =
+                new ClientConnection(member, options, observer, (_, _, _, _) => throw new NotSupportedException());
+            _client.Open(_requests);
+            return this;
+        }
+
+        public ValueTask<PeerReply> SendAsync(
+            PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
+            _client!.SendAsync(request, timeout, cancellationToken);
+
+        public void DeliverRequests() => _server.Receive(Move(_requests, _server.ReceiveBuffer));
+
+        public void DeliverReplies() =>
+            _client!.Receive(Move(_replies, _client.ReceiveBuffer), static call => call.Complete());
+
+        public void Dispose()
+        {
+            _client?.Close(PeerFailure.Unreachable, "the test is over");
+            _server.Dispose();
+        }
+
+        private static int Move(MemoryStream source, Memory<byte> target)
+        {
+            int count = (int)source.Length;
+            source.GetBuffer().AsSpan(0, count).CopyTo(target.Span);
+            source.SetLength(0);
+            return count;
+        }
+    }
+}

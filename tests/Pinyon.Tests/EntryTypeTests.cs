@@ -1,0 +1,144 @@
+using System.Buffers;
+using Pinyon.Messages;
+using Pinyon.Testing;
+using Pinyon.TestKit;
+using Pinyon.Tests.NearCaching;
+using static Pinyon.Tests.GroupCluster;
+
+namespace Pinyon.Tests;
+
+/// <summary>Tests that an entry keeps its data type wherever it goes, and that only strings can be read.</summary>
+public sealed class EntryTypeTests
+{
+    private static readonly CacheValue Value = new("1"u8.ToArray());
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(1, true)]
+    [InlineData(100_000, false)]
+    public void ReadOrUpdate_OfAHash_FailsAndChangesNothing(int length, bool hasLoader) => Run(
+        options => options.Loader = hasLoader ? (key, _, _) => new(LoadResult.Found(key.Bytes)) : null,
+        async cluster =>
+        {
+            await cluster.GetRemoteGroup("k").SetHashAsync("k", length);
+            CacheEntryInfo before = (await cluster.GetGroups()[0].TouchAsync("k")).ShouldNotBeNull();
+            (before.Type, before.Length).ShouldBe((EntryType.Hash, length));
+
+            foreach (CacheGroup group in cluster.GetGroups())
+            {
+                await ShouldBeWrongTypeAsync(group.GetAsync("k"));
+                await ShouldBeWrongTypeAsync(group.GetIfPresentAsync("k"));
+                await ShouldBeWrongTypeAsync(group.OpenReadAsync("k"));
+                await ShouldBeWrongTypeAsync(group.TryGetAsync("k", new ArrayBufferWriter<byte>()));
+                await ShouldBeWrongTypeAsync(group.GetOrLeaseAsync("k", TimeSpan.FromSeconds(1)));
+                await ShouldBeWrongTypeAsync(group.AsL2Cache().ReadAsync(new PeerItem("k"), default));
+                await ShouldBeWrongTypeAsync(group.IncrementAsync("k"));
+                await ShouldBeWrongTypeAsync(group.AppendAsync("k", Value));
+                await ShouldBeWrongTypeAsync(group.SetRangeAsync("k", 0, Value));
+                await ShouldBeWrongTypeAsync(group.SetRangeAsync("k", 0, default));
+                await ShouldBeWrongTypeAsync(group.GetAndSetAsync("k", Value));
+                await ShouldBeWrongTypeAsync(group.GetAndRemoveAsync("k"));
+                ((await group.GetManyAsync(["k", "other"]))[0].Error?.Failure).ShouldBe(CacheFailure.WrongType);
+                (await group.TouchAsync("k")).ShouldBe(before);
+            }
+        });
+
+    [Fact]
+    public void ExpireSetAndRemove_OfAHash_Succeed() => Run(async cluster =>
+    {
+        CacheGroup group = cluster.GetRemoteGroup("k");
+        await group.SetHashAsync("k");
+
+        (await group.ExpireAsync("k", TimeSpan.FromHours(1))).ShouldBeTrue();
+        ((await group.TouchAsync("k"))?.Type).ShouldBe(EntryType.Hash);
+        (await group.TrySetAsync("k", Value, WriteCondition.IfAbsent)).IsStored.ShouldBeFalse();
+        await group.SetAsync("k", Value);
+        (await group.IncrementAsync("k")).ShouldBe(2);
+        await group.SetHashAsync("k");
+        (await group.RemoveAsync("k")).ShouldBeTrue();
+    });
+
+    [Fact]
+    public async Task Read_OfAHashInTheNearCache_FailsWithoutARequest()
+    {
+        await using var cluster = new NearCacheCluster();
+        await cluster.On('a').SetHashAsync(cluster.Key);
+        await ShouldBeWrongTypeAsync(cluster.On('b').GetIfPresentAsync(cluster.Key, Token));
+
+        await ShouldBeWrongTypeAsync(cluster.On('b').GetIfPresentAsync(cluster.Key, Token));
+        IReadOnlyList<BatchGetResult> batch = await cluster.On('b').GetManyAsync([cluster.Key], Token);
+
+        (batch[0].Error?.Failure).ShouldBe(CacheFailure.WrongType);
+        cluster.NearCacheStatisticsOf('b').Hits.ShouldBe(2);
+    }
+
+    [Theory]
+    [InlineData(10)]
+    [InlineData(100_000)]
+    public void Hashes_ThroughHintsMigrationAndAKill_RetainTheirType(int length) => Run(
+        options => options.ReplicaCount = 1,
+        async cluster =>
+        {
+            CacheKey[] keys = CreateKeys(20);
+            VirtualNode absent = cluster.Nodes[2];
+            cluster.Partition(absent);
+            foreach (CacheKey key in keys) await cluster.GetGroups()[0].GetAsync(key); // Detects the partition.
+            foreach (CacheKey key in keys) await cluster.GetGroups()[0].SetHashAsync(key, length);
+
+            await cluster.HealAsync();
+            await cluster.AddAsync();
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
+            cluster.Kill(cluster.Nodes[0]);
+
+            foreach (CacheKey key in keys)
+            {
+                CacheEntryInfo? info = await cluster.GetGroups()[0].TouchAsync(key);
+                (info?.Type, info?.Length).ShouldBe((EntryType.Hash, length));
+            }
+        });
+
+    [Fact]
+    public void Scan_ByType_ReturnsOnlyThatTypeAndAnExportOnlyStrings() => Run(async cluster =>
+    {
+        CacheGroup group = cluster.GetGroups()[0];
+        CacheKey[] keys = CreateKeys(30);
+        foreach (CacheKey key in keys[..10]) await group.SetHashAsync(key);
+        foreach (CacheKey key in keys[10..20]) await group.SetAsync(key, Value);
+        foreach (CacheKey key in keys[20..]) await group.SetAsync(key, Value with { Tags = ["tag"] });
+
+        (await ScanAsync(group, type: null)).ShouldBe(keys, ignoreOrder: true);
+        (await ScanAsync(group, EntryType.Hash)).ShouldBe(keys[..10], ignoreOrder: true);
+        (await ScanAsync(group, EntryType.String)).ShouldBe(keys[10..], ignoreOrder: true);
+        (await ScanAsync(group, EntryType.List)).ShouldBeEmpty();
+
+        List<CacheKey> exported = [];
+        ScanCursor cursor = default;
+        foreach (VirtualNode _ in cluster.Nodes)
+        {
+            EntryScanPage page = await group.ScanEntriesAsync(cursor, count: 1000);
+            exported.AddRange(page.Entries.Select(entry => entry.Key));
+            cursor = page.Next;
+        }
+
+        exported.ShouldBe(keys[10..], ignoreOrder: true);
+    });
+
+    private static async Task<List<CacheKey>> ScanAsync(CacheGroup group, EntryType? type)
+    {
+        List<CacheKey> keys = [];
+        ScanPage page = new([], default);
+        do
+        {
+            page = await group.ScanByTypeAsync(page.Next, count: 1000, pattern: default, type, CancellationToken.None);
+            keys.AddRange(page.Keys);
+        }
+        while (!page.IsLast);
+
+        return keys;
+    }
+
+    private static async Task ShouldBeWrongTypeAsync<T>(ValueTask<T> call) =>
+        (await Assert.ThrowsAsync<CacheException>(async () => await call)).Failure.ShouldBe(CacheFailure.WrongType);
+}

@@ -1,0 +1,251 @@
+using System.Buffers;
+using System.Text;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Requests;
+using Pinyon.Store;
+using Pinyon.TestKit;
+using Pinyon.Tests.NearCaching;
+using Pinyon.Tests.Replication;
+using static Pinyon.Tests.GroupCluster;
+
+namespace Pinyon.Tests.Operations;
+
+/// <summary>Tests the synchronous reads and writes of <see cref="LocalAccessor"/>, and their use by groups.</summary>
+/// <remarks>The tests run alone, because another test's trace listener would make every request allocate.</remarks>
+[CollectionDefinition(DisableParallelization = true)]
+[Collection(typeof(LocalAccessTests))]
+public sealed class LocalAccessTests
+{
+    private static readonly CacheValue Nut = new("nut"u8.ToArray());
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Read_OfVariousKeys_ReportsEachStatusAndCountsOnlyCompletedReads()
+    {
+        await using var cluster = new NearCacheCluster();
+        CacheGroup group = cluster.On('a');
+        CacheKey key = cluster.Key;
+
+        Read(group, key).ShouldBe((LocalReadStatus.Miss, ""));
+        await group.SetAsync(key, Nut with { Tags = ["tag"], ContentType = "text/plain" }, Token);
+        Read(group, key).ShouldBe((LocalReadStatus.Hit, "nut"));
+        Read(group, key, maxLength: 2).ShouldBe((LocalReadStatus.TooLarge, ""));
+        Read(cluster.On('b'), key).ShouldBe((LocalReadStatus.NeedsRequest, ""));
+        await group.RemoveByTagAsync("tag", Token);
+        Read(group, key).ShouldBe((LocalReadStatus.Miss, ""));
+        await group.SetHashAsync(key);
+        Read(group, key).ShouldBe((LocalReadStatus.WrongType, ""));
+
+        (group.Statistics.Gets, group.Statistics.Hits, cluster.On('b').Statistics.Gets).ShouldBe((4, 2, 0));
+    }
+
+    [Fact]
+    public async Task ReadsAndWrites_OfLocalAndNearCachedKeys_AllocateNothing()
+    {
+        await using var cluster = new NearCacheCluster();
+        await cluster.SetAsync('a', "nut");
+        await cluster.NearCacheAsync('b');
+        (CacheGroup owner, CacheGroup holder) = (cluster.On('a'), cluster.On('b'));
+        CacheKey key = cluster.KeyOf("other");
+        var output = new ArrayBufferWriter<byte>(1000);
+        var ifAbsent = new PeerItem { When = Condition.IfAbsent, TimeToLive = 1000 };
+        CancellationToken token = Token;
+        bool isSynchronous = true;
+        long allocated = 0;
+
+        // The last round counts, because the first rounds create the store's shards and fill pools.
+        for (int round = 0; round < 3; round++)
+        {
+            output.Clear();
+            long before = GC.GetAllocatedBytesForCurrentThread();
+            isSynchronous &= owner.Local.TrySet(key.Bytes.Span, "pine"u8, ifAbsent, out _);
+            isSynchronous &= owner.TryGetAsync(key, output, token).IsCompletedSuccessfully;
+            isSynchronous &= holder.TryGetAsync(cluster.Key, output, token).IsCompletedSuccessfully;
+            isSynchronous &= owner.SetAsync(key, Nut, token).IsCompletedSuccessfully;
+            isSynchronous &= owner.RemoveAsync(key, token).IsCompletedSuccessfully;
+            isSynchronous &= owner.Local.TryRemove(key.Bytes.Span, out _);
+            allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+        }
+
+        (isSynchronous, allocated, Encoding.ASCII.GetString(output.WrittenSpan)).ShouldBe((true, 0, "pinenut"));
+    }
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(10)]
+    [InlineData(200_000)]
+    public void TryGet_ThroughAnyNode_AppendsOnlyTheValue(int length) => Run(async cluster =>
+    {
+        byte[] bytes = CreateBytes(length);
+        await cluster.GetGroups()[0].SetAsync("plain", new CacheValue(bytes));
+        await cluster.GetGroups()[0].SetAsync("tagged", new CacheValue(bytes) { Tags = ["tag"] });
+
+        foreach (CacheGroup group in cluster.GetGroups())
+        {
+            var output = new ArrayBufferWriter<byte>();
+            (await group.TryGetAsync("plain", output)).ShouldBeTrue();
+            (await group.TryGetAsync("missing", output)).ShouldBeFalse();
+            (await group.TryGetAsync("tagged", output)).ShouldBeTrue();
+            output.WrittenSpan.SequenceEqual([.. bytes, .. bytes]).ShouldBeTrue();
+        }
+    });
+
+    [Fact]
+    public async Task TrySet_OfANearCachedOrForeignKey_ChangesNothing()
+    {
+        await using var cluster = new NearCacheCluster();
+        await cluster.SetAsync('a', "old");
+        await cluster.NearCacheAsync('b');
+
+        TrySet(cluster.On('a'), cluster.Key, "new").ShouldBeFalse();
+        TrySet(cluster.On('b'), cluster.Key, "new").ShouldBeFalse();
+        cluster.On('a').Local.TryRemove(cluster.Key.Bytes.Span, out _).ShouldBeFalse();
+
+        (await cluster.GetAsync('a')).ShouldBe("old");
+        await cluster.NearCacheAsync('c'); // The refused writes do not block grants.
+        await cluster.SetAsync('a', "invalidates the copies");
+        TrySet(cluster.On('a'), cluster.Key, "new").ShouldBeTrue();
+        (await cluster.GetAsync('b')).ShouldBe("new");
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void TrySet_WithAReplica_SucceedsOnlyIfWritesDoNotWait(bool waitsForReplicas) => Run(
+        options => (options.ReplicaCount, options.WaitForReplicas) = (1, waitsForReplicas),
+        async cluster =>
+        {
+            TrySet(cluster.GetOwnerGroup("k"), "k", "nut").ShouldBe(!waitsForReplicas);
+            TrySet(cluster.GetOwnerGroup("j"), "j", "overwrites the pooled key").ShouldBe(!waitsForReplicas);
+
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
+            cluster.Kill(cluster.GetOwner("k", cluster.GetGroups()[0].Name));
+            ((await cluster.GetGroups()[0].GetAsync("k"))?.Length).ShouldBe(waitsForReplicas ? null : 3);
+        });
+
+    [Fact]
+    public async Task Set_WithTwoReplicasOfWhichOneHasAHigherVersion_ReturnsTheReissuedVersion()
+    {
+        var options = new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, ReplicaCount = 2 };
+        await using var cluster = new ReplicaCluster(options);
+        SetResult first = await cluster.On(cluster.Owner).TrySetAsync(cluster.Key, Nut, default, Token);
+        await cluster.SendAsync(cluster.Other, first.Version + 1000, "from a fast clock");
+
+        SetResult second = await cluster.On(cluster.Owner).TrySetAsync(cluster.Key, Nut, default, Token);
+
+        second.Version.ShouldBeGreaterThan(first.Version + 1000);
+        (await cluster.StoredAtAsync(cluster.Replica)).Version.ShouldBe(second.Version);
+        (await cluster.StoredAtAsync(cluster.Other)).Version.ShouldBe(second.Version);
+    }
+
+    [Fact]
+    public void TrySet_WhileAnotherCallerHoldsTheLease_RevokesItAndWakesTheWaiters() => Run(
+        options => options.UseHashTags = true,
+        async cluster =>
+        {
+            CacheGroup group = cluster.GetOwnerGroup("{a}k");
+            GetOrLeaseResult holder = await group.GetOrLeaseAsync("{a}k", TimeSpan.FromMinutes(1));
+            Task<GetOrLeaseResult> waiter = group.GetOrLeaseAsync("{a}k", TimeSpan.FromMinutes(1)).AsTask();
+            await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(10));
+
+            TrySet(group, "{a}k", "newer").ShouldBeTrue();
+
+            await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(10));
+            waiter.IsCompleted.ShouldBeTrue();
+            var condition = WriteCondition.IfLeased(holder.Lease!.Value);
+            (await group.TrySetAsync("{a}k", Nut, condition)).IsStored.ShouldBeFalse();
+            Read(group, "{a}k").ShouldBe((LocalReadStatus.Hit, "newer"));
+        });
+
+    [Fact]
+    public void Observers_OfAllNodes_AreToldOfEachChangeOnce() => Run(
+        options =>
+        {
+            options.ReplicaCount = 1;
+            options.Loader = (key, _, _) => new(LoadResult.Found(key.Bytes));
+        },
+        async cluster =>
+        {
+            var observer = new RecordingObserver();
+            foreach (CacheGroup each in cluster.GetGroups()) each.Local.Observer = observer;
+            CacheGroup group = cluster.GetRemoteGroup("k");
+
+            await group.SetAsync("k", Nut);
+            await group.TrySetAsync("k", Nut, WriteCondition.IfAbsent);
+            await group.AppendAsync("k", Nut);
+            await group.RemoveAsync("k");
+            await group.RemoveAsync("k");
+            await group.GetAsync("k");
+            await group.ExpireAsync("k", TimeSpan.FromSeconds(1));
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
+
+            observer.Changes.ShouldBe(
+                ["Set k", "Updated k", "Removed k", "Loaded k", "ExpirationChanged k", "Expired k"]);
+        });
+
+    [Fact]
+    public async Task Observer_OfAFullStore_IsToldOfEachEviction()
+    {
+        await using var node = new PinyonNode(new PinyonNodeOptions { Name = "alone", MemoryBytes = 4 << 20 });
+        CacheGroup group = node.GetGroup(PinyonNodeOptions.DefaultGroup);
+        var observer = new RecordingObserver();
+        group.Local.Observer = observer;
+        CacheKey[] keys = CreateKeys(1000);
+
+        foreach (CacheKey key in keys) TrySet(group, key, new string('x', 10_000)).ShouldBeTrue();
+
+        string[] missing = [.. keys.Where(key => Read(group, key).Value == "").Select(key => $"Evicted {key}")];
+        missing.ShouldNotBeEmpty();
+        observer.Changes.Where(change => change.StartsWith('E')).ShouldBe(missing, ignoreOrder: true);
+    }
+
+    [Fact]
+    public async Task Read_DuringTransactions_NeverSeesAnIntermediateValue()
+    {
+        await using var node = new PinyonNode(new PinyonNodeOptions { Name = "alone", MemoryBytes = 16 << 20 });
+        CacheGroup group = node.GetGroup(PinyonNodeOptions.DefaultGroup);
+        KeyLockTable locks = node.GetLocalGroup(group.Name).KeyLocks;
+        CacheKey key = "k";
+        TrySet(group, key, "final");
+
+        Task transactions = Task.Run(
+            () =>
+            {
+                for (int i = 0; i < 20_000; i++)
+                {
+                    locks.Enter(KeyLockTable.MaskOf(key));
+                    TrySet(group, key, "intermediate");
+                    TrySet(group, key, "final");
+                    locks.Exit(KeyLockTable.MaskOf(key));
+                }
+            },
+            Token);
+        HashSet<string> seen = [];
+        do seen.Add(Read(group, key).Value);
+        while (!transactions.IsCompleted);
+
+        await transactions;
+        seen.ShouldBe(["final"]);
+    }
+
+    private static (LocalReadStatus Status, string Value) Read(CacheGroup group, CacheKey key, int maxLength = 1 << 16)
+    {
+        var output = new ArrayBufferWriter<byte>();
+        var sink = new BufferWriterSink(output);
+        LocalReadStatus status = group.Local.Read(key.Bytes.Span, load: true, maxLength, ref sink, out _);
+        return (status, Encoding.ASCII.GetString(output.WrittenSpan));
+    }
+
+    private static bool TrySet(CacheGroup group, CacheKey key, string value) =>
+        group.Local.TrySet(key.Bytes.Span, Encoding.ASCII.GetBytes(value), options: default, out _);
+
+    private sealed class RecordingObserver : IKeyObserver
+    {
+        public List<string> Changes { get; } = [];
+
+        public void OnChanged(ReadOnlySpan<byte> key, KeyChange change) =>
+            Changes.Add($"{change} {Encoding.ASCII.GetString(key)}");
+    }
+}
