@@ -118,7 +118,7 @@ internal sealed class Peer : IPeer
         {
             PeerItem item = items[i];
             if (item.Stream is not null) return false; // Only large values are streamed.
-            bytes += item.Key.Bytes.Length + item.Value.Length + (item.ContentType?.Length ?? 0);
+            bytes += item.KeyBytes + item.Value.Length + (item.ContentType?.Length ?? 0);
             if (i > 0) bytes += ItemOverheadBytes;
             if (item.Tags.IsDefaultOrEmpty) continue;
             foreach (ReadOnlyMemory<byte> tag in item.Tags) bytes += tag.Length;

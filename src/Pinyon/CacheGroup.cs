@@ -1,6 +1,7 @@
 using System.Buffers;
 using Pinyon.Messages;
 using Pinyon.Requests;
+using Pinyon.Transactions;
 
 namespace Pinyon;
 
@@ -625,4 +626,19 @@ public sealed class CacheGroup
     /// <exception cref="CacheException">The request to the key's owner failed.</exception>
     public ValueTask<KeyExplanation> ExplainAsync(CacheKey key, CancellationToken cancellationToken = default) =>
         _explainer.ExplainAsync(key, cancellationToken);
+
+    /// <summary>Creates a transaction that runs synchronously if this node owns its keys.</summary>
+    internal Transaction CreateTransaction(TransactionKind kind) =>
+        Transaction.Create(_router.LocalGroup.Transactions, isReadOnly: kind is TransactionKind.ReadOnly);
+
+    /// <summary>Runs a registered procedure at the owner of a transaction's keys.</summary>
+    /// <returns>The procedure's result, or a status that says why there is none.</returns>
+    /// <exception cref="CacheException">The request did not reach the owner, or its reply was lost.</exception>
+    internal ValueTask<PeerResult> TransactAsync(
+        TransactionKind kind,
+        PeerTransaction transaction,
+        ReadOnlyMemory<byte> argument,
+        CancellationToken cancellationToken) =>
+        _router.ExecuteAsync(
+            _router.CreateRequest(kind.ToOperation(), [transaction.ToItem(argument)]), cancellationToken);
 }

@@ -112,6 +112,9 @@ internal sealed record MemoryPlan
     /// <summary>The size of the largest request body, and of the largest loaded value.</summary>
     public long MaxBodyBytes => Math.Min(BodyBytes, 64 * Megabyte);
 
+    /// <summary>The size of a transaction's result, which has space for the largest value and its framing.</summary>
+    public int MaxTransactionResultBytes => (int)(MaxBodyBytes + (64 * Kilobyte));
+
     /// <summary>The memory for the keys and results of all batch requests in flight.</summary>
     public long BatchBytes => BodyBytes / 2;
 
@@ -130,7 +133,7 @@ internal sealed record MemoryPlan
     /// <summary>The total key size of one hint queue or replication queue, and the memory for load leases.</summary>
     public long QueueBytes => Math.Min(WorkingBytes / 32, MaxQueueBytes);
 
-    /// <summary>The number of keys in one hint queue or replication queue.</summary>
+    /// <summary>The number of keys in one hint queue or replication queue, and of watched missing keys.</summary>
     public int QueueKeys => (int)(QueueBytes / BytesPerQueuedKey);
 
     /// <summary>The memory for one group's records of removed key prefixes (invalidation watermarks).</summary>

@@ -21,6 +21,7 @@ using Pinyon.Reports;
 using Pinyon.Requests;
 using Pinyon.Store;
 using Pinyon.Timing;
+using Pinyon.Transactions;
 
 namespace Pinyon;
 
@@ -188,6 +189,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// lists then differ, so reads can be stale and some members can miss writes.
     /// </summary>
     public bool HasRingMismatch => _monitor.HasRingMismatch;
+
+    /// <inheritdoc cref="NodeContext.Procedures"/>
+    internal ProcedureTable Procedures => _node.Procedures;
 
     /// <summary>A snapshot of this node's statistics on peer traffic, membership and slot migration.</summary>
     public NodeStatistics Statistics => new()

@@ -175,7 +175,7 @@ internal sealed class BulkClient : IDisposable
         for (int i = 0; i < request.Items.Length; i++)
         {
             PeerItem item = request.Items[i];
-            bytes += item.Key.Bytes.Length + item.Length;
+            bytes += item.KeyBytes + item.Length;
         }
 
         return bytes;

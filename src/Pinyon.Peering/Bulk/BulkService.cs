@@ -112,8 +112,7 @@ internal sealed class BulkService(
         ProtocolError error = RequestCodec.Read(head, value, out PeerRequest? partialRequest);
         if (error is not ProtocolError.None) return false;
 
-        // Do not stream the value of an update request, because an update needs the whole value in memory.
-        if (partialRequest!.Operation is PeerOperation.Update) return false;
+        if (partialRequest!.Operation.NeedsValueInMemory()) return false;
 
         message.SkipHead(head.Length);
         request = partialRequest;

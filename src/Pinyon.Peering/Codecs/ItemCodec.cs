@@ -21,6 +21,7 @@ internal static class ItemCodec
     //   update            kind u8 | amount i64
     //   scan              cursor u64 | count u32 | mode u8 | pattern length u16 | pattern
     //   read options      start u32 (the highest bit means "from the end") | maximum length u32
+    //   transaction       see TransactionCodec
     //   content type      length u16 | ASCII
     //   data type         u8; in a scan, the type that entries must have
 
@@ -55,8 +56,9 @@ internal static class ItemCodec
         ReadOptions = 1 << 11,
         ContentType = 1 << 12,
         Type = 1 << 13,
-        Details = State | Update | Scan | ReadOptions,
-        All = (Type << 1) - 1,
+        Transaction = 1 << 14,
+        Details = State | Update | Scan | ReadOptions | Transaction,
+        All = (Transaction << 1) - 1,
     }
 
     private enum ScanMode : byte
@@ -93,6 +95,7 @@ internal static class ItemCodec
         size += fields.HasFlag(Fields.Scan) ? ScanSize + item.Scan!.Pattern.Length : 0;
         size += fields.HasFlag(Fields.Tags) ? TagsCodec.SizeOf(item.Tags) : 0;
         size += fields.HasFlag(Fields.ReadOptions) ? ReadOptionsSize : 0;
+        size += fields.HasFlag(Fields.Transaction) ? TransactionCodec.SizeOf(item.Transaction!) : 0;
         size += fields.HasFlag(Fields.ContentType) ? MessageWriter.SizeOf(item.ContentType!) : 0;
         size += fields.HasFlag(Fields.Type) ? 1 : 0;
         return size;
@@ -122,6 +125,7 @@ internal static class ItemCodec
 
         if (item.Scan is { } scan) Write(scan, ref message);
         if (item.ReadOptions is { } options) Write(options, ref message);
+        if (item.Transaction is { } transaction) TransactionCodec.Write(transaction, ref message);
         if (item.ContentType is { } contentType) message.Write(contentType);
         if (fields.HasFlag(Fields.Type)) message.Write((byte)(item.Scan?.Type ?? item.Type));
     }
@@ -130,7 +134,7 @@ internal static class ItemCodec
     /// Decodes one item and validates it for <paramref name="operation"/>. Returns <see cref="ProtocolError.None"/> on
     /// success.
     /// </summary>
-    public static ProtocolError Read(PeerOperation operation, ref MessageReader message, out PeerItem item)
+    public static ProtocolError Read(OperationDefinition operation, ref MessageReader message, out PeerItem item)
     {
         item = default;
         var fields = (Fields)message.ReadUInt16();
@@ -190,6 +194,7 @@ internal static class ItemCodec
         | (item.Update is null ? Fields.None : Fields.Update)
         | (item.Scan is null ? Fields.None : Fields.Scan)
         | (item.ReadOptions is null ? Fields.None : Fields.ReadOptions)
+        | (item.Transaction is null ? Fields.None : Fields.Transaction)
         | (item.ContentType is null ? Fields.None : Fields.ContentType)
         | (item.Type is EntryType.String && item.Scan?.Type is null ? Fields.None : Fields.Type);
 
@@ -261,6 +266,8 @@ internal static class ItemCodec
                 int maxLength = (int)Math.Min(message.ReadUInt32(), int.MaxValue);
                 item = item with { ReadOptions = new PeerReadOptions(index, maxLength) };
                 return ProtocolError.None;
+            case Fields.Transaction:
+                return TransactionCodec.Read(ref message, ref item);
             default:
                 return ProtocolError.Malformed;
         }
@@ -300,29 +307,24 @@ internal static class ItemCodec
         };
     }
 
-    private static ProtocolError ValidateKey(PeerOperation operation, int length) => operation switch
+    private static ProtocolError ValidateKey(OperationDefinition operation, int length)
     {
-        PeerOperation.Clear or PeerOperation.Scan => length == 0 ? ProtocolError.None : ProtocolError.KeyTooLong,
-        // Accept an empty key. Here the key is the sender's name, which is omitted if the sender only asks which slots
-        // this node serves.
-        PeerOperation.ImportSlots => ProtocolError.None,
-        PeerOperation.RemoveTag when length > PeerItem.MaxTagLength => ProtocolError.BadTag,
-        PeerOperation.RemovePrefix when length > PeerItem.MaxPrefixLength => ProtocolError.KeyTooLong,
-        _ => length == 0 ? ProtocolError.EmptyKey : ProtocolError.None,
-    };
+        if (length < operation.MinKeyLength) return ProtocolError.EmptyKey;
+        if (length <= operation.MaxKeyLength) return ProtocolError.None;
+        return operation.Operation is PeerOperation.RemoveTag ? ProtocolError.BadTag : ProtocolError.KeyTooLong;
+    }
 
-    // Validates the operation-specific data of an item. Update parameters are required for Update and forbidden
-    // otherwise, and likewise scan parameters for Scan. An entry state is required for Replicate and
-    // ReportReads, and optional otherwise.
-    private static ProtocolError ValidateDetail(PeerOperation operation, in PeerItem item)
+    // Validates the operation-specific data of an item, which must have the type that the operation requires. An
+    // operation that requires none still accepts an entry state or read options.
+    private static ProtocolError ValidateDetail(OperationDefinition operation, in PeerItem item)
     {
-        bool hasUpdate = item.Update is not null;
-        if (hasUpdate != (operation is PeerOperation.Update)) return ProtocolError.BadUpdate;
+        Type? actual = item.Detail?.GetType();
+        bool isOptional = operation.Detail is null && item.Detail is PeerEntryState or PeerReadOptions;
+        if (actual == operation.Detail || isOptional) return ProtocolError.None;
 
-        bool hasScan = item.Scan is not null;
-        if (hasScan != (operation is PeerOperation.Scan)) return ProtocolError.BadScan;
-
-        bool needsState = operation is PeerOperation.Replicate or PeerOperation.ReportReads;
-        return needsState && item.State is null ? ProtocolError.NoState : ProtocolError.None;
+        Type? invalid = operation.Detail ?? actual;
+        if (invalid == typeof(PeerUpdate)) return ProtocolError.BadUpdate;
+        if (invalid == typeof(PeerScan)) return ProtocolError.BadScan;
+        return invalid == typeof(PeerTransaction) ? ProtocolError.BadTransaction : ProtocolError.NoState;
     }
 }

@@ -71,6 +71,12 @@ internal enum ProtocolError
     BadScan,
 
     /// <summary>
+    /// An item's transaction is missing from a request that runs transactions, is present in another request, or has an
+    /// invalid procedure name.
+    /// </summary>
+    BadTransaction,
+
+    /// <summary>
     /// A result's owner field is invalid. A redirect (<see cref="PeerStatus.Moved"/>) must name an owner with a valid
     /// name, address and weight, and other results must not name an owner.
     /// </summary>

@@ -27,6 +27,8 @@ internal static class ProtocolErrorMessages
             "Invalid update: it is missing, has an unknown kind or a negative offset, or belongs to another operation.",
         ProtocolError.BadScan =>
             "Invalid scan: it is missing, has a zero count or an overlong pattern, or belongs to another operation.",
+        ProtocolError.BadTransaction =>
+            "Invalid transaction: it is missing, has an invalid procedure name, or belongs to another operation.",
         ProtocolError.BadOwner => "A moved result does not name a valid owner.",
         _ => "The message is valid.",
     };

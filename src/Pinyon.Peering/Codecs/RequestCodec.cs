@@ -21,8 +21,8 @@ internal static class RequestCodec
     // A string is its length (u16) followed by UTF-8. Newer versions may append header fields, which older versions
     // skip. An unknown flag is an error.
 
-    /// <summary>The maximum number of items in one message. That many items decode to about 10 MB of objects.</summary>
-    public const int MaxItems = 100_000;
+    /// <summary>The maximum number of items in one message.</summary>
+    public const int MaxItems = OperationDefinition.MaxRequestKeys;
 
     /// <summary>The maximum length of a group name or member name, in characters.</summary>
     private const int MaxNameLength = 255;
@@ -173,27 +173,19 @@ internal static class RequestCodec
 
     private static ProtocolError ReadItems(PeerOperation operation, ref MessageReader reader, out PeerItem[] items)
     {
-        int maxItems = operation switch
-        {
-            PeerOperation.RenewReadLease => 0,
-            PeerOperation.RemovePrefix or PeerOperation.GetReport => 1,
-            PeerOperation.ReportReads => PeerRequest.MaxReportedReads,
-            PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.ImportSlots
-                or PeerOperation.MigrateSlots or PeerOperation.Publish => 1,
-            _ => MaxItems,
-        };
+        OperationDefinition definition = operation.GetDefinition();
         items = [];
-        ProtocolError error = reader.ReadCount(maxItems, ItemCodec.MinSize, out int count);
+        ProtocolError error = reader.ReadCount(definition.MaxItems, ItemCodec.MinSize, out int count);
         if (error is not ProtocolError.None) return error;
-        if (count == 0 && operation is not (PeerOperation.Invalidate or PeerOperation.RenewReadLease))
-        {
-            return ProtocolError.NoItems;
-        }
+        if (count < definition.MinItems) return ProtocolError.NoItems;
 
         items = count == 0 ? [] : new PeerItem[count];
+        int keyCount = 0;
         for (int i = 0; i < items.Length && error is ProtocolError.None; i++)
         {
-            error = ItemCodec.Read(operation, ref reader, out items[i]);
+            error = ItemCodec.Read(definition, ref reader, out items[i]);
+            keyCount += items[i].KeyCount;
+            if (keyCount > OperationDefinition.MaxRequestKeys) return ProtocolError.TooManyItems;
         }
 
         return error is ProtocolError.None && !reader.IsFullyRead ? ProtocolError.Malformed : error;

@@ -4,6 +4,7 @@ using Pinyon.Cluster.Watermarks;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.Timing;
+using Pinyon.Transactions;
 
 namespace Pinyon.Cluster;
 
@@ -42,6 +43,9 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     public Func<string, string> DescribeOption { get; init; } = static option => option;
 
     public NodeCounters Counters { get; } = new();
+
+    /// <summary>The procedures that front ends have registered for transactions.</summary>
+    public ProcedureTable Procedures { get; } = new();
 
     /// <inheritdoc cref="PinyonNodeOptions.MemoryPlan"/>
     public MemoryPlan MemoryPlan { get; init; } = MemoryPlan.Largest;

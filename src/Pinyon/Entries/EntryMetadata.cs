@@ -20,6 +20,9 @@ internal readonly record struct EntryMetadata(
     /// <summary>The length of the value in bytes, excluding the prefix.</summary>
     public long Length { get; init; }
 
+    /// <summary>The length of the prefix in bytes, which is the offset of the value in the stored bytes.</summary>
+    public int PrefixLength { get; init; }
+
     /// <inheritdoc cref="EntryPrefix.IsProvisional"/>
     public bool IsProvisional { get; init; }
 
@@ -40,6 +43,7 @@ internal readonly record struct EntryMetadata(
             stored.AsMemory(prefix.Length - tagBytes, tagBytes))
         {
             Length = info.Length - prefix.Length,
+            PrefixLength = prefix.Length,
             IsProvisional = prefix.IsProvisional,
         };
     }

@@ -20,6 +20,9 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
     /// </summary>
     public bool HasLoadedEntries { get; private set; }
 
+    /// <summary>The stamps of the missing keys that callers watch. Writing a key removes its stamp.</summary>
+    public MissingKeyStamps MissingKeys { get; init; } = new(capacity: 0);
+
     /// <summary>Stores a value together with its prefix.</summary>
     /// <param name="key">The key to write.</param>
     /// <param name="prefix">The additional metadata. It is stored in front of the value unless it is empty.</param>
@@ -38,6 +41,7 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
             HasLoadedEntries = true;
         }
 
+        if (!prefix.IsNegative) MissingKeys.Remove(key.Hash);
         WriteOptions marked = options with { IsMarked = prefix.IsNeeded };
         if (received is not null) return store.Write(received, marked, time.Now);
         return marked.IsMarked ? WriteWithPrefix(key, prefix, value, marked) : WriteStored(key, value, marked);

@@ -23,4 +23,7 @@ internal enum KeyChange : byte
 
     /// <summary>The store evicted the entry to free memory.</summary>
     Evicted,
+
+    /// <summary>A transaction wrote or removed the key, once or several times.</summary>
+    Transacted,
 }

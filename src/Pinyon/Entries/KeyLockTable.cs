@@ -20,6 +20,9 @@ internal sealed class KeyLockTable
     //
     // Lock order: key locks, then the lock of a load lease or of the invalidation watermarks, then the store's locks.
 
+    /// <summary>The mask that covers every key.</summary>
+    public const ulong AllStripes = ulong.MaxValue;
+
     private const int StripeCount = 64;
 
     /// <summary>The distance between two sequence numbers, in array elements, which is one cache line.</summary>

@@ -9,8 +9,8 @@ namespace Pinyon.Messages;
 internal sealed class BatchBuilder<TTarget>(PeerItem[] items)
     where TTarget : notnull
 {
-    /// <summary>The maximum number of items in one batch, well below the number that peers accept.</summary>
-    private const int MaxItems = 50_000;
+    /// <summary>The number of keys at which a batch is full. One more transaction still fits in a request.</summary>
+    private const int MaxKeys = OperationDefinition.MaxRequestKeys - PeerTransaction.MaxKeys;
 
     /// <summary>
     /// The size in bytes at which a batch is full and a new one is started. The last item added may take the batch over
@@ -18,21 +18,22 @@ internal sealed class BatchBuilder<TTarget>(PeerItem[] items)
     /// </summary>
     private const long MaxBytes = 4 << 20;
 
-    private readonly Dictionary<TTarget, (Batch<TTarget> Batch, long Bytes)> _open = [];
+    private readonly Dictionary<TTarget, (Batch<TTarget> Batch, int Keys, long Bytes)> _open = [];
     private readonly List<Batch<TTarget>> _batches = [];
 
     public void Add(TTarget target, int index)
     {
-        ref (Batch<TTarget> Batch, long Bytes) open =
+        ref (Batch<TTarget> Batch, int Keys, long Bytes) open =
             ref CollectionsMarshal.GetValueRefOrAddDefault(_open, target, out bool isOpen);
-        if (!isOpen || open.Batch.Indexes.Count >= MaxItems || open.Bytes >= MaxBytes)
+        if (!isOpen || open.Keys >= MaxKeys || open.Bytes >= MaxBytes)
         {
-            open = (new Batch<TTarget>(target, []), 0);
+            open = (new Batch<TTarget>(target, []), 0, 0);
             _batches.Add(open.Batch);
         }
 
         open.Batch.Indexes.Add(index);
-        open.Bytes += items[index].Key.Bytes.Length + items[index].Value.Length;
+        open.Keys += items[index].KeyCount;
+        open.Bytes += items[index].KeyBytes + items[index].Value.Length;
     }
 
     /// <summary>Returns the batches, ordered by when their first item was added.</summary>

@@ -93,6 +93,22 @@ internal readonly record struct PeerItem(
         init => _detail = value;
     }
 
+    /// <summary>The procedure and its keys, if the operation runs transactions; otherwise null.</summary>
+    public PeerTransaction? Transaction
+    {
+        get => _detail as PeerTransaction;
+        init => _detail = value;
+    }
+
+    /// <summary>The operation-specific data of any type, or null if the item has none.</summary>
+    public PeerDetail? Detail => _detail;
+
+    /// <summary>The number of keys in the item. Only a transaction has more than one.</summary>
+    public int KeyCount => Transaction?.Keys.Length ?? 1;
+
+    /// <summary>The size in bytes of all keys in the item.</summary>
+    public long KeyBytes => Key.Bytes.Length + (Transaction?.FurtherKeyBytes ?? 0);
+
     /// <summary>
     /// A large value that is streamed instead of being held in <see cref="Value"/>. Only a request with a single item
     /// can have a stream.

@@ -145,4 +145,15 @@ internal enum PeerOperation : byte
     /// the kind of report, and the group is ignored.
     /// </summary>
     GetReport,
+
+    /// <summary>
+    /// Runs transactions that only read. Each item has a <see cref="PeerTransaction"/>, and its value is the argument.
+    /// </summary>
+    ReadTransaction,
+
+    /// <summary>Runs transactions whose writes do not depend on the existing entries, and so can be repeated.</summary>
+    WriteTransaction,
+
+    /// <summary>Runs transactions whose writes depend on the existing entries.</summary>
+    UpdateTransaction,
 }

@@ -93,4 +93,27 @@ internal enum PeerStatus : byte
 
     /// <summary>The receiver's store is full, and may not evict entries to make space. Nothing changed.</summary>
     OutOfMemory,
+
+    /// <summary>The transaction ran, and <see cref="PeerResult.Value"/> holds its result.</summary>
+    Executed,
+
+    /// <summary>
+    /// The transaction did not run, because its keys are in several slots, and the receiver does not own all of them.
+    /// </summary>
+    SeveralOwners,
+
+    /// <summary>The transaction did not run, because the receiver has no procedure of that name.</summary>
+    NoSuchProcedure,
+
+    /// <summary>
+    /// The transaction ran, and its writes stay. Its result was dropped, because it exceeds a size limit or the message
+    /// budget had no space for it.
+    /// </summary>
+    ResultTooLarge,
+
+    /// <summary>
+    /// The transaction's procedure threw an exception, whose message <see cref="PeerResult.Value"/> holds in UTF-8. The
+    /// procedure's earlier writes stay.
+    /// </summary>
+    ProcedureFailed,
 }

@@ -3,6 +3,7 @@ using Pinyon.Entries.LargeValues;
 using Pinyon.Messages;
 using Pinyon.Store;
 using Pinyon.Timing;
+using Pinyon.Transactions;
 
 namespace Pinyon.Operations;
 
@@ -10,26 +11,17 @@ namespace Pinyon.Operations;
 /// Applies atomic read-modify-write operations, such as increment, append and expire, to entries in the local store.
 /// </summary>
 internal sealed class AtomicUpdater(
-    EntryReader reader,
-    LargeValueStore largeValues,
-    EntryWriter writer,
-    ExpirationPolicy times,
-    HybridClock clock,
-    MonotonicTime time)
+    EntryEditor entries, LargeValueReader largeValues, HybridClock clock, MonotonicTime time)
 {
     // An update is a compare-and-set loop. It runs at the owner, so a retry needs no network round trip:
     //
     //   1  read the entry           version 7, "41"
     //   2  validate and compute     stop if the entry is missing, is not a number, would be too large, and so on
     //   3  assign a version         9, which is above 7; stop if it is past the write's deadline
-    //   4  write if still at 7      start again if another write or an invalidation came in between
+    //   4  write if still at 7      start again if the entry was evicted or invalidated in between
     //
-    // A large previous value that the update returns is pinned in the store until it has been read, not copied. An
-    // append or set-range on a large value builds the new value inside the store (TryUpdateLargeValue) if both values
-    // fit.
-    //
-    // The loop is lock-free: it repeats only because another write succeeded. As in every conditional write, an entry
-    // that is stale, invalidated or a cached "not found" counts as absent.
+    // A large previous value that the update returns is pinned in the store until it has been read, not copied. As in
+    // every conditional write, an entry that is stale, invalidated or a cached "not found" counts as absent.
 
     /// <summary>Applies the atomic update in <see cref="PeerItem.Update"/> to the item's key.</summary>
     /// <param name="item">
@@ -44,112 +36,28 @@ internal sealed class AtomicUpdater(
     /// </returns>
     public PeerResult Apply(in PeerItem item, ulong notAfter)
     {
-        while (true)
+        while (TryLookup(item, out EntryLookupResult lookup, out EntryMetadata metadata))
         {
-            // 1. Read the current entry. An append or set-range on a large value is instead applied completely by
-            //    TryUpdateLargeValue, which avoids copying the value.
-            if (TryUpdateLargeValue(item, notAfter) is { } changed) return changed;
-            if (!TryLookup(item, out EntryLookupResult lookup, out EntryMetadata metadata))
-            {
-                return new PeerResult(PeerStatus.Busy);
-            }
-
-            // 2. Check the preconditions and compute the new value.
-            if (CheckPreconditions(item, lookup, metadata) is { } rejection) return rejection;
-            ReadOnlyMemory<byte>? old = lookup.VisibleVersion == 0 ? default(ReadOnlyMemory<byte>?) : lookup.Value;
-            PeerStatus? failure = ValueTransforms.TryCompute(
-                item, old, writer.MaxValueBytes, out ReadOnlyMemory<byte> value);
-            if (failure is { } status) return new PeerResult(status, Version: lookup.VisibleVersion);
-
-            // 3. Assign a version above the current one. Versions are timestamps, so reject the update if the new
-            //    version is later than the write's deadline.
-            WriteOptions options = WriteRules.CompareAndSet(lookup.Version, clock.Next(lookup.Version));
-            if (options.Version > notAfter)
-            {
-                lookup.Stream?.Dispose();
-                return WriteRules.DeadlineExceeded(options.Version);
-            }
-
-            // 4. Write only if the entry is unchanged since step 1. Otherwise start again.
-            if (reader.WasInvalidatedSince(item.Key, lookup, metadata))
-            {
-                lookup.Stream?.Dispose();
-                continue;
-            }
-
-            switch (Write(item, lookup, metadata, value, options))
-            {
-                case WriteStatus.Stored or WriteStatus.Removed:
-                    return CreateResult(item.Update!, lookup, metadata, value.Length, options.Version, value);
-                case (WriteStatus.TooLarge or WriteStatus.OutOfMemory) and var refusal:
-                    lookup.Stream?.Dispose();
-                    return WriteRules.Refused(refusal);
-            }
-
-            lookup.Stream?.Dispose();
+            PeerResult? result = TryApply(item, lookup, metadata, notAfter);
+            if (result?.Stream is null) lookup.Stream?.Dispose();
+            if (result is { } final) return final;
         }
+
+        return new PeerResult(PeerStatus.Busy);
     }
 
-    // Applies an append or set-range to a large value inside the store, without copying the value to the managed heap.
-    // Returns null to fall back to the general path: if the value is small, if the old and the new value do not both
-    // fit, or if another write or an invalidation came in between.
-    private PeerResult? TryUpdateLargeValue(in PeerItem item, ulong notAfter)
-    {
-        PeerUpdate update = item.Update!;
-        if (update.Kind is not (PeerUpdateKind.Append or PeerUpdateKind.SetRange)) return null;
-
-        EntryLookupResult lookup = reader.Peek(item.Key, out EntryMetadata metadata);
-        bool exists = lookup.VisibleVersion != 0;
-        long oldLength = exists ? metadata.Length : 0;
-        long offset = update.Kind is PeerUpdateKind.Append ? oldLength : update.Amount;
-        long length = Math.Max(oldLength, offset + item.Value.Length);
-        bool canUpdateInStore = length > PeerResult.MaxInlineValueLength
-            && (!exists || lookup.Type is EntryType.String)
-            && offset <= writer.MaxValueBytes - item.Value.Length
-            && WriteRules.IsConditionMet(item, lookup.VisibleVersion);
-        if (!canUpdateInStore) return null;
-
-        WriteOptions options = WriteRules.CompareAndSet(lookup.Version, clock.Next(lookup.Version));
-        if (options.Version > notAfter) return WriteRules.DeadlineExceeded(options.Version);
-        if (reader.WasInvalidatedSince(item.Key, lookup, metadata)) return null;
-
-        EntryPrefix prefix = exists ? CreateRetainedPrefix(lookup, metadata) : EntryMutator.CreatePrefix(item);
-        byte[] prefixBytes = prefix.IsNeeded ? prefix.Encode([]) : [];
-        if (largeValues.TryWriteRange(item.Key, lookup.VisibleVersion, prefixBytes, offset, item.Value.Span)
-            is not { } uncommitted)
-        {
-            return null;
-        }
-
-        try
-        {
-            WriteStatus status = exists
-                ? WriteChanged(item.Key, lookup, metadata, default, options, uncommitted)
-                : WriteNew(item, default, options, uncommitted);
-            return status is WriteStatus.Stored
-                ? CreateResult(update, lookup, metadata, length, options.Version)
-                : null;
-        }
-        finally
-        {
-            largeValues.Writer.Release(uncommitted);
-        }
-    }
-
-    /// <summary>
-    /// Reads the parts of the entry that the update needs: the metadata, and the value unless only the expiration
-    /// changes.
-    /// </summary>
+    /// <summary>Reads the entry's metadata, and its value if the update returns it or computes with it.</summary>
     /// <returns>
     /// False if the update must return a large previous value, but the store's limit on pinned memory is reached.
     /// </returns>
     private bool TryLookup(in PeerItem item, out EntryLookupResult lookup, out EntryMetadata metadata)
     {
+        EntryReader reader = entries.Reader;
         metadata = default;
         if (item.Update!.ReturnsOldValue)
         {
             lookup = reader.Lookup(item.Key, PeerResult.MaxInlineValueLength);
-            return lookup.State is not EntryState.TooLarge || largeValues.Reader.TryOpenPinned(item.Key, out lookup);
+            return lookup.State is not EntryState.TooLarge || largeValues.TryOpenPinned(item.Key, out lookup);
         }
 
         lookup = item.Update switch
@@ -158,9 +66,35 @@ internal sealed class AtomicUpdater(
             // A longer value is returned as empty, which is not a number either.
             { Kind: PeerUpdateKind.Increment } =>
                 reader.Lookup(item.Key, ValueTransforms.MaxNumberLength, out metadata),
-            _ => reader.Lookup(item.Key, int.MaxValue, out metadata),
+            _ => reader.Touch(item.Key, out metadata),
         };
         return true;
+    }
+
+    // Runs steps 2 to 4, and returns null if the update must start again.
+    private PeerResult? TryApply(
+        in PeerItem item, in EntryLookupResult lookup, in EntryMetadata metadata, ulong notAfter)
+    {
+        if (CheckPreconditions(item, lookup, metadata) is { } rejection) return rejection;
+        ReadOnlyMemory<byte> value = item.Value;
+        if (item.Update!.Kind is PeerUpdateKind.Increment)
+        {
+            ReadOnlyMemory<byte>? old = lookup.VisibleVersion == 0 ? default(ReadOnlyMemory<byte>?) : lookup.Value;
+            PeerStatus? failure = ValueTransforms.TryIncrement(item, old, out value);
+            if (failure is { } status) return new PeerResult(status, Version: lookup.VisibleVersion);
+        }
+
+        WriteOptions options = EntryEditor.CompareAndSet(lookup.Version, clock.Next(lookup.Version));
+        if (options.Version > notAfter) return WriteRules.DeadlineExceeded(options.Version);
+        if (entries.Reader.WasInvalidatedSince(item.Key, lookup, metadata)) return null;
+
+        return Write(item, lookup, metadata, value.Span, options, out long length) switch
+        {
+            WriteStatus.Stored or WriteStatus.Removed =>
+                CreateResult(item.Update, lookup, metadata, length, options.Version, value),
+            WriteStatus.ConditionFailed or WriteStatus.NotFound => null,
+            var refusal => WriteRules.Refused(refusal),
+        };
     }
 
     private static PeerResult? CheckPreconditions(
@@ -170,13 +104,11 @@ internal sealed class AtomicUpdater(
         bool exists = lookup.VisibleVersion != 0;
         if (!WriteRules.IsConditionMet(item, lookup.VisibleVersion))
         {
-            lookup.Stream?.Dispose();
             return WriteRules.ConditionFailed(lookup.VisibleVersion);
         }
 
         if (exists && lookup.Type is not EntryType.String && !update.ChangesExpiration)
         {
-            lookup.Stream?.Dispose();
             return new PeerResult(PeerStatus.WrongType);
         }
 
@@ -190,92 +122,53 @@ internal sealed class AtomicUpdater(
         in PeerItem item,
         in EntryLookupResult lookup,
         in EntryMetadata metadata,
-        ReadOnlyMemory<byte> value,
-        in WriteOptions options)
+        ReadOnlySpan<byte> value,
+        in WriteOptions options,
+        out long length)
     {
-        switch (item.Update!.Kind)
+        PeerUpdate update = item.Update!;
+        length = value.Length;
+        if (update.Kind is PeerUpdateKind.GetAndRemove) return entries.Remove(item.Key, options);
+        if (update.ChangesExpiration)
         {
-            case PeerUpdateKind.GetAndRemove:
-                long tombstoneExpiresAt = time.Now + ExpirationPolicy.TombstoneLifetime;
-                return writer.Remove(item.Key, options with { ExpiresAt = tombstoneExpiresAt }).Status;
-            case PeerUpdateKind.Expire or PeerUpdateKind.ExpireAndIdle or PeerUpdateKind.Persist:
-                return SetExpiration(item, lookup, metadata, options);
-            case PeerUpdateKind.Idle:
-                WriteOptions idleOptions = options with { ExpiresAt = metadata.RemoveAt, TimeToIdle = item.TimeToIdle };
-                return writer.Expire(item.Key, idleOptions).Status;
-            case PeerUpdateKind.GetAndSet:
-                return WriteNew(item, value, options);
-            default:
-                return lookup.VisibleVersion == 0
-                    ? WriteNew(item, value, options)
-                    : WriteChanged(item.Key, lookup, metadata, value, options);
+            return entries.SetExpiration(item.Key, lookup, metadata, WithExpiration(item, metadata, options));
         }
+
+        bool isNew = lookup.VisibleVersion == 0 || update.Kind is PeerUpdateKind.GetAndSet;
+        EntryAttributes attributes = isNew ? CreateAttributes(item) : EntryAttributes.Of(lookup, metadata);
+        if (update.Kind is PeerUpdateKind.Increment or PeerUpdateKind.GetAndSet)
+        {
+            return entries.Write(item.Key, value, attributes, options).Status;
+        }
+
+        long oldLength = isNew ? 0 : metadata.Length;
+        long offset = update.Kind is PeerUpdateKind.Append ? oldLength : update.Amount;
+        length = Math.Max(oldLength, offset + value.Length);
+        return entries.WriteRange(item.Key, lookup.VisibleVersion, metadata, offset, value, attributes, options);
     }
 
-    private WriteStatus WriteNew(
-        in PeerItem item, ReadOnlyMemory<byte> value, in WriteOptions options, UncommittedEntry? uncommitted = null)
-    {
-        return writer.Write(item.Key, EntryMutator.CreatePrefix(item), value.Span, options with
+    private EntryAttributes CreateAttributes(in PeerItem item) =>
+        entries.CreateAttributes(time.Now, item.TimeToLive, item.TimeToIdle) with
         {
             Flags = item.Flags,
-            ExpiresAt = ExpirationPolicy.ToAbsolute(times.GetTimeToLive(item.TimeToLive), time.Now),
-            TimeToIdle = times.GetTimeToIdle(item.TimeToIdle),
-        }, uncommitted).Status;
-    }
-
-    // Returns the prefix with the data type, content type and tags of an existing entry, which an update retains.
-    private static EntryPrefix CreateRetainedPrefix(in EntryLookupResult lookup, in EntryMetadata metadata) =>
-        new()
-        {
-            Type = lookup.Type,
-            ContentType = ContentTypeCodec.Encode(lookup.ContentType),
-            Tags = metadata.Tags.Span,
+            Type = item.Type,
+            ContentType = item.ContentType,
+            Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags),
         };
 
-    // Writes the modified value with the entry's existing metadata and expiration. If a loader created the entry, it
-    // now counts as written by a caller: it is no longer reloaded in the background, nor served after it has expired.
-    private WriteStatus WriteChanged(
-        in CacheKey key,
-        in EntryLookupResult lookup,
-        in EntryMetadata metadata,
-        ReadOnlyMemory<byte> value,
-        in WriteOptions options,
-        UncommittedEntry? uncommitted = null) =>
-        writer.Write(key, CreateRetainedPrefix(lookup, metadata), value.Span, options with
+    private WriteOptions WithExpiration(in PeerItem item, in EntryMetadata metadata, in WriteOptions options) =>
+        options with
         {
-            Flags = lookup.Flags,
-            ExpiresAt = metadata.ExpiresAt,
-            TimeToIdle = metadata.TimeToIdle,
-        }, uncommitted).Status;
-
-    private WriteStatus SetExpiration(
-        in PeerItem item, in EntryLookupResult lookup, in EntryMetadata metadata, in WriteOptions options)
-    {
-        PeerUpdateKind kind = item.Update!.Kind;
-        long expiresAt = kind is PeerUpdateKind.Persist ? 0 : ExpirationPolicy.ToAbsolute(item.TimeToLive, time.Now);
-        WriteOptions newOptions = options with
-        {
-            Flags = lookup.Flags,
-            ExpiresAt = expiresAt,
-            TimeToIdle = kind is PeerUpdateKind.ExpireAndIdle ? item.TimeToIdle : metadata.TimeToIdle,
+            ExpiresAt = item.Update!.Kind switch
+            {
+                PeerUpdateKind.Idle => metadata.ExpiresAt,
+                PeerUpdateKind.Persist => 0,
+                _ => ExpirationPolicy.ToAbsolute(item.TimeToLive, time.Now),
+            },
+            TimeToIdle = item.Update.Kind is PeerUpdateKind.Idle or PeerUpdateKind.ExpireAndIdle
+                ? item.TimeToIdle
+                : metadata.TimeToIdle,
         };
-        if (metadata.RefreshAt == 0) return writer.Expire(item.Key, newOptions).Status;
-
-        // An entry that is scheduled for a background refresh also stores its refresh and expiration times in its
-        // prefix. Keep the refresh only if it is due before the new expiration time. Otherwise schedule it for that
-        // time, at which the store removes the entry, so that the prefix keeps its length and is overwritten in place.
-        bool keepsRefresh = expiresAt == 0 || metadata.RefreshAt < expiresAt;
-        long staleIfError = metadata.RemoveAt == 0 ? 0 : metadata.RemoveAt - metadata.ExpiresAt;
-        EntryPrefix prefix = CreateRetainedPrefix(lookup, metadata) with
-        {
-            RefreshAt = keepsRefresh ? metadata.RefreshAt : expiresAt,
-            ExpiresAt = expiresAt,
-        };
-        long removeAt = keepsRefresh && expiresAt != 0
-            ? ExpirationPolicy.SaturatingAdd(expiresAt, staleIfError)
-            : expiresAt;
-        return writer.Expire(item.Key, newOptions with { ExpiresAt = removeAt }, prefix.Encode([])).Status;
-    }
 
     private static PeerResult CreateResult(
         PeerUpdate update,
@@ -283,7 +176,7 @@ internal sealed class AtomicUpdater(
         in EntryMetadata metadata,
         long length,
         ulong version,
-        ReadOnlyMemory<byte> value = default)
+        ReadOnlyMemory<byte> value)
     {
         var resultMetadata =
             new PeerEntryMetadata(update.ChangesExpiration ? metadata.Length : length, lookup.VisibleVersion);

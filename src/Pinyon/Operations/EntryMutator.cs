@@ -3,6 +3,7 @@ using Pinyon.Entries.LargeValues;
 using Pinyon.Messages;
 using Pinyon.Store;
 using Pinyon.Timing;
+using Pinyon.Transactions;
 
 namespace Pinyon.Operations;
 
@@ -18,12 +19,15 @@ internal sealed class EntryMutator(
     HybridClock clock,
     MonotonicTime time)
 {
-    private readonly AtomicUpdater _updater = new(reader, largeValues, writer, times, clock, time);
+    /// <summary>Changes parts of entries, for atomic updates and transactions.</summary>
+    public EntryEditor Editor { get; } = new(reader, largeValues, writer, times, time);
+
+    private AtomicUpdater Updater => field ??= new(Editor, largeValues.Reader, clock, time);
 
     /// <summary>Applies a set, a delete, an update or a set with a load lease, and returns the result.</summary>
     public PeerResult Apply(in KeyWrite write) => write.Operation switch
     {
-        PeerOperation.Update => _updater.Apply(write.Item, write.NotAfter),
+        PeerOperation.Update => Updater.Apply(write.Item, write.NotAfter),
         PeerOperation.Set => write.Item.When is Condition.Always ? Set(write) : SetIf(write),
         PeerOperation.Delete => Delete(write.Item, write.NotAfter),
         PeerOperation.SetWithLoadLease => SetWithLease(write),
@@ -91,7 +95,7 @@ internal sealed class EntryMutator(
                 return WriteRules.ConditionFailed(lookup.VisibleVersion);
             }
 
-            WriteOptions options = WriteRules.CompareAndSet(lookup.Version, clock.Next(lookup.Version));
+            WriteOptions options = EntryEditor.CompareAndSet(lookup.Version, clock.Next(lookup.Version));
             if (options.Version > write.NotAfter) return WriteRules.DeadlineExceeded(options.Version);
             if (reader.WasInvalidatedSince(item.Key, lookup, metadata)) continue;
 
@@ -110,13 +114,10 @@ internal sealed class EntryMutator(
                 return WriteRules.ConditionFailed(lookup.VisibleVersion);
             }
 
-            WriteOptions options = WriteRules.CompareAndSet(lookup.Version, clock.Next(lookup.Version)) with
-            {
-                ExpiresAt = time.Now + ExpirationPolicy.TombstoneLifetime,
-            };
+            WriteOptions options = EntryEditor.CompareAndSet(lookup.Version, clock.Next(lookup.Version));
             if (options.Version > notAfter) return WriteRules.DeadlineExceeded(options.Version);
 
-            WriteStatus status = writer.Remove(item.Key, options).Status;
+            WriteStatus status = Editor.Remove(item.Key, options);
             if (status == (lookup.Version == 0 ? WriteStatus.NotFound : WriteStatus.Removed))
             {
                 PeerStatus outcome = lookup.VisibleVersion == 0 ? PeerStatus.NotFound : PeerStatus.Found;

@@ -91,6 +91,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         var writer = new EntryWriter(_store, node.EntryTime)
         {
             MaxValueBytes = GroupStoreFactory.GetMaxValueBytes(memory.Bytes),
+            MissingKeys = new MissingKeyStamps(node.MemoryPlan.QueueKeys),
         };
         var times =
             new ExpirationPolicy(options, GroupStoreFactory.GetJitterSeed(views.Current.Self.Name, options.Name));
@@ -134,6 +135,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         };
         var received = new WriteValueReceiver(_largeValues.Writer, replicated, views);
         Writes = new WritePipeline(KeyWriter, received, NearCache, Replicas, views, node);
+        Transactions = new TransactionRunner(this, entries.Editor, views, node);
     }
 
     public string Name { get; }
@@ -174,6 +176,9 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             _store.EntryDropped = value is null ? null : OnEntryDropped;
         }
     }
+
+    /// <summary>Runs the transactions on this group's keys.</summary>
+    public TransactionRunner Transactions { get; }
 
     /// <summary>Invalidates entries in bulk after a clear, a tag removal or a change of slot ownership.</summary>
     public GroupInvalidator Invalidator { get; }
@@ -229,13 +234,15 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         BudgetBytes = _share.GuaranteedBytes,
     };
 
-    /// <summary>Gives the key of each item the slot that it has in this group.</summary>
+    /// <summary>Gives every key of the items the slot that it has in this group.</summary>
     public void AssignSlots(PeerItem[] items)
     {
         foreach (ref PeerItem item in items.AsSpan())
         {
             CacheKey key = item.Key.WithHashTags(UsesHashTags);
             if (key.Slot != item.Key.Slot) item = item with { Key = key };
+            if (item.Transaction is not { Keys: var keys }) continue;
+            for (int i = 0; i < keys.Length; i++) keys[i] = keys[i].WithHashTags(UsesHashTags);
         }
     }
 

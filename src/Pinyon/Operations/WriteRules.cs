@@ -3,10 +3,7 @@ using Pinyon.Store;
 
 namespace Pinyon.Operations;
 
-/// <summary>
-/// Helpers for conditional writes: evaluating the condition, building compare-and-set options and creating failure
-/// results.
-/// </summary>
+/// <summary>Helpers for conditional writes: evaluating the condition and creating failure results.</summary>
 internal static class WriteRules
 {
     /// <summary>Returns whether the item's write condition holds for the current entry.</summary>
@@ -21,14 +18,6 @@ internal static class WriteRules
         Condition.IfPresent => visibleVersion != 0,
         _ => visibleVersion != 0 && visibleVersion == item.ExpectedVersion,
     };
-
-    /// <summary>
-    /// Returns options that write <paramref name="version"/> only if the stored version is still
-    /// <paramref name="storedVersion"/>, where 0 means that nothing is stored.
-    /// </summary>
-    public static WriteOptions CompareAndSet(ulong storedVersion, ulong version) => storedVersion == 0
-        ? new WriteOptions(version, When: Condition.IfAbsent)
-        : new WriteOptions(version, When: Condition.IfVersion, ExpectedVersion: storedVersion);
 
     /// <summary>
     /// Returns a "condition failed" result that reports the entry's current version, or 0 if there is no entry.

@@ -37,6 +37,7 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher v
             PeerOperation.Load or PeerOperation.Get => await ReadAsync(call, items, cancellationToken),
             PeerOperation.Touch => [.. items.Select(item => localGroup.Touch(item.Key))],
             PeerOperation.Explain => [.. items.Select(item => localGroup.Explain(item.Key))],
+            _ when call.Operation.IsTransaction() => await localGroup.Transactions.RunAsync(request),
             _ when call.Operation.IsLoadLeaseOperation() =>
                 await localGroup.LoadLeases.HandleAsync(request, cancellationToken),
             _ => await localGroup.Writes.WriteAsync(request, cancellationToken),

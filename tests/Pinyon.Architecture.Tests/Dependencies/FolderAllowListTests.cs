@@ -40,7 +40,9 @@ public sealed class FolderAllowListTests
             Root, Store, Timing, Diagnostics, Loading, Text,
             "Pinyon.Routing.KeySlot", "Pinyon.Routing.SlotSet", "Pinyon.Routing.MemberHash"),
         new(LargeValues, Root, Store, Timing, Entries),
+        new(Transactions, Root, Store, Entries, LargeValues, Messages, Timing, Diagnostics),
         new(Cluster,
+            "Pinyon.Transactions.ProcedureTable",
             Root, Membership, Routing, Messages, Budget, Watermarks, ReadLeases, Slots, Timing, Diagnostics),
         new(Watermarks, Messages),
         new(Slots, Root, Routing, Timing, "Pinyon.Membership.Member"),
@@ -56,6 +58,7 @@ public sealed class FolderAllowListTests
             Root, Cluster, Slots, Transfer, ReadLeases, Membership, Routing, Messages, Timing, Diagnostics,
             "Pinyon.Replication.ReplicaResync"),
         new(Operations,
+            Transactions,
             Root, Store, Eviction, Cluster, Watermarks, Slots, Transfer, NearCaching, ReadLeases, Replication,
             Membership, Routing, Messages, Budget, Entries, LargeValues, Loading, LoadLeases, Timing, Diagnostics),
         new(Requests,
@@ -244,6 +247,7 @@ public sealed class FolderAllowListTests
     private const string Migration = "Pinyon.Migration";
     private const string Transfer = "Pinyon.Migration.Transfer";
     private const string Operations = "Pinyon.Operations";
+    private const string Transactions = "Pinyon.Transactions";
     private const string Reports = "Pinyon.Reports";
     private const string Requests = "Pinyon.Requests";
     private const string Text = "Pinyon.Text";

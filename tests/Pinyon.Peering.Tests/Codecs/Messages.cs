@@ -37,6 +37,7 @@ internal static class Messages
         int count = operation switch
         {
             PeerOperation.RenewReadLease => 0,
+            _ when operation.IsTransaction() => random.Next(1, 5),
             PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.ImportSlots
                 or >= PeerOperation.MigrateSlots => 1,
             PeerOperation.Invalidate => random.Next(10),
@@ -66,6 +67,8 @@ internal static class Messages
             text.Append($" {item.State} {item.Update} {scan?.Cursor} {scan?.Count} {scan?.CountOnly} ");
             text.Append($"{scan?.ReturnsEntries} {item.ReadOptions} ");
             text.Append(HexOf(scan?.Pattern ?? default));
+            text.Append($" {item.Transaction} ");
+            text.AppendJoin(',', item.Transaction?.Keys.Select(key => HexOf(key.Bytes)) ?? []);
         }
 
         return text.ToString();
@@ -116,6 +119,7 @@ internal static class Messages
             PeerOperation.Scan => item with { Scan = AnyScan(random) },
             PeerOperation.Replicate or PeerOperation.ReportReads or PeerOperation.Clear =>
                 item with { State = AnyState(random) },
+            _ when operation.IsTransaction() => item with { Transaction = AnyTransaction(random, item.Key) },
             _ => item,
         };
     }
@@ -124,6 +128,15 @@ internal static class Messages
     {
         PeerUpdateKind kind = random.GetItems(Enum.GetValues<PeerUpdateKind>(), 1)[0];
         return new PeerUpdate(kind, kind is PeerUpdateKind.SetRange ? AnyTime(random) : (long)AnyNumber(random));
+    }
+
+    private static PeerTransaction AnyTransaction(Random random, CacheKey first)
+    {
+        CacheKey[] keys = [first, .. AnyByteStrings(random, random.Next(5)).Select(bytes => new CacheKey(bytes))];
+        return new PeerTransaction(AnyText(random, 1, PeerTransaction.MaxProcedureLength), keys)
+        {
+            MaxResultLength = random.Next(),
+        };
     }
 
     private static PeerScan AnyScan(Random random)

@@ -43,7 +43,8 @@ public sealed class ReplyCodecTests
     [
         "Found", "NotFound", "Stored", "Moved", "DeadlineExceeded", "TooLarge", "NoSuchGroup", "NotSent", "LoadFailed",
         "ConditionFailed", "Busy", "TimedOut", "NotANumber", "Overflow", "RejectedByFallback", "Unchanged",
-        "LoadLeaseGranted", "WrongType", "OutOfMemory",
+        "LoadLeaseGranted", "WrongType", "OutOfMemory", "Executed", "SeveralOwners", "NoSuchProcedure",
+        "ResultTooLarge", "ProcedureFailed",
     ]);
 
     [Theory]

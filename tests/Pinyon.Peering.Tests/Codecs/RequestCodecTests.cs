@@ -55,6 +55,7 @@ public sealed class RequestCodecTests
             "Get", "Load", "Set", "Delete", "Clear", "RemoveTag", "Explain", "Invalidate", "Replicate",
             "RenewReadLease", "Update", "Touch", "Scan", "ImportSlots", "MigrateSlots", "Publish", "AcquireLoadLease",
             "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease", "ReportReads", "RemovePrefix", "GetReport",
+            "ReadTransaction", "WriteTransaction", "UpdateTransaction",
         ]);
         Enum.GetNames<PeerUpdateKind>().ShouldBe(
         [
@@ -124,7 +125,7 @@ public sealed class RequestCodecTests
 
         foreach ((int place, byte value) in new (int, byte)[]
         {
-            (2, (byte)Messages.Operations.Length), (2, 255), (3, 64), (3, 128), (fields + 1, 64), (fields + 1, 128),
+            (2, (byte)Messages.Operations.Length), (2, 255), (3, 64), (3, 128), (fields + 1, 128),
         })
         {
             RequestCodec.Read(Damage.Put(bytes, place, value), out PeerRequest? read)
@@ -266,6 +267,27 @@ public sealed class RequestCodecTests
 
         static ProtocolError JudgeScan(PeerScan? scan) =>
             Validate(Of(PeerOperation.Scan, new PeerItem { Scan = scan }));
+    }
+
+    [Fact]
+    public void Read_TransactionThatIsInvalid_ReturnsItsError()
+    {
+        CacheKey[] most = [.. Enumerable.Repeat(new CacheKey("k"), PeerTransaction.MaxKeys)];
+        var small = new PeerTransaction(new string('p', PeerTransaction.MaxProcedureLength), ["k"]);
+        var largest = new PeerTransaction("p", most);
+
+        Judge(small, largest).ShouldBe(ProtocolError.None);
+        Judge(largest, largest).ShouldBe(ProtocolError.None);
+        Judge(largest, largest, small).ShouldBe(ProtocolError.TooManyItems);
+        Judge(largest with { Keys = [.. most, "k"] }).ShouldBe(ProtocolError.TooManyItems);
+        Judge(small with { Procedure = "" }).ShouldBe(ProtocolError.BadTransaction);
+        Judge(small with { Procedure = small.Procedure + "p" }).ShouldBe(ProtocolError.BadTransaction);
+        Validate(Of(PeerOperation.ReadTransaction, new PeerItem("k"))).ShouldBe(ProtocolError.BadTransaction);
+        Validate(Of(PeerOperation.Set, small.ToItem(default))).ShouldBe(ProtocolError.BadTransaction);
+
+        static ProtocolError Judge(params PeerTransaction[] transactions) => Validate(Of(
+            PeerOperation.UpdateTransaction,
+            [.. transactions.Select(each => new PeerItem("k") { Transaction = each })]));
     }
 
     [Fact]

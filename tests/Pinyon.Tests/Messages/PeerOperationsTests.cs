@@ -7,8 +7,8 @@ public sealed class PeerOperationsTests
     private static readonly PeerOperation[] All = Enum.GetValues<PeerOperation>();
 
     [Fact]
-    public void Operations_AllHaveARow() => All.ShouldAllBe(operation => operation.IsRead() || operation.IsWrite()
-        || operation.IsForOwner() || operation.IsBroadcast() || operation.IsUrgent() || operation.HasLargeReplies());
+    public void Operations_AllHaveARowAtTheirNumber() =>
+        All.Select(operation => operation.GetDefinition().Operation).ShouldBe(All);
 
     [Fact]
     public void Operations_DoNotContradictThemselves()

@@ -13,13 +13,15 @@ internal sealed class TestEntries
     private readonly EntryReader _reader;
     private readonly EntryMutator _entries;
 
-    public TestEntries(EntryStore store, HybridClock clock, MonotonicTime time)
+    public TestEntries(
+        EntryStore store, HybridClock clock, MonotonicTime time, int maxValueBytes = StoreOptions.MaxValueBytesLimit)
     {
         var times = new ExpirationPolicy(new GroupOptions { Name = PinyonNodeOptions.DefaultGroup }, seed: 0);
         _reader = new EntryReader(store, Watermarks, time);
         var largeValues = new LargeValueStore(
             new LargeValueReader(_reader, TimeProvider.System), new LargeValueWriter(store, time, TimeProvider.System));
-        _entries = new EntryMutator(_reader, largeValues, new EntryWriter(store, time), times, clock, time);
+        var writer = new EntryWriter(store, time) { MaxValueBytes = maxValueBytes };
+        _entries = new EntryMutator(_reader, largeValues, writer, times, clock, time);
     }
 
     public InvalidationWatermarks Watermarks { get; } = new(bytes: 1 << 16);

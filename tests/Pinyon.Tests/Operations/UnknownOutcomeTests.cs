@@ -46,6 +46,17 @@ public sealed class UnknownOutcomeTests
             .Failure.ShouldNotBe(CacheFailure.OutcomeUnknown);
     }
 
+    [Theory]
+    [InlineData(PeerFailure.Unreachable)]
+    [InlineData(PeerFailure.TooLarge)]
+    internal void Failure_OfAnUpdateTransaction_LeavesItsOutcomeUnknown(PeerFailure failure)
+    {
+        PeerItem item = new PeerTransaction("procedure", ["k"]).ToItem(default);
+
+        FailureMapper.ToException(new PeerException(failure, "b is away"), PeerOperation.UpdateTransaction, item)
+            .Failure.ShouldBe(CacheFailure.OutcomeUnknown);
+    }
+
     [Fact]
     public void Failure_OfAReplyThatExceededTheBudget_IsNotARejectionOfTheWrite()
     {
@@ -79,8 +90,8 @@ public sealed class UnknownOutcomeTests
         var exception = new PeerException(failure, "b is away");
         var item = new PeerItem(new CacheKey(new byte[1]));
 
-        IEnumerable<PeerOperation> all = Enum.GetValues<PeerOperation>();
-        foreach (PeerOperation operation in all.Where(one => one is not PeerOperation.Update))
+        PeerOperation[] updates = [PeerOperation.Update, PeerOperation.UpdateTransaction];
+        foreach (PeerOperation operation in Enum.GetValues<PeerOperation>().Except(updates))
         {
             FailureMapper.ToException(exception, operation, item).Failure.ShouldBe(expected);
         }

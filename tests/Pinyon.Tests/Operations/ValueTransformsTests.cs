@@ -1,6 +1,8 @@
 using System.Text;
+using Microsoft.Extensions.Time.Testing;
 using Pinyon.Messages;
-using Pinyon.Operations;
+using Pinyon.Store;
+using Pinyon.Timing;
 
 namespace Pinyon.Tests.Operations;
 
@@ -80,8 +82,15 @@ public sealed class ValueTransformsTests
     private static (PeerStatus?, string) Change(PeerUpdateKind kind, string? old, string bytes, long amount = 0)
     {
         var item = new PeerItem("k", Encoding.ASCII.GetBytes(bytes)) { Update = new PeerUpdate(kind, amount) };
-        ReadOnlyMemory<byte>? before = old is null ? default(ReadOnlyMemory<byte>?) : Encoding.ASCII.GetBytes(old);
-        PeerStatus? fault = ValueTransforms.TryCompute(item, before, maxBytes: 100, out ReadOnlyMemory<byte> value);
-        return (fault, Encoding.ASCII.GetString(value.Span));
+        using var store = new EntryStore(new StoreOptions { BudgetBytes = 4 << 20 });
+        var time = new FakeTimeProvider();
+        var entries = new TestEntries(store, new HybridClock(time), new MonotonicTime(time), maxValueBytes: 100);
+        if (old is not null) entries.Apply(PeerOperation.Set, new PeerItem("k", Encoding.ASCII.GetBytes(old)));
+
+        PeerStatus status = entries.Apply(PeerOperation.Update, item).Status;
+
+        return status is PeerStatus.Found or PeerStatus.Stored
+            ? (null, Encoding.ASCII.GetString(entries.Apply(PeerOperation.Get, new PeerItem("k")).Value.Span))
+            : (status, "");
     }
 }

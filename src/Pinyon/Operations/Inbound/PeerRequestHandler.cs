@@ -37,6 +37,7 @@ internal sealed class PeerRequestHandler(
     private const string UnknownGroup = "unknown";
 
     private readonly PeerReadHandler _readHandler = new(budget, node);
+    private readonly PeerTransactionHandler _transactionHandler = new(budget);
 
     public required PubSubService Channels { get; init; }
 
@@ -90,6 +91,8 @@ internal sealed class PeerRequestHandler(
             PeerOperation.Explain or PeerOperation.Touch =>
                 await ReadMetadataAsync(group, view, request, cancellationToken),
             PeerOperation.Scan => await ScanAsync(group, view, request, cancellationToken),
+            _ when request.Operation.IsTransaction() =>
+                await _transactionHandler.HandleAsync(group, request, cancellationToken),
             _ when request.Operation.IsLoadLeaseOperation() =>
                 (await group.LoadLeases.HandleAsync(request, cancellationToken), BudgetReservation.None),
             _ when request.Operation.IsBroadcast() =>

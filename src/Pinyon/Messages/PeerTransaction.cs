@@ -1,0 +1,34 @@
+namespace Pinyon.Messages;
+
+/// <summary>Describes a transaction that the owner of its keys runs. The item's value is the argument.</summary>
+/// <param name="Procedure">The name under which the owner has registered the code to run.</param>
+/// <param name="Keys">The keys that the procedure may use. The transaction is routed by the first key.</param>
+internal sealed record PeerTransaction(string Procedure, CacheKey[] Keys) : PeerDetail
+{
+    /// <summary>The maximum number of keys in one transaction.</summary>
+    public const int MaxKeys = 50_000;
+
+    /// <summary>The maximum length of a procedure's name, in characters.</summary>
+    public const int MaxProcedureLength = 64;
+
+    /// <summary>The length in bytes of the longest result that the caller accepts.</summary>
+    public int MaxResultLength { get; init; } = int.MaxValue;
+
+    /// <summary>The encoded size in bytes of the keys after the first, which is the item's own key.</summary>
+    public long FurtherKeyBytes
+    {
+        get
+        {
+            long bytes = 0;
+            for (int i = 1; i < Keys.Length; i++) bytes += sizeof(ushort) + Keys[i].Bytes.Length;
+            return bytes;
+        }
+    }
+
+    /// <summary>Returns the request item that runs this transaction with an argument.</summary>
+    /// <exception cref="CacheException">The transaction has more than <see cref="MaxKeys"/> keys.</exception>
+    public PeerItem ToItem(ReadOnlyMemory<byte> argument) => Keys.Length <= MaxKeys
+        ? new PeerItem(Keys[0], argument) { Transaction = this }
+        : throw new CacheException(
+            CacheFailure.TooLarge, $"A transaction can have at most {MaxKeys} keys. Split it into smaller ones.");
+}

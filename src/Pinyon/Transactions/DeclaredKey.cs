@@ -1,0 +1,19 @@
+using System.Runtime.InteropServices;
+
+namespace Pinyon.Transactions;
+
+/// <summary>One key of a transaction, and the transaction's last write to that key.</summary>
+[StructLayout(LayoutKind.Auto)]
+internal struct DeclaredKey(CacheKey key)
+{
+    public readonly CacheKey Key = key;
+
+    /// <summary>The epoch at which a local transaction entered the write barrier of the key's slot.</summary>
+    public int Epoch { get; set; }
+
+    /// <summary>The version of the last write, or 0 if the transaction has not written the key.</summary>
+    public ulong Version { get; set; }
+
+    /// <summary>Whether the last write removed the key.</summary>
+    public bool IsRemoved { get; set; }
+}

@@ -1,0 +1,93 @@
+using Pinyon.Store;
+
+namespace Pinyon.Transactions;
+
+/// <summary>The distinct keys of a transaction. A reused set allocates no memory for a few short keys.</summary>
+internal sealed class DeclaredKeySet
+{
+    /// <summary>The number of keys up to which a linear search is faster than a hash table.</summary>
+    private const int MaxUnindexedKeys = 8;
+
+    private const int MaxRetainedKeys = 256;
+    private const int ChunkLength = 8 << 10;
+
+    /// <summary>The position of each key in <see cref="_keys"/>, by hash. Empty while there are few keys.</summary>
+    private Dictionary<ulong, int> _positions = [];
+    private DeclaredKey[] _keys = new DeclaredKey[MaxUnindexedKeys];
+    private int _count;
+
+    /// <summary>The array into which <see cref="Copy"/> copies the next key.</summary>
+    private byte[] _chunk = [];
+    private int _usedBytes;
+
+    public Span<DeclaredKey> All => _keys.AsSpan(0, _count);
+
+    /// <summary>Returns a key whose bytes are a copy that is valid until <see cref="Clear"/>.</summary>
+    public CacheKey Copy(ReadOnlySpan<byte> bytes)
+    {
+        if (bytes.Length > _chunk.Length - _usedBytes)
+        {
+            _chunk = new byte[Math.Max(bytes.Length, ChunkLength)];
+            _usedBytes = 0;
+        }
+
+        Memory<byte> copy = _chunk.AsMemory(_usedBytes, bytes.Length);
+        bytes.CopyTo(copy.Span);
+        _usedBytes += bytes.Length;
+        return new CacheKey(copy);
+    }
+
+    /// <summary>Adds a key unless the set already contains it.</summary>
+    public void Add(in CacheKey key)
+    {
+        if (IndexOf(key.Bytes.Span) >= 0) return;
+        if (_count == _keys.Length) Array.Resize(ref _keys, 2 * _count);
+        _keys[_count++] = new DeclaredKey(key);
+        if (_count <= MaxUnindexedKeys) return;
+
+        int firstUnindexed = _positions.Count == 0 ? 0 : _count - 1;
+        for (int i = firstUnindexed; i < _count; i++) _positions[_keys[i].Key.Hash] = i;
+    }
+
+    /// <exception cref="InvalidOperationException">The set does not contain the key.</exception>
+    public ref DeclaredKey Get(scoped ReadOnlySpan<byte> key)
+    {
+        int index = IndexOf(key);
+        if (index < 0) throw new InvalidOperationException("The transaction uses a key that it has not declared.");
+        return ref _keys[index];
+    }
+
+    public void Clear()
+    {
+        if (_count > MaxRetainedKeys)
+        {
+            _keys = new DeclaredKey[MaxUnindexedKeys];
+            _positions = [];
+        }
+        else
+        {
+            All.Clear();
+            _positions.Clear();
+        }
+
+        _count = 0;
+        _usedBytes = 0;
+    }
+
+    private int IndexOf(ReadOnlySpan<byte> key)
+    {
+        if (_count > MaxUnindexedKeys)
+        {
+            if (!_positions.TryGetValue(new EntryKey(key).Hash, out int position)) return -1;
+            if (key.SequenceEqual(_keys[position].Key.Bytes.Span)) return position;
+        }
+
+        // There are few keys, or two keys have the same hash.
+        for (int i = 0; i < _count; i++)
+        {
+            if (key.SequenceEqual(_keys[i].Key.Bytes.Span)) return i;
+        }
+
+        return -1;
+    }
+}

@@ -1,0 +1,162 @@
+using System.Buffers;
+using Pinyon.Entries;
+using Pinyon.Entries.LargeValues;
+using Pinyon.Messages;
+using Pinyon.Store;
+using Pinyon.Timing;
+
+namespace Pinyon.Transactions;
+
+/// <summary>
+/// Changes entries in a group's store for transactions and atomic updates. The caller chooses the version and the
+/// condition of each change, and repeats the change if the result is <see cref="WriteStatus.ConditionFailed"/>.
+/// </summary>
+internal sealed class EntryEditor(
+    EntryReader reader, LargeValueStore largeValues, EntryWriter writer, ExpirationPolicy times, MonotonicTime time)
+{
+    public EntryReader Reader => reader;
+
+    /// <inheritdoc cref="EntryWriter.MissingKeys"/>
+    public MissingKeyStamps MissingKeys => writer.MissingKeys;
+
+    /// <inheritdoc cref="EntryWriter.MaxValueBytes"/>
+    public int MaxValueLength => writer.MaxValueBytes;
+
+    /// <summary>
+    /// Returns options that write <paramref name="version"/> only if the stored version is still
+    /// <paramref name="storedVersion"/>, where 0 means that nothing is stored.
+    /// </summary>
+    public static WriteOptions CompareAndSet(ulong storedVersion, ulong version) => storedVersion == 0
+        ? new WriteOptions(version, When: Condition.IfAbsent)
+        : new WriteOptions(version, When: Condition.IfVersion, ExpectedVersion: storedVersion);
+
+    /// <summary>Returns the attributes of a new entry. A duration of 0 selects the group's default.</summary>
+    public EntryAttributes CreateAttributes(long now, long timeToLive = 0, long timeToIdle = 0) => new()
+    {
+        ExpiresAt = ExpirationPolicy.ToAbsolute(times.GetTimeToLive(timeToLive), now),
+        TimeToIdle = times.GetTimeToIdle(timeToIdle),
+    };
+
+    /// <summary>Stores a value, or the large value in <paramref name="uncommitted"/>, with the attributes.</summary>
+    public WriteResult Write(
+        in CacheKey key,
+        ReadOnlySpan<byte> value,
+        in EntryAttributes attributes,
+        in WriteOptions options,
+        UncommittedEntry? uncommitted = null)
+    {
+        WriteOptions complete = options with
+        {
+            Flags = attributes.Flags,
+            ExpiresAt = attributes.ExpiresAt,
+            TimeToIdle = attributes.TimeToIdle,
+        };
+        return writer.Write(key, attributes.ToPrefix(), value, complete, uncommitted);
+    }
+
+    /// <summary>
+    /// Overwrites or extends a value at an offset, and fills any gap with zeros. A large value is copied within the
+    /// store, unless the store has no space for both the old and the new value.
+    /// </summary>
+    /// <param name="key">The key of the entry.</param>
+    /// <param name="oldVersion">The version of the value to change, or 0 to start with an empty value.</param>
+    /// <param name="old">The metadata of the value to change.</param>
+    /// <param name="offset">The position at which to write.</param>
+    /// <param name="bytes">The bytes to write.</param>
+    /// <param name="attributes">The attributes of the changed entry.</param>
+    /// <param name="options">The new version and the condition.</param>
+    public WriteStatus WriteRange(
+        in CacheKey key,
+        ulong oldVersion,
+        in EntryMetadata old,
+        long offset,
+        ReadOnlySpan<byte> bytes,
+        in EntryAttributes attributes,
+        in WriteOptions options)
+    {
+        if (offset > MaxValueLength - bytes.Length) return WriteStatus.TooLarge;
+        int oldLength = oldVersion == 0 ? 0 : (int)old.Length;
+        int length = Math.Max(oldLength, (int)offset + bytes.Length);
+        bool isLarge = length > PeerResult.MaxInlineValueLength;
+        if (isLarge && TryWriteRangeInStore(key, oldVersion, offset, bytes, attributes, options) is { } status)
+        {
+            return status;
+        }
+
+        byte[] buffer = isLarge ? GC.AllocateUninitializedArray<byte>(length) : ArrayPool<byte>.Shared.Rent(length);
+        try
+        {
+            Span<byte> value = buffer.AsSpan(0, length);
+            if (oldLength > 0 && !reader.TryReadRange(key, oldVersion, old.PrefixLength, value[..oldLength]))
+            {
+                return WriteStatus.ConditionFailed;
+            }
+
+            value[oldLength..].Clear();
+            bytes.CopyTo(value[(int)offset..]);
+            return Write(key, value, attributes, options).Status;
+        }
+        finally
+        {
+            if (!isLarge) ArrayPool<byte>.Shared.Return(buffer);
+        }
+    }
+
+    /// <summary>
+    /// Gives an existing entry the version, expiration time and time to idle in <paramref name="options"/>, without
+    /// copying a large value.
+    /// </summary>
+    public WriteStatus SetExpiration(
+        in CacheKey key, in EntryLookupResult lookup, in EntryMetadata metadata, in WriteOptions options)
+    {
+        if (metadata.RefreshAt == 0) return writer.Expire(key, options).Status;
+
+        // An entry that is scheduled for a background refresh also stores its refresh and expiration times in its
+        // prefix. Keep the refresh only if it is due before the new expiration time. Otherwise schedule it for that
+        // time, at which the store removes the entry, so that the prefix keeps its length and is overwritten in place.
+        long expiresAt = options.ExpiresAt;
+        if (expiresAt == metadata.ExpiresAt)
+        {
+            return writer.Expire(key, options with { ExpiresAt = metadata.RemoveAt }).Status;
+        }
+
+        bool keepsRefresh = expiresAt == 0 || metadata.RefreshAt < expiresAt;
+        long staleIfError = metadata.RemoveAt == 0 ? 0 : metadata.RemoveAt - metadata.ExpiresAt;
+        EntryPrefix prefix = EntryAttributes.Of(lookup, metadata).ToPrefix() with
+        {
+            RefreshAt = keepsRefresh ? metadata.RefreshAt : expiresAt,
+            ExpiresAt = expiresAt,
+        };
+        long removeAt = keepsRefresh && expiresAt != 0
+            ? ExpirationPolicy.SaturatingAdd(expiresAt, staleIfError)
+            : expiresAt;
+        return writer.Expire(key, options with { ExpiresAt = removeAt }, prefix.Encode([])).Status;
+    }
+
+    /// <summary>Removes an entry, and leaves a tombstone with the version in <paramref name="options"/>.</summary>
+    public WriteStatus Remove(in CacheKey key, in WriteOptions options) =>
+        writer.Remove(key, options with { ExpiresAt = time.Now + ExpirationPolicy.TombstoneLifetime }).Status;
+
+    // Returns null if the store has no space for both values, or if the old value has changed.
+    private WriteStatus? TryWriteRangeInStore(
+        in CacheKey key,
+        ulong oldVersion,
+        long offset,
+        ReadOnlySpan<byte> bytes,
+        in EntryAttributes attributes,
+        in WriteOptions options)
+    {
+        EntryPrefix prefix = attributes.ToPrefix();
+        byte[] prefixBytes = prefix.IsNeeded ? prefix.Encode([]) : [];
+        if (largeValues.TryWriteRange(key, oldVersion, prefixBytes, offset, bytes) is not { } uncommitted) return null;
+        try
+        {
+            WriteStatus status = Write(key, default, attributes, options, uncommitted).Status;
+            return status is WriteStatus.Stored ? status : null;
+        }
+        finally
+        {
+            largeValues.Writer.Release(uncommitted);
+        }
+    }
+}

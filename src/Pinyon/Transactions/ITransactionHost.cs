@@ -1,0 +1,31 @@
+using Pinyon.Diagnostics;
+using Pinyon.Timing;
+
+namespace Pinyon.Transactions;
+
+/// <summary>The group in which a <see cref="Transaction"/> runs.</summary>
+internal interface ITransactionHost
+{
+    string GroupName { get; }
+
+    /// <inheritdoc cref="GroupOptions.UseHashTags"/>
+    bool UsesHashTags { get; }
+
+    /// <inheritdoc cref="ITransactionView.MaxResultLength"/>
+    int MaxResultLength { get; }
+
+    EntryEditor Entries { get; }
+
+    /// <summary>The clock that issues entry versions.</summary>
+    HybridClock Clock { get; }
+
+    GroupCounters Counters { get; }
+
+    /// <summary>
+    /// Locks a transaction's keys and opens it, or returns false if it cannot complete on this node without waiting.
+    /// </summary>
+    bool TryBegin(Transaction transaction);
+
+    /// <summary>Unlocks the keys that <see cref="TryBegin"/> has locked, which makes the writes visible.</summary>
+    void End(Transaction transaction);
+}

@@ -1,0 +1,83 @@
+using Pinyon.Store;
+
+namespace Pinyon.Transactions;
+
+/// <summary>
+/// The entries of a transaction's declared keys. Reads see the transaction's own writes, and other callers see either
+/// all of the writes or none. Writes are never rolled back.
+/// </summary>
+/// <remarks>
+/// Using an undeclared key, or writing in a read-only transaction, throws <see cref="InvalidOperationException"/>.
+/// Reads never call the group's loader. An entry can expire or be evicted between two calls.
+/// </remarks>
+internal interface ITransactionView
+{
+    /// <summary>The name of the group that the keys belong to.</summary>
+    string GroupName { get; }
+
+    /// <summary>When the transaction began, in milliseconds on the clock by which entries expire.</summary>
+    long Now { get; }
+
+    /// <summary>The upper limit on the length of a value. A shorter value may still not fit in the store.</summary>
+    int MaxValueLength { get; }
+
+    /// <summary>The maximum length of a procedure's result, and of the bytes that one read returns.</summary>
+    int MaxResultLength { get; }
+
+    /// <summary>Reads an entry's metadata without counting as an access. Returns false if the key is missing.</summary>
+    bool TryPeek(ReadOnlySpan<byte> key, out TransactionEntry entry);
+
+    /// <summary>Reads an entry's metadata, and counts as an access. Returns false if the key is missing.</summary>
+    bool TryTouch(ReadOnlySpan<byte> key, out TransactionEntry entry);
+
+    /// <summary>Reads an entry's metadata and a range of its value, and counts as an access.</summary>
+    /// <param name="key">The key to read.</param>
+    /// <param name="entry">The entry's metadata.</param>
+    /// <param name="value">The part of the range that lies within the value. It is valid until the next read.</param>
+    /// <param name="offset">The position of the range's first byte.</param>
+    /// <param name="maxLength">The length of the range.</param>
+    /// <returns>False if the key is missing.</returns>
+    /// <exception cref="CacheException">The bytes to return exceed <see cref="MaxResultLength"/>.</exception>
+    bool TryRead(
+        scoped ReadOnlySpan<byte> key,
+        out TransactionEntry entry,
+        out ReadOnlySpan<byte> value,
+        long offset = 0,
+        int maxLength = int.MaxValue);
+
+    /// <summary>Counts a client's read in the group's statistics of gets and hits.</summary>
+    void CountRead(bool isHit);
+
+    /// <summary>Returns the attributes of a new entry, which has the group's default expiration.</summary>
+    EntryAttributes CreateAttributes();
+
+    /// <summary>Stores a value with exactly the given attributes.</summary>
+    /// <returns><see cref="WriteStatus.Stored"/>, or the reason why the value does not fit.</returns>
+    WriteStatus Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in EntryAttributes attributes);
+
+    /// <summary>
+    /// Overwrites or extends a value at an offset, and fills any gap with zeros. An existing entry retains its
+    /// attributes, and a missing one is created with <see cref="CreateAttributes"/>.
+    /// </summary>
+    /// <inheritdoc cref="Set" path="/returns"/>
+    WriteStatus WriteRange(ReadOnlySpan<byte> key, long offset, ReadOnlySpan<byte> bytes);
+
+    /// <summary>
+    /// Sets an entry's <see cref="EntryAttributes.ExpiresAt"/> and <see cref="EntryAttributes.TimeToIdle"/>. Returns
+    /// false if the key is missing.
+    /// </summary>
+    bool SetExpiration(ReadOnlySpan<byte> key, long expiresAt, long timeToIdle);
+
+    /// <summary>Removes an entry, and returns false if the key was missing. Leaves a tombstone either way.</summary>
+    bool Remove(ReadOnlySpan<byte> key);
+
+    /// <summary>
+    /// Returns a number that stays the same until the key's entry is written, removed, invalidated, expired or evicted.
+    /// The stamp of a missing key changes when the key is written, even if the key is missing again afterwards.
+    /// </summary>
+    /// <remarks>
+    /// An existing entry's stamp is its version. A missing key's stamp also changes if the key gets another owner, or
+    /// if its owner has to remember the stamps of too many missing keys.
+    /// </remarks>
+    ulong GetChangeStamp(ReadOnlySpan<byte> key);
+}

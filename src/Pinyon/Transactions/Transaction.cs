@@ -1,0 +1,282 @@
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Store;
+
+namespace Pinyon.Transactions;
+
+/// <summary>
+/// A transaction on declared keys in this node's store. It holds locks from <see cref="TryBegin"/> until it is
+/// disposed, so use it on one thread, and do not await meanwhile.
+/// </summary>
+/// <example>
+/// <code>
+/// using Transaction transaction = group.CreateTransaction(TransactionKind.Update);
+/// transaction.Declare(key);
+/// if (transaction.TryBegin()) transaction.WriteRange(key, offset, bytes);
+/// </code>
+/// </example>
+internal sealed class Transaction : ITransactionView, IDisposable
+{
+    // Writes go straight to the store. The key locks (see KeyLockTable) exclude other writers, and hide the
+    // intermediate states from readers. A write still checks the stored version, because eviction, expiration and the
+    // replicator can remove an entry or change its version without the lock.
+    //
+    // All writes get the version that was issued when the transaction began, or the next higher one that the key
+    // allows. A process that freezes in the middle of a transaction therefore cannot overwrite the writes that a
+    // fallback node accepts meanwhile.
+
+    private const int MaxRetainedBufferLength = PeerResult.MaxInlineValueLength;
+
+    [ThreadStatic]
+    private static Transaction? _unused;
+
+    private readonly DeclaredKeySet _keys = new();
+    private ITransactionHost? _host;
+    private byte[] _readBuffer = [];
+    private ulong _version;
+    private bool _isOpen;
+    private bool _mustEnd;
+
+    private Transaction()
+    {
+    }
+
+    public bool IsReadOnly { get; private set; }
+
+    /// <summary>The declared keys, each with the transaction's last write to it.</summary>
+    public Span<DeclaredKey> Keys => _keys.All;
+
+    /// <inheritdoc/>
+    public string GroupName => Host.GroupName;
+
+    /// <inheritdoc/>
+    public long Now { get; private set; }
+
+    /// <inheritdoc/>
+    public int MaxValueLength => Entries.MaxValueLength;
+
+    /// <inheritdoc/>
+    public int MaxResultLength => Host.MaxResultLength;
+
+    private ITransactionHost Host => _host ?? throw new ObjectDisposedException(nameof(Transaction));
+
+    private EntryEditor Entries => Host.Entries;
+
+    /// <summary>Returns a transaction without keys. Reuses this thread's previous transaction if possible.</summary>
+    public static Transaction Create(ITransactionHost host, bool isReadOnly)
+    {
+        Transaction transaction = _unused ?? new Transaction();
+        _unused = null;
+        transaction._host = host;
+        transaction.IsReadOnly = isReadOnly;
+        return transaction;
+    }
+
+    /// <summary>Declares a key that the transaction may use, and copies its bytes.</summary>
+    public void Declare(ReadOnlySpan<byte> key) => Declare(_keys.Copy(key));
+
+    /// <summary>Declares a key that the transaction may use, without copying its bytes.</summary>
+    public void Declare(in CacheKey key)
+    {
+        if (_isOpen) throw new InvalidOperationException("Declare all keys before the transaction begins.");
+        _keys.Add(key.WithHashTags(Host.UsesHashTags));
+    }
+
+    /// <summary>Locks the declared keys, if the transaction can complete on this node without waiting.</summary>
+    /// <returns>
+    /// False if another member owns a key, or a replica or a near cache must be awaited. Route the transaction instead.
+    /// </returns>
+    public bool TryBegin()
+    {
+        _mustEnd = Host.TryBegin(this);
+        return _mustEnd;
+    }
+
+    /// <summary>Enables reads and writes. The host calls this method after it has locked the keys.</summary>
+    /// <param name="now">The value of <see cref="Now"/>.</param>
+    /// <param name="version">The version for the transaction's writes.</param>
+    public void Open(long now, ulong version)
+    {
+        Now = now;
+        _version = version;
+        _isOpen = true;
+    }
+
+    /// <inheritdoc/>
+    public bool TryPeek(ReadOnlySpan<byte> key, out TransactionEntry entry) =>
+        TryConvert(Entries.Reader.Peek(GetKey(key).Key, out EntryMetadata metadata), metadata, out entry);
+
+    /// <inheritdoc/>
+    public bool TryTouch(ReadOnlySpan<byte> key, out TransactionEntry entry) =>
+        TryConvert(Entries.Reader.Touch(GetKey(key).Key, out EntryMetadata metadata), metadata, out entry);
+
+    /// <inheritdoc/>
+    public bool TryRead(
+        scoped ReadOnlySpan<byte> key,
+        out TransactionEntry entry,
+        out ReadOnlySpan<byte> value,
+        long offset = 0,
+        int maxLength = int.MaxValue)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(offset);
+        CacheKey declared = GetKey(key).Key;
+        value = default;
+        while (TryConvert(Entries.Reader.Touch(declared, out EntryMetadata metadata), metadata, out entry))
+        {
+            Span<byte> range = GetReadBuffer((int)Math.Clamp(entry.Length - offset, 0, maxLength));
+            if (range.IsEmpty) return true;
+            if (!Entries.Reader.TryReadRange(declared, entry.Version, metadata.PrefixLength + offset, range)) continue;
+            value = range;
+            return true;
+        }
+
+        return false;
+    }
+
+    /// <inheritdoc/>
+    public void CountRead(bool isHit)
+    {
+        Host.Counters.Gets.Add(1);
+        if (isHit) Host.Counters.Hits.Add(1);
+    }
+
+    /// <inheritdoc/>
+    public EntryAttributes CreateAttributes() => Entries.CreateAttributes(Now);
+
+    /// <inheritdoc/>
+    public WriteStatus Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in EntryAttributes attributes)
+    {
+        ref DeclaredKey declared = ref GetWritableKey(key);
+        ulong conflictingVersion = 0;
+        while (true)
+        {
+            var options = new WriteOptions(NextVersion(declared, conflictingVersion), When: Condition.IfNewer);
+            WriteResult result = Entries.Write(declared.Key, value, attributes, options);
+            if (result.Status is not WriteStatus.ConditionFailed) return Record(ref declared, result.Status, options);
+            conflictingVersion = result.CurrentVersion;
+        }
+    }
+
+    /// <inheritdoc/>
+    public WriteStatus WriteRange(ReadOnlySpan<byte> key, long offset, ReadOnlySpan<byte> bytes)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(offset);
+        ref DeclaredKey declared = ref GetWritableKey(key);
+        while (true)
+        {
+            WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out EntryMetadata metadata);
+            EntryAttributes attributes =
+                lookup.VisibleVersion == 0 ? CreateAttributes() : EntryAttributes.Of(lookup, metadata);
+            WriteStatus status =
+                Entries.WriteRange(declared.Key, lookup.VisibleVersion, metadata, offset, bytes, attributes, options);
+            if (status is not WriteStatus.ConditionFailed) return Record(ref declared, status, options);
+        }
+    }
+
+    /// <inheritdoc/>
+    public bool SetExpiration(ReadOnlySpan<byte> key, long expiresAt, long timeToIdle)
+    {
+        ref DeclaredKey declared = ref GetWritableKey(key);
+        while (true)
+        {
+            WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out EntryMetadata metadata);
+            if (lookup.VisibleVersion == 0) return false;
+            WriteStatus status = Entries.SetExpiration(
+                declared.Key, lookup, metadata, options with { ExpiresAt = expiresAt, TimeToIdle = timeToIdle });
+            if (status is WriteStatus.ConditionFailed) continue;
+            return Record(ref declared, status, options) is WriteStatus.Stored;
+        }
+    }
+
+    /// <inheritdoc/>
+    public bool Remove(ReadOnlySpan<byte> key)
+    {
+        ref DeclaredKey declared = ref GetWritableKey(key);
+        while (true)
+        {
+            WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out _);
+            WriteStatus expected = lookup.Version == 0 ? WriteStatus.NotFound : WriteStatus.Removed;
+            if (Entries.Remove(declared.Key, options) != expected) continue;
+            Record(ref declared, WriteStatus.Removed, options);
+            return lookup.VisibleVersion != 0;
+        }
+    }
+
+    /// <inheritdoc/>
+    public ulong GetChangeStamp(ReadOnlySpan<byte> key) => TryPeek(key, out TransactionEntry entry)
+        ? entry.Version
+        : Entries.MissingKeys.GetOrAdd(GetKey(key).Key.Hash, Host.Clock.Next());
+
+    /// <summary>Ends the transaction, which makes its writes visible to other callers.</summary>
+    public void Dispose()
+    {
+        if (_host is not { } host) return;
+        _host = null;
+        _isOpen = false;
+        if (_mustEnd)
+        {
+            _mustEnd = false;
+            host.End(this);
+        }
+
+        _keys.Clear();
+        if (_readBuffer.Length > MaxRetainedBufferLength) _readBuffer = [];
+        _unused = this;
+    }
+
+    private static bool TryConvert(in EntryLookupResult lookup, in EntryMetadata metadata, out TransactionEntry entry)
+    {
+        bool exists = lookup.State is EntryState.Found;
+        entry = exists ? new(metadata.Length, lookup.Version, EntryAttributes.Of(lookup, metadata)) : default;
+        return exists;
+    }
+
+    private static WriteStatus Record(ref DeclaredKey key, WriteStatus status, in WriteOptions options)
+    {
+        if (status is not (WriteStatus.Stored or WriteStatus.Removed)) return status;
+        key.Version = options.Version;
+        key.IsRemoved = status is WriteStatus.Removed;
+        return status;
+    }
+
+    private ref DeclaredKey GetKey(scoped ReadOnlySpan<byte> key)
+    {
+        if (!_isOpen) throw new InvalidOperationException("The transaction has not begun, or has already ended.");
+        return ref _keys.Get(key);
+    }
+
+    private ref DeclaredKey GetWritableKey(scoped ReadOnlySpan<byte> key)
+    {
+        if (IsReadOnly) throw new InvalidOperationException("A read-only transaction cannot write.");
+        return ref GetKey(key);
+    }
+
+    private Span<byte> GetReadBuffer(int length)
+    {
+        if (length > MaxResultLength)
+        {
+            throw new CacheException(
+                CacheFailure.TooLarge,
+                $"A transaction can read at most {MaxResultLength} bytes of a value. Read the value in ranges.");
+        }
+
+        if (length > _readBuffer.Length) _readBuffer = GC.AllocateUninitializedArray<byte>(length);
+        return _readBuffer.AsSpan(0, length);
+    }
+
+    // Looks up a key, and returns the options for a write that succeeds only if the stored entry is still the same.
+    private WriteOptions PrepareChange(in DeclaredKey key, out EntryLookupResult lookup, out EntryMetadata metadata)
+    {
+        lookup = Entries.Reader.Peek(key.Key, out metadata);
+        return EntryEditor.CompareAndSet(lookup.Version, NextVersion(key, lookup.Version));
+    }
+
+    private ulong NextVersion(in DeclaredKey key, ulong storedVersion)
+    {
+        ulong previous = Math.Max(key.Version, storedVersion);
+        if (previous < _version) return _version;
+
+        Host.Clock.Next(above: previous); // Later writes and clears must get a higher version than this write.
+        return previous + 1;
+    }
+}
