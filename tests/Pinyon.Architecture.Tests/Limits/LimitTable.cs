@@ -19,6 +19,7 @@ internal static class LimitTable
         ("HybridCache", HybridRows.All),
         ("Loads", ClientRows.Loads),
         ("Leases and prefix removals", LeaseRows.All),
+        ("Transactions", TransactionRows.All),
         ("The distributed cache and FusionCache", StoreRows.All),
         ("Entries, replication and migration", StoredData),
     ];

@@ -1,0 +1,30 @@
+namespace Pinyon.Architecture.Tests.Limits;
+
+/// <summary>The rows of <see cref="LimitTable"/> for transactions.</summary>
+internal static class TransactionRows
+{
+    public static Limit[] All =>
+    [
+        new()
+        {
+            Resource = "Keys of one transaction",
+            Bound = "{PeerTransaction.MaxKeys}",
+            WhenFull = "The transaction is rejected as too large, and changes nothing",
+            Test = "TransactionViewTests.Keys_BeyondTheLimit_AreRefused",
+        },
+        new()
+        {
+            Resource = "Result of one transaction, and the bytes that it reads from one value",
+            Bound = "64 MB plus 64 KB, or less in a small container",
+            WhenFull = "The caller gets an error instead of the result. The transaction's writes stay",
+            Test = "TransactionViewTests.Result_BeyondTheLimit_IsDroppedAfterTheWritesWereApplied",
+        },
+        new()
+        {
+            Resource = "Missing keys that are watched for changes, on every member and in every group",
+            Bound = "65,536, or less in a small container",
+            WhenFull = "The key that was watched first counts as changed",
+            Test = "TransactionViewTests.ChangeStamps_BeyondTheLimit_ChangeOldestFirst",
+        },
+    ];
+}

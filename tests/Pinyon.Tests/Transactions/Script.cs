@@ -1,0 +1,79 @@
+using System.Globalization;
+using System.Text;
+using Pinyon.Messages;
+using Pinyon.Transactions;
+
+namespace Pinyon.Tests.Transactions;
+
+/// <summary>
+/// A procedure for tests that runs a script such as <c>set a 1; add b 2; get a</c>, and returns the results of the
+/// steps, separated by spaces. The second word of each step is its key.
+/// </summary>
+internal static class Script
+{
+    public const string Name = "script";
+
+    public static void Register(PinyonNode node) => node.Procedures.Register(Name, Run);
+
+    /// <summary>Routes a script to the owner of its keys, and returns the result, or else the status.</summary>
+    public static async Task<string> RunAsync(
+        this CacheGroup group, string script, TransactionKind kind = TransactionKind.Update) =>
+        Describe(await group.TransactAsync(
+            kind, CreateTransaction(script), Encoding.ASCII.GetBytes(script), CancellationToken.None));
+
+    /// <summary>Runs a script synchronously, or returns null if it has to be routed.</summary>
+    public static string? TryRun(this CacheGroup group, string script, TransactionKind kind = TransactionKind.Update)
+    {
+        using Transaction transaction = group.CreateTransaction(kind);
+        foreach (CacheKey key in CreateTransaction(script).Keys) transaction.Declare(key.Bytes.Span);
+        return transaction.TryBegin() ? Run(transaction, script) : null;
+    }
+
+    public static PeerTransaction CreateTransaction(string script) =>
+        new(Name, [.. Parse(script).Select(step => new CacheKey(step[1]))]);
+
+    public static string Describe(PeerResult result) =>
+        result.Status is PeerStatus.Executed ? Encoding.ASCII.GetString(result.Value.Span) : $"{result.Status}";
+
+    private static ReadOnlyMemory<byte> Run(ITransactionView view, ReadOnlyMemory<byte> argument) =>
+        Encoding.ASCII.GetBytes(Run(view, Encoding.ASCII.GetString(argument.Span)));
+
+    private static string Run(ITransactionView view, string script) =>
+        string.Join(' ', Parse(script).Select(step => RunStep(view, step)));
+
+    private static IEnumerable<string[]> Parse(string script) => script.Split("; ").Select(step => step.Split(' '));
+
+    private static string RunStep(ITransactionView view, string[] step)
+    {
+        byte[] key = Encoding.ASCII.GetBytes(step[1]);
+        return step[0] switch
+        {
+            "get" => Read(view, key) ?? "nil",
+            "range" => Read(view, key, ToNumber(step[2]), (int)ToNumber(step[3])) ?? "nil",
+            "set" => Set(view, key, step[2]),
+            "fill" => Set(view, key, new string('x', (int)ToNumber(step[2]))),
+            "add" => Add(view, key, ToNumber(step[2])),
+            "write" => $"{view.WriteRange(key, ToNumber(step[2]), Encoding.ASCII.GetBytes(step[3]))}",
+            "expire" => $"{view.SetExpiration(key, view.Now + ToNumber(step[2]), timeToIdle: 0)}",
+            "remove" => $"{view.Remove(key)}",
+            "stamp" => $"{view.GetChangeStamp(key)}",
+            "undeclared" => Set(view, [.. key, (byte)'?'], "1"),
+            _ => throw new InvalidOperationException($"Unknown step {step[0]}."),
+        };
+    }
+
+    private static string? Read(ITransactionView view, byte[] key, long offset = 0, int length = int.MaxValue) =>
+        view.TryRead(key, out _, out ReadOnlySpan<byte> value, offset, length) ? Encoding.ASCII.GetString(value) : null;
+
+    private static string Set(ITransactionView view, byte[] key, string value) =>
+        $"{view.Set(key, Encoding.ASCII.GetBytes(value), view.CreateAttributes())}";
+
+    private static string Add(ITransactionView view, byte[] key, long amount)
+    {
+        string sum = (ToNumber(Read(view, key) ?? "0") + amount).ToString(CultureInfo.InvariantCulture);
+        Set(view, key, sum);
+        return sum;
+    }
+
+    private static long ToNumber(string text) => long.Parse(text, CultureInfo.InvariantCulture);
+}

@@ -1,0 +1,178 @@
+using System.Text;
+using Pinyon.Messages;
+using Pinyon.Testing;
+using Pinyon.Tests.Operations;
+using Pinyon.Transactions;
+
+namespace Pinyon.Tests.Transactions;
+
+/// <summary>Tests transactions that are routed to other members, also during failures and migrations.</summary>
+public sealed class TransactionRoutingTests
+{
+    private const string Group = "files";
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public void Transaction_OnSeveralSlots_RunsOnlyIfOneMemberOwnsThemAll() => Run(replicas: 0, async cluster =>
+    {
+        string[] owned = [.. KeysOf(cluster, cluster.Nodes[1]).Take(2)];
+        string foreign = KeysOf(cluster, cluster.Nodes[2]).First();
+
+        foreach (CacheGroup group in cluster.GetGroups())
+        {
+            await group.RunAsync($"add {owned[0]} 1; add {owned[1]} 2");
+            (await group.RunAsync($"add {owned[0]} 1; add {foreign} 1")).ShouldBe("SeveralOwners");
+            (await group.RunAsync($"get {owned[0]}; get {foreign}", TransactionKind.ReadOnly))
+                .ShouldBe("SeveralOwners");
+            group.TryRun($"add {owned[0]} 1; add {foreign} 1").ShouldBeNull();
+        }
+
+        (await cluster.GetGroups()[0].RunAsync($"get {owned[0]}; get {owned[1]}")).ShouldBe("3 6");
+    });
+
+    [Fact]
+    public void Transaction_AtAnOwnerWithoutTheProcedure_ReturnsAStatus() => GroupCluster.Run(async cluster =>
+        (await cluster.GetRemoteGroup("k").RunAsync("set k 1")).ShouldBe("NoSuchProcedure"));
+
+    [Fact]
+    public void Transactions_WhileTheOwnerIsDown_FailOverByKind() => Run(replicas: 1, async cluster =>
+    {
+        VirtualNode owner = cluster.GetOwner("{t}a", Group);
+        CacheGroup group = cluster.GetRemoteGroup("{t}a");
+        await group.RunAsync("set {t}a 1; set {t}b 1; set {t}c 1");
+        (await group.RunAsync("add {t}a 1; remove {t}b; add {t}a 1; throw {t}c")).ShouldBe("ProcedureFailed");
+        owner.GetGroup(Group).TryRun("set {t}a 9").ShouldBeNull("a replica must be awaited");
+
+        cluster.Partition(owner);
+
+        (await group.RunAsync("get {t}a; get {t}b; get {t}c", TransactionKind.ReadOnly)).ShouldBe("3 nil 1");
+        (await group.RunAsync("set {t}b 2; remove {t}c", TransactionKind.PlainWrite)).ShouldBe("Stored True");
+        (await Should.ThrowAsync<CacheException>(() => group.RunAsync("add {t}a 1")))
+            .Failure.ShouldBe(CacheFailure.OwnerUnreachable);
+        await cluster.HealAsync();
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
+        owner.GetGroup(Group).TryRun("get {t}a; get {t}b; get {t}c", TransactionKind.ReadOnly).ShouldBe("3 2 nil");
+    });
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void Updates_WhileMembersJoinAndLeave_AreAppliedOnceAndCompletely(int replicas) => Run(
+        replicas,
+        async cluster =>
+        {
+            CacheGroup group = cluster.GetGroups()[0];
+            cluster.Delay(cluster.Nodes[1], TimeSpan.FromMilliseconds(3));
+            Task changes = ChangeMembersAsync();
+            int round = 1;
+            for (; !changes.IsCompleted; round++)
+            {
+                await Task.WhenAll(Enumerable.Range(0, 24).Select(async tag =>
+                {
+                    string script = $"add {{{tag}}}a 1; add {{{tag}}}b -1";
+                    (group.TryRun(script) ?? await group.RunAsync(script)).ShouldBe($"{round} {-round}");
+                }));
+                await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(20));
+            }
+
+            await changes;
+            round.ShouldBeGreaterThan(5);
+
+            async Task ChangeMembersAsync()
+            {
+                await cluster.StopAsync(cluster.Nodes[2]);
+                await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
+                Task joining = cluster.AddAsync();
+                Script.Register(cluster.Nodes[^1].Node);
+                await joining;
+                await cluster.AdvanceAsync(TimeSpan.FromSeconds(1));
+            }
+        });
+
+    [Fact]
+    public void Transaction_WithValuesOfMegabytes_IsRoutedAndReplicated() => Run(replicas: 1, async cluster =>
+    {
+        string value = new('v', 2_000_000);
+        CacheGroup group = cluster.GetRemoteGroup("{t}a");
+
+        (await group.RunAsync($"set {{t}}a {value}; set {{t}}b {value}")).ShouldBe("Stored Stored");
+        await group.RunAsync("write {t}b 2000000 end");
+        cluster.Kill(cluster.GetOwner("{t}a", Group));
+
+        string result = await group.RunAsync("get {t}a; get {t}b", TransactionKind.ReadOnly);
+        result.Equals($"{value} {value}end", StringComparison.Ordinal).ShouldBeTrue();
+    });
+
+    [Fact]
+    public async Task Transactions_BeyondAFullReply_AreNotRun()
+    {
+        await using var cluster = TestCluster.Of("a");
+        Script.Register(cluster["a"]);
+        CacheGroup group = cluster["a"].GetGroup(PinyonNodeOptions.DefaultGroup);
+        group.TryRun("fill large 3000000");
+
+        using PeerReply reply = await SendAsync(cluster["a"], ulong.MaxValue, "get large", "get large", "set k 1");
+
+        reply.Results.Select(result => result.Status)
+            .ShouldBe([PeerStatus.Executed, PeerStatus.Executed, PeerStatus.NotSent]);
+        group.TryRun("get k").ShouldBe("nil");
+    }
+
+    [Theory]
+    [InlineData("get large; set k 1", "Busy", "nil")]
+    [InlineData("set k 1; fill new 200000; get new", "ResultTooLarge", "1")]
+    public async Task Transaction_WithoutSpaceInTheMessageBudget_ReportsWhetherItRan(
+        string script, string status, string value)
+    {
+        await using var cluster = new TestCluster { TransportBudgetBytes = 1 << 20 };
+        PinyonNode node = cluster.Start("a", [TestCluster.MemberNamed("a")]);
+        Script.Register(node);
+        CacheGroup group = node.GetGroup(PinyonNodeOptions.DefaultGroup);
+        group.TryRun("fill large 200000");
+        using IDisposable? full = node.Budgets.RepliesSent.TryReserve(1 << 20);
+
+        using PeerReply reply = await SendAsync(node, ulong.MaxValue, script);
+
+        Script.Describe(reply.Results[0]).ShouldBe(status);
+        group.TryRun("get k").ShouldBe(value);
+    }
+
+    [Fact]
+    public async Task Transaction_PastItsDeadline_IsNotRun()
+    {
+        await using var cluster = TestCluster.Of("a");
+        Script.Register(cluster["a"]);
+
+        using PeerReply reply = await SendAsync(cluster["a"], notAfter: 1, "set k 1");
+
+        reply.Results[0].Status.ShouldBe(PeerStatus.DeadlineExceeded);
+        cluster["a"].GetGroup(PinyonNodeOptions.DefaultGroup).TryRun("get k").ShouldBe("nil");
+    }
+
+    private static void Run(int replicas, Func<VirtualCluster, Task> test) => VirtualCluster.Run(
+        3,
+        node => node.Configure(options => options.AddGroup(Group, group =>
+        {
+            group.ReplicaCount = replicas;
+            group.UseHashTags = true;
+        })),
+        cluster =>
+        {
+            foreach (VirtualNode node in cluster.Nodes) Script.Register(node.Node);
+            return test(cluster);
+        });
+
+    private static IEnumerable<string> KeysOf(VirtualCluster cluster, VirtualNode owner) =>
+        Enumerable.Range(0, 1000).Select(i => $"k{i}").Where(key => cluster.GetOwner(key, Group) == owner);
+
+    private static ValueTask<PeerReply> SendAsync(PinyonNode node, ulong notAfter, params string[] scripts)
+    {
+        var header = new PeerHeader(node.RingChecksum, Clock: 0, IsFinal: false, notAfter);
+        PeerItem[] items =
+            [.. scripts.Select(script => Script.CreateTransaction(script).ToItem(Encoding.ASCII.GetBytes(script)))];
+        return node.Handler.HandleAsync(
+            new PeerRequest(PeerOperation.UpdateTransaction, PinyonNodeOptions.DefaultGroup, header, items),
+            Cancellation);
+    }
+}

@@ -1,0 +1,157 @@
+using System.Text;
+using Pinyon.Messages;
+using Pinyon.Tests.Operations;
+using Pinyon.Transactions;
+
+namespace Pinyon.Tests.Transactions;
+
+/// <summary>Tests what a transaction reads and writes on a single node.</summary>
+public sealed class TransactionViewTests : IAsyncDisposable
+{
+    private readonly TestCluster _cluster = TestCluster.Of("a");
+    private readonly CacheGroup _group;
+
+    public TransactionViewTests()
+    {
+        Script.Register(_cluster["a"]);
+        _group = _cluster["a"].GetGroup(PinyonNodeOptions.DefaultGroup);
+    }
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    public ValueTask DisposeAsync() => _cluster.DisposeAsync();
+
+    [Theory]
+    [InlineData("get a; set a 2; get a; set a 1; get a", "nil Stored 2 Stored 1")]
+    [InlineData("set a 1; remove a; get a; remove a; set a 0; get a", "Stored True nil False Stored 0")]
+    [InlineData("set a xyz; write a 2 ab; get a; range a 1 2; range a 9 2", "Stored Stored xyab ya ")]
+    [InlineData("write a 2 ab; write a 5 c; get a", "Stored Stored \0\0ab\0c")]
+    [InlineData("expire a 5; set a 1; expire a 5; get a", "False Stored True 1")]
+    [InlineData("set a 1; write a 999999999 x; fill a 20000000; get a", "Stored TooLarge TooLarge 1")]
+    [InlineData("fill a 3000000; write a 3000000 yz; range a 2999999 9", "Stored Stored xyz")]
+    public async Task Script_RunLocallyOrRouted_SeesItsOwnWrites(string script, string expected)
+    {
+        _group.TryRun(script).ShouldBe(expected);
+        await _group.ClearAsync(Cancellation);
+        (await _group.RunAsync(script)).ShouldBe(expected);
+    }
+
+    [Fact]
+    public async Task RangeWriteAndExpiration_OfAnEntryWithAttributes_RetainThem()
+    {
+        var value = new CacheValue("pine"u8.ToArray(), Flags: 7) { Tags = ["tree"], ContentType = "text/plain" };
+        await _group.SetAsync("a", value, Cancellation);
+
+        _group.TryRun("expire a 5000; write a 4 cone; range a 2 4").ShouldBe("True Stored neco");
+
+        CacheEntry entry = (await _group.GetAsync("a", Cancellation)).ShouldNotBeNull();
+        (entry.Flags, entry.ContentType, entry.TimeToLive).ShouldBe((7u, "text/plain", TimeSpan.FromSeconds(5)));
+        await _group.RemoveByTagAsync("tree", Cancellation);
+        _group.TryRun("get a; write a 0 new; get a").ShouldBe("nil Stored new");
+    }
+
+    [Theory]
+    [InlineData("set a 1; throw a; set a 2", TransactionKind.Update, "1")]
+    [InlineData("set a 1; undeclared a", TransactionKind.Update, "1")]
+    [InlineData("set a 1", TransactionKind.ReadOnly, "nil")]
+    internal async Task Procedure_ThatThrows_KeepsItsEarlierWritesAndUnlocksItsKeys(
+        string script, TransactionKind kind, string expected)
+    {
+        (await _group.RunAsync(script, kind)).ShouldBe(nameof(PeerStatus.ProcedureFailed));
+        Should.Throw<InvalidOperationException>(() => _group.TryRun(script, kind));
+
+        Task<string?> onAnotherThread = Task.Factory.StartNew(
+            () => _group.TryRun("get a"), Cancellation, TaskCreationOptions.LongRunning, TaskScheduler.Default);
+        (await onAnotherThread.WaitAsync(TimeSpan.FromSeconds(20), Cancellation)).ShouldBe(expected);
+    }
+
+    [Theory]
+    [InlineData("set k 1", "set k 1", true)]
+    [InlineData("set k 1", "expire k 9000", true)]
+    [InlineData("set k 1", "remove k", true)]
+    [InlineData("set k 1", "clear", true)]
+    [InlineData("set k 1; expire k 5", "wait", true)]
+    [InlineData("set k 1", "get k; set other 1", false)]
+    [InlineData("get k", "set k 1; remove k", true)]
+    [InlineData("get k", "plain set, plain remove", true)]
+    [InlineData("get k", "plain set, clear", true)]
+    [InlineData("get k", "set k 1; expire k 5, wait", true)]
+    [InlineData("get k", "remove k, plain remove, clear, wait, set other 1", false)]
+    public async Task ChangeStamp_DiffersOnlyAfterAChangeOfTheKey(string before, string actions, bool isChanged)
+    {
+        _group.TryRun(before);
+        string stamp = _group.TryRun("stamp k", TransactionKind.ReadOnly).ShouldNotBeNull();
+
+        foreach (string action in actions.Split(", "))
+        {
+            if (action == "clear") await _group.ClearAsync(Cancellation);
+            else if (action == "wait") _cluster.Time.Advance(TimeSpan.FromSeconds(1));
+            else if (action == "plain set") await _group.SetAsync("k", new CacheValue(new byte[1]), Cancellation);
+            else if (action == "plain remove") await _group.RemoveAsync("k", Cancellation);
+            else _group.TryRun(action).ShouldNotBeNull();
+        }
+
+        (_group.TryRun("stamp k") != stamp).ShouldBe(isChanged);
+    }
+
+    [Fact]
+    public void ChangeStamps_BeyondTheLimit_ChangeOldestFirst()
+    {
+        string? oldest = _group.TryRun("stamp first");
+        string? second = _group.TryRun("stamp second");
+
+        for (int i = 1; i < MemoryPlan.Embedded.QueueKeys; i++) _group.TryRun($"stamp k{i}");
+
+        _group.TryRun("stamp second").ShouldBe(second);
+        _group.TryRun("stamp first").ShouldNotBe(oldest);
+    }
+
+    [Fact]
+    public async Task Keys_BeyondTheLimit_AreRefused()
+    {
+        string script = string.Join("; ", Enumerable.Range(0, PeerTransaction.MaxKeys).Select(i => $"add k{i} {i}"));
+
+        (await _group.RunAsync(script)).ShouldEndWith($" {PeerTransaction.MaxKeys - 1}");
+
+        _group.TryRun($"{script}; get more").ShouldBeNull();
+        (await Should.ThrowAsync<CacheException>(() => _group.RunAsync($"{script}; get more")))
+            .Failure.ShouldBe(CacheFailure.TooLarge);
+        _group.TryRun("get k7").ShouldBe("7");
+    }
+
+    [Fact]
+    public async Task Result_BeyondTheLimit_IsDroppedAfterTheWritesWereApplied()
+    {
+        const string Steps = "fill a 100; get a";
+        PeerTransaction transaction = Script.CreateTransaction(Steps) with { MaxResultLength = 106 };
+
+        PeerResult result = await _group.TransactAsync(
+            TransactionKind.Update, transaction, Encoding.ASCII.GetBytes(Steps), Cancellation);
+
+        (result.Status, result.OmittedLength).ShouldBe((PeerStatus.ResultTooLarge, 107));
+        _group.TryRun("range a 98 9").ShouldBe("xx");
+    }
+
+    [Fact]
+    public void LocalUpdate_OfASmallValue_AllocatesNothing()
+    {
+        _group.TryRun("set k 1");
+        for (int i = 0; i < 100; i++) Update();
+        long before = GC.GetAllocatedBytesForCurrentThread();
+
+        for (int i = 0; i < 1000; i++) Update();
+
+        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(1000);
+
+        void Update()
+        {
+            using Transaction transaction = _group.CreateTransaction(TransactionKind.Update);
+            transaction.Declare("k"u8);
+            if (!transaction.TryBegin()) throw new InvalidOperationException("The transaction must be routed.");
+            transaction.TryRead("k"u8, out TransactionEntry entry, out ReadOnlySpan<byte> value);
+            transaction.Set("k"u8, value, entry.Attributes);
+            transaction.WriteRange("k"u8, 0, "2"u8);
+            transaction.SetExpiration("k"u8, transaction.Now + 1000, timeToIdle: 0);
+        }
+    }
+}
