@@ -157,6 +157,14 @@ public sealed class FolderAllowListTests
             "Pinyon.Cluster.NodeContext", "Pinyon.Entries.TagList", "Pinyon.Requests.L2Cache",
             LoadLeases, Loading, "Pinyon.Store.Condition", $"{Hybrid}.Batching"),
 
+        // The Redis front end, from the codec up to the command families.
+        new(RespCodec),
+        new(RespConnections, Root, RespCodec),
+        new("Pinyon.Resp.Transport", RespConnections),
+        new("Pinyon.Resp.Execution", Root, RespCodec, RespConnections),
+        new("Pinyon.Resp.Commands", Root, RespCodec, RespConnections),
+        new("Pinyon.Resp", Root, "Pinyon.Resp.*"),
+
         // The pinyon command. Commands use the client and the output, and do not use each other.
         new(Cli, "Pinyon.Cli.*", Text),
         new(CliClient, Cli, RestContracts, Text),
@@ -263,6 +271,8 @@ public sealed class FolderAllowListTests
     private const string RestContracts = "Pinyon.Server.Rest.Contracts";
     private const string Hybrid = "Pinyon.AspNetCore.Hybrid";
     private const string Serialization = "Pinyon.AspNetCore.Serialization";
+    private const string RespCodec = "Pinyon.Resp.Codec";
+    private const string RespConnections = "Pinyon.Resp.Connections";
     private const string Server = "Pinyon.Server";
     private const string Api = "Pinyon.Server.Api";
 

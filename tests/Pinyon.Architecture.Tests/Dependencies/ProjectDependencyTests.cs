@@ -22,8 +22,9 @@ public sealed class ProjectDependencyTests
             ["Microsoft.Extensions.Caching.Abstractions"],
             ["Microsoft.AspNetCore.App"]),
         new("Pinyon.FusionCache", ["Pinyon.AspNetCore"], ["ZiggyCreatures.FusionCache"], ["Microsoft.AspNetCore.App"]),
+        new("Pinyon.Resp", ["Pinyon"], [], []),
         new("Pinyon.Server",
-            ["Pinyon.AspNetCore", "Pinyon.Etcd", "Pinyon", "Pinyon.Store"],
+            ["Pinyon.AspNetCore", "Pinyon.Etcd", "Pinyon.Resp", "Pinyon", "Pinyon.Store"],
             [
                 "System.CommandLine", "OpenTelemetry.Exporter.OpenTelemetryProtocol", "Microsoft.AspNetCore.OpenApi",
                 "Grpc.Reflection", "Grpc.Tools",

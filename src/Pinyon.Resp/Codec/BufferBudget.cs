@@ -1,0 +1,83 @@
+namespace Pinyon.Resp.Codec;
+
+/// <summary>The memory that all connections share for large commands, unsent replies and queued work.</summary>
+/// <remarks>
+/// Buffers grow as their bytes arrive, so several half-received commands could use up the budget and wait for each
+/// other forever. To prevent that, one buffer at a time may use the <em>spare</em>: an allowance outside the budget
+/// that fits the largest command.
+/// </remarks>
+/// <param name="maxBytes">The size of the budget.</param>
+/// <param name="spareBytes">The size of the spare.</param>
+internal sealed class BufferBudget(long maxBytes, int spareBytes = 0)
+{
+    private readonly Lock _lock = new();
+    private volatile HashSet<Action>? _waiters;
+    private long _usedBytes;
+    private long _refusals;
+    private bool _isSpareTaken;
+
+    public long MaxBytes => maxBytes;
+
+    public int SpareBytes => spareBytes;
+
+    /// <summary>The reserved bytes, without the spare.</summary>
+    public long UsedBytes => Volatile.Read(ref _usedBytes);
+
+    /// <summary>The total number of reservations that did not fit.</summary>
+    public long Refusals => Volatile.Read(ref _refusals);
+
+    /// <summary>Whether calls of <see cref="Reserve"/> have exceeded the budget by more than half.</summary>
+    public bool IsOverdrawn => UsedBytes > maxBytes + (maxBytes / 2);
+
+    /// <summary>Reserves memory if it fits the budget.</summary>
+    public bool TryReserve(long bytes)
+    {
+        long used = UsedBytes;
+        while (used + bytes <= maxBytes)
+        {
+            long seen = Interlocked.CompareExchange(ref _usedBytes, used + bytes, used);
+            if (seen == used) return true;
+            used = seen;
+        }
+
+        Interlocked.Increment(ref _refusals);
+        return false;
+    }
+
+    /// <summary>Reserves memory even if it exceeds the budget.</summary>
+    public void Reserve(long bytes) => Interlocked.Add(ref _usedBytes, bytes);
+
+    public void Release(long bytes)
+    {
+        Interlocked.Add(ref _usedBytes, -bytes);
+        NotifyWaiters();
+    }
+
+    public bool TryTakeSpare() => !Interlocked.Exchange(ref _isSpareTaken, true);
+
+    public void ReturnSpare()
+    {
+        Interlocked.Exchange(ref _isSpareTaken, false);
+        NotifyWaiters();
+    }
+
+    /// <summary>Calls <paramref name="waiter"/> once, at the next release of memory. It must not block.</summary>
+    public void NotifyOnRelease(Action waiter)
+    {
+        lock (_lock) (_waiters ??= []).Add(waiter);
+    }
+
+    private void NotifyWaiters()
+    {
+        if (_waiters is null) return;
+        HashSet<Action>? waiters;
+        lock (_lock)
+        {
+            waiters = _waiters;
+            _waiters = null;
+        }
+
+        if (waiters is null) return;
+        foreach (Action waiter in waiters) waiter();
+    }
+}

@@ -1,0 +1,183 @@
+using System.Buffers;
+using System.Numerics;
+
+namespace Pinyon.Resp.Codec;
+
+/// <summary>
+/// A contiguous queue of bytes in a pooled array. Bytes are appended at the end and consumed from the start. A large
+/// array counts against a <see cref="BufferBudget"/>. The class is not thread-safe.
+/// </summary>
+/// <param name="budget">The budget for large arrays, or null for no limit.</param>
+/// <param name="guaranteedBytes">The capacity up to which the buffer grows even if the budget is used up.</param>
+internal sealed class ByteBuffer(BufferBudget? budget, int guaranteedBytes = 0)
+{
+    /// <summary>The largest capacity that is not counted. The connection limit bounds these buffers.</summary>
+    public const int MaxUncountedBytes = 32 << 10;
+
+    private const int MinCapacity = 4 << 10;
+    private const int MaxCapacity = 1 << 30;
+    private const int MaxSharedPoolBytes = 64 << 10;
+    private const int MaxPooledBytes = 1 << 20;
+
+    /// <summary>The pool for larger arrays, of which the shared pool would retain too many for a small heap.</summary>
+    private static readonly ArrayPool<byte> LargePool = ArrayPool<byte>.Create(MaxPooledBytes, maxArraysPerBucket: 2);
+
+    private byte[] _array = [];
+    private int _capacity;
+    private int _start;
+    private int _end;
+    private int _reservedBytes;
+    private bool _hasSpare;
+
+    public int Length => _end - _start;
+
+    /// <summary>Whether the buffer holds memory of the budget, or its spare.</summary>
+    public bool IsCounted => _reservedBytes > 0 || _hasSpare;
+
+    public ReadOnlySpan<byte> Span => _array.AsSpan(_start, Length);
+
+    public ReadOnlyMemory<byte> Memory => _array.AsMemory(_start, Length);
+
+    /// <summary>The space after the contents. Call <see cref="Advance"/> after writing to it.</summary>
+    public Span<byte> FreeSpan => _array.AsSpan(_end, _capacity - _end);
+
+    /// <inheritdoc cref="FreeSpan"/>
+    public Memory<byte> FreeMemory => _array.AsMemory(_end, _capacity - _end);
+
+    public void Advance(int count) => _end += count;
+
+    public void Consume(int count) => _start += count;
+
+    public void Truncate(int length) => _end = _start + Math.Min(length, Length);
+
+    /// <summary>Makes <see cref="FreeSpan"/> at least <paramref name="bytes"/> long, if the budget allows.</summary>
+    /// <param name="bytes">The required free space.</param>
+    /// <param name="maxUsefulCapacity">A capacity beyond which doubling the array would be wasteful.</param>
+    public bool TryEnsureFree(int bytes, int maxUsefulCapacity = MaxCapacity) =>
+        _capacity - _end >= bytes || TryMakeRoom((long)Length + bytes, maxUsefulCapacity);
+
+    /// <summary>Appends bytes, if the budget allows.</summary>
+    public bool TryAppend(ReadOnlySpan<byte> bytes)
+    {
+        if (!TryEnsureFree(bytes.Length)) return false;
+        bytes.CopyTo(FreeSpan);
+        _end += bytes.Length;
+        return true;
+    }
+
+    /// <summary>Moves the contents to the end of another buffer with the same budget, if the budget allows.</summary>
+    public bool TryMoveTo(ByteBuffer target)
+    {
+        if (target.Length > 0)
+        {
+            if (!target.TryAppend(Span)) return false;
+            Clear();
+            return true;
+        }
+
+        target.Clear();
+        target._array = _array;
+        target._capacity = _capacity;
+        target._start = _start;
+        target._end = _end;
+        target._reservedBytes = _reservedBytes;
+        target._hasSpare = _hasSpare;
+        Forget();
+        return true;
+    }
+
+    /// <summary>Releases the array if the buffer is empty, and shrinks a large array that is mostly unused.</summary>
+    public void Trim()
+    {
+        if (Length == 0) Clear();
+        else if (_capacity > MaxUncountedBytes && Length < _capacity / 4) TryResize(RoundUp(Length));
+    }
+
+    /// <summary>Discards the contents and releases the array. The buffer remains usable.</summary>
+    public void Clear()
+    {
+        if (_capacity == 0) return;
+        GetPool(_capacity)?.Return(_array);
+        if (IsCounted) TryReserve(0);
+        Forget();
+    }
+
+    private static int RoundUp(long bytes) =>
+        (int)BitOperations.RoundUpToPowerOf2((uint)Math.Clamp(bytes, MinCapacity, MaxCapacity));
+
+    private static ArrayPool<byte>? GetPool(int capacity) => capacity switch
+    {
+        0 or > MaxPooledBytes => null,
+        > MaxSharedPoolBytes => LargePool,
+        _ => ArrayPool<byte>.Shared,
+    };
+
+    private void Forget()
+    {
+        _array = [];
+        _capacity = _start = _end = _reservedBytes = 0;
+        _hasSpare = false;
+    }
+
+    private bool TryMakeRoom(long needed, int maxUsefulCapacity)
+    {
+        if (needed > MaxCapacity) return false;
+
+        // Move the contents to the front only if that frees as many bytes as it copies, so that the cost stays linear.
+        if (needed <= _capacity && _start >= Length)
+        {
+            Span.CopyTo(_array);
+            _end = Length;
+            _start = 0;
+            return true;
+        }
+
+        int doubled = RoundUp(Math.Max(needed, _capacity + 1L));
+        int capacity = (int)Math.Max(needed, Math.Min(doubled, maxUsefulCapacity));
+        if (TryResize(capacity)) return true;
+
+        // Doubling may overshoot the spare although the contents fit it.
+        int spareBytes = budget!.SpareBytes;
+        return capacity > spareBytes && spareBytes > _capacity && needed <= spareBytes && TryResize(spareBytes);
+    }
+
+    private bool TryResize(int capacity)
+    {
+        if (!TryReserve(capacity)) return false;
+        byte[] array = GetPool(capacity)?.Rent(capacity) ?? GC.AllocateUninitializedArray<byte>(capacity);
+        Span.CopyTo(array);
+        GetPool(_capacity)?.Return(_array);
+        _array = array;
+        _capacity = capacity;
+        _end = Length;
+        _start = 0;
+        return true;
+    }
+
+    /// <summary>Changes this buffer's reservation to cover a new capacity, from the budget or else its spare.</summary>
+    private bool TryReserve(int capacity)
+    {
+        if (budget is null) return true;
+        int countedBytes = capacity > MaxUncountedBytes ? capacity : 0;
+        int addedBytes = countedBytes - _reservedBytes;
+        if (addedBytes < 0) budget.Release(-addedBytes);
+        else if (addedBytes > 0 && capacity <= guaranteedBytes) budget.Reserve(addedBytes);
+        else if (addedBytes > 0 && !budget.TryReserve(addedBytes)) return TryUseSpare(budget, capacity);
+
+        _reservedBytes = countedBytes;
+        if (_hasSpare) budget.ReturnSpare();
+        _hasSpare = false;
+        return true;
+    }
+
+    private bool TryUseSpare(BufferBudget shared, int capacity)
+    {
+        if (capacity > shared.SpareBytes) return false;
+        if (_hasSpare) return true;
+        if (!shared.TryTakeSpare()) return false;
+        _hasSpare = true;
+        shared.Release(_reservedBytes);
+        _reservedBytes = 0;
+        return true;
+    }
+}

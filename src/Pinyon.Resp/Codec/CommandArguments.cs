@@ -1,0 +1,47 @@
+using System.Text;
+
+namespace Pinyon.Resp.Codec;
+
+/// <summary>
+/// The arguments of one command, of which the first is the command's name. The bytes are borrowed from a connection's
+/// input buffer; <see cref="Store"/> copies them.
+/// </summary>
+internal readonly ref struct CommandArguments
+{
+    private const int MaxQuotedBytes = 128;
+
+    private readonly ReadOnlySpan<ArgumentRange> _ranges;
+
+    public CommandArguments(ReadOnlySpan<byte> encoded, ReadOnlySpan<ArgumentRange> ranges)
+    {
+        Encoded = encoded;
+        _ranges = ranges;
+    }
+
+    /// <summary>The whole command as a RESP array, even if the client sent it as an inline command.</summary>
+    public ReadOnlySpan<byte> Encoded { get; }
+
+    /// <summary>The number of arguments, including the command's name.</summary>
+    public int Count => _ranges.Length;
+
+    public ReadOnlySpan<byte> this[int index] => Encoded.Slice(_ranges[index].Start, _ranges[index].Length);
+
+    /// <summary>Returns true if an argument equals an ASCII keyword, ignoring case.</summary>
+    public bool Is(int index, ReadOnlySpan<byte> word) => Ascii.EqualsIgnoreCase(this[index], word);
+
+    /// <summary>Parses an argument with <see cref="RespNumbers.TryParseInt64"/>.</summary>
+    public bool TryGetInt64(int index, out long value) => RespNumbers.TryParseInt64(this[index], out value);
+
+    /// <summary>Decodes an argument as UTF-8. Invalid bytes become replacement characters.</summary>
+    public string GetString(int index) => Encoding.UTF8.GetString(this[index]);
+
+    /// <summary>Returns the first 128 bytes of an argument as text, for an error message.</summary>
+    public string Quote(int index)
+    {
+        ReadOnlySpan<byte> argument = this[index];
+        return Encoding.UTF8.GetString(argument[..Math.Min(argument.Length, MaxQuotedBytes)]);
+    }
+
+    /// <summary>Copies the command to the heap, so that it can be run later.</summary>
+    public StoredCommand Store() => new(Encoded.ToArray(), _ranges.ToArray());
+}

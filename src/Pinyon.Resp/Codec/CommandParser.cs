@@ -1,0 +1,192 @@
+namespace Pinyon.Resp.Codec;
+
+/// <summary>Parses the commands that a client sends: arrays of bulk strings, and inline commands.</summary>
+/// <remarks>
+/// After <see cref="ParseStatus.Incomplete"/>, pass the same bytes again with more appended. The parser resumes at the
+/// argument where it stopped, so its work is linear in the size of the input. It allocates nothing for announced
+/// lengths. A command cannot contain arrays, so there is no nesting to limit.
+/// </remarks>
+internal sealed class CommandParser
+{
+    /// <summary>The maximum length of an inline command.</summary>
+    public const int MaxInlineBytes = 64 << 10;
+
+    /// <summary>The longest bulk string that Redis accepts. A longer one gets exactly the error of Redis.</summary>
+    private const int MaxBulkBytes = 512 << 20;
+
+    /// <summary>The length within which the line with an array's or a bulk string's length must end.</summary>
+    private const int MaxHeaderBytes = 32;
+
+    private const int RetainedRanges = 16;
+    private const int LineEndBytes = 2;
+
+    private ArgumentRange[] _ranges = new ArgumentRange[RetainedRanges];
+
+    /// <summary>The array form of the last inline command.</summary>
+    private RespWriter? _inline;
+
+    /// <summary>The number of bytes of the current command that have been parsed.</summary>
+    private int _position;
+
+    /// <summary>The announced number of arguments, or 0 until the array's header has been parsed.</summary>
+    private int _count;
+
+    private int _parsedCount;
+
+    public CommandLimits Limits { get; set; } = CommandLimits.None;
+
+    /// <summary>The error reply after <see cref="ParseStatus.Invalid"/>.</summary>
+    public string? Error { get; private set; }
+
+    /// <summary>
+    /// The position at which the argument that is being received ends, if that argument is most of an incomplete
+    /// command; otherwise 0. The input buffer need not grow much beyond this size.
+    /// </summary>
+    public int ExpectedBytes { get; private set; }
+
+    private bool IsUnauthenticated => Limits == CommandLimits.Unauthenticated;
+
+    /// <summary>Parses the first command of the input.</summary>
+    /// <param name="input">The received bytes, from the start of the command.</param>
+    /// <param name="arguments">The command, which is valid until the next call of any method.</param>
+    /// <param name="consumed">The length of the command in <paramref name="input"/>.</param>
+    public ParseStatus Parse(ReadOnlySpan<byte> input, out CommandArguments arguments, out int consumed)
+    {
+        arguments = default;
+        consumed = 0;
+        if (input.IsEmpty) return ParseStatus.Incomplete;
+        if (input[0] != '*') return ParseInline(input, out arguments, out consumed);
+
+        ParseStatus status = ScanArray(input);
+        if (status is not ParseStatus.Complete) return status;
+        int count = _count;
+        int length = _position;
+        Reset();
+        if (count > _ranges.Length)
+        {
+            // Allocate the positions of many arguments only now that all of them have arrived, and scan once more.
+            _ranges = new ArgumentRange[count];
+            return Parse(input, out arguments, out consumed);
+        }
+
+        arguments = new CommandArguments(input[..length], _ranges.AsSpan(0, count));
+        consumed = length;
+        return ParseStatus.Complete;
+    }
+
+    /// <summary>Forgets an incomplete command.</summary>
+    public void Reset()
+    {
+        _position = _count = _parsedCount = 0;
+        ExpectedBytes = 0;
+    }
+
+    /// <summary>Releases the memory that earlier commands needed. An incomplete command is not forgotten.</summary>
+    public void Trim()
+    {
+        if (_ranges.Length > RetainedRanges) Array.Resize(ref _ranges, RetainedRanges);
+        _inline?.Clear();
+    }
+
+    private ParseStatus ScanArray(ReadOnlySpan<byte> input)
+    {
+        ParseStatus status = _count == 0 ? ScanArrayHeader(input) : ParseStatus.Complete;
+        while (status is ParseStatus.Complete && _parsedCount < _count) status = ScanBulkString(input);
+        return status;
+    }
+
+    private ParseStatus ScanArrayHeader(ReadOnlySpan<byte> input)
+    {
+        ParseStatus status = ReadHeader(input, out long count, out int headerLength);
+        if (status is ParseStatus.Incomplete) return status;
+        if (status is ParseStatus.Invalid || count > int.MaxValue)
+        {
+            return Fail(input.Contains((byte)'\r') ? "invalid multibulk length" : "too big mbulk count string");
+        }
+
+        if (count > Limits.MaxArguments)
+        {
+            return Fail(IsUnauthenticated
+                ? "unauthenticated multibulk length"
+                : $"invalid multibulk length; a command may have at most {Limits.MaxArguments} arguments");
+        }
+
+        _count = (int)Math.Max(count, 0);
+        _position = headerLength;
+        return ParseStatus.Complete;
+    }
+
+    private ParseStatus ScanBulkString(ReadOnlySpan<byte> input)
+    {
+        ReadOnlySpan<byte> rest = input[_position..];
+        ExpectedBytes = 0;
+        if (rest.IsEmpty) return ParseStatus.Incomplete;
+        if (rest[0] != '$') return Fail($"expected '$', got '{(char)rest[0]}'");
+
+        ParseStatus status = ReadHeader(rest, out long length, out int headerLength);
+        if (status is ParseStatus.Incomplete) return status;
+        if (status is ParseStatus.Invalid || length is < 0 or > MaxBulkBytes)
+        {
+            return Fail(rest.Contains((byte)'\r') ? "invalid bulk length" : "too big bulk count string");
+        }
+
+        int start = _position + headerLength;
+        long end = start + length + LineEndBytes;
+        if (end > Limits.MaxBytes)
+        {
+            return Fail(IsUnauthenticated
+                ? "unauthenticated bulk length"
+                : $"invalid bulk length; a command may have at most {Limits.MaxBytes} bytes");
+        }
+
+        if (end > input.Length)
+        {
+            if (length > start) ExpectedBytes = (int)end;
+            return ParseStatus.Incomplete;
+        }
+
+        if (!input[..(int)end].EndsWith("\r\n"u8)) return Fail("a bulk string does not have its announced length");
+        if (_parsedCount < _ranges.Length) _ranges[_parsedCount] = new ArgumentRange(start, (int)length);
+        _parsedCount++;
+        _position = (int)end;
+        return ParseStatus.Complete;
+    }
+
+    /// <summary>Reads a line that consists of a type prefix and a number.</summary>
+    private static ParseStatus ReadHeader(ReadOnlySpan<byte> input, out long number, out int length)
+    {
+        number = 0;
+        int end = 1;
+        while (end < input.Length && end < MaxHeaderBytes && input[end] != '\r') end++;
+        length = end + LineEndBytes;
+        if (end == MaxHeaderBytes) return ParseStatus.Invalid;
+        if (length > input.Length) return ParseStatus.Incomplete;
+        bool isValid = input[end + 1] == '\n' && RespNumbers.TryParseInt64(input[1..end], out number);
+        return isValid ? ParseStatus.Complete : ParseStatus.Invalid;
+    }
+
+    private ParseStatus ParseInline(ReadOnlySpan<byte> input, out CommandArguments arguments, out int consumed)
+    {
+        arguments = default;
+        consumed = 0;
+        int newline = input[_position..].IndexOf((byte)'\n');
+        int length = newline < 0 ? input.Length : _position + newline;
+        if (length > Math.Min(MaxInlineBytes, Limits.MaxBytes)) return Fail("too big inline request");
+        _position = length;
+        if (newline < 0) return ParseStatus.Incomplete;
+
+        Reset();
+        _inline ??= new RespWriter();
+        _inline.Truncate(0);
+        if (!InlineCommand.TryEncode(input[..length], _inline)) return Fail("unbalanced quotes in request");
+        consumed = length + 1;
+        return Parse(_inline.WrittenSpan, out arguments, out _);
+    }
+
+    private ParseStatus Fail(string reason)
+    {
+        Reset();
+        Error = $"ERR Protocol error: {reason}";
+        return ParseStatus.Invalid;
+    }
+}

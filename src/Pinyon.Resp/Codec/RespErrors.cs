@@ -1,0 +1,11 @@
+namespace Pinyon.Resp.Codec;
+
+/// <summary>The error replies that several command families share. Clients match on these texts.</summary>
+internal static class RespErrors
+{
+    public const string Syntax = "ERR syntax error";
+    public const string NotInteger = "ERR value is not an integer or out of range";
+    public const string WrongType = "WRONGTYPE Operation against a key holding the wrong kind of value";
+
+    public static string WrongArity(string commandName) => $"ERR wrong number of arguments for '{commandName}' command";
+}

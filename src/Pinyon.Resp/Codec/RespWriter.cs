@@ -1,0 +1,177 @@
+using System.Buffers;
+using System.Globalization;
+using System.Text;
+
+namespace Pinyon.Resp.Codec;
+
+/// <summary>
+/// Encodes replies into a pooled buffer. In RESP2, each type that only RESP3 has is written as Redis writes it: maps,
+/// sets and pushes as arrays, Booleans as integers, and doubles and verbatim strings as bulk strings.
+/// </summary>
+/// <remarks>Every write can throw <see cref="BufferLimitException"/> if the writer has a budget.</remarks>
+/// <param name="protocol">The initial value of <see cref="Protocol"/>.</param>
+/// <param name="budget">The budget for a large buffer, or null for no limit.</param>
+internal sealed class RespWriter(RespProtocol protocol = RespProtocol.Resp2, BufferBudget? budget = null)
+    : IBufferWriter<byte>, IDisposable
+{
+    /// <summary>The size up to which a writer grows even if its budget is used up.</summary>
+    public const int GuaranteedBytes = 128 << 10;
+
+    /// <summary>The length of a type prefix, a 64-bit integer with its sign, and a line end.</summary>
+    private const int MaxHeaderBytes = 23;
+
+    public RespProtocol Protocol { get; set; } = protocol;
+
+    /// <summary>The buffer of the written bytes, from which a connection consumes those that it has sent.</summary>
+    public ByteBuffer Buffer { get; } = new(budget, GuaranteedBytes);
+
+    public int Length => Buffer.Length;
+
+    public ReadOnlySpan<byte> WrittenSpan => Buffer.Span;
+
+    public ReadOnlyMemory<byte> WrittenMemory => Buffer.Memory;
+
+    /// <summary>The total number of calls of <see cref="WriteError"/>.</summary>
+    public long ErrorCount { get; private set; }
+
+    private static ReadOnlySpan<byte> LineEnd => "\r\n"u8;
+
+    private bool IsResp3 => Protocol is RespProtocol.Resp3;
+
+    /// <summary>Undoes the writes since <see cref="Length"/> had the value <paramref name="length"/>.</summary>
+    public void Truncate(int length) => Buffer.Truncate(length);
+
+    /// <summary>Discards the written bytes and releases the buffer. The writer remains usable.</summary>
+    public void Clear() => Buffer.Clear();
+
+    /// <inheritdoc cref="Clear"/>
+    public void Dispose() => Clear();
+
+    public byte[] ToArray() => WrittenSpan.ToArray();
+
+    public void WriteOk() => WriteRaw("+OK\r\n"u8);
+
+    /// <summary>Writes a status reply, which must not contain a line break.</summary>
+    public void WriteSimpleString(ReadOnlySpan<byte> text)
+    {
+        WriteRaw("+"u8);
+        WriteRaw(text);
+        WriteLineEnd();
+    }
+
+    /// <summary>Writes a status reply. Line breaks in the text become spaces.</summary>
+    public void WriteSimpleString(string text) => WriteLine("+"u8, text);
+
+    /// <summary>Writes an error reply. Line breaks in the message become spaces.</summary>
+    /// <param name="message">The error's code and text, such as <c>ERR syntax error</c>.</param>
+    public void WriteError(string message)
+    {
+        WriteLine("-"u8, message);
+        ErrorCount++;
+    }
+
+    public void WriteInteger(long value) => WriteHeader(':', value);
+
+    public void WriteBulkString(ReadOnlySpan<byte> value)
+    {
+        Span<byte> target = GetSpan(MaxHeaderBytes + value.Length + LineEnd.Length);
+        int headerLength = FormatHeader(target, '$', value.Length);
+        value.CopyTo(target[headerLength..]);
+        LineEnd.CopyTo(target[(headerLength + value.Length)..]);
+        Advance(headerLength + value.Length + LineEnd.Length);
+    }
+
+    public void WriteBulkString(string value)
+    {
+        WriteBulkHeader(Encoding.UTF8.GetByteCount(value));
+        WriteUtf8(value);
+        WriteLineEnd();
+    }
+
+    /// <summary>Writes the decimal digits of a number as a bulk string.</summary>
+    public void WriteBulkString(long value)
+    {
+        Span<byte> digits = stackalloc byte[MaxHeaderBytes];
+        value.TryFormat(digits, out int length, provider: CultureInfo.InvariantCulture);
+        WriteBulkString(digits[..length]);
+    }
+
+    public void WriteNull() => WriteRaw(IsResp3 ? "_\r\n"u8 : "$-1\r\n"u8);
+
+    public void WriteNullArray() => WriteRaw(IsResp3 ? "_\r\n"u8 : "*-1\r\n"u8);
+
+    public void WriteDouble(double value)
+    {
+        string text = value switch
+        {
+            double.PositiveInfinity => "inf",
+            double.NegativeInfinity => "-inf",
+            _ => value.ToString(CultureInfo.InvariantCulture).ToLowerInvariant(),
+        };
+        if (IsResp3) WriteLine(","u8, text);
+        else WriteBulkString(text);
+    }
+
+    public void WriteBoolean(bool value)
+    {
+        if (IsResp3) WriteRaw(value ? "#t\r\n"u8 : "#f\r\n"u8);
+        else WriteInteger(value ? 1 : 0);
+    }
+
+    /// <summary>Writes plain text that clients show without escaping, such as the reply of INFO.</summary>
+    public void WriteVerbatimString(string text)
+    {
+        ReadOnlySpan<byte> format = IsResp3 ? "txt:"u8 : default;
+        WriteHeader(IsResp3 ? '=' : '$', format.Length + Encoding.UTF8.GetByteCount(text));
+        WriteRaw(format);
+        WriteUtf8(text);
+        WriteLineEnd();
+    }
+
+    public void WriteArrayHeader(int count) => WriteHeader('*', count);
+
+    public void WriteMapHeader(int pairs) => WriteHeader(IsResp3 ? '%' : '*', IsResp3 ? pairs : 2L * pairs);
+
+    public void WriteSetHeader(int count) => WriteHeader(IsResp3 ? '~' : '*', count);
+
+    public void WritePushHeader(int count) => WriteHeader(IsResp3 ? '>' : '*', count);
+
+    /// <summary>Starts a bulk string. Its bytes and a call of <see cref="WriteLineEnd"/> must follow.</summary>
+    public void WriteBulkHeader(long length) => WriteHeader('$', length);
+
+    public void WriteLineEnd() => WriteRaw(LineEnd);
+
+    /// <summary>Appends bytes that are already encoded.</summary>
+    public void WriteRaw(ReadOnlySpan<byte> bytes)
+    {
+        if (!Buffer.TryAppend(bytes)) throw new BufferLimitException();
+    }
+
+    public Span<byte> GetSpan(int sizeHint = 0) =>
+        Buffer.TryEnsureFree(Math.Max(sizeHint, 1)) ? Buffer.FreeSpan : throw new BufferLimitException();
+
+    public Memory<byte> GetMemory(int sizeHint = 0) =>
+        Buffer.TryEnsureFree(Math.Max(sizeHint, 1)) ? Buffer.FreeMemory : throw new BufferLimitException();
+
+    public void Advance(int count) => Buffer.Advance(count);
+
+    private static int FormatHeader(Span<byte> target, char type, long number)
+    {
+        target[0] = (byte)type;
+        number.TryFormat(target[1..], out int digits, provider: CultureInfo.InvariantCulture);
+        LineEnd.CopyTo(target[(1 + digits)..]);
+        return 1 + digits + LineEnd.Length;
+    }
+
+    private void WriteHeader(char type, long number) => Advance(FormatHeader(GetSpan(MaxHeaderBytes), type, number));
+
+    private void WriteUtf8(string text) =>
+        Advance(Encoding.UTF8.GetBytes(text, GetSpan(Encoding.UTF8.GetByteCount(text))));
+
+    private void WriteLine(ReadOnlySpan<byte> type, string text)
+    {
+        WriteRaw(type);
+        WriteUtf8(text.Replace('\r', ' ').Replace('\n', ' '));
+        WriteLineEnd();
+    }
+}

@@ -1,0 +1,361 @@
+using Pinyon.Resp.Codec;
+
+namespace Pinyon.Resp.Connections;
+
+/// <summary>Moves one client's bytes between its transport and its <see cref="CommandDispatcher"/>.</summary>
+/// <remarks>
+/// <para>
+/// One asynchronous loop owns both buffers, so they need no lock, and it releases them before it waits. Other threads
+/// only set a flag or queue a push message, and then wake the loop. See docs/decisions/0051-resp-connections.md.
+/// </para>
+/// <para>
+/// Some clients write a whole pipeline before they read any reply, so a server that stopped reading at a full output
+/// would deadlock with them. This connection keeps reading, and stores whichever is smaller: it runs commands while the
+/// unsent replies are shorter than the waiting commands, and otherwise lets the commands accumulate.
+/// </para>
+/// </remarks>
+internal sealed class RespConnection : IDisposable
+{
+    /// <summary>The size of the replies after which they are sent although more commands have arrived.</summary>
+    public const int FlushBytes = 24 << 10;
+
+    private const int ReadBytes = 16 << 10;
+    private const int MinReadBytes = 2 << 10;
+
+    /// <summary>The size of the commands that one round of the loop dispatches at most.</summary>
+    private const int MaxRoundBytes = 64 << 10;
+
+    /// <summary>The rounds after which a connection that never has to wait leaves its thread to others.</summary>
+    private const int MaxConsecutiveRounds = 8;
+
+    private readonly RespServer _server;
+    private readonly CommandDispatcher _dispatcher;
+    private readonly ConnectionSignal _signal = new();
+    private readonly CancellationTokenSource _closed = new();
+    private volatile string? _finalError;
+    private volatile bool _isClosing;
+    private bool _isClosed;
+    private bool _hasInputEnded;
+    private int _rounds;
+
+    public RespConnection(RespServer server, IConnectionTransport transport, long id, bool isClusterMode)
+    {
+        _server = server;
+        Transport = transport;
+        Input = new ByteBuffer(server.Buffers);
+        Output = new RespWriter(RespProtocol.Resp2, server.Buffers);
+        Pushes = new PushQueue(server.Buffers, server.Options.MaxPushBytes);
+        LastReceivedAt = server.Time.GetTimestamp();
+        Closed = _closed.Token;
+        Watchdog = new ConnectionWatchdog(this);
+        Session = new RespSession(server, this, id, isClusterMode);
+        _dispatcher = new CommandDispatcher(Session, server.CreateExecutor(Session), Output);
+    }
+
+    public RespSession Session { get; }
+
+    public ConnectionWatchdog Watchdog { get; }
+
+    public IConnectionTransport Transport { get; }
+
+    public ByteBuffer Input { get; }
+
+    public RespWriter Output { get; }
+
+    public PushQueue Pushes { get; }
+
+    public CancellationToken Closed { get; }
+
+    public long BytesReceived { get; private set; }
+
+    public long BytesSent { get; private set; }
+
+    /// <summary>The timestamp at which bytes last arrived.</summary>
+    public long LastReceivedAt { get; private set; }
+
+    /// <summary>Whether the connection still runs commands.</summary>
+    public bool IsOpen => !_isClosing;
+
+    /// <summary>Whether the connection waits for the rest of a command, or for the client to read.</summary>
+    public bool IsTransferring { get; private set; }
+
+    /// <summary>Whether the client has nothing to read, and the budget has no room for more of its command.</summary>
+    public bool IsWaitingForMemory { get; private set; }
+
+    /// <summary>Whether the last reply has been sent, and the connection only waits for the client to close.</summary>
+    public bool IsLingering { get; private set; }
+
+    public bool HoldsBudget => Input.IsCounted || Output.Buffer.IsCounted || Pushes.IsCounted;
+
+    private bool IsClosed => Volatile.Read(ref _isClosed);
+
+    /// <summary>Serves the client until the connection closes. The task never fails.</summary>
+    public async Task RunAsync()
+    {
+        try
+        {
+            Transport.Start(_signal);
+            while (IsOpen)
+            {
+                // 1. Run the commands that have arrived, and wait for those that could not complete at once.
+                bool needsInput = DispatchCommands();
+                if (_dispatcher.HasPending)
+                {
+                    IsTransferring = false;
+                    await _dispatcher.CompleteAsync();
+                    _dispatcher.EndCommand();
+                }
+
+                // 2. Send their replies together.
+                Input.Trim();
+                Send();
+                if (!IsOpen || (needsInput && _hasInputEnded)) break;
+
+                // 3. Continue with the remaining work or with new input, or else wait.
+                bool canWrite = CanWriteMore();
+                bool hasWork = canWrite && (!needsInput || Pushes.Length > 0);
+                bool hasReceived = (needsInput || !canWrite) && Receive();
+                await (hasWork || hasReceived ? YieldIfBusyAsync() : WaitAsync());
+            }
+
+            await FinishAsync();
+        }
+        catch (BufferLimitException)
+        {
+            Close();
+            _server.OnLimitExceeded(Session, "its replies did not fit the buffer memory");
+        }
+        catch (Exception exception)
+        {
+            bool isExpected = IsClosed && exception is OperationCanceledException;
+            if (!isExpected) ConnectionLog.CommandFailed(_server.Logger, exception, Session.RemoteEndPoint);
+        }
+    }
+
+    /// <inheritdoc cref="RespSession.FlushAsync"/>
+    public async ValueTask FlushAsync()
+    {
+        bool isMuted = _dispatcher.DropMutedReply();
+        while (!isMuted && !IsClosed)
+        {
+            Send();
+            if (CanWriteMore()) break;
+            if (!Receive()) await WaitAsync();
+        }
+
+        IsTransferring = false;
+        if (IsClosed) throw new OperationCanceledException(Closed);
+    }
+
+    /// <inheritdoc cref="RespSession.TryPush"/>
+    public bool TryPush(ReadOnlySpan<byte> message)
+    {
+        if (!IsOpen) return false;
+        if (!Pushes.TryEnqueue(message, out bool wasEmpty))
+        {
+            CloseSlowSubscriber();
+            return false;
+        }
+
+        if (wasEmpty) Wake();
+        return true;
+    }
+
+    /// <inheritdoc cref="RespSession.WritePushes"/>
+    public void MovePushesTo(RespWriter writer)
+    {
+        if (!Pushes.TryMoveTo(writer)) CloseSlowSubscriber();
+    }
+
+    public void Wake() => _signal.Set();
+
+    /// <inheritdoc cref="RespSession.CloseAfterReply"/>
+    public void CloseAfterReply()
+    {
+        _isClosing = true;
+        Wake();
+    }
+
+    /// <summary>
+    /// Closes the connection because its client has exceeded a limit. A client that has read all its replies is sent
+    /// the reason as an error.
+    /// </summary>
+    /// <param name="code">The error's code, such as <c>ERR</c>.</param>
+    /// <param name="reason">A clause about the client, such as "it stopped reading its replies".</param>
+    public void CloseForLimit(string code, string reason)
+    {
+        if (IsClosed || IsLingering) return;
+        bool isFirstAttempt = IsOpen;
+        if (isFirstAttempt) _server.OnLimitExceeded(Session, reason);
+        if (isFirstAttempt && Output.Length == 0)
+        {
+            _finalError = $"{code} the node closed this connection because {reason}";
+            CloseAfterReply();
+        }
+        else
+        {
+            Close();
+        }
+    }
+
+    /// <inheritdoc cref="RespSession.Close"/>
+    public void Close()
+    {
+        if (Interlocked.Exchange(ref _isClosed, true)) return;
+        CloseAfterReply();
+        _ = CancelSoonAsync();
+    }
+
+    /// <summary>Releases everything that the connection holds, after <see cref="RunAsync"/> has completed.</summary>
+    public void Dispose()
+    {
+        Close();
+        Transport.Dispose();
+        Pushes.Close();
+        Input.Clear();
+        Output.Dispose();
+        Session.Features.Clear();
+        _dispatcher.Dispose();
+    }
+
+    /// <summary>Cancels <see cref="Closed"/> outside the caller's stack, which may hold locks.</summary>
+    private async Task CancelSoonAsync()
+    {
+        await Task.Yield();
+#pragma warning disable CA1849, MA0042 // CancelAsync would use the thread pool, which virtual time does not allow.
+        _closed.Cancel();
+#pragma warning restore CA1849, MA0042
+        _closed.Dispose();
+    }
+
+    private void CloseSlowSubscriber()
+    {
+        if (IsOpen) _server.OnLimitExceeded(Session, "it read its push messages too slowly");
+        Close();
+    }
+
+    /// <summary>Dispatches commands until one has to wait, or the round has done its share of work.</summary>
+    /// <returns>True if the input has no further complete command.</returns>
+    private bool DispatchCommands()
+    {
+        if (!CanWriteMore()) return false;
+        int maxOutput = Output.Length < FlushBytes ? FlushBytes : Output.Length + FlushBytes;
+        int minInput = Input.Length - MaxRoundBytes;
+        do
+        {
+            if (Pushes.Length > 0 && !_dispatcher.HasPending) MovePushesTo(Output);
+            DispatchResult result = _dispatcher.DispatchNext(Input);
+            if (result is not DispatchResult.Dispatched) return result is DispatchResult.NeedsInput;
+        }
+        while (IsOpen && Output.Length < maxOutput && Input.Length > minInput);
+
+        return Input.Length == 0;
+    }
+
+    /// <summary>Returns whether more replies may be produced before the client has read the earlier ones.</summary>
+    private bool CanWriteMore() =>
+        Output.Length < FlushBytes || (Output.Length < Input.Length && Output.Buffer.TryEnsureFree(2 * FlushBytes));
+
+    private void Send()
+    {
+        while (Output.Length > 0)
+        {
+            int sent = Transport.Send(Output.WrittenSpan);
+            if (sent == IConnectionTransport.Ended) Close();
+            if (sent <= 0) return;
+            BytesSent += sent;
+            Output.Buffer.Consume(sent);
+        }
+    }
+
+    /// <summary>Reads once from the transport. Returns true if bytes arrived or the input has just ended.</summary>
+    private bool Receive()
+    {
+        IsWaitingForMemory = false;
+        if (_hasInputEnded || !Transport.CanReceive || !TryMakeRoomForInput()) return false;
+        int received = Transport.Receive(Input.FreeSpan);
+        _hasInputEnded = received == IConnectionTransport.Ended;
+        if (received <= 0) return _hasInputEnded;
+
+        Input.Advance(received);
+        BytesReceived += received;
+        LastReceivedAt = _server.Time.GetTimestamp();
+        return true;
+    }
+
+    private bool TryMakeRoomForInput()
+    {
+        if (Input.Length == 0) return Input.TryEnsureFree(ReadBytes);
+
+        // A client without a token must not take memory from the budget.
+        if (Session.Grant is null && Input.Length > CommandLimits.MaxUnauthenticatedBytes + MinReadBytes) return false;
+        int expectedBytes = _dispatcher.Parser.ExpectedBytes;
+        int maxUsefulCapacity = expectedBytes > Input.Length ? expectedBytes + ReadBytes : int.MaxValue;
+        if (Input.TryEnsureFree(MinReadBytes, maxUsefulCapacity)) return true;
+
+        // Try once more after registering, because memory may have been released in between.
+        _server.Buffers.NotifyOnRelease(Wake);
+        if (Input.TryEnsureFree(MinReadBytes, maxUsefulCapacity)) return true;
+        IsWaitingForMemory = Output.Length == 0;
+        return false;
+    }
+
+    private ValueTask YieldIfBusyAsync()
+    {
+        if (++_rounds < MaxConsecutiveRounds) return ValueTask.CompletedTask;
+        _rounds = 0;
+        return YieldAsync();
+
+        static async ValueTask YieldAsync() => await Task.Yield();
+    }
+
+    /// <summary>Releases the memory that the connection does not need while it waits, and waits for work.</summary>
+    private ValueTask WaitAsync()
+    {
+        Input.Trim();
+        Output.Buffer.Trim();
+        _dispatcher.Parser.Trim();
+        IsTransferring = Input.Length > 0 || Output.Length > 0;
+        if (Output.Length > 0 && HoldsBudget && _server.Buffers.IsOverdrawn)
+        {
+            CloseForLimit("ERR", "it did not read its replies while the buffer memory was used up");
+        }
+
+        ValueTask wait = _signal.WaitAsync();
+        if (wait.IsCompleted)
+        {
+            wait.GetAwaiter().GetResult();
+            return YieldIfBusyAsync();
+        }
+
+        _rounds = 0;
+        return wait;
+    }
+
+    /// <summary>
+    /// Sends the remaining replies. If the client is still sending, then discards its input for a while, because
+    /// closing a socket with unread input resets the connection, and the client could lose the replies.
+    /// </summary>
+    private async Task FinishAsync()
+    {
+        _isClosing = true;
+        Session.Features.Clear();
+        if (_finalError is { } error) Output.WriteError(error);
+        bool isClientSending = Input.Length > 0;
+        while (!IsClosed)
+        {
+            Input.Clear();
+            Send();
+            if (Output.Length == 0 && !IsLingering)
+            {
+                IsLingering = true;
+                Transport.EndSending();
+            }
+
+            bool hasReceived = Receive();
+            isClientSending = (isClientSending || hasReceived) && !_hasInputEnded;
+            if (IsLingering && !isClientSending) return;
+            await (hasReceived ? YieldIfBusyAsync() : WaitAsync());
+        }
+    }
+}

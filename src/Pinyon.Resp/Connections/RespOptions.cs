@@ -1,0 +1,39 @@
+namespace Pinyon.Resp.Connections;
+
+/// <summary>The settings of a <see cref="RespServer"/>.</summary>
+internal sealed record RespOptions
+{
+    /// <summary>The highest default of <see cref="MaxPushBytes"/>.</summary>
+    public const int MaxDefaultPushBytes = 32 << 20;
+
+    /// <summary>The part of <see cref="MaxCommandBytes"/> that allows one more argument.</summary>
+    public const int BytesPerArgument = 64;
+
+    /// <summary>The maximum number of connections on all listeners.</summary>
+    public int MaxConnections { get; init; } = 10_000;
+
+    /// <summary>The memory that all connections share for large commands, unsent replies and queued work.</summary>
+    public long BufferBytes { get; init; } = 256 << 20;
+
+    /// <summary>The maximum size of one encoded command.</summary>
+    public int MaxCommandBytes { get; init; } = 64 << 20;
+
+    /// <summary>The maximum number of arguments of one command.</summary>
+    public int MaxArguments => MaxCommandBytes / BytesPerArgument;
+
+    /// <summary>The maximum size of the push messages that wait for one slow client.</summary>
+    public int MaxPushBytes
+    {
+        get => field > 0 ? field : (int)Math.Min(BufferBytes / 4, MaxDefaultPushBytes);
+        init;
+    }
+
+    /// <summary>Checks the tokens of clients, or null if clients need none.</summary>
+    public IRespAuthenticator? Authenticator { get; init; }
+
+    /// <summary>
+    /// Counts a new connection against a limit that it shares with the host's other ports. The result is disposed when
+    /// the connection closes; null refuses the connection.
+    /// </summary>
+    public Func<IDisposable?>? AcquirePermit { get; init; }
+}

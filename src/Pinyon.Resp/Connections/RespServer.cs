@@ -1,0 +1,232 @@
+using System.Collections.Concurrent;
+using Microsoft.Extensions.Logging;
+using Pinyon.Resp.Codec;
+
+namespace Pinyon.Resp.Connections;
+
+/// <summary>
+/// The Redis front end of one node: its connections, their shared limits and counters, and the state that command
+/// families share. Listeners pass it the connections that they accept.
+/// </summary>
+internal sealed class RespServer : IAsyncDisposable
+{
+    /// <summary>The version of Redis whose replies the server imitates, and which it reports to clients.</summary>
+    public const string RedisVersion = "7.0.15";
+
+    /// <summary>The number of evicted connections that may still be closing while their successors are open.</summary>
+    private const int MaxEvictionsInProgress = 8;
+
+    /// <summary>The part of the budget's spare that a buffer needs beyond the largest command or value.</summary>
+    private const int SpareMarginBytes = 128 << 10;
+
+    private static readonly TimeSpan DisposeTimeout = TimeSpan.FromSeconds(1);
+
+    private readonly ConcurrentDictionary<long, RespConnection> _connections = new();
+    private readonly Func<RespSession, ICommandExecutor> _createExecutor;
+    private readonly TaskCompletionSource _drained = new();
+    private readonly Lock _lock = new();
+    private readonly ITimer _watchdogTimer;
+    private readonly long _startedAt;
+
+    /// <summary>The server's own counters, and the sums of the connections that have closed.</summary>
+    private RespStatistics _totals = new();
+    private long _limitDisconnections;
+    private long _lastRefusals;
+    private bool _isCheckingTimeouts;
+    private volatile bool _isStopping;
+
+    public RespServer(
+        PinyonNode node,
+        RespOptions options,
+        TimeProvider time,
+        ILogger logger,
+        CommandTable commands,
+        Func<RespSession, ICommandExecutor> createExecutor)
+    {
+        Node = node;
+        Options = options;
+        Time = time;
+        Logger = logger;
+        Commands = commands;
+        _createExecutor = createExecutor;
+        Buffers = new BufferBudget(options.BufferBytes, options.MaxCommandBytes + SpareMarginBytes);
+        _startedAt = time.GetTimestamp();
+        TimeSpan interval = ConnectionWatchdog.Interval;
+        _watchdogTimer = time.CreateTimer(_ => CheckTimeouts(), state: null, interval, interval);
+    }
+
+    public PinyonNode Node { get; }
+
+    public RespOptions Options { get; }
+
+    public TimeProvider Time { get; }
+
+    public ILogger Logger { get; }
+
+    public CommandTable Commands { get; }
+
+    /// <summary>The memory that all connections share.</summary>
+    public BufferBudget Buffers { get; }
+
+    /// <summary>The objects that the sessions of a command family share. They are disposed with the server.</summary>
+    public FeatureSet Features { get; } = new();
+
+    public TimeSpan Uptime => Time.GetElapsedTime(_startedAt);
+
+    /// <summary>A snapshot of the open sessions, oldest first.</summary>
+    public IReadOnlyCollection<RespSession> Sessions =>
+        [.. Connections.Where(each => each.IsOpen).Select(each => each.Session).OrderBy(session => session.Id)];
+
+    public RespStatistics Statistics
+    {
+        get
+        {
+            lock (_lock)
+            {
+                RespConnection[] connections = [.. Connections];
+                return Add(_totals, connections) with
+                {
+                    ConnectedClients = connections.Count(connection => connection.IsOpen),
+                    LimitDisconnections = Interlocked.Read(ref _limitDisconnections),
+                    BufferBytes = Buffers.UsedBytes,
+                };
+            }
+        }
+    }
+
+    private IEnumerable<RespConnection> Connections => _connections.Select(pair => pair.Value);
+
+    /// <summary>Returns the open session with an ID, or null.</summary>
+    public RespSession? FindSession(long id) =>
+        _connections.TryGetValue(id, out RespConnection? connection) && connection.IsOpen ? connection.Session : null;
+
+    /// <summary>Starts to serve a new connection. The server disposes the transport, also if it refuses it.</summary>
+    /// <returns>The connection's session, or null if the connection was refused.</returns>
+    public RespSession? Accept(IConnectionTransport transport, bool isClusterMode)
+    {
+        RespConnection? connection = null;
+        IDisposable? permit = null;
+        lock (_lock)
+        {
+            if (TryAdmit(ref permit))
+            {
+                long id = _totals.ConnectionsReceived + 1;
+                connection = new RespConnection(this, transport, id, isClusterMode);
+                _connections[id] = connection;
+                _totals = _totals with { ConnectionsReceived = id, ConnectedClients = _totals.ConnectedClients + 1 };
+            }
+            else
+            {
+                _totals = _totals with { ConnectionsRejected = _totals.ConnectionsRejected + 1 };
+            }
+        }
+
+        if (connection is null) Refuse(transport);
+        else _ = ServeAsync(connection, permit);
+        return connection?.Session;
+    }
+
+    public ICommandExecutor CreateExecutor(RespSession session) => _createExecutor(session);
+
+    /// <summary>Counts and logs a connection that is closed for exceeding a limit.</summary>
+    public void OnLimitExceeded(RespSession session, string reason)
+    {
+        Interlocked.Increment(ref _limitDisconnections);
+        ConnectionLog.LimitExceeded(Logger, session.RemoteEndPoint, reason);
+    }
+
+    /// <summary>
+    /// Refuses new connections, and closes each open one when it has answered the commands in progress.
+    /// </summary>
+    /// <param name="cancellationToken">Ends the wait for the connections, without an exception.</param>
+    public async Task StopAsync(CancellationToken cancellationToken)
+    {
+        lock (_lock) _isStopping = true;
+        if (_connections.IsEmpty) return;
+        foreach (RespConnection connection in Connections) connection.CloseAfterReply();
+        const ConfigureAwaitOptions Quietly =
+            ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext;
+        await _drained.Task.WaitAsync(cancellationToken).ConfigureAwait(Quietly);
+    }
+
+    /// <summary>Closes all connections at once, and disposes the <see cref="Features"/>.</summary>
+    public async ValueTask DisposeAsync()
+    {
+        using var timeout = new CancellationTokenSource(DisposeTimeout, Time);
+        Task stopped = StopAsync(timeout.Token);
+        foreach (RespConnection connection in Connections) connection.Close();
+        await stopped;
+        await _watchdogTimer.DisposeAsync();
+        Features.Clear();
+    }
+
+    private static RespStatistics Add(RespStatistics totals, RespConnection[] connections) => totals with
+    {
+        Commands = totals.Commands + connections.Sum(connection => connection.Session.CommandCount),
+        ErrorReplies = totals.ErrorReplies + connections.Sum(connection => connection.Output.ErrorCount),
+        BytesReceived = totals.BytesReceived + connections.Sum(connection => connection.BytesReceived),
+        BytesSent = totals.BytesSent + connections.Sum(connection => connection.BytesSent),
+    };
+
+    private bool TryAdmit(ref IDisposable? permit)
+    {
+        if (_isStopping) return false;
+        int excess = _totals.ConnectedClients - Options.MaxConnections;
+        if (excess >= MaxEvictionsInProgress) return false;
+        if (excess >= 0 && !TryEvictUnauthenticated()) return false;
+        if (Options.AcquirePermit is null) return true;
+        permit = Options.AcquirePermit();
+        return permit is not null;
+    }
+
+    /// <summary>Closes the oldest connection without a valid token, so that such clients lock nobody out.</summary>
+    private bool TryEvictUnauthenticated()
+    {
+        if (Options.Authenticator is null) return false;
+        RespConnection? oldest = Connections
+            .Where(connection => connection.IsOpen && connection.Session.Grant is null)
+            .MinBy(connection => connection.Session.Id);
+        oldest?.Close();
+        return oldest is not null;
+    }
+
+    private void Refuse(IConnectionTransport transport)
+    {
+        if (!_isStopping)
+        {
+            ConnectionLog.Refused(Logger);
+            transport.Send("-ERR max number of clients reached\r\n"u8);
+        }
+
+        transport.Dispose();
+    }
+
+    private async Task ServeAsync(RespConnection connection, IDisposable? permit)
+    {
+        try
+        {
+            using (connection) await connection.RunAsync();
+        }
+        finally
+        {
+            permit?.Dispose();
+            lock (_lock)
+            {
+                _connections.TryRemove(connection.Session.Id, out _);
+                _totals = Add(_totals, [connection]) with { ConnectedClients = _totals.ConnectedClients - 1 };
+            }
+
+            if (_isStopping && _connections.IsEmpty) _drained.TrySetResult();
+        }
+    }
+
+    private void CheckTimeouts()
+    {
+        if (Interlocked.Exchange(ref _isCheckingTimeouts, true)) return;
+        long refusals = Buffers.Refusals;
+        bool isMemoryContended = refusals != _lastRefusals;
+        _lastRefusals = refusals;
+        foreach (RespConnection connection in Connections) connection.Watchdog.Check(isMemoryContended);
+        Volatile.Write(ref _isCheckingTimeouts, false);
+    }
+}

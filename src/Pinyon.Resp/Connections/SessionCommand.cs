@@ -1,0 +1,8 @@
+namespace Pinyon.Resp.Connections;
+
+/// <summary>A command without keys that completes synchronously, such as PING.</summary>
+internal sealed class SessionCommand(string name, int arity, CommandFlags flags, string summary, SessionHandler handler)
+    : Command(name, arity, flags, summary)
+{
+    public SessionHandler Handler => handler;
+}

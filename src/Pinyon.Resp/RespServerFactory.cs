@@ -1,0 +1,23 @@
+using Microsoft.Extensions.Logging;
+using Pinyon.Resp.Commands;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Execution;
+
+namespace Pinyon.Resp;
+
+/// <summary>Assembles a <see cref="RespServer"/> from the command families and the objects that they share.</summary>
+internal static class RespServerFactory
+{
+    /// <summary>All supported commands. The families have the names that Redis gives its command groups.</summary>
+    public static CommandTable Commands { get; } = new(
+    [
+        ("connection", ConnectionCommands.Rows),
+    ]);
+
+    /// <summary>Creates the Redis front end of a node. Listeners pass it their connections.</summary>
+    public static RespServer Create(PinyonNode node, RespOptions options, TimeProvider time, ILogger logger)
+    {
+        var server = new RespServer(node, options, time, logger, Commands, session => new CommandExecutor(session));
+        return server;
+    }
+}

@@ -1,0 +1,119 @@
+using System.ComponentModel;
+using System.Net;
+using System.Net.Sockets;
+using Pinyon.Resp.Connections;
+
+namespace Pinyon.Resp.Transport;
+
+/// <summary>Accepts the connections of one port, and passes each to a server with the transport that fits.</summary>
+internal sealed class RespListener : IAsyncDisposable
+{
+    private const int MaxLoops = 16;
+
+    /// <summary>The silence after which the kernel checks whether a client's machine is still there.</summary>
+    private const int KeepAliveSeconds = 300;
+
+    /// <summary>The pause after a failed accept, whose usual cause is a lack of file descriptors.</summary>
+    private static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(100);
+
+    private readonly RespServer _server;
+    private readonly RespEndpoint _endpoint;
+    private readonly Socket _socket;
+    private readonly EpollLoop[] _loops;
+    private readonly Task _accepting;
+    private volatile bool _isStopped;
+    private int _nextLoop;
+
+    private RespListener(RespServer server, RespEndpoint endpoint, Socket socket)
+    {
+        _server = server;
+        _endpoint = endpoint;
+        _socket = socket;
+        LocalEndPoint = (IPEndPoint)socket.LocalEndPoint!;
+
+        // Leave half of the cores to the thread pool, which serves the other members and the other ports.
+        bool usesEpoll = EpollLoop.IsSupported && endpoint is { Tls: null, IsPortable: false };
+        int loopCount = usesEpoll ? Math.Min((Environment.ProcessorCount + 1) / 2, MaxLoops) : 0;
+        _loops = [.. Enumerable.Range(0, loopCount).Select(_ => new EpollLoop())];
+        _accepting = Task.Run(AcceptAllAsync);
+    }
+
+    public IPEndPoint LocalEndPoint { get; }
+
+    /// <summary>Opens a port and starts to accept its connections.</summary>
+    /// <exception cref="SocketException">The port cannot be opened.</exception>
+    public static RespListener Start(RespServer server, RespEndpoint endpoint)
+    {
+        var socket = new Socket(endpoint.Address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        try
+        {
+            if (endpoint.Address.Address.Equals(IPAddress.IPv6Any)) socket.DualMode = true;
+            socket.Bind(endpoint.Address);
+            socket.Listen();
+            return new RespListener(server, endpoint, socket);
+        }
+        catch
+        {
+            socket.Dispose();
+            throw;
+        }
+    }
+
+    /// <summary>Closes the port. Its open connections are served until the listener is disposed.</summary>
+    public Task StopAsync()
+    {
+        _isStopped = true;
+        _socket.Dispose();
+        return _accepting;
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await StopAsync();
+        foreach (EpollLoop loop in _loops) loop.Dispose();
+    }
+
+    private async Task AcceptAllAsync()
+    {
+        while (!_isStopped)
+        {
+            try
+            {
+                Serve(await _socket.AcceptAsync());
+            }
+            catch (Exception exception) when (exception is Win32Exception or ObjectDisposedException)
+            {
+                if (_isStopped) return;
+                ConnectionLog.AcceptFailed(_server.Logger, exception.Message);
+                await Task.Delay(RetryDelay, TimeProvider.System);
+            }
+        }
+    }
+
+    private void Serve(Socket client)
+    {
+        IConnectionTransport transport;
+        try
+        {
+            client.NoDelay = true;
+            client.SetSocketOption(SocketOptionLevel.Socket, SocketOptionName.KeepAlive, optionValue: true);
+            client.SetSocketOption(SocketOptionLevel.Tcp, SocketOptionName.TcpKeepAliveTime, KeepAliveSeconds);
+            transport = CreateTransport(client);
+        }
+        catch (Exception exception) when (exception is SocketException or IOException)
+        {
+            // The client has already reset the connection.
+            client.Dispose();
+            return;
+        }
+
+        _server.Accept(transport, _endpoint.IsClusterMode);
+    }
+
+    private IConnectionTransport CreateTransport(Socket client)
+    {
+        if (_loops.Length == 0) return new StreamTransport(client, _endpoint.Tls?.Invoke(), _server.Time);
+        _nextLoop = (_nextLoop + 1) % _loops.Length;
+        return new EpollTransport(client, _loops[_nextLoop]);
+    }
+}

@@ -1,0 +1,46 @@
+using System.Text;
+using Pinyon.Resp.Codec;
+
+namespace Pinyon.Resp.Tests.Codec;
+
+public sealed class RespWriterTests
+{
+    [Theory]
+    [InlineData(2, "*4 *1 *1 $-1 *-1 $3 1.5 :1 $2 é $3 -42 -ERR a_b ")]
+    [InlineData(3, "%2 ~1 >1 _ _ ,1.5 #t =6 txt:é $3 -42 -ERR a_b ")]
+    public void Write_EachType_UsesTheEncodingOfTheProtocolVersion(int version, string expected)
+    {
+        using var writer = new RespWriter((RespProtocol)version);
+
+        writer.WriteMapHeader(2);
+        writer.WriteSetHeader(1);
+        writer.WritePushHeader(1);
+        writer.WriteNull();
+        writer.WriteNullArray();
+        writer.WriteDouble(1.5);
+        writer.WriteBoolean(true);
+        writer.WriteVerbatimString("é");
+        writer.WriteBulkString(-42);
+        writer.WriteError("ERR a\nb");
+
+        Encoding.UTF8.GetString(writer.WrittenSpan).Replace("a b", "a_b").Replace("\r\n", " ").ShouldBe(expected);
+    }
+
+    [Fact]
+    public void Write_BeyondTheBudget_SucceedsForOneWriterAtATime()
+    {
+        var budget = new BufferBudget(maxBytes: 256 << 10, spareBytes: 1 << 20);
+        using var first = new RespWriter(budget: budget);
+        using var second = new RespWriter(budget: budget);
+        byte[] value = new byte[600 << 10];
+
+        first.WriteRaw(value);
+
+        Should.Throw<BufferLimitException>(() => second.WriteRaw(value));
+        Should.Throw<BufferLimitException>(() => first.WriteRaw(value));
+        first.Clear();
+        second.WriteRaw(value);
+        second.Clear();
+        budget.UsedBytes.ShouldBe(0);
+    }
+}

@@ -1,0 +1,71 @@
+using Pinyon.Resp.Connections;
+using Pinyon.Testing;
+
+namespace Pinyon.Resp.Tests.Harness;
+
+/// <summary>A cluster in virtual time whose nodes serve the Redis protocol over in-memory connections.</summary>
+internal sealed class RespCluster
+{
+    private readonly List<(VirtualNode Node, RespServer Server)> _members = [];
+    private readonly RespOptions _options;
+
+    private RespCluster(VirtualCluster cluster, RespOptions options)
+    {
+        Virtual = cluster;
+        _options = options;
+        foreach (VirtualNode node in cluster.Nodes) StartServer(node);
+    }
+
+    /// <summary>The cluster itself, for faults and for advancing time.</summary>
+    public VirtualCluster Virtual { get; }
+
+    /// <summary>The servers in the order of their start. Killing a node does not change the indexes.</summary>
+    public IReadOnlyList<RespServer> Servers => [.. _members.Select(member => member.Server)];
+
+    /// <summary>The warnings and errors of all servers. A logged exception fails the test.</summary>
+    public RecordingLogger Log { get; } = new();
+
+    /// <summary>Starts a cluster, and runs a test against it on the calling thread.</summary>
+    public static void Run(
+        int nodes, Func<RespCluster, Task> test, Action<PinyonBuilder>? configure = null, RespOptions? options = null)
+    {
+        VirtualCluster.Run(nodes, configure ?? (_ => { }), async virtualCluster =>
+        {
+            var cluster = new RespCluster(virtualCluster, options ?? new RespOptions());
+            try
+            {
+                await test(cluster);
+            }
+            finally
+            {
+                // The clock of a killed node stands still, so its server may never finish.
+                Task disposed = Task.WhenAll(cluster.Servers.Select(server => server.DisposeAsync().AsTask()));
+                await Task.WhenAny(disposed, virtualCluster.AdvanceAsync(TimeSpan.FromSeconds(2)));
+                cluster.Log.Exceptions.ShouldBeEmpty();
+            }
+        });
+    }
+
+    /// <summary>Opens a connection to the server with an index in <see cref="Servers"/>.</summary>
+    public TestClient Connect(int node = 0, bool isClusterMode = false) =>
+        new(_members[node].Server, Virtual.Time, isClusterMode);
+
+    public TestClient Connect(VirtualNode node, bool isClusterMode = false) =>
+        Connect(_members.FindIndex(member => member.Node == node), isClusterMode);
+
+    /// <summary>Adds a node, waits until its slots have migrated, and then starts its server.</summary>
+    public async Task<VirtualNode> AddAsync()
+    {
+        VirtualNode node = await Virtual.AddAsync();
+        StartServer(node);
+        return node;
+    }
+
+    /// <summary>Returns the first key of the form <c>PREFIX0</c>, <c>PREFIX1</c> and so on that a node owns.</summary>
+    public string KeyOwnedBy(int node, string prefix = "key") => Enumerable.Range(0, 10_000)
+        .Select(number => $"{prefix}{number}")
+        .First(key => Virtual.GetOwner(key) == _members[node].Node);
+
+    private void StartServer(VirtualNode node) =>
+        _members.Add((node, RespServerFactory.Create(node.Node, _options, node.Get<TimeProvider>(), Log)));
+}
