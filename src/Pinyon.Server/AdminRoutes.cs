@@ -3,6 +3,7 @@ using Pinyon.Server.Access;
 using Pinyon.Server.Admin;
 using Pinyon.Server.Http;
 using Pinyon.Server.Http.Limits;
+using Pinyon.Server.Resp;
 using Pinyon.Server.Telemetry;
 
 namespace Pinyon.Server;
@@ -58,5 +59,8 @@ internal sealed class AdminRoutes(
         node.Statistics,
         keyspaces.GetVisible(ClientGrant.Unlimited)
             .ToDictionary(group => group.Key, group => group.Value.Statistics, StringComparer.Ordinal),
-        new ClientStatistics(connections.Count, connections.Evicted, connections.Rejected, bodies.ReservedBytes));
+        new ClientStatistics(connections.Count, connections.Evicted, connections.Rejected, bodies.ReservedBytes))
+    {
+        Resp = services.GetService<RespHost>()?.Server.Statistics,
+    };
 }

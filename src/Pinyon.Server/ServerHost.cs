@@ -13,6 +13,7 @@ using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Responses;
 using Pinyon.Server.Logging;
 using Pinyon.Server.Membership;
+using Pinyon.Server.Resp;
 using Pinyon.Server.Rest;
 using Pinyon.Server.Rest.Cluster;
 using Pinyon.Server.Rest.Data;
@@ -49,7 +50,8 @@ internal static class ServerHost
     internal static WebApplication Build(ServerOptions options, TimeProvider time)
     {
         var builder = WebApplication.CreateEmptyBuilder(new WebApplicationOptions());
-        var connections = new ClientConnectionLimiter(options.MaxConnections);
+        int extraConnections = options.HasRespPort ? RespHost.ExtraConnections : 0;
+        var connections = new ClientConnectionLimiter(options.MaxConnections + extraConnections);
         var startupFilter = new StartupLogFilter(options.LogLevel);
         string nodeName = ResolveNodeName(builder.Services, options.Node);
         ConfigureLogging(builder.Logging, options, nodeName);
@@ -151,6 +153,11 @@ internal static class ServerHost
         services.AddSingleton<AdminRoutes>();
         services.AddSingleton<HttpRouteTable>();
         if (options.Grpc is { } grpc) services.AddGrpcPort(grpc.ToEndPoint(), options.Node.MemoryPlan.GrpcCalls);
+        if (options.HasRespPort)
+        {
+            services.AddSingleton<RespHost>().AddHostedService(provider => provider.GetRequiredService<RespHost>());
+        }
+
         if (options.ExpectedMembers.Count > 0) services.AddSingleton<IServerTask, ExpectedMembersWatcher>();
         if (!options.IsInteractive) return;
         services.AddSingleton(ShellTerminal.Open());

@@ -22,6 +22,7 @@ internal sealed record MemoryPlan
     //
     //   client connections (server)         1/4
     //   gRPC calls (server)                 1/4
+    //   buffers of Redis clients (server)   1/4
     //   request bodies (server)             1/4
     //   keys of batch requests (server)     1/8
     //   large messages between members      1/8
@@ -47,6 +48,9 @@ internal sealed record MemoryPlan
 
     /// <summary>The highest value of <see cref="PeerBufferBytes"/>.</summary>
     public const long MaxPeerBufferBytes = 64 * Megabyte;
+
+    /// <summary>The highest value of <see cref="RespBufferBytes"/>.</summary>
+    public const long MaxRespBufferBytes = 1024 * Megabyte;
 
     private const long Kilobyte = 1 << 10;
     private const long Megabyte = 1 << 20;
@@ -105,6 +109,9 @@ internal sealed record MemoryPlan
 
     /// <summary>The number of concurrent gRPC calls. Even the smallest server has room for two busy clients.</summary>
     public int GrpcCalls => (int)Math.Clamp(WorkingBytes / 4 / BytesPerGrpcCall, 200, 10_000);
+
+    /// <summary>The memory for the large commands and unsent replies of all Redis clients.</summary>
+    public long RespBufferBytes => Math.Min(WorkingBytes / 4, MaxRespBufferBytes);
 
     /// <summary>The total size of the request bodies in flight.</summary>
     public long BodyBytes => Math.Min(WorkingBytes / 4, Math.Max(EntryBytes / 4, 128 * Megabyte));

@@ -8,7 +8,7 @@ using Pinyon.Server.Configuration.Values;
 namespace Pinyon.Server.Access;
 
 /// <summary>
-/// Provides the TLS certificate of the server's HTTP endpoints. The certificate files are reloaded every second, so new
+/// Provides the TLS certificate of the server's client ports. The certificate files are reloaded every second, so new
 /// connections use a renewed certificate without a restart.
 /// </summary>
 internal sealed class HttpsCertificateProvider : IDisposable
@@ -46,14 +46,17 @@ internal sealed class HttpsCertificateProvider : IDisposable
     /// </summary>
     public void ConfigureEndpoint(ListenOptions listen) => listen.UseHttps(new TlsHandshakeCallbackOptions
     {
-        OnConnection = _ => new ValueTask<SslServerAuthenticationOptions>(new SslServerAuthenticationOptions
-        {
-            ServerCertificateContext = _certificate.Current,
-            EnabledSslProtocols = Protocols,
-            AllowRenegotiation = false,
-        }),
+        OnConnection = _ => new ValueTask<SslServerAuthenticationOptions>(CreateOptions()),
         HandshakeTimeout = HandshakeTimeout,
     });
+
+    /// <summary>Returns the TLS settings for a new connection, with the most recently loaded certificate.</summary>
+    public SslServerAuthenticationOptions CreateOptions() => new()
+    {
+        ServerCertificateContext = _certificate.Current,
+        EnabledSslProtocols = Protocols,
+        AllowRenegotiation = false,
+    };
 
     /// <summary>Stops polling the certificate files.</summary>
     public void Dispose() => _certificate.Dispose();

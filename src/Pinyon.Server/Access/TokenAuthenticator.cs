@@ -35,6 +35,9 @@ internal sealed partial class TokenAuthenticator : IDisposable
     /// <summary>Whether a token file is configured, so that clients must authenticate.</summary>
     public bool IsEnabled => _tokens is not null;
 
+    /// <summary>The most recently loaded tokens, or null if no token file is configured.</summary>
+    public TokenList? Tokens => _tokens?.Current;
+
     /// <summary>A warning about groups that the token file names but the node does not have, or null.</summary>
     public string? UnknownGroupsWarning => _tokens is null ? null : DescribeUnknownGroups(_tokens.Current);
 

@@ -30,6 +30,12 @@ internal sealed class ServerOptions
     /// <summary>The endpoint for gRPC clients, or null.</summary>
     public required BindAddress? Grpc { get; init; }
 
+    /// <summary>The endpoint for Redis clients, or null.</summary>
+    public required BindAddress? Resp { get; init; }
+
+    /// <summary>Whether the node serves the Redis protocol on any port.</summary>
+    public bool HasRespPort => Resp is not null;
+
     /// <summary>The endpoint for other members.</summary>
     public BindAddress Peer => new(Node.PeerEndpoint!.Address, Node.PeerEndpoint.Port);
 

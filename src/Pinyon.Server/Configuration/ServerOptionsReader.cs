@@ -102,6 +102,7 @@ internal sealed class ServerOptionsReader
             ExpectedMembers = _compatibility.ExpectedMembers,
             Http = ReadEndpoint("--http").GetValueOrDefault(),
             Grpc = ReadEndpoint("--grpc"),
+            Resp = ReadEndpoint("--resp"),
             ApiPort = ReadEndpoint("--api-port"),
             CompatibilityApis =
                 CompatibilityApiOptions.Read(_settings, [.. _node.Groups.Select(group => group.Name)], _errors),
@@ -386,7 +387,7 @@ internal sealed class ServerOptionsReader
     private void ValidateListeners(bool probe)
     {
         List<(string Subject, BindAddress Address)> earlier = [];
-        foreach (string flag in (string[])["--http", "--peer-listen", "--grpc", "--api-port"])
+        foreach (string flag in (string[])["--http", "--peer-listen", "--grpc", "--resp", "--api-port"])
         {
             if (ReadEndpoint(flag) is not { } address) continue;
             string subject = _settings.Describe(flag);

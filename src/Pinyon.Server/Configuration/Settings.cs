@@ -73,6 +73,12 @@ internal static class Settings
             + "port too.",
             "With 0.0.0.0 or [::], every machine that can reach this node can read and write the cache, unless "
             + "--tokens is set.") { DefaultText = "none, gRPC is off", Summary = "Endpoint for gRPC clients" },
+        new("--resp [ADDR:]PORT", "The address and port on which this node serves Redis clients. A port without an "
+            + "address listens on 127.0.0.1. --http-cert, --tokens, --max-body and --max-connections apply to this "
+            + "port too.",
+            "With 0.0.0.0 or [::], every machine that can reach this node can read and write the cache, unless "
+            + "--tokens is set.")
+            { DefaultText = "none, the Redis protocol is off", Summary = "Endpoint for Redis clients" },
         new("--peer-listen [ADDR:]PORT", "The address and port on which this node accepts connections from other "
             + "cluster members. A port without an address listens on 127.0.0.1.",
             "Members on other machines need a non-loopback address, which requires --peer-secret-file or --peer-cert. "

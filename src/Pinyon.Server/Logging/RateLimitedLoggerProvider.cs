@@ -16,7 +16,7 @@ internal sealed partial class RateLimitedLoggerProvider(ILoggerProvider inner, T
     /// </summary>
     private static readonly string[] CategoryPrefixes =
     [
-        "Microsoft.AspNetCore", "Grpc", "Pinyon.Peering",
+        "Microsoft.AspNetCore", "Grpc", "Pinyon.Peering", "Pinyon.Resp",
         "Pinyon.Server.Http", "Pinyon.Server.Grpc", "Pinyon.Server.Rest",
     ];
 

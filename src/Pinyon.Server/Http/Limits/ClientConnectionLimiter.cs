@@ -38,7 +38,12 @@ internal sealed class ClientConnectionLimiter(int maxConnections)
     /// Closes the new connection. It is called at most once, if the connection is later evicted.
     /// </param>
     /// <returns>The connection's permit, or null if the limit has been reached and no connection is idle.</returns>
-    public Permit? TryAcquire(Action close)
+    public Permit? TryAcquire(Action close) => TryAcquire(close, isIdle: true);
+
+    /// <summary>Admits a new connection like <see cref="TryAcquire(Action)"/>, but never evicts it.</summary>
+    public Permit? TryAcquireActive() => TryAcquire(static () => { }, isIdle: false);
+
+    private Permit? TryAcquire(Action close, bool isIdle)
     {
         Permit? victim = null;
         var permit = new Permit(this, close);
@@ -59,7 +64,7 @@ internal sealed class ClientConnectionLimiter(int maxConnections)
 
             _count++;
             permit.IsHeld = true;
-            _idle.AddLast(permit.Node);
+            if (isIdle) _idle.AddLast(permit.Node);
         }
 
         victim?.Close();

@@ -1,0 +1,83 @@
+using System.Diagnostics.Metrics;
+using Pinyon.Blocking;
+using Pinyon.Resp;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Transport;
+using Pinyon.Server.Access;
+using Pinyon.Server.Configuration;
+using Pinyon.Server.Http.Limits;
+
+namespace Pinyon.Server.Resp;
+
+/// <summary>
+/// Runs the Redis front end with the server's tokens, certificate and limits. Its ports open after the node has joined
+/// the cluster, and close after the node has left it.
+/// </summary>
+internal sealed class RespHost : IHostedService, IAsyncDisposable, IDisposable
+{
+    /// <summary>
+    /// The connections that the server admits beyond <c>--max-connections</c> if it has a Redis port. Redis clients are
+    /// never evicted for being idle, and must not lock out health probes.
+    /// </summary>
+    public const int ExtraConnections = 16;
+
+    private readonly ServerOptions _options;
+    private readonly HttpsCertificateProvider? _certificate;
+    private readonly List<RespListener> _listeners = [];
+
+    public RespHost(PinyonNode node, ServerOptions options, IServiceProvider services)
+    {
+        _options = options;
+        _certificate = services.GetService<HttpsCertificateProvider>();
+        ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.Resp");
+        var time = services.GetRequiredService<TimeProvider>();
+        Server = RespServerFactory.Create(node, CreateOptions(options, services), time, logger);
+        RespInstruments.Publish(services.GetRequiredService<IMeterFactory>(), Server);
+    }
+
+    public RespServer Server { get; }
+
+    public Task StartAsync(CancellationToken cancellationToken)
+    {
+        foreach (RespEndpoint endpoint in GetEndpoints())
+        {
+            RespEndpoint secured = _certificate is null ? endpoint : endpoint with { Tls = _certificate.CreateOptions };
+            _listeners.Add(RespListener.Start(Server, secured));
+        }
+
+        return Task.CompletedTask;
+    }
+
+    public async Task StopAsync(CancellationToken cancellationToken)
+    {
+        foreach (RespListener listener in _listeners) await listener.StopAsync();
+        await Server.StopAsync(cancellationToken);
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        await Server.DisposeAsync();
+        foreach (RespListener listener in _listeners) await listener.DisposeAsync();
+    }
+
+    public void Dispose() => BlockingCall.Dispose(this);
+
+    private static RespOptions CreateOptions(ServerOptions options, IServiceProvider services)
+    {
+        var tokens = services.GetRequiredService<TokenAuthenticator>();
+        var connections = services.GetRequiredService<ClientConnectionLimiter>();
+        return new RespOptions
+        {
+            MaxConnections = options.MaxConnections,
+            BufferBytes = options.Node.MemoryPlan.RespBufferBytes,
+            MaxCommandBytes = (int)options.MaxBodyBytes,
+            Authenticator = tokens.IsEnabled ? new RespAuthenticator(tokens) : null,
+            AcquirePermit = () => connections.TryAcquireActive(),
+        };
+    }
+
+    private IEnumerable<RespEndpoint> GetEndpoints()
+    {
+        if (_options.Resp is { } resp) yield return new RespEndpoint(resp.ToEndPoint());
+    }
+}

@@ -1,0 +1,74 @@
+namespace Pinyon.Architecture.Tests.Limits;
+
+/// <summary>The rows of <see cref="LimitTable"/> for the connections of Redis clients.</summary>
+internal static class RespConnectionRows
+{
+    public static Limit[] All =>
+    [
+        new()
+        {
+            Resource = "Connections of Redis clients",
+            Bound = "{--max-connections}, shared with HTTP and gRPC clients, which get {RespHost.ExtraConnections} "
+                + "more. An idle connection holds no buffer and is never closed",
+            Time = "{StreamTransport.HandshakeTimeout} for the TLS handshake",
+            WhenFull = "The oldest connection without a token is closed; if there is none, the new client gets `ERR "
+                + "max number of clients reached`",
+            Shown = ["resp.connectedClients", "resp.connectionsRejected"],
+            Test = "RespLimitTests.Connections_BeyondTheLimit_AreRefusedUntilOneCloses",
+        },
+        new()
+        {
+            Resource = "Redis clients that have not sent a token, with `--tokens`",
+            Bound = "{CommandLimits.MaxUnauthenticatedArguments} arguments and "
+                + "{CommandLimits.MaxUnauthenticatedBytes:bytes} for a command",
+            Time = "{ConnectionWatchdog.AuthenticationTimeout}",
+            WhenFull = "The client gets an error, and the connection is closed",
+            Test = "RespLimitTests.Clients_WithoutAToken_AreLimitedAndLockNobodyOut",
+        },
+        new()
+        {
+            Resource = "Size of a Redis command",
+            Bound = "{--max-body}, and one argument for each {RespOptions.BytesPerArgument} bytes of that limit; "
+                + "{CommandParser.MaxInlineBytes:bytes} for an inline command; no nested arrays",
+            WhenFull = "The client gets a protocol error, and the connection is closed",
+            Test = "RespLimitTests.Input_MalformedOrTooLarge_GetsAnErrorAndIsClosed",
+        },
+        new()
+        {
+            Resource = "A Redis command that has only partly arrived",
+            Bound = "Memory for at most twice the bytes that have arrived, whatever length was announced",
+            Time = "{ConnectionWatchdog.StallTimeout} without progress",
+            WhenFull = "The client gets an error, and the connection is closed",
+            Shown = ["resp.limitDisconnections"],
+            Test = "RespLimitTests.Sender_ThatStalls_HoldsOnlyWhatItSentAndTimesOut",
+        },
+        new()
+        {
+            Resource = "Buffers of Redis clients above {ByteBuffer.MaxUncountedBytes:bytes}",
+            Bound = "A quarter of the [working memory](memory.md), at most {MemoryPlan.MaxRespBufferBytes:bytes}, plus "
+                + "one command of the largest size",
+            Time = "While memory is short, {ConnectionWatchdog.ContendedTimeout} for each "
+                + "{ConnectionWatchdog.MinContendedBytes:bytes} that the client transfers",
+            WhenFull = "Large commands wait, replies above {RespWriter.GuaranteedBytes:bytes} can fail with `OOM`, and "
+                + "slow clients that hold memory are closed",
+            Shown = ["resp.bufferBytes"],
+            Test = "RespLimitTests.SlowSenders_ThatHoldTheBudget_LoseItToAWaitingCommand",
+        },
+        new()
+        {
+            Resource = "A Redis pipeline whose replies the client does not read",
+            Bound = "The buffers of Redis clients",
+            Time = "{ConnectionWatchdog.StallTimeout} without progress",
+            WhenFull = "The node stops reading, and then closes the connection",
+            Test = "RespLimitTests.Pipeline_WhoseRepliesAreNeverRead_IsBoundedAndClosed",
+        },
+        new()
+        {
+            Resource = "Published messages and invalidations that wait for one Redis client",
+            Bound = "A quarter of the buffers of Redis clients, at most {RespOptions.MaxDefaultPushBytes:bytes}",
+            Time = "{ConnectionWatchdog.StallTimeout} without progress",
+            WhenFull = "The connection is closed",
+            Test = "RespLimitTests.Subscriber_ThatDoesNotRead_IsClosedAtItsLimit",
+        },
+    ];
+}

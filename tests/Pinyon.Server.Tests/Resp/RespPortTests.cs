@@ -1,0 +1,108 @@
+using System.Net;
+using System.Net.Security;
+using System.Net.Sockets;
+using System.Security.Cryptography.X509Certificates;
+using System.Text;
+using Microsoft.AspNetCore.Builder;
+using Pinyon.Server.Access;
+using Pinyon.Server.Tests.Configuration;
+using Pinyon.TestKit;
+using Pinyon.TestKit.Processes;
+
+namespace Pinyon.Server.Tests.Resp;
+
+/// <summary>Tests how the server hosts the Redis port: its flag, tokens, TLS, limits, metrics and shutdown.</summary>
+public sealed class RespPortTests : IDisposable
+{
+    private readonly TestMachine _machine = new();
+    private readonly CancellationTokenSource _timeout = new(TimeSpan.FromMinutes(1));
+    private readonly int _port = Ports.Next();
+    private readonly int _httpPort = Ports.Next();
+
+    [Fact]
+    public void Flag_OrItsVariable_SetsTheEndpointUnlessThePortIsTaken()
+    {
+        _machine.OptionsOf().Resp.ShouldBeNull();
+        _machine.ErrorsOf("--resp", "8080").ShouldHaveSingleItem().ShouldContain("both use port 8080");
+        $"{_machine.WithVariable("PINYON__RESP", "6379").OptionsOf().Resp}".ShouldBe("127.0.0.1:6379");
+    }
+
+    [Fact]
+    public async Task Port_WithACertificateAndTokens_NeedsBothUntilTheTokenIsRevoked()
+    {
+        using var authority = new TestAuthority();
+        using X509Certificate2 certificate = authority.Issue("localhost");
+        (string token, string line) = TokenList.Generate("test", "read:default");
+        _machine.WithFile("cert.pem", certificate.ExportCertificatePem())
+            .WithFile("key.pem", certificate.GetECDsaPrivateKey()!.ExportPkcs8PrivateKeyPem())
+            .WithFile("tokens", line);
+        await using WebApplication app =
+            await StartAsync("--http-cert", "cert.pem", "--http-key", "key.pem", "--tokens", "tokens");
+        await using var client = new SslStream(
+            await ConnectAsync(), leaveInnerStreamOpen: false, (_, shown, _, _) => certificate.Equals(shown));
+        await client.AuthenticateAsClientAsync(new() { TargetHost = "localhost" }, _timeout.Token);
+
+        (await CallAsync(client, "PING")).ShouldStartWith("-NOAUTH");
+        (await CallAsync(client, "AUTH wrong")).ShouldStartWith("-WRONGPASS");
+        (await CallAsync(client, $"AUTH {token}")).ShouldBe("+OK");
+        (await CallAsync(client, "PING")).ShouldBe("+PONG");
+
+        _machine.WithFile("tokens", TokenList.Generate("other", "read").Line);
+        (await ReadLineAsync(client)).ShouldEndWith("its token was revoked");
+    }
+
+    [Fact]
+    public async Task Port_AtTheConnectionLimit_LeavesRoomForHttpAndClosesAtShutdown()
+    {
+        await using WebApplication app = await StartAsync("--max-connections", "1");
+        await using Stream client = await ConnectAsync();
+        (await CallAsync(client, "PING")).ShouldBe("+PONG");
+        await using Stream refused = await ConnectAsync();
+        using var http = new HttpClient { BaseAddress = new Uri($"http://127.0.0.1:{_httpPort}") };
+
+        (await ReadLineAsync(refused)).ShouldBe("-ERR max number of clients reached");
+
+        (await http.GetStringAsync("metrics", _timeout.Token)).ShouldMatch(@"pinyon_resp_commands_total\{.*\} 1\b");
+        (await http.GetStringAsync("statz", _timeout.Token)).ShouldContain("\"connectionsRejected\": 1");
+        app.Lifetime.StopApplication();
+        (await CallAsync(client, "PING")).ShouldBe("+PONG", "a draining node still serves");
+        await app.StopAsync(_timeout.Token);
+        (await ReadLineAsync(client)).ShouldBeNull();
+    }
+
+    public void Dispose()
+    {
+        _machine.Dispose();
+        _timeout.Dispose();
+    }
+
+    private async Task<WebApplication> StartAsync(params string[] flags)
+    {
+        WebApplication app = ServerHost.Build(_machine.OptionsOf(
+        [
+            "--http", $"{_httpPort}", "--peer-listen", $"{Ports.Next()}", "--resp", $"{_port}", "--memory", "32MB",
+            "--log-level", "error", .. flags,
+        ]));
+        await app.StartAsync(_timeout.Token);
+        return app;
+    }
+
+    private async Task<Stream> ConnectAsync()
+    {
+        var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
+        await socket.ConnectAsync(IPAddress.Loopback, _port, _timeout.Token);
+        return new NetworkStream(socket, ownsSocket: true);
+    }
+
+    private async Task<string?> CallAsync(Stream client, string command)
+    {
+        await client.WriteAsync(Encoding.ASCII.GetBytes($"{command}\r\n"), _timeout.Token);
+        return await ReadLineAsync(client);
+    }
+
+    private async Task<string?> ReadLineAsync(Stream client)
+    {
+        using var reader = new StreamReader(client, leaveOpen: true);
+        return await reader.ReadLineAsync(_timeout.Token);
+    }
+}
