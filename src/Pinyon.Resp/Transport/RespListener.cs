@@ -1,4 +1,3 @@
-using System.ComponentModel;
 using System.Net;
 using System.Net.Sockets;
 using Pinyon.Resp.Connections;
@@ -81,8 +80,9 @@ internal sealed class RespListener : IAsyncDisposable
             {
                 Serve(await _socket.AcceptAsync());
             }
-            catch (Exception exception) when (exception is Win32Exception or ObjectDisposedException)
+            catch (Exception exception)
             {
+                // Catch every exception, because the port must stay open whatever went wrong with one client.
                 if (_isStopped) return;
                 ConnectionLog.AcceptFailed(_server.Logger, exception.Message);
                 await Task.Delay(RetryDelay, TimeProvider.System);
