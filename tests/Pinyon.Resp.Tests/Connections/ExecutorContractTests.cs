@@ -1,0 +1,123 @@
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Commands;
+using Pinyon.Resp.Connections;
+
+namespace Pinyon.Resp.Tests.Connections;
+
+/// <summary>Tests how a connection treats an executor that waits, streams or throws.</summary>
+public sealed class ExecutorContractTests
+{
+    private const int ChunkBytes = 16 << 10;
+    private const int ChunkCount = 200;
+
+    [Fact]
+    public void Command_ThatWaits_DelaysLaterRepliesErrorsAndPushesOfItsConnectionOnly() => Run(async (connect, _) =>
+    {
+        TestClient client = connect();
+        client.SendRaw("WAIT\r\nECHO\r\nPING\r\n");
+        (await connect().CallAsync("PING")).ShouldBe("PONG");
+        client.Session.TryPush("+pushed\r\n"u8).ShouldBeTrue();
+
+        (await client.IsSilentAsync()).ShouldBeTrue();
+
+        (await client.ReadAsync()).ShouldBe("OK");
+        (await client.ReadAsync()).ShouldBe("pushed");
+        (await client.ReadAsync()).ShouldStartWith("-ERR wrong number");
+        (await client.ReadAsync()).ShouldBe("PONG");
+    });
+
+    [Fact]
+    public void Command_ThatStreamsToASlowClient_BuffersLittle() => Run(async (connect, _) =>
+    {
+        TestClient client = connect();
+        client.IsReading = false;
+        client.Send("STREAM");
+
+        (await client.IsSilentAsync()).ShouldBeFalse();
+
+        client.Session.OutputBytes.ShouldBeInRange(1, RespConnection.FlushBytes + ChunkBytes);
+        client.IsReading = true;
+        (await client.ReadReplyAsync()).Bytes.Length.ShouldBe(ChunkCount * ChunkBytes);
+    });
+
+    [Fact]
+    public void Command_ThatThrows_GetsAnErrorInsteadOfItsPartialReply() => Run(async (connect, log) =>
+    {
+        string[] replies = await connect().PipelineAsync("THROW", "PING");
+
+        replies.ShouldBe(["-ERR internal error; the node's log has the details", "PONG"]);
+        log.Exceptions.ShouldHaveSingleItem();
+    });
+
+    private static void Run(Func<Func<TestClient>, RecordingLogger, Task> test) => RespCluster.Run(1, async cluster =>
+    {
+        Command[] rows =
+        [
+            new AsyncSessionCommand("wait", 1, CommandFlags.None, "Waits.", WaitAsync),
+            new AsyncSessionCommand("stream", 1, CommandFlags.None, "Streams.", StreamAsync),
+            new SessionCommand("throw", 1, CommandFlags.None, "Throws.", Throw),
+
+            // A table numbers its rows, so this one needs copies of the server's.
+            .. ConnectionCommands.Rows.Cast<SessionCommand>()
+                .Select(row => new SessionCommand(row.Name, row.Arity, row.Flags, row.Summary, row.Handler)),
+        ];
+        var log = new RecordingLogger();
+        TimeProvider time = cluster.Virtual.Time;
+        await using var server = new RespServer(
+            cluster.Servers[0].Node, new RespOptions(), time, log, new CommandTable([("test", rows)]),
+            session => new SerialExecutor(session));
+        await test(() => new TestClient(server, time), log);
+    });
+
+    private static async ValueTask WaitAsync(RespSession session, StoredCommand command, RespWriter reply)
+    {
+        await Task.Delay(TimeSpan.FromSeconds(1), session.Server.Time, session.Closed);
+        reply.WriteOk();
+    }
+
+    private static async ValueTask StreamAsync(RespSession session, StoredCommand command, RespWriter reply)
+    {
+        byte[] chunk = new byte[ChunkBytes];
+        reply.WriteBulkHeader(ChunkCount * ChunkBytes);
+        for (int i = 0; i < ChunkCount; i++)
+        {
+            reply.WriteRaw(chunk);
+            await session.FlushAsync();
+        }
+
+        reply.WriteLineEnd();
+    }
+
+    private static void Throw(RespSession session, CommandArguments arguments, RespWriter reply)
+    {
+        reply.WriteArrayHeader(2);
+        throw new InvalidOperationException("A bug.");
+    }
+
+    /// <summary>Runs one command at a time.</summary>
+    private sealed class SerialExecutor(RespSession session) : ICommandExecutor
+    {
+        private Func<RespWriter, ValueTask>? _pending;
+
+        public bool HasPending => _pending is not null;
+
+        public bool TryExecute(Command command, CommandArguments arguments, RespWriter output)
+        {
+            if (HasPending) return false;
+            StoredCommand stored = arguments.Store();
+            if (command is AsyncSessionCommand row) _pending = reply => row.Handler(session, stored, reply);
+            else ((SessionCommand)command).Handler(session, arguments, output);
+            return true;
+        }
+
+        public void Reject(Command? command, string error, RespWriter output) => output.WriteError(error);
+
+        public async ValueTask CompleteAsync(RespWriter output)
+        {
+            await _pending!(output);
+            _pending = null;
+        }
+
+        public void Dispose() => _pending = null;
+    }
+}
