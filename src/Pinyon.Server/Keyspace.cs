@@ -27,6 +27,9 @@ internal sealed class Keyspace(CacheGroup group, CancellationToken shutdown = de
 
     public string Name => group.Name;
 
+    /// <summary>The group's options on this node, which the caller must not change.</summary>
+    public GroupOptions Options => group.Options;
+
     /// <summary>This node's statistics for the cache group.</summary>
     public GroupStatistics Statistics => group.Statistics;
 

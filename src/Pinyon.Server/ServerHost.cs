@@ -130,12 +130,7 @@ internal static class ServerHost
         services.AddSingleton<ShutdownSignal>();
         services.AddHostedService(provider => provider.GetRequiredService<ShutdownSignal>());
         services.AddSingleton(provider => new KeyspaceDirectory(
-            provider.GetRequiredService<ServerGroups>().All.ToDictionary(
-                group => group.Name,
-                group => new Keyspace(
-                    provider.GetRequiredService<PinyonNode>().GetGroup(group.Name),
-                    provider.GetRequiredService<ShutdownSignal>().Token),
-                StringComparer.Ordinal)));
+            provider.GetRequiredService<PinyonNode>(), provider.GetRequiredService<ShutdownSignal>().Token));
         services.AddSingleton(options.CompatibilityApis);
         services.AddSingleton(new RequestBodyReader((int)options.MaxBodyBytes, GetRequestBodyBudget(options), time));
         services.AddSingleton(new BatchLimiter(options.Node.MemoryPlan.BatchBytes, time));

@@ -11,9 +11,21 @@ namespace Pinyon.Store;
 /// <param name="accounts">The share's account in each of the budget's page pools.</param>
 internal sealed class BudgetShare(SharedBudget budget, double weight, PoolAccount[] accounts) : IDisposable
 {
+    private volatile bool _isActive = true;
+
+    /// <summary>
+    /// Whether the share counts when the budget is divided. An inactive share is guaranteed nothing, and a write of a
+    /// value to one of its stores activates it.
+    /// </summary>
+    public bool IsActive
+    {
+        get => _isActive;
+        internal set => _isActive = value;
+    }
+
     /// <summary>
     /// The memory that the share gets when all shares are full, in bytes, including its part of the budget's reserved
-    /// bytes. It changes when shares are added or removed.
+    /// bytes. It changes when shares are added, removed, activated or deactivated.
     /// </summary>
     public long GuaranteedBytes
     {
@@ -27,9 +39,27 @@ internal sealed class BudgetShare(SharedBudget budget, double weight, PoolAccoun
     /// </summary>
     public long PlannedBytes { get; internal set; }
 
+    /// <summary>
+    /// The size from which the limits of the share's managed tables are derived: <see cref="GuaranteedBytes"/>, or
+    /// <see cref="PlannedBytes"/> while the share is inactive.
+    /// </summary>
+    public long NominalBytes => IsActive ? GuaranteedBytes : PlannedBytes;
+
     internal double Weight => weight;
 
     internal IReadOnlyList<PoolAccount> Accounts => accounts;
+
+    /// <summary>Gives an inactive share its guarantee. The caller must not hold any shard's lock.</summary>
+    public void Activate()
+    {
+        if (!IsActive) budget.SetActive(this, isActive: true);
+    }
+
+    /// <summary>Leaves the share's guarantee to the other shares until the share is activated again.</summary>
+    public void Deactivate()
+    {
+        if (IsActive) budget.SetActive(this, isActive: false);
+    }
 
     public void Dispose() => budget.RemoveShare(this);
 }

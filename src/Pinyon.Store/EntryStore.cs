@@ -28,6 +28,7 @@ internal sealed class EntryStore : IDisposable
     private readonly SharedShardState _shared;
     // Creates the shards of a store in a shared budget on first use. Null for a store with its own budget.
     private readonly Func<Shard[]>? _createPooledShards;
+    private readonly BudgetShare? _share;
     private readonly Lock _lifetimeLock = new();
     private volatile bool _isDisposed;
     private long _missesWhileUnused;
@@ -75,6 +76,7 @@ internal sealed class EntryStore : IDisposable
     {
         _shardBits = GetShardBits(options, ShardPlanner.GetShardCount(options, Environment.ProcessorCount, share));
         _shared = new SharedShardState(options);
+        _share = share;
         _createPooledShards = () => ShardPlanner.CreateShards(options, 1 << _shardBits, _shared, share, fraction);
     }
 
@@ -234,6 +236,7 @@ internal sealed class EntryStore : IDisposable
         ArgumentOutOfRangeException.ThrowIfGreaterThan(
             value.Length, StoreOptions.MaxValueBytesLimit - prefix.Length, nameof(value));
         ThrowIfInvalid(now, options.ExpiresAt, options.TimeToIdle, options.When);
+        _share?.Activate();
         return GetShard(key).Write(key, prefix, value, in options, now);
     }
 
@@ -258,6 +261,7 @@ internal sealed class EntryStore : IDisposable
         ArgumentOutOfRangeException.ThrowIfNegative(now);
         ArgumentOutOfRangeException.ThrowIfNegative(length);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(length, StoreOptions.MaxValueBytesLimit);
+        _share?.Activate();
         return GetShard(key).LargeValues.BeginWrite(key, length, now, out uncommitted);
     }
 

@@ -68,15 +68,18 @@ internal sealed class SharedBudget
     /// needs it.
     /// </summary>
     /// <param name="weight">The size of the share relative to the other shares: a positive, finite number.</param>
+    /// <param name="isActive">False to lower the other guarantees only when the share is first written to.</param>
     /// <returns>The share. Dispose it after its stores.</returns>
-    public BudgetShare AddShare(double weight)
+    public BudgetShare AddShare(double weight, bool isActive = true)
     {
-        var share = new BudgetShare(this, weight, Array.ConvertAll(_pools, pool => new PoolAccount(pool)));
+        PoolAccount[] accounts = Array.ConvertAll(_pools, pool => new PoolAccount(pool));
+        var share = new BudgetShare(this, weight, accounts) { IsActive = isActive };
         lock (_lock)
         {
             _shares.Add(share);
-            UpdateGuaranteesLocked();
-            share.PlannedBytes = Math.Max(Math.Min(share.GuaranteedBytes, GetPlannedBytes(weight)), MinShareBytes);
+            long bytesWhenActive = (long)Math.Round(Bytes * GetFractionsLocked(activated: share)[^1]);
+            share.PlannedBytes = Math.Max(Math.Min(bytesWhenActive, GetPlannedBytes(weight)), MinShareBytes);
+            UpdateGuaranteesLocked(activated: null);
         }
 
         return share;
@@ -108,15 +111,26 @@ internal sealed class SharedBudget
     {
         lock (_lock)
         {
-            if (_shares.Remove(share)) UpdateGuaranteesLocked();
+            if (_shares.Remove(share)) UpdateGuaranteesLocked(activated: null);
+        }
+    }
+
+    internal void SetActive(BudgetShare share, bool isActive)
+    {
+        lock (_lock)
+        {
+            // A writer that sees an active share does not wait for this lock, so the guarantee must come first.
+            if (!isActive) share.IsActive = false;
+            UpdateGuaranteesLocked(activated: isActive ? share : null);
+            share.IsActive = isActive;
         }
     }
 
     private long GetPlannedBytes(double weight) => (long)(Bytes * Math.Min(weight / _plannedWeight, 1));
 
-    private void UpdateGuaranteesLocked()
+    private void UpdateGuaranteesLocked(BudgetShare? activated)
     {
-        double[] fractions = GetFractionsLocked();
+        double[] fractions = GetFractionsLocked(activated);
         for (int i = 0; i < fractions.Length; i++) _shares[i].GuaranteedBytes = (long)Math.Round(Bytes * fractions[i]);
         for (int pool = 0; pool < _pools.Length; pool++)
         {
@@ -124,16 +138,21 @@ internal sealed class SharedBudget
         }
     }
 
-    // Returns each share's fraction of the budget. The fractions add up to 1.
-    private double[] GetFractionsLocked()
+    // Returns each share's fraction of the budget. The fractions of the active shares, including the one that is about
+    // to be activated, add up to 1. The other fractions are 0.
+    private double[] GetFractionsLocked(BudgetShare? activated)
     {
-        if (_shares.Count == 0) return [];
+        BudgetShare[] active = [.. _shares.Where(IsCounted)];
+        if (active.Length == 0) return new double[_shares.Count];
 
         // Divide the weights by the highest weight before adding them up, so that the sum cannot overflow.
-        double highest = _shares.Max(share => share.Weight);
-        double[] weights = [.. _shares.Select(share => share.Weight / highest)];
-        double minWeight = weights.Sum() * MinShareBytes / Bytes;
-        double total = weights.Sum(weight => Math.Max(weight, minWeight));
-        return Array.ConvertAll(weights, weight => Math.Max(weight, minWeight) / total);
+        double highest = active.Max(share => share.Weight);
+        double minWeight = active.Sum(share => share.Weight / highest) * MinShareBytes / Bytes;
+        double total = active.Sum(GetWeight);
+        return [.. _shares.Select(share => IsCounted(share) ? GetWeight(share) / total : 0)];
+
+        bool IsCounted(BudgetShare share) => share.IsActive || share == activated;
+
+        double GetWeight(BudgetShare share) => Math.Max(share.Weight / highest, minWeight);
     }
 }

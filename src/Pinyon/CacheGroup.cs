@@ -76,6 +76,9 @@ public sealed class CacheGroup
     /// <summary>A snapshot of this node's counters and memory usage for the group.</summary>
     public GroupStatistics Statistics => _router.LocalGroup.Statistics;
 
+    /// <summary>The group's options on this node.</summary>
+    internal GroupOptions Options => _router.LocalGroup.Options;
+
     /// <summary>
     /// Gets the entry for <paramref name="key"/>. On a miss in a group with a loader, the key's owner loads the value
     /// once for all concurrent callers.

@@ -142,6 +142,15 @@ public sealed class GroupOptions
     /// </remarks>
     public bool UseHashTags { get; set; }
 
+    /// <summary>
+    /// The database number, from 1 to 15, with which Redis clients select this group on this node. The default is null.
+    /// </summary>
+    /// <remarks>
+    /// Database 0 is always the group <c>default</c>. A number that no group has stands for one of the groups
+    /// <c>db1</c> to <c>db15</c>, which need no configuration.
+    /// </remarks>
+    public int? RedisDatabase { get; set; }
+
     /// <summary>The policy that selects entries to evict when the group is full. The default is W-TinyLFU.</summary>
     public EvictionPolicyKind Eviction { get; set; } = EvictionPolicyKind.WTinyLfu;
 
@@ -205,6 +214,13 @@ public sealed class GroupOptions
             $"from 0 to {MaxReplicaCount}");
         Require(nameof(NearCacheMinReadsPerSecond), NearCacheMinReadsPerSecond, NearCacheMinReadsPerSecond >= 0,
             "zero or more");
+        Require(nameof(RedisDatabase), RedisDatabase, RedisDatabase is >= 1 and < DatabaseNames.Count,
+            $"from 1 to {DatabaseNames.Count - 1}");
+        if (RedisDatabase is { } number && DatabaseNames.FindNumber(Name) is { } own && own != number)
+        {
+            errors.Add(new(nameof(RedisDatabase), $"must not be set, because this group is always database {own}"));
+        }
+
         Require(nameof(Eviction), Eviction, Enum.IsDefined(Eviction), "a defined eviction policy");
         Require(nameof(MaxEntries), MaxEntries, MaxEntries >= 0, "zero or more");
         Require(nameof(MidpointOldPercent), MidpointOldPercent, MidpointOldPercent is >= 5 and <= 95, "from 5 to 95");

@@ -1,5 +1,6 @@
 using System.Collections.Frozen;
 using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Pinyon.Blocking;
 using Pinyon.Cluster;
@@ -55,6 +56,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     private readonly GroupRegistry _localGroups;
     private readonly LeaseWaiterLimiter _leaseWaiters;
     private readonly FrozenDictionary<string, CacheGroup> _groups;
+    private readonly ConditionalWeakTable<LocalGroup, CacheGroup> _databaseGroups = new();
+    private readonly ConditionalWeakTable<LocalGroup, CacheGroup>.CreateValueCallback _createDatabaseGroup;
     private readonly NodeHealthLogger _monitor;
     private readonly MembershipMonitor _membershipMonitor;
     private readonly IMemberProbe? _probe;
@@ -111,15 +114,21 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             _probe = options.Transport as IMemberProbe;
             Budgets = options.Transport.Budgets;
             LocalGroup[] declared =
-                [.. options.Groups.Select(group => _components.Add(CreateLocalGroup(group, options)))];
+                [.. options.Groups.Select(group => _components.Add(CreateLocalGroup(group, hasShare: true, options)))];
             _localGroups = _components.Add(new GroupRegistry(
-                declared, group => CreateLocalGroup(group, options), hasJoined: !options.WaitForJoin, _views, _node));
+                declared,
+                group => CreateLocalGroup(group, hasShare: !DatabaseNames.IsNumbered(group.Name), options),
+                hasJoined: !options.WaitForJoin,
+                _views,
+                _node));
+            Databases = new DatabaseTable(options.Groups, _localGroups);
             _node.Groups = _localGroups;
             _leaseWaiters = new LeaseWaiterLimiter(options.MemoryPlan.LeaseWaiters);
             _groups = declared.ToFrozenDictionary(
                 localGroup => localGroup.Name,
                 localGroup => CreateCacheGroup(localGroup, options.RequestTimeout),
                 StringComparer.Ordinal);
+            _createDatabaseGroup = localGroup => CreateCacheGroup(localGroup, options.RequestTimeout);
             IEnumerable<IMigrationSource> sources = _localGroups.MigrationSources;
             var resync = new ReplicaResync(_views, sources, _migrations, _node);
             ResurrectionGuard = new ResurrectionGuard(_views, sources, ExpirationPolicy.TombstoneLifetime, _node);
@@ -133,10 +142,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             };
             Channels = new PubSubService(_views, options.RequestTimeout, _node);
             Reporter = new MemberReporter(options, _localGroups, _views, _migrator, _migrations, _node);
-            Reports = new ReportCollector(Reporter, _views, _node)
-            {
-                DeclaredGroups = declared.ToDictionary(each => each.Name, each => each.Options, StringComparer.Ordinal),
-            };
+            Reports = new ReportCollector(Reporter, _views, _node);
             Handler = new PeerRequestHandler(_localGroups, _views, _migrator, _importer, Budgets.RepliesSent, _node)
             {
                 Channels = Channels,
@@ -168,6 +174,13 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             _ = _components.DisposeAsync().AsTask();
             throw;
         }
+    }
+
+    /// <inheritdoc cref="GroupRegistry.Created"/>
+    internal event Action<LocalGroup>? GroupCreated
+    {
+        add => _localGroups.Created += value;
+        remove => _localGroups.Created -= value;
     }
 
     /// <summary>This node's identity and address, as other members see them.</summary>
@@ -223,6 +236,16 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// <inheritdoc cref="GroupRegistry.Problem"/>
     internal string? GroupProblem => _localGroups.Problem;
 
+    /// <inheritdoc cref="GroupRegistry.All"/>
+    internal IEnumerable<LocalGroup> LocalGroups => _localGroups.All;
+
+    /// <summary>The groups that the database numbers of the Redis protocol stand for.</summary>
+    internal DatabaseTable Databases { get; }
+
+    /// <summary>The names of the groups to list for clients: the declared groups, and the databases in use.</summary>
+    internal IEnumerable<string> GroupNames =>
+        _groups.Keys.Union(DatabaseNames.All.Skip(1).Where(_localGroups.IsKnown), StringComparer.Ordinal);
+
     internal ClusterView View => _views.Current;
 
     internal ViewPublisher Views => _views;
@@ -270,11 +293,12 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     internal IPeerHandler Handler { get; }
 
     /// <summary>Returns the cache group named <paramref name="name"/>.</summary>
+    /// <remarks>
+    /// The Redis databases <c>db1</c> to <c>db15</c> need no declaration if a member has the group <c>default</c>.
+    /// </remarks>
     /// <exception cref="ArgumentException">The node has no group with that name.</exception>
-    public CacheGroup GetGroup(string name) => _groups.TryGetValue(name, out CacheGroup? group)
-        ? group
-        : throw new ArgumentException(
-            $"There is no group '{name}'. Available groups: {string.Join(", ", _groups.Keys)}.", nameof(name));
+    public CacheGroup GetGroup(string name) => OpenGroup(name) ?? throw new ArgumentException(
+        $"There is no group '{name}'. Available groups: {string.Join(", ", _groups.Keys)}.", nameof(name));
 
     /// <summary>Returns the member that owns <paramref name="key"/> according to this node's slot table.</summary>
     /// <remarks>
@@ -337,8 +361,18 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     internal LocalGroup GetLocalGroup(string group) =>
         _localGroups.Find(group) ?? throw new ArgumentException($"There is no group '{group}'.", nameof(group));
 
-    /// <summary>Returns whether this node's own options have a group named <paramref name="group"/>.</summary>
-    internal bool DeclaresGroup(string group) => _groups.ContainsKey(group);
+    /// <summary>Returns a declared group or a database, or null. Creates a database that is not in use yet.</summary>
+    internal CacheGroup? OpenGroup(string name)
+    {
+        if (_groups.TryGetValue(name, out CacheGroup? declared)) return declared;
+        return _localGroups.OpenDatabase(name) is { } database
+            ? _databaseGroups.GetValue(database, _createDatabaseGroup)
+            : null;
+    }
+
+    /// <summary>Returns a declared group or a database that some member uses, or null.</summary>
+    internal CacheGroup? FindGroup(string name) =>
+        _groups.ContainsKey(name) || _localGroups.IsKnown(name) ? OpenGroup(name) : null;
 
     /// <summary>
     /// Returns whether this node has received the slots that were assigned to it when it joined. Once true, the result
@@ -377,8 +411,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         if (listed?.Name == Self.Name && listed.RunId != _node.RunId) throw new NameConflictException(listed);
     }
 
-    private LocalGroup CreateLocalGroup(GroupOptions group, PinyonNodeOptions options) =>
-        new(group, _memory, options.ReplicaTimeout, _views, _migrations, _node);
+    private LocalGroup CreateLocalGroup(GroupOptions group, bool hasShare, PinyonNodeOptions options) =>
+        new(group, _memory, hasShare, options.ReplicaTimeout, _views, _migrations, _node);
 
     private CacheGroup CreateCacheGroup(LocalGroup localGroup, TimeSpan requestTimeout)
     {

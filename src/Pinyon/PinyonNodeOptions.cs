@@ -143,6 +143,14 @@ public sealed class PinyonNodeOptions
         errors.AddRange(Groups.CountBy(group => group.Name ?? "", StringComparer.Ordinal)
             .Where(count => count.Value > 1)
             .Select(count => new OptionError(nameof(Groups), $"names the group '{count.Key}' twice")));
+        errors.AddRange(
+            from each in Groups
+            let number = each.RedisDatabase ?? DatabaseNames.FindNumber(each.Name)
+            where number > 0
+            group $"'{each.Name}'" by number into names
+            let distinct = names.Distinct(StringComparer.Ordinal).ToArray()
+            where distinct.Length > 1
+            select new OptionError(nameof(Groups), $"gives database {names.Key} to {string.Join(" and ", distinct)}"));
         OptionError[] groupErrors =
             [.. Groups.SelectMany(group => group.FindErrors().Select(error => error with { Group = $"{group.Name}" }))];
         errors.AddRange(groupErrors);

@@ -28,6 +28,7 @@ internal static partial class GroupList
         ("jitter", nameof(GroupOptions.JitterRatio)),
         ("share", nameof(GroupOptions.CapacityShare)),
         ("replicas", nameof(GroupOptions.ReplicaCount)),
+        ("db", nameof(GroupOptions.RedisDatabase)),
         ("hash-tags", nameof(GroupOptions.UseHashTags)),
         ("near-cache", nameof(GroupOptions.EnableNearCache)),
         ("near-cache-min-reads", nameof(GroupOptions.NearCacheMinReadsPerSecond)),

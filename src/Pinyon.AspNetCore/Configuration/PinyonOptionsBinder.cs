@@ -157,6 +157,7 @@ internal static class PinyonOptionsBinder
         reader.Bind(nameof(group.EnableNearCache), Switch, value => group.EnableNearCache = value);
         reader.Bind(nameof(group.NearCacheMinReadsPerSecond), Number, rate => group.NearCacheMinReadsPerSecond = rate);
         reader.Bind(nameof(group.UseHashTags), Switch, value => group.UseHashTags = value);
+        reader.Bind(nameof(group.RedisDatabase), WholeNumber, value => group.RedisDatabase = value);
         reader.Bind(nameof(group.Eviction), EvictionPolicy, value => group.Eviction = value);
         reader.Bind(nameof(group.MaxEntries), WholeNumber, value => group.MaxEntries = value);
         reader.Bind(nameof(group.MidpointOldPercent), Percent, value => group.MidpointOldPercent = value);

@@ -72,9 +72,6 @@ internal sealed class DashboardKeyApi(PinyonNode node)
     private CacheGroup? FindGroup(string routeValue)
     {
         // ASP.NET Core decodes everything in a route value except a slash.
-        string name = node.DeclaresGroup(routeValue)
-            ? routeValue
-            : routeValue.Replace("%2F", "/", StringComparison.Ordinal);
-        return node.DeclaresGroup(name) ? node.GetGroup(name) : null;
+        return node.FindGroup(routeValue) ?? node.FindGroup(routeValue.Replace("%2F", "/", StringComparison.Ordinal));
     }
 }

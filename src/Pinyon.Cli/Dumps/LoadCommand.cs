@@ -1,4 +1,5 @@
 using System.CommandLine;
+using Pinyon.Cli.Client;
 using Pinyon.Cli.Output;
 using Pinyon.Server.Rest.Contracts;
 
@@ -87,8 +88,14 @@ internal sealed class LoadCommand : CliCommand
 
         GroupList available = await context.Client.GetAsync(
             "/v1/groups?statistics=false", ClusterJsonContext.Default.GroupList, cancellationToken);
-        string[] missing = [.. needed.Except(available.Groups.Select(group => group.Name))];
-        if (missing.Length > 0)
+        List<string> missing = [];
+        foreach (string group in needed.Except(available.Groups.Select(each => each.Name)))
+        {
+            // A Redis database is listed only once it is in use.
+            if (!await CanOpenAsync(context.Client, group, cancellationToken)) missing.Add(group);
+        }
+
+        if (missing.Count > 0)
         {
             throw new CommandException(
                 ExitCode.Usage,
@@ -97,6 +104,20 @@ internal sealed class LoadCommand : CliCommand
         }
 
         static string Quote(IEnumerable<string> groups) => string.Join(", ", groups.Select(group => $"'{group}'"));
+    }
+
+    private static async Task<bool> CanOpenAsync(NodeClient client, string group, CancellationToken cancellationToken)
+    {
+        try
+        {
+            string path = $"{ApiPath.Group(group)}?statistics=false";
+            await client.GetAsync(path, ClusterJsonContext.Default.GroupInfo, cancellationToken);
+            return true;
+        }
+        catch (NodeException exception) when (exception.Status is 403 or 404)
+        {
+            return false;
+        }
     }
 
     private static Task<long> VerifyAsync(

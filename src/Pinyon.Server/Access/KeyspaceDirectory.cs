@@ -6,11 +6,15 @@ namespace Pinyon.Server.Access;
 /// Finds the server's cache groups by name. Every lookup takes the client's <see cref="ClientGrant"/>, so that a front
 /// end cannot reach a group without checking the client's token.
 /// </summary>
-/// <param name="keyspaces">The node's cache groups by name.</param>
-internal sealed class KeyspaceDirectory(IReadOnlyDictionary<string, Keyspace> keyspaces)
+/// <param name="node">The node that has the groups.</param>
+/// <param name="shutdown">Cancelled when the server closes its client connections.</param>
+internal sealed class KeyspaceDirectory(PinyonNode node, CancellationToken shutdown)
 {
-    private readonly FrozenDictionary<string, Keyspace>.AlternateLookup<ReadOnlySpan<char>> _keyspaces =
-        keyspaces.ToFrozenDictionary(StringComparer.Ordinal).GetAlternateLookup<ReadOnlySpan<char>>();
+    /// <summary>The declared groups, except for the databases db1 to db15, which are looked up on each use.</summary>
+    private readonly FrozenDictionary<string, Keyspace>.AlternateLookup<ReadOnlySpan<char>> _keyspaces = node.GroupNames
+        .Where(name => !DatabaseNames.IsNumbered(name))
+        .ToFrozenDictionary(name => name, name => new Keyspace(node.GetGroup(name), shutdown), StringComparer.Ordinal)
+        .GetAlternateLookup<ReadOnlySpan<char>>();
 
     /// <summary>
     /// Checks a client's permissions for a group, and then looks up the group. In this order, a client cannot tell
@@ -26,12 +30,20 @@ internal sealed class KeyspaceDirectory(IReadOnlyDictionary<string, Keyspace> ke
     {
         keyspace = null;
         if (grant.CheckGroup(group, required) is { } denial) return denial;
-        _keyspaces.TryGetValue(group, out keyspace);
+        keyspace = Find(group);
         return null;
     }
 
-    /// <summary>Returns the groups for which a client has any permission, by name.</summary>
-    public IReadOnlyDictionary<string, Keyspace> GetVisible(ClientGrant grant) => _keyspaces.Dictionary
-        .Where(group => grant.AllowsGroup(group.Key, ClientPermissions.None))
-        .ToDictionary(StringComparer.Ordinal);
+    /// <summary>Returns the declared groups and the databases in use for which a client has any permission.</summary>
+    public IReadOnlyDictionary<string, Keyspace> GetVisible(ClientGrant grant) => node.GroupNames
+        .Where(name => grant.AllowsGroup(name, ClientPermissions.None))
+        .ToDictionary(name => name, name => Find(name)!, StringComparer.Ordinal);
+
+    private Keyspace? Find(ReadOnlySpan<char> group)
+    {
+        if (_keyspaces.TryGetValue(group, out Keyspace? declared)) return declared;
+        return DatabaseNames.FindNumber(group) is { } number
+            ? new Keyspace(node.GetGroup(DatabaseNames.All[number]), shutdown)
+            : null;
+    }
 }

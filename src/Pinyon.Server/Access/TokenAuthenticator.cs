@@ -68,7 +68,8 @@ internal sealed partial class TokenAuthenticator : IDisposable
     // An unknown group is not an error, because a token file can be deployed before the group that it names.
     private string? DescribeUnknownGroups(TokenList tokens)
     {
-        string[] unknown = [.. tokens.Groups.Except(_groups, StringComparer.Ordinal).Take(MaxListedGroups)];
+        IEnumerable<string> known = _groups.Concat(DatabaseNames.All);
+        string[] unknown = [.. tokens.Groups.Except(known, StringComparer.Ordinal).Take(MaxListedGroups)];
         if (unknown.Length == 0) return null;
         return $"The token file names cache groups that this node does not have: '{string.Join("', '", unknown)}'. "
             + "Correct the names, which are case-sensitive, or add the groups.";

@@ -34,7 +34,8 @@ internal static class GroupOptionTable
         ("WaitForReplicas", "on", "Whether a write waits for all reachable replicas. If off, an acknowledged write is "
             + "lost when its owner crashes immediately afterwards."),
         ("UseHashTags", "off", "Whether keys with the same text in their first braces, such as `{user:42}:cart`, have "
-            + "the same owner. Every member must use the same value."),
+            + "the same owner. Every member must use the same value. The default is on for `db1` to `db15`."),
+        ("RedisDatabase", null, "The database number with which Redis clients select the group: 1 to 15."),
         ("EnableNearCache", "on", "Whether other nodes keep frequently read keys in their near caches."),
         ("NearCacheMinReadsPerSecond", "100", "How many reads per second a key needs before other nodes may keep it in "
             + "their near caches."),

@@ -87,6 +87,7 @@ internal sealed class ServerOptionsReader
         PinyonOptionsBinder.Bind(_settings.Reader, _node, (reader, group) =>
         {
             ApplyEvictionDefaults(group);
+            group.UseHashTags = DatabaseNames.IsNumbered(group.Name);
             _groups.Add(new ConfiguredGroup(reader, group));
         });
         AddBuiltInGroups();

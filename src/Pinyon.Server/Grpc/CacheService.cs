@@ -292,16 +292,16 @@ internal sealed class CacheService(
         ClientGrant grant = GrpcCall.Of(context).Grant;
         ClusterReport? cluster = null;
         var response = new ListGroupsResponse();
-        foreach (string name in keyspaces.GetVisible(grant).Keys.Order(StringComparer.Ordinal))
+        foreach (Keyspace group in keyspaces.GetVisible(grant).Values.OrderBy(g => g.Name, StringComparer.Ordinal))
         {
             GroupSummary? summary = null;
-            if (!request.SkipStatistics && grant.AllowsGroup(name, ClientPermissions.Admin))
+            if (!request.SkipStatistics && grant.AllowsGroup(group.Name, ClientPermissions.Admin))
             {
                 cluster ??= await CollectReportsAsync(context);
-                summary = cluster.Summarize(name);
+                summary = cluster.Summarize(group.Name);
             }
 
-            response.Groups.Add(ToGroup(node.Reports.DeclaredGroups[name], summary));
+            response.Groups.Add(ToGroup(group.Options, summary));
         }
 
         return response;

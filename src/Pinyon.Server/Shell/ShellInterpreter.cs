@@ -22,14 +22,15 @@ internal sealed class ShellInterpreter(KeyspaceDirectory directory, MemberList m
         ("quit", "migrates the entries and stops this node, as Ctrl-D does"),
     ];
 
-    private readonly IReadOnlyDictionary<string, Keyspace> _keyspaces = directory.GetVisible(ClientGrant.Unlimited);
     private string _group = PinyonNodeOptions.DefaultGroup;
 
     public string Prompt => $"{members.LocalName}{(_group is PinyonNodeOptions.DefaultGroup ? "" : $" {_group}")}> ";
 
     public bool ShowsHeartbeats { get; private set; }
 
-    private Keyspace Keyspace => _keyspaces[_group];
+    private IReadOnlyDictionary<string, Keyspace> Keyspaces => directory.GetVisible(ClientGrant.Unlimited);
+
+    private Keyspace Keyspace => Keyspaces[_group];
 
     /// <summary>Executes one command line.</summary>
     /// <returns>The text to print, or null if the command is <c>quit</c> or <c>exit</c>.</returns>
@@ -99,7 +100,7 @@ internal sealed class ShellInterpreter(KeyspaceDirectory directory, MemberList m
 
     private string SelectGroup(string group)
     {
-        if (!_keyspaces.ContainsKey(group)) return $"The groups are {string.Join(", ", _keyspaces.Keys.Order())}.";
+        if (!Keyspaces.ContainsKey(group)) return $"The groups are {string.Join(", ", Keyspaces.Keys.Order())}.";
         _group = group;
         return "";
     }

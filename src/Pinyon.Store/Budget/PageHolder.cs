@@ -6,7 +6,10 @@ namespace Pinyon.Store.Budget;
 /// </summary>
 internal abstract class PageHolder
 {
-    /// <summary>The holder's fraction of the pages for which it competes, above 0 and at most 1.</summary>
+    /// <summary>
+    /// The holder's fraction of the pages for which it competes, at most 1. It is 0 only for the account of an inactive
+    /// share, which has no claim on other accounts and is the first to give up pages.
+    /// </summary>
     public double Weight { get; set; }
 
     /// <summary>The number of pages that the holder currently has, whether or not it uses them.</summary>

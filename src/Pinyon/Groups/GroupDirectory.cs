@@ -49,6 +49,9 @@ internal sealed class GroupDirectory
         return expired.Length > 0;
     }
 
+    /// <summary>Returns whether another member stores or declares a group.</summary>
+    public bool Contains(string group) => _entries.Values.Any(entry => entry.Announcement.Groups.ContainsKey(group));
+
     /// <summary>Returns every other member's definition of a group, ordered by member name.</summary>
     public IEnumerable<AnnouncedGroup> GetDefinitions(string group) => _entries.Values
         .Where(entry => entry.Announcement.Groups.ContainsKey(group))

@@ -25,8 +25,11 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     // concern other members as well. Owners must follow the replica count of each receiver (see ReplicaCounts). And
     // members that disagree on hash tags would assign one key to two owners, so the member that joined later gives up
     // the group.
+    //
+    // The Redis databases db1 to db15 are undeclared groups that need no declaration. A node creates one at its first
+    // use, derives its options from those of the group "default" unless a member declares it, and never drops it.
 
-    /// <summary>The maximum number of groups that this node stores without declaring them.</summary>
+    /// <summary>The maximum number of groups, besides databases, that this node stores without declaring.</summary>
     public const int MaxUndeclaredGroups = 64;
 
     /// <summary>
@@ -86,6 +89,11 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         _announcement = CreateAnnouncement(sequence: 1, All);
     }
 
+    /// <summary>
+    /// Raised for each undeclared group before it serves a request. Handlers run under a lock, and must not block.
+    /// </summary>
+    public event Action<LocalGroup>? Created;
+
     /// <inheritdoc/>
     public GroupAnnouncement Announcement => _announcement;
 
@@ -116,7 +124,28 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     /// <returns>
     /// Null if no member has announced the group, if this node is a lite member, or if it stores too many groups.
     /// </returns>
-    public LocalGroup? FindOrCreate(string name) => Find(name) ?? Create(name);
+    public LocalGroup? FindOrCreate(string name) =>
+        Find(name) ?? (_views.Current.Self.Weight == 0 ? null : Create(name));
+
+    /// <summary>Returns one of the groups db1 to db15 for this node's callers, and creates it if necessary.</summary>
+    /// <returns>Null if the name is no database, or if no member has that group or the group <c>default</c>.</returns>
+    public LocalGroup? OpenDatabase(string name)
+    {
+        if (!DatabaseNames.IsNumbered(name)) return null;
+        if (Find(name) is { } existing) return existing;
+
+        LocalGroup? created = Create(name);
+        // Tell the other members at once, so that their listings and dumps include the database.
+        if (created is not null && _node.StartGate.IsOpen) _ = ExchangeWithAllAsync();
+        return created;
+    }
+
+    /// <summary>Returns whether this node stores a group, or another member has announced it.</summary>
+    public bool IsKnown(string name)
+    {
+        if (_groups.ContainsKey(name)) return true;
+        lock (_lock) return _directory.Contains(name);
+    }
 
     /// <inheritdoc/>
     public void Receive(GroupAnnouncement announcement)
@@ -156,6 +185,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             long now = _node.Time.Now;
             if (_directory.RemoveExpired(_views.Current, now)) ApplyDefinitionsLocked();
             DropUnusedGroupsLocked(now);
+            foreach (LocalGroup database in _lastDeclaredAt.Keys.Where(IsDatabase)) database.ReleaseShareIfEmpty();
             ReportProblemsLocked(now);
             if (now - _repeatedAt >= RepeatInterval)
             {
@@ -171,8 +201,15 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     }
 
     /// <summary>Exchanges announcements with every member that replies within a second. Does not throw.</summary>
-    public Task ExchangeWithAllAsync() => Task.WhenAll(_views.Current.Links.Select(
-        link => link.TrySendAsync(PeerRequest.CreatePing(_node.Clock.Now), LinkProber.PingTimeout)));
+    public Task ExchangeWithAllAsync() => PingAsync(_views.Current.Links);
+
+    /// <summary>Fetches the current announcements of the members that are not down. Does not throw.</summary>
+    public Task RefreshAsync()
+    {
+        // A member sends its announcement in response to this node's, which a connection sends once per instance.
+        lock (_lock) _announcement = _announcement with { };
+        return PingAsync(_views.Current.Links.Where(link => link.State is not LinkState.Down));
+    }
 
     public async ValueTask DisposeAsync()
     {
@@ -204,26 +241,63 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     private static FrozenDictionary<string, LocalGroup> ToFrozen(IEnumerable<LocalGroup> groups) =>
         groups.ToFrozenDictionary(group => group.Name, StringComparer.Ordinal);
 
+    private static bool IsDatabase(LocalGroup group) => DatabaseNames.IsNumbered(group.Name);
+
+    private Task PingAsync(IEnumerable<MemberLink> links) => Task.WhenAll(
+        links.Select(link => link.TrySendAsync(PeerRequest.CreatePing(_node.Clock.Now), LinkProber.PingTimeout)));
+
     private LocalGroup? Create(string name)
     {
-        if (_views.Current.Self.Weight == 0 || _declared.ContainsKey(name)) return null;
+        if (_declared.ContainsKey(name)) return null;
         lock (_lock)
         {
             if (Find(name) is { } existing) return existing;
-            if (_isDisposed || _directory.ChooseDefinition(name) is not { } definition) return null;
-            if (_lastDeclaredAt.Count >= MaxUndeclaredGroups)
+            if (_isDisposed || ChooseOptionsLocked(name) is not { } options) return null;
+            bool isDatabase = DatabaseNames.IsNumbered(name);
+            if (!isDatabase && _lastDeclaredAt.Keys.Count(each => !IsDatabase(each)) >= MaxUndeclaredGroups)
             {
                 _limitExceededAt = _node.Time.Now;
                 return null;
             }
 
-            LocalGroup group = _createGroup(GroupSettings.ToOptions(name, definition));
+            LocalGroup group = _createGroup(options);
             UpdateReplicaCountsLocked(group);
             _lastDeclaredAt[group] = _node.Time.Now;
+            Created?.Invoke(group);
             PublishLocked([.. All, group]);
-            NodeLog.UndeclaredGroupCreated(_node.Logger, name);
+            if (!isDatabase) NodeLog.UndeclaredGroupCreated(_node.Logger, name);
             return group;
         }
+    }
+
+    // Returns the options for the storage of an undeclared group, or null if the group is unknown.
+    private GroupOptions? ChooseOptionsLocked(string name)
+    {
+        GroupDefinition? definition = _directory.ChooseDefinition(name);
+        GroupOptions? announced = definition is null ? null : GroupSettings.ToOptions(name, definition);
+        return FindLatestOptionsLocked(name, announced?.UseHashTags ?? true) ?? announced;
+    }
+
+    // Returns the options that an undeclared group should have: those of its latest declaration, or for a database
+    // without a declaration, those that it inherits. Returns null if there are neither.
+    private GroupOptions? FindLatestOptionsLocked(string name, bool usesHashTags)
+    {
+        if (_directory.FindDeclaration(name, usesHashTags) is { } latest)
+        {
+            return GroupSettings.ToOptions(name, latest.Definition);
+        }
+
+        if (!DatabaseNames.IsNumbered(name) || FindDefaultOptionsLocked() is not { } defaults) return null;
+        GroupOptions inherited = DatabaseTable.CreateOptions(name, defaults);
+        inherited.UseHashTags = usesHashTags;
+        return inherited;
+    }
+
+    private GroupOptions? FindDefaultOptionsLocked()
+    {
+        const string Name = PinyonNodeOptions.DefaultGroup;
+        if (_declared.TryGetValue(Name, out LocalGroup? own)) return own.Options;
+        return _directory.ChooseDefinition(Name) is { } definition ? GroupSettings.ToOptions(Name, definition) : null;
     }
 
     // Applies the latest declaration to each undeclared group, and the members' replica counts to every group.
@@ -231,8 +305,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     {
         foreach (LocalGroup group in _lastDeclaredAt.Keys)
         {
-            if (_directory.FindDeclaration(group.Name, group.Options.UseHashTags) is not { } latest) continue;
-            GroupOptions next = GroupSettings.ToOptions(group.Name, latest.Definition);
+            if (FindLatestOptionsLocked(group.Name, group.Options.UseHashTags) is not { } next) continue;
             GroupSetting[] changed =
                 [.. GroupSettings.All.Where(each => !each.IsFixed && each.Get(next) != each.Get(group.Options))];
             if (changed.Length == 0) continue;
@@ -257,14 +330,15 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             if (new AnnouncedGroup(earlier, definition).UsesHashTags == group.Options.UseHashTags) continue;
 
             RemoveLocked(group);
-            if (!_declared.ContainsKey(group.Name)) continue;
+            bool isDeclared = _declared.ContainsKey(group.Name);
+            if (!isDeclared && !IsDatabase(group)) continue;
             group.Disable(
                 $"The group '{group.Name}' has {nameof(GroupOptions.UseHashTags)} "
                 + $"{(group.Options.UseHashTags ? "on here but off" : "off here but on")} at {earlier.Member}, which "
                 + "would give a key two owners: use the same setting, or give the changed group a new name.");
 
             // A starting node will be refused, so it must not accept slots from other members in the meantime.
-            if (_joinedAt == 0) _node.IsLeaving = true;
+            if (isDeclared && _joinedAt == 0) _node.IsLeaving = true;
         }
     }
 
@@ -272,7 +346,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     {
         foreach ((LocalGroup group, long declaredAt) in _lastDeclaredAt.ToArray())
         {
-            if (_directory.FindDeclaration(group.Name, group.Options.UseHashTags) is not null)
+            if (IsDatabase(group) || _directory.FindDeclaration(group.Name, group.Options.UseHashTags) is not null)
             {
                 _lastDeclaredAt[group] = now;
             }

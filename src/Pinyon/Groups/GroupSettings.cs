@@ -61,6 +61,10 @@ internal static class GroupSettings
             group => group.MidpointOldPercent, (group, value) => group.MidpointOldPercent = value)),
         Fixed(Duration(nameof(GroupOptions.MidpointOldTime),
             group => group.MidpointOldTime, (group, value) => group.MidpointOldTime = value)),
+        new(nameof(GroupOptions.RedisDatabase),
+            group => group.RedisDatabase ?? 0,
+            (group, value) => group.RedisDatabase = value == 0 ? null : int.CreateSaturating(value),
+            value => value == 0 ? "not set" : value.ToString(CultureInfo.InvariantCulture)),
     ];
 
     /// <summary>Returns the definition that announces <paramref name="options"/> to other members.</summary>

@@ -216,7 +216,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     public void Tick(long now, int maxWork)
     {
         Cache.Tick(now, maxWork);
-        _table.SetBudget(GetTableBudget(_share.GuaranteedBytes));
+        _table.SetBudget(GetTableBudget(_share.NominalBytes));
         _table.Sweep(now);
         _hotKeys.Tick(_node.GetEntryTime(now));
     }

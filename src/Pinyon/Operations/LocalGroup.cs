@@ -33,6 +33,9 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <summary>The records of tag removals (invalidation watermarks) may use 1/64 of the group's memory.</summary>
     private const int WatermarkMemoryDivisor = 64;
 
+    /// <summary>The number of seconds after which an empty database gives up its guaranteed share of memory.</summary>
+    private const int MaxEmptySeconds = 10;
+
     /// <summary>
     /// The upper bound on the time that a caller waits for a load, which keeps the timeout within the range of timers.
     /// </summary>
@@ -52,10 +55,12 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     private readonly NearCacheHitReporter? _hitReporter;
     private readonly Lock _tickLock = new();
     private readonly ReadThroughLoader? _readThrough;
+    private int _emptySeconds;
 
     /// <summary>Creates the empty local store of a group and connects its components.</summary>
     /// <param name="options">The group's options.</param>
     /// <param name="memory">The node's memory budget, in which the group has a share until it is disposed.</param>
+    /// <param name="hasShare">False for a database, which gets its guaranteed share at its first write.</param>
     /// <param name="replicaTimeout">The time that a write waits for replicas.</param>
     /// <param name="views">The source of the current cluster view.</param>
     /// <param name="migrations">The slot migrations from this node that are in progress.</param>
@@ -63,6 +68,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     public LocalGroup(
         GroupOptions options,
         SharedBudget memory,
+        bool hasShare,
         TimeSpan replicaTimeout,
         ViewPublisher views,
         ActiveMigrations migrations,
@@ -73,7 +79,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         UsesHashTags = options.UseHashTags;
         _node = node;
         _views = views;
-        _share = memory.AddShare(options.CapacityShare);
+        _share = memory.AddShare(options.CapacityShare, isActive: hasShare);
         long budgetBytes = _share.PlannedBytes;
         bool hasNearCache = options.EnableNearCache && NearCacheCoordinator.IsLargeEnough(budgetBytes, memory);
         double entryFraction = hasNearCache ? 1 - NearCacheCoordinator.CacheFraction : 1;
@@ -403,6 +409,20 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         Invalidator.SetReplicaCount(Options.ReplicaCount, _views.Current);
     }
 
+    /// <summary>
+    /// Gives up the group's guaranteed share of memory if the group has been empty on this node for ten seconds. The
+    /// next write takes the share back. Call this method once per second, and not concurrently.
+    /// </summary>
+    public void ReleaseShareIfEmpty()
+    {
+        GroupStatistics statistics = Statistics;
+        long records = statistics.Entries + statistics.NearCache.Entries + statistics.TagWatermarks;
+        bool isEmpty = records == 0 && statistics.Store.HeldBytes == 0;
+        _emptySeconds = isEmpty && _share.IsActive ? _emptySeconds + 1 : 0;
+        if (!isEmpty) _share.Activate();
+        else if (_emptySeconds >= MaxEmptySeconds) _share.Deactivate();
+    }
+
     /// <summary>Discards the group's entries and cached copies on this node, and makes further requests fail.</summary>
     public void Disable(string reason)
     {
@@ -445,7 +465,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         try
         {
             // The group's guarantee changes when the node adds or removes another group.
-            _watermarks.SetBudget(_share.GuaranteedBytes / WatermarkMemoryDivisor);
+            _watermarks.SetBudget(_share.NominalBytes / WatermarkMemoryDivisor);
             _store.RemoveExpired(_node.EntryTime.Now, maxWork);
             _sweeper.RetainWatermarks = _views.Current.CountLinks(LinkState.Down) > 0;
             _sweeper.Step(_watermarks.HasSlotWatermarks ? SlotSweepEntriesPerTick : SweepEntriesPerTick);

@@ -21,9 +21,6 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
     /// <summary>The running collections. The key is true for a diagnosis.</summary>
     private readonly Dictionary<bool, Task<ClusterReport>> _running = [];
 
-    /// <summary>The options of the groups in this node's own configuration, by name.</summary>
-    public required IReadOnlyDictionary<string, GroupOptions> DeclaredGroups { get; init; }
-
     /// <summary>Creates this node's report without contacting other members.</summary>
     public MemberReport CreateLocalReport() => reporter.CreateReport();
 

@@ -180,7 +180,8 @@ public sealed class FolderAllowListTests
         // The server. Front ends use the keyspace, and do not use each other.
         new("Pinyon.Server", "Pinyon.*"),
         new("Pinyon.Server.Access",
-            Membership, Text, "Pinyon.Server.Keyspace",
+            Membership, Text, "Pinyon.Server.Keyspace", "Pinyon.PinyonNode", "Pinyon.CacheGroup",
+            "Pinyon.DatabaseNames",
             "Pinyon.Peering.Identity", "Pinyon.Server.Configuration.Values", "Pinyon.AspNetCore.Configuration.Parsed"),
         new("Pinyon.Server.Http",
             Server, Root, Api, "Pinyon.Server.Access", "Pinyon.Server.Http.*",

@@ -62,7 +62,7 @@ public sealed class MemberReportTests
     [Fact]
     public void HotKeys_ManyAndLong_AreBounded() => VirtualCluster.Run(1, AddSixGroups, async cluster =>
     {
-        foreach (string name in cluster.Nodes[0].Node.Reports.DeclaredGroups.Keys)
+        foreach (string name in cluster.Nodes[0].Node.GroupNames)
         {
             for (int i = 0; i < 12; i++)
             {

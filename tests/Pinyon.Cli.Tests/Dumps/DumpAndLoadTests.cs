@@ -31,6 +31,22 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
         _directory.Delete(recursive: true);
     }
 
+    [Fact]
+    public async Task Load_OfARedisDatabaseThatTheTargetHasNotUsed_RestoresIt()
+    {
+        await PutAsync("db5", [1], length: 10);
+        await using TestServer target = await TestServer.StartAsync(TwoGroups);
+
+        await _cli.RunAsync("dump", DumpFile);
+        await _cli.RunAsync("load", DumpFile, "--node", target.Address);
+
+        CliResult dump = await _cli.RunAsync("dump", DumpFile + "2", "--node", target.Address, "--json");
+        JsonElement summary = JsonSerializer.Deserialize<JsonElement>(dump.OutputBytes);
+        summary.GetProperty("entries").GetInt32().ShouldBe(1);
+        summary.GetProperty("groups").EnumerateArray().Select(group => group.GetString())
+            .ShouldBe(["db5", "default", "other"]);
+    }
+
     [Theory]
     [InlineData(false)]
     [InlineData(true)]

@@ -120,7 +120,7 @@ public sealed class RollingChangeTests
         });
 
     private static CacheGroup[] Declaring(ChangingCluster cluster, IEnumerable<char> names) =>
-        [.. names.Where(name => cluster[name].DeclaresGroup(Users)).Select(name => cluster.UsersOn(name))];
+        [.. names.Select(name => cluster[name].FindGroup(Users)).OfType<CacheGroup>()];
 
     // Restarts one node while the client uses the others, and then checks all keys. The node is down during the first
     // steps, which therefore include the requests that involve every member.

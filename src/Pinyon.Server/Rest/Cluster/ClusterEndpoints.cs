@@ -7,7 +7,8 @@ using Pinyon.Server.Rest.Contracts;
 namespace Pinyon.Server.Rest.Cluster;
 
 /// <summary>The REST operations on groups, members and this node. docs/protocols/rest.md describes them.</summary>
-internal sealed class ClusterEndpoints(ReportCollector reports, ReportResponseLimiter limiter, NodeLeaver leaver)
+internal sealed class ClusterEndpoints(
+    ReportCollector reports, KeyspaceDirectory keyspaces, ReportResponseLimiter limiter, NodeLeaver leaver)
     : IRestEndpoints
 {
     private const ClientPermissions Admin = ClientPermissions.Admin;
@@ -23,10 +24,6 @@ internal sealed class ClusterEndpoints(ReportCollector reports, ReportResponseLi
 
     private static readonly RestParameter ExpectedName = new(
         "name", typeof(string), "The name of the node that should leave. Any other node refuses the request.");
-
-    /// <summary>The settings of this node's groups, sorted by name. They never change.</summary>
-    private readonly GroupInfo[] _groups =
-        [.. reports.DeclaredGroups.Values.Select(ReportMapper.ToInfo).OrderBy(g => g.Name, StringComparer.Ordinal)];
 
     public IJsonTypeInfoResolver JsonTypes => ClusterJsonContext.Default;
 
@@ -71,8 +68,9 @@ internal sealed class ClusterEndpoints(ReportCollector reports, ReportResponseLi
 
     private async Task ListGroupsAsync(RestRequest request)
     {
-        GroupInfo[] groups = Array.FindAll(
-            _groups, group => request.Grant.AllowsGroup(group.Name, ClientPermissions.None));
+        GroupInfo[] groups = [.. keyspaces.GetVisible(request.Grant).Values
+            .Select(group => ReportMapper.ToInfo(group.Options))
+            .OrderBy(group => group.Name, StringComparer.Ordinal)];
         ClusterReport? cluster = await CollectStatisticsAsync(request, groups);
         await WriteAsync(request, ClusterJsonContext.Default.GroupList, hasReports: cluster is not null, () => new()
         {
@@ -82,7 +80,7 @@ internal sealed class ClusterEndpoints(ReportCollector reports, ReportResponseLi
 
     private async Task GetGroupAsync(RestRequest request)
     {
-        GroupInfo group = _groups.First(each => each.Name == request.Keyspace.Name);
+        GroupInfo group = ReportMapper.ToInfo(request.Keyspace.Options);
         ClusterReport? cluster = await CollectStatisticsAsync(request, [group]);
         await WriteAsync(request, ClusterJsonContext.Default.GroupInfo, hasReports: cluster is not null, () =>
             AddStatisticsIfAllowed(request, group, cluster));

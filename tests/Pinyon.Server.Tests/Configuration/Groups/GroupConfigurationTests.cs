@@ -103,6 +103,12 @@ public sealed class GroupConfigurationTests
     }
 
     [Fact]
+    public void Read_RedisDatabases_UseHashTagsOnlyUnderTheirOwnNames() =>
+        new TestMachine().OptionsOf("--groups", "db1;replicas=1,users;db=2").Node.Groups
+            .Select(group => $"{group.Name} {group.UseHashTags} {group.RedisDatabase}")
+            .ShouldBe(["default False ", "db1 True ", "users False 2"]);
+
+    [Fact]
     public void Read_Policy_IsThatOfGroupsThatNameNone()
     {
         ServerOptions options = new TestMachine().OptionsOf(
