@@ -16,4 +16,7 @@ internal enum BeginWriteStatus : byte
     /// eighth of the store's memory budget, or half of one shard. The caller may retry later.
     /// </summary>
     Busy,
+
+    /// <summary>No memory was reserved, because entries that may not be evicted leave too little space.</summary>
+    OutOfMemory,
 }

@@ -45,6 +45,11 @@ internal sealed class BudgetShare(SharedBudget budget, double weight, PoolAccoun
     /// </summary>
     public long NominalBytes => IsActive ? GuaranteedBytes : PlannedBytes;
 
+    /// <summary>The most memory that the share's unevictable entries may use, in bytes.</summary>
+    public long MaxUnevictableBytes => UnevictableQuota.MaxBytes;
+
+    internal UnevictableQuota UnevictableQuota { get; } = new(budget.UnevictableQuota);
+
     internal double Weight => weight;
 
     internal IReadOnlyList<PoolAccount> Accounts => accounts;
@@ -60,6 +65,9 @@ internal sealed class BudgetShare(SharedBudget budget, double weight, PoolAccoun
     {
         if (IsActive) budget.SetActive(this, isActive: false);
     }
+
+    /// <inheritdoc cref="SharedBudget.RemoveInvalidatedEntries"/>
+    internal bool RemoveInvalidatedEntries() => budget.RemoveInvalidatedEntries?.Invoke() ?? false;
 
     public void Dispose() => budget.RemoveShare(this);
 }

@@ -21,6 +21,9 @@ namespace Pinyon.Store;
 /// </example>
 internal sealed class EntryStore : IDisposable
 {
+    // The number of times that one write is attempted while invalidated entries are being removed to make space for it.
+    private const int MaxWriteAttempts = 64;
+
     // The number of top bits of a key's hash that select the key's shard. The bits after them select a hash range in
     // that shard's index. A scan can therefore visit the whole store in hash order, and use a hash value as a cursor
     // that stays valid while the indexes grow and shrink.
@@ -32,6 +35,7 @@ internal sealed class EntryStore : IDisposable
     private readonly Lock _lifetimeLock = new();
     private volatile bool _isDisposed;
     private long _missesWhileUnused;
+    private long _outOfMemoryWrites;
     private volatile Shard[]? _shards;
     private ShardReader[]? _readers; // Each shard's reader, cached here to save one indirection per read.
     private ScanBuffer? _cachedScanBuffer;
@@ -75,7 +79,7 @@ internal sealed class EntryStore : IDisposable
     public EntryStore(StoreOptions options, BudgetShare share, double fraction)
     {
         _shardBits = GetShardBits(options, ShardPlanner.GetShardCount(options, Environment.ProcessorCount, share));
-        _shared = new SharedShardState(options);
+        _shared = new SharedShardState(options, share);
         _share = share;
         _createPooledShards = () => ShardPlanner.CreateShards(options, 1 << _shardBits, _shared, share, fraction);
     }
@@ -97,7 +101,7 @@ internal sealed class EntryStore : IDisposable
         {
             var total = new ShardCounters { Misses = Interlocked.Read(ref _missesWhileUnused) };
             foreach (Shard shard in ExistingShards) shard.AddCountersTo(ref total);
-            return total.ToStatistics();
+            return total.ToStatistics() with { OutOfMemoryWrites = Interlocked.Read(ref _outOfMemoryWrites) };
         }
     }
 
@@ -211,8 +215,8 @@ internal sealed class EntryStore : IDisposable
     /// <param name="options">The entry's version, flags and expiration, and the condition for the write.</param>
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     /// <returns>
-    /// <see cref="WriteStatus.Stored"/>, <see cref="WriteStatus.ConditionFailed"/> or
-    /// <see cref="WriteStatus.TooLarge"/>, with the key's current version.
+    /// <see cref="WriteStatus.Stored"/>, <see cref="WriteStatus.ConditionFailed"/>, <see cref="WriteStatus.TooLarge"/>
+    /// or <see cref="WriteStatus.OutOfMemory"/>, with the key's current version.
     /// </returns>
     /// <exception cref="ArgumentOutOfRangeException">
     /// A time is negative, the condition is unknown, or the value is longer than
@@ -237,7 +241,11 @@ internal sealed class EntryStore : IDisposable
             value.Length, StoreOptions.MaxValueBytesLimit - prefix.Length, nameof(value));
         ThrowIfInvalid(now, options.ExpiresAt, options.TimeToIdle, options.When);
         _share?.Activate();
-        return GetShard(key).Write(key, prefix, value, in options, now);
+        for (int attempt = 1; ; attempt++)
+        {
+            WriteResult result = GetShard(key).Write(key, prefix, value, in options, now);
+            if (result.Status is not WriteStatus.OutOfMemory || !TryFreeMemory(attempt)) return result;
+        }
     }
 
     /// <summary>
@@ -253,8 +261,8 @@ internal sealed class EntryStore : IDisposable
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     /// <param name="uncommitted">On success, the uncommitted entry, which the caller must commit or dispose.</param>
     /// <returns>
-    /// <see cref="BeginWriteStatus.Started"/>, <see cref="BeginWriteStatus.TooLarge"/> or
-    /// <see cref="BeginWriteStatus.Busy"/>.
+    /// <see cref="BeginWriteStatus.Started"/>, <see cref="BeginWriteStatus.TooLarge"/>,
+    /// <see cref="BeginWriteStatus.Busy"/> or <see cref="BeginWriteStatus.OutOfMemory"/>.
     /// </returns>
     public BeginWriteStatus BeginWrite(scoped EntryKey key, long length, long now, out UncommittedEntry? uncommitted)
     {
@@ -262,7 +270,11 @@ internal sealed class EntryStore : IDisposable
         ArgumentOutOfRangeException.ThrowIfNegative(length);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(length, StoreOptions.MaxValueBytesLimit);
         _share?.Activate();
-        return GetShard(key).LargeValues.BeginWrite(key, length, now, out uncommitted);
+        for (int attempt = 1; ; attempt++)
+        {
+            BeginWriteStatus status = GetShard(key).LargeValues.BeginWrite(key, length, now, out uncommitted);
+            if (status is not BeginWriteStatus.OutOfMemory || !TryFreeMemory(attempt)) return status;
+        }
     }
 
     /// <summary>
@@ -275,8 +287,9 @@ internal sealed class EntryStore : IDisposable
     /// <param name="options">The entry's version, flags and expiration, and the condition for the write.</param>
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     /// <returns>
-    /// <see cref="WriteStatus.Stored"/>, <see cref="WriteStatus.ConditionFailed"/>, or
-    /// <see cref="WriteStatus.TooLarge"/> if pinned and uncommitted entries leave no space for the index to grow.
+    /// <see cref="WriteStatus.Stored"/>, <see cref="WriteStatus.ConditionFailed"/>,
+    /// <see cref="WriteStatus.OutOfMemory"/>, or <see cref="WriteStatus.TooLarge"/> if pinned and uncommitted entries
+    /// leave no space for the index to grow.
     /// </returns>
     /// <exception cref="ArgumentException">The value is incomplete, or the entry belongs to another store.</exception>
     /// <exception cref="ObjectDisposedException">The entry was already committed or disposed.</exception>
@@ -295,7 +308,11 @@ internal sealed class EntryStore : IDisposable
             throw new ArgumentException($"The value is incomplete: {missing} bytes are missing.", nameof(uncommitted));
         }
 
-        return owner.Commit(uncommitted, in options, now);
+        for (int attempt = 1; ; attempt++)
+        {
+            WriteResult result = owner.Commit(uncommitted, in options, now);
+            if (result.Status is not WriteStatus.OutOfMemory || !TryFreeMemory(attempt)) return result;
+        }
     }
 
     /// <summary>
@@ -384,7 +401,7 @@ internal sealed class EntryStore : IDisposable
     /// <see cref="WriteStatus.Stored"/>, <see cref="WriteStatus.ConditionFailed"/>, or
     /// <see cref="WriteStatus.NotFound"/> if the key has no entry, regardless of the condition. The result is also
     /// <see cref="WriteStatus.NotFound"/> if the entry was evicted because there was no memory for its new expiration
-    /// fields.
+    /// fields. A store with unevictable entries returns <see cref="WriteStatus.OutOfMemory"/> instead.
     /// </returns>
     /// <exception cref="ArgumentOutOfRangeException">
     /// A time is negative, the condition is unknown, or <paramref name="prefix"/> is longer than the value.
@@ -393,7 +410,11 @@ internal sealed class EntryStore : IDisposable
         scoped EntryKey key, scoped in WriteOptions options, long now, scoped ReadOnlySpan<byte> prefix = default)
     {
         ThrowIfInvalid(now, options.ExpiresAt, options.TimeToIdle, options.When);
-        return GetShard(key).SetExpiration(key, prefix, in options, now);
+        for (int attempt = 1; ; attempt++)
+        {
+            WriteResult result = GetShard(key).SetExpiration(key, prefix, in options, now);
+            if (result.Status is not WriteStatus.OutOfMemory || !TryFreeMemory(attempt)) return result;
+        }
     }
 
     /// <summary>
@@ -604,6 +625,21 @@ internal sealed class EntryStore : IDisposable
         Volatile.Write(ref _readers, Array.ConvertAll(shards, shard => shard.Reader));
         _shards = shards;
         return shards;
+    }
+
+    // Tries to make space for a write that was rejected as out of memory. Counts the rejection if it is final.
+    private bool TryFreeMemory(int attempt)
+    {
+        if (_share is not null && attempt < MaxWriteAttempts)
+        {
+            // The share may have been deactivated just after the write found it active.
+            bool wasActive = _share.IsActive;
+            _share.Activate();
+            if (!wasActive || _share.RemoveInvalidatedEntries()) return true;
+        }
+
+        Interlocked.Increment(ref _outOfMemoryWrites);
+        return false;
     }
 
     private ReadStatus CountMissWithoutShards()

@@ -40,6 +40,7 @@ internal sealed class SharedBudget
     public SharedBudget(long bytes, long reservedBytes, IReadOnlyCollection<double> plannedWeights)
     {
         Bytes = bytes;
+        UnevictableQuota = new UnevictableQuota { BudgetBytes = bytes };
         _plannedWeight = plannedWeights.Sum();
         long largest = GetPlannedBytes(plannedWeights.Max());
         long smallest = GetPlannedBytes(plannedWeights.Min());
@@ -62,6 +63,18 @@ internal sealed class SharedBudget
 
     /// <summary>The memory that every share is guaranteed, however low its weight is, in bytes.</summary>
     public long MinShareBytes => (long)MinSharePages * PageBytes * _pools.Length;
+
+    /// <summary>
+    /// Removes a bounded number of entries that the stores' user has invalidated, and returns whether it removed any. A
+    /// store calls it without holding a lock, before it rejects a write with <see cref="WriteStatus.OutOfMemory"/>.
+    /// </summary>
+    public Func<bool>? RemoveInvalidatedEntries { get; set; }
+
+    /// <summary>
+    /// The limit on the unevictable entries of all shares together. The shares' own limits add up to it, but a share
+    /// stays above its own limit when a new share lowers its guarantee.
+    /// </summary>
+    internal UnevictableQuota UnevictableQuota { get; }
 
     /// <summary>
     /// Adds a share, which lowers the guarantees of all other shares. No memory moves until a store in the new share
@@ -131,7 +144,12 @@ internal sealed class SharedBudget
     private void UpdateGuaranteesLocked(BudgetShare? activated)
     {
         double[] fractions = GetFractionsLocked(activated);
-        for (int i = 0; i < fractions.Length; i++) _shares[i].GuaranteedBytes = (long)Math.Round(Bytes * fractions[i]);
+        for (int i = 0; i < fractions.Length; i++)
+        {
+            _shares[i].GuaranteedBytes = (long)Math.Round(Bytes * fractions[i]);
+            _shares[i].UnevictableQuota.BudgetBytes = _shares[i].GuaranteedBytes;
+        }
+
         for (int pool = 0; pool < _pools.Length; pool++)
         {
             _pools[pool].SetAccounts([.. _shares.Select(share => share.Accounts[pool])], fractions);

@@ -50,6 +50,12 @@ internal sealed record StoreOptions
     public EvictionPolicyKind Eviction { get; init; } = EvictionPolicyKind.WTinyLfu;
 
     /// <summary>
+    /// The entries that may be evicted. The default is all. The other entries may use three quarters of the budget, or
+    /// of the store's share of a <see cref="SharedBudget"/>.
+    /// </summary>
+    public EvictionScope EvictionScope { get; init; }
+
+    /// <summary>
     /// For <see cref="EvictionPolicyKind.MidpointLru"/>, the percentage of the LRU list that forms the old sublist,
     /// where new entries start: 5 to 95, default 37. A higher value gives new entries more time to be read again, but
     /// leaves less space for entries that were already read again.

@@ -49,6 +49,12 @@ internal readonly record struct StoreStatistics
     /// <summary>The number of writes that were rejected because the value was too large to fit.</summary>
     public long Rejected { get; init; }
 
+    /// <summary>The number of writes that ended with <see cref="WriteStatus.OutOfMemory"/>.</summary>
+    public long OutOfMemoryWrites { get; init; }
+
+    /// <summary>The part of <see cref="Bytes"/> that is used by entries that may not be evicted.</summary>
+    public long UnevictableBytes { get; init; }
+
     /// <summary>
     /// The number of tombstones that are currently stored. Tombstones count toward <see cref="Bytes"/> but not toward
     /// <see cref="Entries"/>.

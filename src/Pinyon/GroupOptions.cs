@@ -154,6 +154,13 @@ public sealed class GroupOptions
     /// <summary>The policy that selects entries to evict when the group is full. The default is W-TinyLFU.</summary>
     public EvictionPolicyKind Eviction { get; set; } = EvictionPolicyKind.WTinyLfu;
 
+    /// <summary>The entries that may be evicted when the group is full. The default is all entries.</summary>
+    /// <remarks>
+    /// The other entries, including their replicas, may use three quarters of the group's guaranteed share of a node's
+    /// memory (<see cref="CapacityShare"/>). A write that would exceed that limit fails as out of memory.
+    /// </remarks>
+    public EvictionScope EvictionScope { get; set; }
+
     /// <summary>
     /// The maximum number of the group's entries on this node, including replicated and negative cache entries, but not
     /// near-cache entries. The default is 0: only the memory limits the group.
@@ -222,6 +229,7 @@ public sealed class GroupOptions
         }
 
         Require(nameof(Eviction), Eviction, Enum.IsDefined(Eviction), "a defined eviction policy");
+        Require(nameof(EvictionScope), EvictionScope, Enum.IsDefined(EvictionScope), "a defined eviction scope");
         Require(nameof(MaxEntries), MaxEntries, MaxEntries >= 0, "zero or more");
         Require(nameof(MidpointOldPercent), MidpointOldPercent, MidpointOldPercent is >= 5 and <= 95, "from 5 to 95");
         Require(nameof(MidpointOldTime), MidpointOldTime, MidpointOldTime >= zero && MidpointOldTime <= day,

@@ -97,6 +97,18 @@ public readonly record struct GroupStatistics
     /// </summary>
     public long BudgetBytes { get; init; }
 
+    /// <summary>
+    /// The limit on <see cref="UnevictableBytes"/>: three quarters of <see cref="BudgetBytes"/>, or 0 if the group may
+    /// evict all entries (<see cref="GroupOptions.EvictionScope"/>).
+    /// </summary>
+    public long MaxUnevictableBytes { get; init; }
+
+    /// <summary>
+    /// The number of unevictable entries that other members replicated or migrated to this node, and for which this
+    /// node had no space.
+    /// </summary>
+    public long UnstoredCopies { get; init; }
+
     // The following properties are excluded from JSON, because they repeat values that the Store property already has.
 
     /// <summary>The number of entries that this node stores for the group, excluding near-cache entries.</summary>
@@ -110,4 +122,14 @@ public readonly record struct GroupStatistics
     /// <summary>The number of entries that this node has evicted to free memory for other entries.</summary>
     [JsonIgnore]
     public long Evictions => Store.Evicted;
+
+    /// <summary>The part of <see cref="UsedBytes"/> that is used by entries that may not be evicted.</summary>
+    [JsonIgnore]
+    public long UnevictableBytes => Store.UnevictableBytes;
+
+    /// <summary>
+    /// The number of writes and replicated writes that were rejected because unevictable entries left no space.
+    /// </summary>
+    [JsonIgnore]
+    public long OutOfMemoryWrites => Store.OutOfMemoryWrites;
 }

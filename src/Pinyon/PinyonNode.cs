@@ -123,6 +123,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                 _node));
             Databases = new DatabaseTable(options.Groups, _localGroups);
             _node.Groups = _localGroups;
+            _memory.RemoveInvalidatedEntries = RemoveInvalidatedEntries;
             _leaseWaiters = new LeaseWaiterLimiter(options.MemoryPlan.LeaseWaiters);
             _groups = declared.ToFrozenDictionary(
                 localGroup => localGroup.Name,
@@ -235,6 +236,10 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
 
     /// <inheritdoc cref="GroupRegistry.Problem"/>
     internal string? GroupProblem => _localGroups.Problem;
+
+    /// <inheritdoc cref="UnstoredCopyCounter.Problem"/>
+    internal string? UnstoredCopyProblem =>
+        _localGroups.All.Select(group => group.UnstoredCopies.Problem).OfType<string>().FirstOrDefault();
 
     /// <inheritdoc cref="GroupRegistry.All"/>
     internal IEnumerable<LocalGroup> LocalGroups => _localGroups.All;
@@ -423,6 +428,15 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             new KeyExplainer(router, _views, _node),
             new ClusterScanner(router, _views, _node),
             new LoadLeaseClient(router, _leaseWaiters, _node.TimeProvider));
+    }
+
+    // Sweeps every group, because the invalidated entries of any group count against the node's limit on unevictable
+    // entries.
+    private bool RemoveInvalidatedEntries()
+    {
+        bool hasRemoved = false;
+        foreach (LocalGroup group in _localGroups.All) hasRemoved |= group.RemoveInvalidatedEntries();
+        return hasRemoved;
     }
 
     private void CheckHealth()

@@ -159,6 +159,7 @@ internal static class PinyonOptionsBinder
         reader.Bind(nameof(group.UseHashTags), Switch, value => group.UseHashTags = value);
         reader.Bind(nameof(group.RedisDatabase), WholeNumber, value => group.RedisDatabase = value);
         reader.Bind(nameof(group.Eviction), EvictionPolicy, value => group.Eviction = value);
+        reader.Bind(nameof(group.EvictionScope), EnumName<EvictionScope>, value => group.EvictionScope = value);
         reader.Bind(nameof(group.MaxEntries), WholeNumber, value => group.MaxEntries = value);
         reader.Bind(nameof(group.MidpointOldPercent), Percent, value => group.MidpointOldPercent = value);
         reader.Bind(nameof(group.MidpointOldTime), Duration, value => group.MidpointOldTime = value);

@@ -37,7 +37,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         {
             // Mention only the first problem with members, because several can describe the same unreachable member.
             string[] messages = [.. FindProblems()
-                .DistinctBy(problem => problem.Code is HealthProblem.Groups)
+                .DistinctBy(problem => IsAboutMembers(problem) ? "" : problem.Code)
                 .Select(problem => problem.Message)];
             return messages.Length == 0 ? null : string.Join(' ', messages);
         }
@@ -66,6 +66,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         }
 
         if (node.GroupProblem is { } groups) yield return new(HealthProblem.Groups, groups);
+        if (node.UnstoredCopyProblem is { } copies) yield return new(HealthProblem.UnstoredCopies, copies);
     }
 
     /// <summary>Returns why the node has the given <see cref="Status"/>, or null if the status is ready.</summary>
@@ -102,6 +103,9 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
             (Separated, var problem) => new HealthCheckResult(context.Registration.FailureStatus, problem),
             (var status, _) => new HealthCheckResult(context.Registration.FailureStatus, $"The node is {status}."),
         });
+
+    private static bool IsAboutMembers(HealthProblem problem) =>
+        problem.Code is not (HealthProblem.Groups or HealthProblem.UnstoredCopies);
 
     private static Task WriteStatusAsync(HttpContext context, string status, bool isHealthy)
     {

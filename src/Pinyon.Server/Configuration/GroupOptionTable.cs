@@ -28,6 +28,7 @@ internal static class GroupOptionTable
             + "Unused memory is lent to other groups."),
         ("MaxEntries", "0", "The maximum number of entries per node; 0 means that only memory limits the group."),
         ("Eviction", "w-tinylfu", "The eviction policy. Overrides `--eviction`."),
+        ("EvictionScope", "all", "The entries that may be evicted. Overrides `--eviction-scope`."),
         ("MidpointOldPercent", "37", "Overrides `--midpoint-old-percent` for this group."),
         ("MidpointOldTime", "1s", "Overrides `--midpoint-old-time` for this group."),
         ("ReplicaCount", "0", "The number of members that store each entry in addition to its owner: 0 to 3."),

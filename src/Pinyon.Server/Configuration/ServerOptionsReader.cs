@@ -248,6 +248,7 @@ internal sealed class ServerOptionsReader
         // If --eviction is invalid, continue with midpoint-lru. Its error has been reported, and with any other policy
         // the --midpoint-* flags would cause further, misleading errors.
         group.Eviction = _settings.Read("--eviction", EvictionPolicy, Midpoint);
+        group.EvictionScope = _settings.Read("--eviction-scope", EnumName<EvictionScope>);
         group.MidpointOldPercent = _settings.Read("--midpoint-old-percent", Percent, group.MidpointOldPercent);
         group.MidpointOldTime = _settings.Read("--midpoint-old-time", Duration, group.MidpointOldTime);
     }

@@ -222,6 +222,11 @@ internal static class Settings
             "w-tinylfu adapts to the workload. lru is the most predictable, but a scan of many keys evicts its popular "
             + "entries. midpoint-lru is the scan-resistant LRU of MySQL's buffer pool.")
             { Default = EvictionPolicies.Names[0] },
+        new("--eviction-scope NAME", "The entries that groups may evict by default: all, volatile for only those that "
+            + "expire, or none. These correspond to Redis's allkeys, volatile and noeviction policies.",
+            "Entries that may not be evicted can use three quarters of their group's guaranteed memory. Further writes "
+            + "of such entries fail until some are deleted.")
+            { Default = "all" },
         new("--midpoint-old-percent PERCENT", "The midpoint-lru eviction policy keeps new entries in an old segment, "
             + "which is evicted first, until a hit promotes them. This setting is the size of that segment, as a "
             + "percentage of the LRU list. It corresponds to MySQL's innodb_old_blocks_pct.",

@@ -22,6 +22,7 @@ internal struct ShardCounters
     public long Tombstones;
     public long TombstonesDroppedEarly;
     public long HeldBytes;
+    public long UnevictableBytes;
     public long MadeYoung;
     public long NotMadeYoung;
 
@@ -40,6 +41,7 @@ internal struct ShardCounters
         Tombstones += other.Tombstones;
         TombstonesDroppedEarly += other.TombstonesDroppedEarly;
         HeldBytes += other.HeldBytes;
+        UnevictableBytes += other.UnevictableBytes;
         MadeYoung += other.MadeYoung;
         NotMadeYoung += other.NotMadeYoung;
     }
@@ -59,6 +61,7 @@ internal struct ShardCounters
         Tombstones = Tombstones,
         TombstonesDroppedEarly = TombstonesDroppedEarly,
         HeldBytes = HeldBytes,
+        UnevictableBytes = UnevictableBytes,
         MadeYoung = MadeYoung,
         NotMadeYoung = NotMadeYoung,
     };

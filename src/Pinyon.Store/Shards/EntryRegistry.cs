@@ -38,6 +38,12 @@ internal sealed unsafe class EntryRegistry : IDisposable
         long capacity = CountsEntries ? limits.MaxEntries : limits.BudgetBytes - limits.FixedBytes;
         var accessor = new PolicyEntryAccessor(Memory.Origin, _charge);
         Policy = EvictionPolicies.Create(limits.Eviction, accessor, capacity, limits.ExpectedEntries, shared.Midpoint);
+        if (shared.EvictionScope is not EvictionScope.All)
+        {
+            Scoped = new ScopedPolicy(Policy, shared, Memory, _charge, CountsEntries);
+            Policy = Scoped;
+        }
+
         _initialPolicyBytes = Policy.OverheadBytes;
         OverheadBytes = limits.FixedBytes + _initialPolicyBytes;
         int plannedPages = (int)Math.Max((limits.BudgetBytes - OverheadBytes) / limits.PageBytes, 1);
@@ -66,6 +72,12 @@ internal sealed unsafe class EntryRegistry : IDisposable
     public EntryIndex Index { get; }
 
     public IEvictionPolicy Policy { get; }
+
+    /// <summary>The <see cref="Policy"/> if the store may not evict all entries, and otherwise null.</summary>
+    public ScopedPolicy? Scoped { get; }
+
+    /// <summary>The total size of the entries that may not be evicted, in bytes.</summary>
+    public long UnevictableBytes => Scoped?.UnevictableBytes ?? 0;
 
     public TimerWheel Wheel { get; }
 
@@ -121,6 +133,7 @@ internal sealed unsafe class EntryRegistry : IDisposable
     {
         if (!IsClosed) _sequence.BeginWrite();
         IsClosed = true;
+        Scoped?.Close();
     }
 
     public void ThrowIfClosed() => ObjectDisposedException.ThrowIf(IsClosed, this);
@@ -217,6 +230,15 @@ internal sealed unsafe class EntryRegistry : IDisposable
         {
             Policy.RecordHit(replacement, hash, now);
         }
+
+        Scoped?.Reclassify(replacement, hash, now);
+    }
+
+    /// <summary>Tells the eviction policy that an entry's value or expiration was changed in place.</summary>
+    public void RecordOverwrite(uint entry, ulong hash, long now)
+    {
+        Policy.RecordHit(entry, hash, now);
+        Scoped?.Reclassify(entry, hash, now);
     }
 
     /// <summary>

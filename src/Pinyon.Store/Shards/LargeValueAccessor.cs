@@ -32,8 +32,8 @@ internal sealed class LargeValueAccessor(
                 return BeginWriteStatus.TooLarge;
             }
 
-            uint entry = writer.AllocateUncommitted(key, (int)length, now);
-            if (entry == 0) return BeginWriteStatus.Busy;
+            BeginWriteStatus status = writer.AllocateUncommitted(key, (int)length, now, out uint entry);
+            if (status is not BeginWriteStatus.Started) return status;
             uncommitted =
                 new UncommittedEntry(this, key, entry, SegmentMemory.GetSegments(registry.Memory, entry), length);
             return BeginWriteStatus.Started;
@@ -64,9 +64,8 @@ internal sealed class LargeValueAccessor(
 
             // 3. Commit the entry, replacing the key's current entry. On success, invalidate the caller's buffers so
             //    that the value can no longer be modified.
-            StoreOutcome outcome =
-                writer.Commit(uncommitted.Entry, existing != 0, key, in options, expirationTime, now);
-            if (outcome != StoreOutcome.NoSpace) uncommitted.Close();
+            StoreOutcome outcome = writer.Commit(uncommitted.Entry, existing, key, in options, expirationTime, now);
+            if (outcome is StoreOutcome.Added or StoreOutcome.Replaced) uncommitted.Close();
             return writer.RecordOutcome(outcome, key, in options);
         }
     }

@@ -143,10 +143,19 @@ internal sealed class Shard : IDisposable
                 prefix.Length, _memory.ReadShape(entry).ValueLength, nameof(prefix));
 
             long expirationTime = Expiry.Compute(options.ExpiresAt, options.TimeToIdle, now);
-            if (expirationTime <= now) _registry.Remove(entry, key.Hash, RemovalReason.Expired);
-            bool isStored =
-                expirationTime <= now || TrySetExpirationLocked(entry, key, prefix, in options, expirationTime, now);
-            return isStored ? new(WriteStatus.Stored, options.Version) : new(WriteStatus.NotFound, 0);
+            if (expirationTime <= now)
+            {
+                _registry.Remove(entry, key.Hash, RemovalReason.Expired);
+                return new(WriteStatus.Stored, options.Version);
+            }
+
+            ulong oldVersion = _memory.Version(entry);
+            return SetExpirationLocked(entry, key, prefix, in options, expirationTime, now) switch
+            {
+                StoreOutcome.NoSpace => new WriteResult(WriteStatus.NotFound, 0),
+                StoreOutcome.OutOfMemory => new WriteResult(WriteStatus.OutOfMemory, oldVersion),
+                _ => new WriteResult(WriteStatus.Stored, options.Version),
+            };
         }
     }
 
@@ -228,11 +237,12 @@ internal sealed class Shard : IDisposable
             total.Add(in _registry.Counters);
             total.Bytes += _registry.PolicyGrowthBytes + _registry.Held.UnindexedBytes;
             total.HeldBytes += _registry.Held.UnindexedBytes;
+            total.UnevictableBytes += _registry.UnevictableBytes;
             total.Tombstones += _registry.Tombstones.Count;
             long misses = _readBuffer.Misses;
             total.Misses += misses;
             total.Hits += _readBuffer.Reads - misses;
-            if (_registry.Policy is not MidpointLruPolicy midpoint) return;
+            if ((_registry.Scoped?.Inner ?? _registry.Policy) is not MidpointLruPolicy midpoint) return;
             total.MadeYoung += midpoint.MadeYoung;
             total.NotMadeYoung += midpoint.NotMadeYoung;
         }
@@ -334,8 +344,8 @@ internal sealed class Shard : IDisposable
     /// Sets an existing entry's version and expiration, in place if its header sections allow that, and otherwise by
     /// rewriting the entry. The caller must hold the shard's lock.
     /// </summary>
-    /// <returns>False if there was no space to rewrite the entry. In that case the entry is evicted.</returns>
-    private bool TrySetExpirationLocked(
+    /// <returns>The outcome. With <see cref="StoreOutcome.NoSpace"/>, the entry has been evicted.</returns>
+    private StoreOutcome SetExpirationLocked(
         uint entry,
         scoped EntryKey key,
         scoped ReadOnlySpan<byte> prefix,
@@ -346,10 +356,9 @@ internal sealed class Shard : IDisposable
         EntryShape shape = _memory.ReadShape(entry);
         EntryInfo info = _memory.ReadInfo(entry, shape);
         WriteOptions updated = options with { Flags = info.Flags, IsMarked = info.IsMarked };
-        if (_writer.TrySetExpirationInPlace(entry, key, prefix, in updated, expirationTime))
+        if (_writer.SetExpirationInPlace(entry, key, prefix, in updated, expirationTime, now) is { } inPlace)
         {
-            _registry.Policy.RecordHit(entry, key.Hash, now);
-            return true;
+            return inPlace;
         }
 
         // Copy the value out and store the entry again, because its header does not have the right fields for the new
@@ -357,17 +366,17 @@ internal sealed class Shard : IDisposable
         byte[] copy = ArrayPool<byte>.Shared.Rent(shape.ValueLength);
         Span<byte> value = copy.AsSpan(0, shape.ValueLength);
         _memory.TryCopyValue(entry, in shape, value);
-        StoreOutcome outcome =
-            _writer.Store(entry, key, prefix, value[prefix.Length..], in updated, expirationTime, now);
+        StoreOutcome outcome = _writer.Store(
+            entry, key, prefix, value[prefix.Length..], in updated, expirationTime, now, changesOnlyExpiration: true);
         ArrayPool<byte>.Shared.Return(copy);
         // Count a write if the old entry was evicted to make space for its own copy. That eviction was counted, so
         // without the write, the entry count would no longer equal writes minus removals.
         if (outcome == StoreOutcome.Added) _registry.Counters.Writes++;
-        if (outcome != StoreOutcome.NoSpace) return true;
+        if (outcome != StoreOutcome.NoSpace) return outcome;
         entry = _registry.FindLive(key, now);
         // There was no space to store the entry with its new expiration. Evict it, so that it does not stay in the
         // store with the old expiration.
         if (entry != 0) _registry.Remove(entry, key.Hash, RemovalReason.Evicted);
-        return false;
+        return outcome;
     }
 }

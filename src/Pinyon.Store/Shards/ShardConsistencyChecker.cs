@@ -20,7 +20,14 @@ internal sealed class ShardConsistencyChecker(EntryRegistry registry, ICollectio
         registry.Index.CheckConsistency(errors);
         HashSet<uint> indexed = [.. registry.Index.EnumerateEntries()];
         HashSet<uint> tombstones = [.. registry.Tombstones.CheckConsistency(errors)];
-        Compare("the policy", registry.Policy.CheckConsistency(errors), [.. indexed.Except(tombstones)]);
+        uint[] unevictable = [.. indexed.Except(tombstones).Where(IsUnevictable)];
+        HashSet<uint> evictable = [.. indexed.Except(tombstones).Except(unevictable)];
+        Compare("the policy", registry.Policy.CheckConsistency(errors), evictable);
+        if (unevictable.Sum(entry => (long)charge.GetBytes(entry)) != registry.UnevictableBytes)
+        {
+            errors.Add($"the unevictable entries do not use the {registry.UnevictableBytes} bytes that are counted");
+        }
+
         Compare("the tombstones", tombstones, [.. indexed.Where(_entries.IsTombstone)]);
         Compare("the wheel", registry.Wheel.CheckConsistency(errors), [.. indexed.Where(Expires)]);
         HashSet<uint> all = [.. indexed, .. registry.Held.UnindexedEntries];
@@ -37,6 +44,8 @@ internal sealed class ShardConsistencyChecker(EntryRegistry registry, ICollectio
         int live = indexed.Count - tombstones.Count;
         if (live != counted) errors.Add($"the shard has {live} entries, but its count is {counted}");
     }
+
+    private bool IsUnevictable(uint entry) => registry.Scoped?.IsOutsideScope(entry) ?? false;
 
     private bool Expires(uint entry) => _entries.GetExpirationOrNever(entry) != Expiry.Never;
 

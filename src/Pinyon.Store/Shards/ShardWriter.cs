@@ -54,6 +54,7 @@ internal sealed class ShardWriter(
     /// <paramref name="now"/>.
     /// </param>
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <param name="changesOnlyExpiration">Whether the value is a copy of the existing entry's value.</param>
     public StoreOutcome Store(
         uint existing,
         scoped EntryKey key,
@@ -61,36 +62,12 @@ internal sealed class ShardWriter(
         scoped ReadOnlySpan<byte> value,
         scoped in WriteOptions options,
         long expirationTime,
-        long now)
+        long now,
+        bool changesOnlyExpiration = false)
     {
         var shape = EntryShape.Create(key.Bytes.Length, prefix.Length + value.Length, in options, _memory.Classes);
-        BlockPlan plan = shape.PlanBlocks(_memory.Classes);
-        if (existing != 0 && CanOverwriteInPlace(existing, in plan))
-        {
-            _registry.UnscheduleExpiration(existing);
-            _sequence.BeginWrite();
-            _memory.WriteHeader(existing, in shape, in options, expirationTime);
-            _blocks.Fill(existing, in shape, key.Bytes, value, prefix);
-            _sequence.EndWrite();
-            _registry.ScheduleExpiration(existing);
-            _registry.Policy.RecordHit(existing, key.Hash, now);
-            return StoreOutcome.Replaced;
-        }
-
-        if (!_reclaimer.CanFitAfterEviction(in plan, key.Hash)) return StoreOutcome.NoSpace;
-        bool replaces = existing != 0;
-        if (replaces && !_reclaimer.HasEnoughPages(in plan, key.Hash)) PrepareToReplace(existing, key.Hash, now);
-        if (!_reclaimer.TryMakeSpace(in plan, key, _registry.GetWeight(in plan), replaces, now))
-        {
-            return StoreOutcome.NoSpace;
-        }
-
-        // Allocate and fill the new entry without signaling a write on the sequence lock. This is safe because readers
-        // cannot reach the entry yet, and it keeps a slow copy from forcing lock-free readers to retry.
-        uint target = _blocks.Allocate(in shape, in plan);
-        _memory.WriteHeader(target, in shape, in options, expirationTime);
-        _blocks.Fill(target, in shape, key.Bytes, value, prefix);
-        return Publish(target, key, replaces, in options, now);
+        if (!TryBeginWrite(existing, in shape, in options, changesOnlyExpiration)) return StoreOutcome.OutOfMemory;
+        return EndWrite(StoreWithinQuota(existing, in shape, key, prefix, value, in options, expirationTime, now));
     }
 
     /// <summary>
@@ -130,31 +107,35 @@ internal sealed class ShardWriter(
     /// Allocates the blocks of an uncommitted entry, whose value the caller will write incrementally, and writes its
     /// key.
     /// </summary>
-    /// <returns>The entry's reference, or 0 if other uncommitted or pinned entries use too much memory.</returns>
-    public uint AllocateUncommitted(scoped EntryKey key, int valueLength, long now)
+    /// <returns>Whether <paramref name="uncommitted"/> refers to the new entry, or why there is no space.</returns>
+    public BeginWriteStatus AllocateUncommitted(scoped EntryKey key, int valueLength, long now, out uint uncommitted)
     {
+        uncommitted = 0;
+
+        // Waiting for space can help only if the shard has uncommitted or pinned entries.
+        BeginWriteStatus noSpace = _registry.UnevictableBytes > 0 && _registry.Held.IsEmpty
+            ? BeginWriteStatus.OutOfMemory
+            : BeginWriteStatus.Busy;
+
         // The entry's expiration and flags are not known until it is committed, so allocate every optional header
         // section.
         WriteOptions allSections = ShardLimits.AllSections;
         var shape = EntryShape.Create(key.Bytes.Length, valueLength, in allSections, _memory.Classes);
         BlockPlan plan = shape.PlanBlocks(_memory.Classes);
         long charge = ChargeCalculator.Compute(in plan, _memory.Classes);
-        if (!_reclaimer.CanFitAfterEviction(in plan, key.Hash) || !_registry.Held.TryAcquireUncommittedQuota(charge))
-        {
-            return 0;
-        }
-
+        if (!_reclaimer.CanFitAfterEviction(in plan, key.Hash)) return noSpace;
+        if (!_registry.Held.TryAcquireUncommittedQuota(charge)) return BeginWriteStatus.Busy;
         if (!_reclaimer.TryMakeSpace(in plan, key, new(charge, 0), replaces: false, now))
         {
             _registry.Held.ReleaseUncommittedQuota(charge);
-            return 0;
+            return noSpace;
         }
 
-        uint uncommitted = _blocks.Allocate(in shape, in plan);
+        uncommitted = _blocks.Allocate(in shape, in plan);
         _memory.WriteHeader(uncommitted, in shape, in allSections, Expiry.Never);
         _blocks.Fill(uncommitted, in shape, key.Bytes, []);
         _registry.Held.AddUncommitted(uncommitted);
-        return uncommitted;
+        return BeginWriteStatus.Started;
     }
 
     /// <summary>
@@ -164,7 +145,7 @@ internal sealed class ShardWriter(
     /// <param name="uncommitted">
     /// The entry to commit. It stays uncommitted if there is no space for it in the index.
     /// </param>
-    /// <param name="replaces">Whether the key currently has an entry or a tombstone.</param>
+    /// <param name="existing">The key's current entry or tombstone, or 0 if it has neither.</param>
     /// <param name="key">The entry's key.</param>
     /// <param name="options">The entry's version, flags and expiration.</param>
     /// <param name="expirationTime">
@@ -174,24 +155,30 @@ internal sealed class ShardWriter(
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     public StoreOutcome Commit(
         uint uncommitted,
-        bool replaces,
+        uint existing,
         scoped EntryKey key,
         scoped in WriteOptions options,
         long expirationTime,
         long now)
     {
         EntryShape shape = _memory.ReadShape(uncommitted);
+        if (!TryBeginWrite(existing, in shape, in options, changesOnlyExpiration: false))
+        {
+            return StoreOutcome.OutOfMemory;
+        }
+
+        bool replaces = existing != 0;
         BlockPlan plan = shape.PlanBlocks(_memory.Classes);
         // Count the entry only against the eviction policy's capacity. Its bytes were already counted against the
         // memory budget when the entry was allocated.
         EntryWeight added = _registry.GetWeight(in plan) with { Bytes = 0 };
         BlockPlan none = BlockPlan.None;
-        if (!_reclaimer.TryMakeSpace(in none, key, added, replaces, now)) return StoreOutcome.NoSpace;
+        if (!_reclaimer.TryMakeSpace(in none, key, added, replaces, now)) return EndWrite(StoreOutcome.NoSpace);
 
         shape = shape with { State = shape.State | (options.IsMarked ? EntryLayout.MarkedBit : 0) };
         _memory.WriteHeader(uncommitted, in shape, in options, expirationTime);
         _registry.Held.RemoveUncommitted(uncommitted);
-        return Publish(uncommitted, key, replaces, in options, now);
+        return EndWrite(Publish(uncommitted, key, replaces, in options, now));
     }
 
     /// <summary>Frees the memory of an uncommitted entry that will not be committed.</summary>
@@ -227,12 +214,13 @@ internal sealed class ShardWriter(
     /// </summary>
     public WriteResult RecordOutcome(StoreOutcome outcome, scoped EntryKey key, scoped in WriteOptions options)
     {
-        if (outcome == StoreOutcome.NoSpace)
+        if (outcome is StoreOutcome.NoSpace or StoreOutcome.OutOfMemory)
         {
-            _registry.Counters.Rejected++;
+            WriteStatus status = outcome is StoreOutcome.NoSpace ? WriteStatus.TooLarge : WriteStatus.OutOfMemory;
+            if (status is WriteStatus.TooLarge) _registry.Counters.Rejected++;
             uint entry = _registry.Index.Find(key.Bytes, key.Hash);
             bool isLive = entry != 0 && !_memory.IsTombstone(entry);
-            return new(WriteStatus.TooLarge, isLive ? _memory.Version(entry) : 0);
+            return new(status, isLive ? _memory.Version(entry) : 0);
         }
 
         _registry.Counters.Writes++;
@@ -249,13 +237,14 @@ internal sealed class ShardWriter(
     /// Updates an entry's version and expiration in place, and overwrites the start of its value with
     /// <paramref name="prefix"/>, if the entry has the required header sections.
     /// </summary>
-    /// <returns>False if the entry needs different header sections. In that case the entry is unchanged.</returns>
-    public bool TrySetExpirationInPlace(
+    /// <returns>Null if the entry needs different header sections. In that case the entry is unchanged.</returns>
+    public StoreOutcome? SetExpirationInPlace(
         uint entry,
         scoped EntryKey key,
         scoped ReadOnlySpan<byte> prefix,
         scoped in WriteOptions options,
-        long expirationTime)
+        long expirationTime,
+        long now)
     {
         EntryShape shape = _memory.ReadShape(entry);
         var newShape = EntryShape.Create(shape.KeyLength, shape.ValueLength, in options, _memory.Classes);
@@ -265,14 +254,82 @@ internal sealed class ShardWriter(
         // time to live".
         bool allowsSpareSections = shape.Has(EntryLayout.ExtendedSection) && shape.Has(EntryLayout.IdleSection);
         bool fits = allowsSpareSections ? (newShape.State & ~shape.State) == 0 : newShape.State == shape.State;
-        if (!fits) return false;
+        if (!fits) return null;
+        if (!TryBeginWrite(entry, in shape, in options, changesOnlyExpiration: true)) return StoreOutcome.OutOfMemory;
+
         _registry.UnscheduleExpiration(entry);
         _sequence.BeginWrite();
         _memory.WriteHeader(entry, in shape, in options, expirationTime);
         if (!prefix.IsEmpty) _blocks.Fill(entry, in shape, key.Bytes, prefix);
         _sequence.EndWrite();
         _registry.ScheduleExpiration(entry);
-        return true;
+        _registry.RecordOverwrite(entry, key.Hash, now);
+        return EndWrite(StoreOutcome.Replaced);
+    }
+
+    // Acquires the memory quota that a write needs if it leaves an unevictable entry with the given shape.
+    private bool TryBeginWrite(
+        uint existing, in EntryShape shape, scoped in WriteOptions options, bool changesOnlyExpiration)
+    {
+        if (_registry.Scoped is not { } scoped) return true;
+        BlockPlan plan = shape.PlanBlocks(_memory.Classes);
+        return scoped.TryBeginWrite(existing, _registry.GetWeight(in plan).Bytes, in options, changesOnlyExpiration);
+    }
+
+    // Returns the quota that a write did not use. If the write found no space, attributes that to unevictable entries.
+    private StoreOutcome EndWrite(StoreOutcome outcome)
+    {
+        if (_registry.Scoped is not { } scoped) return outcome;
+        scoped.EndWrite();
+        return outcome is StoreOutcome.NoSpace && scoped.UnevictableBytes > 0 ? StoreOutcome.OutOfMemory : outcome;
+    }
+
+    private StoreOutcome StoreWithinQuota(
+        uint existing,
+        in EntryShape shape,
+        scoped EntryKey key,
+        scoped ReadOnlySpan<byte> prefix,
+        scoped ReadOnlySpan<byte> value,
+        scoped in WriteOptions options,
+        long expirationTime,
+        long now)
+    {
+        BlockPlan plan = shape.PlanBlocks(_memory.Classes);
+        if (existing != 0 && CanOverwriteInPlace(existing, in plan))
+        {
+            _registry.UnscheduleExpiration(existing);
+            _sequence.BeginWrite();
+            _memory.WriteHeader(existing, in shape, in options, expirationTime);
+            _blocks.Fill(existing, in shape, key.Bytes, value, prefix);
+            _sequence.EndWrite();
+            _registry.ScheduleExpiration(existing);
+            _registry.RecordOverwrite(existing, key.Hash, now);
+            return StoreOutcome.Replaced;
+        }
+
+        bool replaces = existing != 0;
+        bool isShortOfPages = replaces && !_reclaimer.HasEnoughPages(in plan, key.Hash);
+        bool isUnevictable = isShortOfPages && _registry.Scoped is { } scoped && scoped.IsUnevictable(existing);
+
+        // A failed write must not lose an unevictable entry, so its pages are reused only if the write cannot fail.
+        if (isUnevictable && _reclaimer.FitsInPlaceOf(existing, in plan, key))
+        {
+            _registry.Remove(existing, key.Hash, RemovalReason.Replaced);
+        }
+
+        if (!_reclaimer.CanFitAfterEviction(in plan, key.Hash)) return StoreOutcome.NoSpace;
+        if (isShortOfPages && !isUnevictable) PrepareToReplace(existing, key.Hash, now);
+        if (!_reclaimer.TryMakeSpace(in plan, key, _registry.GetWeight(in plan), replaces, now))
+        {
+            return StoreOutcome.NoSpace;
+        }
+
+        // Allocate and fill the new entry without signaling a write on the sequence lock. This is safe because readers
+        // cannot reach the entry yet, and it keeps a slow copy from forcing lock-free readers to retry.
+        uint target = _blocks.Allocate(in shape, in plan);
+        _memory.WriteHeader(target, in shape, in options, expirationTime);
+        _blocks.Fill(target, in shape, key.Bytes, value, prefix);
+        return Publish(target, key, replaces, in options, now);
     }
 
     private bool CanOverwriteInPlace(uint entry, in BlockPlan plan)

@@ -8,7 +8,9 @@ namespace Pinyon.Store.Shards;
 /// The state that all shards of a store share: the version thresholds that replace dropped tombstones, midpoint LRU
 /// settings, and the quotas for uncommitted entries and pinned values.
 /// </summary>
-internal sealed class SharedShardState(StoreOptions options)
+/// <param name="options">The store's options.</param>
+/// <param name="share">The store's share of a shared budget, or null if the store has its own budget.</param>
+internal sealed class SharedShardState(StoreOptions options, BudgetShare? share = null)
 {
     private const int QuotaDivisor = 8;
 
@@ -31,4 +33,10 @@ internal sealed class SharedShardState(StoreOptions options)
     /// of the budget.
     /// </summary>
     public ByteQuota PinQuota { get; } = new(options.BudgetBytes / QuotaDivisor);
+
+    public EvictionScope EvictionScope { get; } = options.EvictionScope;
+
+    /// <summary>The memory quota for the entries outside <see cref="EvictionScope"/>.</summary>
+    public UnevictableQuota UnevictableQuota { get; } =
+        share?.UnevictableQuota ?? new UnevictableQuota { BudgetBytes = options.BudgetBytes };
 }

@@ -23,6 +23,9 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
     // oldest tombstone is dropped.
     private const int CapacityStepDivisor = 512;
 
+    // The pages that the index and the eviction policy's tables may need while an entry is removed and added again.
+    private const int ReplacementMarginPages = 3;
+
     private readonly SlabAllocator _allocator = registry.Allocator;
     private readonly uint[] _compactionBuffer = new uint[registry.Allocator.Classes.GetBlocksPerPage(0)];
     private readonly int _pageBytes = registry.Allocator.Classes.PageBytes;
@@ -80,10 +83,11 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
 
             // Enough memory pages are free, but the new entry must also fit the eviction policy's capacity and the
             // memory budget. If it does not, raise the capacity if there are spare pages, and otherwise evict. If
-            // nothing is left to evict, accept the entry anyway.
-            if (FitsCapacity(GetNetWeight(key, added, replaces))) return true;
+            // nothing is left to evict, accept the entry anyway, unless unevictable entries fill the shard.
+            EntryWeight growth = GetNetWeight(key, added, replaces);
+            if (FitsCapacity(growth)) return true;
             if (TryRaiseCapacity(GetPagesNeeded(in plan, key.Hash))) continue;
-            if (!TryEvict(now)) return true;
+            if (!TryEvict(now)) return registry.UnevictableBytes == 0 || FitsLimits(growth);
         }
     }
 
@@ -114,11 +118,28 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
     }
 
     /// <summary>
-    /// Returns whether an entry with the given blocks could be stored if all unpinned entries were evicted.
+    /// Returns whether an entry with the given blocks could be stored if all evictable entries were evicted.
     /// </summary>
-    public bool CanFitAfterEviction(in BlockPlan plan, ulong hash) =>
-        GetPagesNeeded(in plan, hash) <= _allocator.AvailablePages
-        || plan.FitsInEmptyShard(registry.PageLimit - _policyPages - _allocator.PinnedPages);
+    public bool CanFitAfterEviction(in BlockPlan plan, ulong hash)
+    {
+        if (HasEnoughPages(in plan, hash)) return true;
+
+        // Leave the estimate of the unevictable pages out for a small entry, which may fit into a single freed block.
+        int unevictablePages = plan.HasSegments ? (int)(registry.UnevictableBytes / _pageBytes) : 0;
+        return plan.FitsInEmptyShard(registry.PageLimit - _policyPages - _allocator.PinnedPages - unevictablePages);
+    }
+
+    /// <summary>
+    /// Returns whether an entry with the given blocks is certain to fit once the key's current entry,
+    /// <paramref name="existing"/>, is removed.
+    /// </summary>
+    public bool FitsInPlaceOf(uint existing, in BlockPlan plan, scoped EntryKey key)
+    {
+        if (registry.Held.IsPinned(existing)) return false;
+        int freedPages = registry.Memory.ReadShape(existing).PlanBlocks(_allocator.Classes).FullSegments;
+        return GetPagesNeeded(in plan, key.Hash) + ReplacementMarginPages <= _allocator.AvailablePages + freedPages
+            && FitsLimits(GetNetWeight(key, registry.GetWeight(in plan), replaces: true));
+    }
 
     /// <summary>
     /// Returns whether enough pages are available for an entry's blocks and index position without evicting or
@@ -138,6 +159,11 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
             growth.PolicyCharge <= 0 || registry.Policy.TotalCharge + growth.PolicyCharge <= registry.Policy.Capacity;
         return fitsPolicy && registry.Bytes + growth.Bytes <= registry.CapacityBytes;
     }
+
+    // Returns whether a write stays within the memory budget and the entry limit. Unlike FitsCapacity, it ignores a
+    // capacity in bytes, which is only an estimate.
+    private bool FitsLimits(EntryWeight growth) =>
+        registry.CountsEntries ? FitsCapacity(growth) : registry.Bytes + growth.Bytes <= registry.CapacityBytes;
 
     private int GetPagesNeeded(in BlockPlan plan, ulong hash) =>
         plan.GetPagesNeeded(_allocator) + registry.Index.GetPagesNeeded(hash);

@@ -14,4 +14,10 @@ internal enum StoreOutcome : byte
     /// pinned values and the eviction policy's tables. Nothing changed.
     /// </summary>
     NoSpace,
+
+    /// <summary>
+    /// The value was not stored, because the entries that may not be evicted would exceed their quota, or leave too
+    /// little space.
+    /// </summary>
+    OutOfMemory,
 }

@@ -118,6 +118,9 @@ internal sealed class NodeInstruments : IDisposable
         AddGroupCounter("pinyon.writes.too_large", "{write}",
             "Writes rejected because the value is too large for the store.",
             group => group.Store.Rejected);
+        AddGroupCounter("pinyon.writes.out_of_memory", "{write}",
+            "Writes rejected because entries that may not be evicted left no space.",
+            group => group.OutOfMemoryWrites);
         AddGroupUpDownCounter(
             "pinyon.entries", "{entry}", "Entries currently stored on this node.", group => group.Store.Entries);
         AddGroupUpDownCounter("pinyon.oversized_slot.entries", "{entry}",
@@ -129,6 +132,9 @@ internal sealed class NodeInstruments : IDisposable
         AddGroupUpDownCounter("pinyon.memory.guaranteed", "By",
             "Memory that the group is guaranteed on this node, in bytes. The group can borrow more.",
             group => group.BudgetBytes);
+        AddGroupUpDownCounter("pinyon.memory.unevictable", "By",
+            "Memory used by entries that may not be evicted, in bytes. Its limit is 3/4 of the guaranteed memory.",
+            group => group.UnevictableBytes);
     }
 
     private void AddNearCacheAndReplicationInstruments()
@@ -158,6 +164,9 @@ internal sealed class NodeInstruments : IDisposable
         AddGroupCounter("pinyon.replication.skipped", "{entry}",
             "Writes and removals that a replica missed because it was unreachable, too slow or out of space.",
             group => group.Replicas.Skipped);
+        AddGroupCounter("pinyon.replication.unstored", "{entry}",
+            "Replicated or migrated entries that may not be evicted, and for which this node had no space.",
+            group => group.UnstoredCopies);
         AddGroupCounter("pinyon.fallback.reads", "{key}",
             "Keys read from a fallback node because their owner was unreachable.",
             group => group.Replicas.FallbackReads);

@@ -114,6 +114,11 @@ internal static partial class NodeLog
     [LoggerMessage(43, LogLevel.Information, "The group settings of all reachable members match again.")]
     public static partial void GroupsAgree(ILogger logger);
 
+    [LoggerMessage(44, LogLevel.Warning,
+        "This node had no space for {Count} replicated or migrated entries of group {Group} that may not be evicted. "
+        + "They are lost, or have fewer replicas. Add memory or nodes, or delete entries.")]
+    public static partial void CopiesNotStored(ILogger logger, long count, string group);
+
     [LoggerMessage(35, LogLevel.Warning,
         "Slot {Slot} holds about {Percent}% of this node's entries of group {Group}, and a slot cannot be spread over "
         + "several members. If those keys share a hash tag (text in braces), give them different hash tags or turn off "

@@ -22,10 +22,12 @@ internal sealed class InvalidationSweeper(
     /// </summary>
     private const long DropInterval = 10_000;
 
+    private readonly Lock _lock = new();
     private ulong _cursor;
     private ulong _targetVersion;
     private ulong _sweptVersion;
     private long _lastDropAt;
+    private long _removedEntries;
 
     /// <summary>
     /// Whether to keep the records (watermarks) of old tag removals, because a member is down and must learn of those
@@ -33,8 +35,19 @@ internal sealed class InvalidationSweeper(
     /// </summary>
     public bool RetainWatermarks { get; set; }
 
-    /// <summary>Advances the sweep by about <paramref name="count"/> entries. This method is not thread-safe.</summary>
-    public void Step(int count)
+    /// <summary>Advances the sweep by about <paramref name="count"/> entries.</summary>
+    /// <returns>Whether any entry was removed.</returns>
+    public bool Step(int count)
+    {
+        lock (_lock)
+        {
+            long removedBefore = _removedEntries;
+            StepLocked(count);
+            return _removedEntries > removedBefore;
+        }
+    }
+
+    private void StepLocked(int count)
     {
         if (_cursor == 0)
         {
@@ -46,7 +59,8 @@ internal sealed class InvalidationSweeper(
             if (_targetVersion == _sweptVersion && !hasUnswept && !watermarks.HasSlotWatermarks) return;
         }
 
-        var visitor = new SweepVisitor(this, _targetVersion);
+        // Also remove the entries that were invalidated after this sweep began, because a write may need their space.
+        var visitor = new SweepVisitor(this, watermarks.Highest);
         _cursor = store.Scan(_cursor, count, time.Now, ref visitor, ref visitor);
         if (_cursor != 0) return;
         _sweptVersion = _targetVersion;
@@ -65,7 +79,7 @@ internal sealed class InvalidationSweeper(
     {
         if (!reader.IsInvalidated(entry, reader.GetSlot(entry.Key), out ulong version)) return;
         var options = new WriteOptions(version, When: Condition.IfVersion, ExpectedVersion: version);
-        store.Remove(new EntryKey(entry.Key), options, time.Now);
+        if (store.Remove(new EntryKey(entry.Key), options, time.Now).Status is WriteStatus.Removed) _removedEntries++;
     }
 
     private readonly struct SweepVisitor(InvalidationSweeper sweeper, ulong watermark) : IEntryFilter, IScanSink

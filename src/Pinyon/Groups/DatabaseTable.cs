@@ -40,6 +40,7 @@ internal sealed class DatabaseTable
         EnableNearCache = defaults.EnableNearCache,
         NearCacheMinReadsPerSecond = defaults.NearCacheMinReadsPerSecond,
         Eviction = defaults.Eviction,
+        EvictionScope = defaults.EvictionScope,
         MidpointOldPercent = defaults.MidpointOldPercent,
         MidpointOldTime = defaults.MidpointOldTime,
     };

@@ -65,6 +65,10 @@ internal static class GroupSettings
             group => group.RedisDatabase ?? 0,
             (group, value) => group.RedisDatabase = value == 0 ? null : int.CreateSaturating(value),
             value => value == 0 ? "not set" : value.ToString(CultureInfo.InvariantCulture)),
+        Fixed(new(nameof(GroupOptions.EvictionScope),
+            group => (long)group.EvictionScope,
+            (group, value) => group.EvictionScope = (EvictionScope)value,
+            value => ((EvictionScope)value).ToString().ToLowerInvariant())),
     ];
 
     /// <summary>Returns the definition that announces <paramref name="options"/> to other members.</summary>

@@ -30,7 +30,9 @@ internal static class GroupStoreFactory
         var storeOptions = new StoreOptions
         {
             BudgetBytes = bytes,
-            Eviction = options.Eviction,
+            // A store that evicts nothing gets the policy that needs no tables.
+            Eviction = options.EvictionScope is EvictionScope.None ? EvictionPolicyKind.Lru : options.Eviction,
+            EvictionScope = options.EvictionScope,
             MaxEntries = options.MaxEntries,
             MidpointOldPercent = options.MidpointOldPercent,
             MidpointOldTime = options.MidpointOldTime,

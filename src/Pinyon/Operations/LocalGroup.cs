@@ -124,8 +124,11 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             LoadLeases = LoadLeases,
         };
         node.Watermarks.Add(Invalidator);
-        var replicated =
-            new ReplicaStore(_reader, _largeValues.Reader, writer, _watermarks, node.Clock, node.EntryTime);
+        UnstoredCopies = new UnstoredCopyCounter(options, node);
+        var replicated = new ReplicaStore(_reader, _largeValues.Reader, writer, _watermarks, node.Clock, node.EntryTime)
+        {
+            UnstoredCopies = UnstoredCopies,
+        };
         Replicas = new GroupReplicator(options, replicated, views, migrations, node, replicaTimeout);
         SlotStreamer = new SlotStreamer(_store, _watermarks, Replicas.Sender, node) { UsesHashTags = UsesHashTags };
         _readReporter = new ReadReporter(_store, _reader, Replicas.Sender, views, migrations, node);
@@ -206,6 +209,9 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <summary>Sends this group's writes to its replicas, including writes that a replica missed.</summary>
     public GroupReplicator Replicas { get; }
 
+    /// <summary>Counts the unevictable entries of other members for which this node had no space.</summary>
+    public UnstoredCopyCounter UnstoredCopies { get; }
+
     /// <summary>Streams this group's entries to another member during a slot migration.</summary>
     public SlotStreamer SlotStreamer { get; }
 
@@ -238,6 +244,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         NearCache = NearCache?.Statistics ?? default,
         Replicas = Replicas.Statistics,
         BudgetBytes = _share.GuaranteedBytes,
+        MaxUnevictableBytes = Options.EvictionScope is EvictionScope.All ? 0 : _share.MaxUnevictableBytes,
+        UnstoredCopies = UnstoredCopies.Total,
     };
 
     /// <summary>Gives every key of the items the slot that it has in this group.</summary>
@@ -407,6 +415,18 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     {
         Expiration.SetDefaults(Options);
         Invalidator.SetReplicaCount(Options.ReplicaCount, _views.Current);
+    }
+
+    /// <summary>
+    /// Frees the memory of some unevictable entries that a clear or another bulk removal has invalidated, without
+    /// waiting for the periodic maintenance. Returns whether any entry was removed.
+    /// </summary>
+    public bool RemoveInvalidatedEntries()
+    {
+        if (Options.EvictionScope is EvictionScope.All) return false;
+
+        // Try twice, because the first step may only complete a sweep that began before the latest invalidation.
+        return _sweeper.Step(SweepEntriesPerTick) || _sweeper.Step(SweepEntriesPerTick);
     }
 
     /// <summary>

@@ -38,10 +38,15 @@ internal sealed class WriteValueReceiver(
         TimeSpan timeout = request.Operation is PeerOperation.Replicate ? TimeSpan.Zero : request.BudgetTimeout;
         (UncommittedEntry? uncommitted, BeginWriteStatus status) = await largeValueWriter.ReceiveAsync(
             item.Key, CreatePrefixBytes(request.Operation, item), item.Stream!, timeout, cancellationToken);
-        return uncommitted is not null
-            ? new ReceivedValue(request) { Uncommitted = uncommitted, Release = largeValueWriter.Release }
-            : new ReceivedValue(
-                request, new PeerResult(status is BeginWriteStatus.Busy ? PeerStatus.Busy : PeerStatus.TooLarge));
+        if (uncommitted is not null)
+        {
+            return new ReceivedValue(request) { Uncommitted = uncommitted, Release = largeValueWriter.Release };
+        }
+
+        if (status is BeginWriteStatus.Busy) return new ReceivedValue(request, new PeerResult(PeerStatus.Busy));
+        if (request.Operation is PeerOperation.Replicate) replicated.DropUnstored(item);
+        PeerStatus refusal = status is BeginWriteStatus.OutOfMemory ? PeerStatus.OutOfMemory : PeerStatus.TooLarge;
+        return new ReceivedValue(request, new PeerResult(refusal));
     }
 
     private byte[] CreatePrefixBytes(PeerOperation operation, in PeerItem item)

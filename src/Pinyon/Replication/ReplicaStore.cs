@@ -36,6 +36,9 @@ internal sealed class ReplicaStore(
     // the time at which the sender read it. If that time is above the watermark, the entry still existed after all the
     // forgotten removals, so it is accepted. Otherwise the sender reads the entry again and resends it.
 
+    /// <summary>Counts the unevictable entries for which this node had no space.</summary>
+    public UnstoredCopyCounter? UnstoredCopies { get; init; }
+
     /// <summary>Reads the state of a key for replication: the current entry, or a removal if there is none.</summary>
     /// <returns>False if the value is large and must be streamed with <see cref="OpenAsync"/> instead.</returns>
     public bool TryRead(in ReplicaWrite write, out PeerItem item)
@@ -157,6 +160,17 @@ internal sealed class ReplicaStore(
                 new PeerResult(PeerStatus.ConditionFailed, Version: result.CurrentVersion),
             _ => new PeerResult(PeerStatus.Stored, Version: state.Version),
         };
+    }
+
+    /// <summary>
+    /// Handles a replicated entry that does not fit: counts it, and removes the key's older value, which is now stale.
+    /// </summary>
+    public void DropUnstored(in PeerItem item)
+    {
+        ulong version = item.State!.Version;
+        if (reader.Peek(item.Key, out _).Version >= version) return;
+        writer.Remove(item.Key, new WriteOptions(version, When: Condition.IfNewer));
+        UnstoredCopies?.Count(item);
     }
 
     /// <summary>Removes the local entry of a write, unless a later write has replaced it.</summary>
@@ -289,8 +303,7 @@ internal sealed class ReplicaStore(
         }
         else if (result.Status is WriteStatus.TooLarge or WriteStatus.OutOfMemory)
         {
-            // The new value does not fit, so remove the old value, which is now stale.
-            writer.Remove(item.Key, new WriteOptions(state.Version, When: Condition.IfNewer));
+            DropUnstored(item);
         }
 
         return result;

@@ -19,4 +19,7 @@ internal sealed record HealthProblem(string Code, string Message)
 
     /// <summary>The member's groups differ from those of other members.</summary>
     public const string Groups = "groups";
+
+    /// <summary>The member had no space for replicated or migrated entries that may not be evicted.</summary>
+    public const string UnstoredCopies = "unstored_copies";
 }

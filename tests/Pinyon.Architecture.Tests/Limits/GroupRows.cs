@@ -15,6 +15,13 @@ internal static class GroupRows
         },
         new()
         {
+            Resource = "Memory of entries that may not be evicted",
+            Bound = "3/4 of the group's guaranteed share, and 3/4 of the node's budget for all groups together",
+            WhenFull = "Writes fail with `OutOfMemory`. The health check reports replicated or migrated entries",
+            Test = "EvictionScopeTests.Write_WithoutEviction_FillsTheLimitAndThenFailsUntilAKeyIsRemoved",
+        },
+        new()
+        {
             Resource = "Groups that a member announces",
             Bound = "{GroupAnnouncement.MaxGroups}",
             WhenFull = "Further groups work only if every member declares them with the same settings",

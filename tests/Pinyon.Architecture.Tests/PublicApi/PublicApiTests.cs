@@ -35,10 +35,11 @@ public sealed class PublicApiTests
             .ShouldBe(["Pinyon", "Pinyon.Aspire", "Pinyon.Testing"], ignoreOrder: true);
 
     [Fact]
-    public void ImplementationAssemblies_ExportOnlyTheEvictionPolicyEnum()
+    public void ImplementationAssemblies_ExportOnlyTheEvictionEnums()
     {
         Assembly.Load("Pinyon.Peering").GetExportedTypes().ShouldBeEmpty();
-        Assembly.Load("Pinyon.Store").GetExportedTypes().ShouldBe([typeof(EvictionPolicyKind)]);
+        Assembly.Load("Pinyon.Store").GetExportedTypes()
+            .ShouldBe([typeof(EvictionPolicyKind), typeof(EvictionScope)], ignoreOrder: true);
     }
 
     [Fact]

@@ -46,6 +46,7 @@ internal static class HealthCheck
         "membership" => "Start the missing members, or correct --min-members and the settings that find members.",
         "ring_mismatch" => MemberListCheck.Fix,
         "groups" => "Give all members the same group settings, and restart the members that have old ones.",
+        "unstored_copies" => "Add members or raise their --memory, and write the lost entries again.",
         _ => "See the log of the affected members.",
     };
 }

@@ -109,6 +109,12 @@ public sealed class GroupConfigurationTests
             .ShouldBe(["default False ", "db1 True ", "users False 2"]);
 
     [Fact]
+    public void Read_EvictionScope_IsThatOfGroupsThatNameNone() =>
+        new TestMachine().OptionsOf("--eviction-scope", "none", "--groups", "a;eviction-scope=volatile,b").Node.Groups
+            .Select(group => group.EvictionScope)
+            .ShouldBe([EvictionScope.None, EvictionScope.Volatile, EvictionScope.None]);
+
+    [Fact]
     public void Read_Policy_IsThatOfGroupsThatNameNone()
     {
         ServerOptions options = new TestMachine().OptionsOf(
