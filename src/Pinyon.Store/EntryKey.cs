@@ -9,9 +9,9 @@ internal readonly ref struct EntryKey
     public const int MaxLength = 65_535;
 
     /// <summary>Creates a key and computes its hash. The bytes are not copied.</summary>
-    /// <param name="bytes">The key, 1 to <see cref="MaxLength"/> bytes long.</param>
+    /// <param name="bytes">The key, at most <see cref="MaxLength"/> bytes long.</param>
     /// <exception cref="ArgumentOutOfRangeException">
-    /// The key is empty or longer than <see cref="MaxLength"/>.
+    /// The key is longer than <see cref="MaxLength"/>.
     /// </exception>
     public EntryKey(ReadOnlySpan<byte> bytes)
         : this(bytes, KeyHash.Compute(bytes))
@@ -23,14 +23,13 @@ internal readonly ref struct EntryKey
     /// Intended for layers that hash a key once and keep the hash with a copy of the bytes. The store does not verify
     /// the hash. With a wrong hash, the store loses entries and cannot evict them correctly.
     /// </remarks>
-    /// <param name="bytes">The key, 1 to <see cref="MaxLength"/> bytes long.</param>
+    /// <param name="bytes">The key, at most <see cref="MaxLength"/> bytes long.</param>
     /// <param name="hash">The value that <see cref="Hash"/> returned for the same bytes in this process.</param>
     /// <exception cref="ArgumentOutOfRangeException">
-    /// The key is empty or longer than <see cref="MaxLength"/>.
+    /// The key is longer than <see cref="MaxLength"/>.
     /// </exception>
     public EntryKey(ReadOnlySpan<byte> bytes, ulong hash)
     {
-        ArgumentOutOfRangeException.ThrowIfZero(bytes.Length, nameof(bytes));
         ArgumentOutOfRangeException.ThrowIfGreaterThan(bytes.Length, MaxLength, nameof(bytes));
         Debug.Assert(hash == KeyHash.Compute(bytes), "The hash is of different bytes or from another process.");
         Bytes = bytes;

@@ -40,12 +40,14 @@ internal static class KeyHash
             key = last;
         }
 
+        // The empty key has the hash 0, so that a key struct whose fields are all zero is a valid empty key.
+        if (length == 0) return 0;
+
         (ulong low, ulong high) = key.Length switch
         {
             >= 8 => (ReadUInt64(key), ReadUInt64(key[^8..])),
             >= 4 => (ReadUInt32(key), ReadUInt32(key[^4..])),
-            > 0 => (((ulong)key[0] << 16) | ((ulong)key[key.Length >> 1] << 8) | key[^1], 0UL),
-            _ => (0UL, 0UL),
+            _ => (((ulong)key[0] << 16) | ((ulong)key[key.Length >> 1] << 8) | key[^1], 0UL),
         };
         state = Fold(low ^ Secret1, high ^ state);
         return Fold(state ^ Secret2, (ulong)length ^ Secret1);

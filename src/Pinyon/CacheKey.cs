@@ -8,7 +8,8 @@ namespace Pinyon;
 /// <summary>A cache key of 1 to 65,535 bytes. Strings convert implicitly and are encoded as UTF-8.</summary>
 /// <remarks>
 /// The constructor computes the key's hash and hash slot once, so keep the <see cref="CacheKey"/> of a key that you
-/// read often.
+/// read often. A key without bytes equals <c>default</c>. Only Redis clients can use it; <see cref="CacheGroup"/>
+/// rejects it.
 /// </remarks>
 public readonly struct CacheKey : IEquatable<CacheKey>
 {
@@ -22,11 +23,10 @@ public readonly struct CacheKey : IEquatable<CacheKey>
     /// Creates a key from <paramref name="bytes"/> without copying. Do not modify the bytes afterwards.
     /// </summary>
     /// <exception cref="ArgumentException">
-    /// <paramref name="bytes"/> is empty or longer than <see cref="MaxLength"/>.
+    /// <paramref name="bytes"/> is longer than <see cref="MaxLength"/>.
     /// </exception>
     public CacheKey(ReadOnlyMemory<byte> bytes)
     {
-        if (bytes.IsEmpty) throw new ArgumentException("A key must not be empty.", nameof(bytes));
         if (bytes.Length > MaxLength)
         {
             throw new ArgumentException(
@@ -46,6 +46,7 @@ public readonly struct CacheKey : IEquatable<CacheKey>
     public CacheKey(string text)
         : this(StrictUtf8.GetBytes(text))
     {
+        if (IsEmpty) throw new ArgumentException("A key must not be empty.", nameof(text));
     }
 
     private CacheKey(ReadOnlyMemory<byte> bytes, ulong hash, int slot, bool usesHashTags)
@@ -73,7 +74,7 @@ public readonly struct CacheKey : IEquatable<CacheKey>
 
     /// <summary>
     /// Whether this is the <c>default</c> value, which has no bytes. Requests for a whole group, such as a clear, use
-    /// it in place of a key.
+    /// it in place of a key. In other requests it is the empty key of a Redis client.
     /// </summary>
     internal bool IsEmpty => Bytes.IsEmpty;
 

@@ -128,7 +128,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     [Fact]
     public async Task Send_InvalidRequest_IsInvalidMessageAndNeverReachesTheHandler()
     {
-        PeerException fault = await FailAsync(Connect(_host.Address.Port), PeerRequests.Get(""u8));
+        PeerException fault = await FailAsync(Connect(_host.Address.Port), PeerRequests.RemoveEmptyTag());
 
         fault.Failure.ShouldBe(PeerFailure.InvalidMessage);
         fault.Message.ShouldContain("A key is empty.");

@@ -4,8 +4,10 @@ namespace Pinyon.Store.Tests;
 
 public sealed class EntryKeyTests
 {
+    [Fact]
+    public void Hash_OfTheEmptyKey_IsZero() => new EntryKey([]).Hash.ShouldBe(0UL);
+
     [Theory]
-    [InlineData(0)]
     [InlineData(EntryKey.MaxLength + 1)]
     public void EntryKey_LengthOutOfRange_Throws(int length)
     {

@@ -231,7 +231,6 @@ internal static class ResultCodec
         for (int i = 0; i < keys.Length; i++)
         {
             keys[i] = message.ReadBytes(message.ReadUInt16());
-            if (keys[i].IsEmpty) return ProtocolError.EmptyKey;
         }
 
         error = message.ReadCount(RequestCodec.MaxItems, ScanEntryCodec.MinSize, out length);

@@ -50,13 +50,13 @@ internal sealed partial class OriginUrlTemplate
     /// percent-encoded.
     /// </summary>
     /// <returns>
-    /// The URL, or null if the key would add the segment <c>.</c> or <c>..</c> to the path and so address a different
-    /// resource.
+    /// The URL, or null if the key is empty or would add the segment <c>.</c> or <c>..</c> to the path, and so would
+    /// address a different resource.
     /// </returns>
     public Uri? GetUrl(CacheKey key)
     {
         string encodedKey = Encode(key.Bytes.Span);
-        if (FormsDotSegment(encodedKey)) return null;
+        if (key.IsEmpty || FormsDotSegment(encodedKey)) return null;
 
         var noCanonicalization = new UriCreationOptions { DangerousDisablePathAndQueryCanonicalization = true };
         return new Uri(_prefix + encodedKey + _suffix, noCanonicalization);

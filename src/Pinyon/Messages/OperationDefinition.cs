@@ -26,7 +26,7 @@ internal sealed class OperationDefinition(PeerOperation operation, OperationTrai
 
     public int MaxItems { get; init; } = MaxRequestKeys;
 
-    public int MinKeyLength { get; init; } = 1;
+    public int MinKeyLength { get; init; }
 
     public int MaxKeyLength { get; init; } = CacheKey.MaxLength;
 

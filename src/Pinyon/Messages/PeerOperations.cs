@@ -38,11 +38,11 @@ internal static class PeerOperations
         new(PeerOperation.Clear, Writes | Broadcast, [Stored, DeadlineExceeded, Busy])
         {
             MaxItems = 1,
-            MinKeyLength = 0,
             MaxKeyLength = 0,
         },
         new(PeerOperation.RemoveTag, Writes | Broadcast, [Stored, DeadlineExceeded, Busy])
         {
+            MinKeyLength = 1,
             MaxKeyLength = PeerItem.MaxTagLength,
         },
         new(PeerOperation.Explain, ForOwner, [Found, NotFound, NotSent, Busy]),
@@ -66,13 +66,12 @@ internal static class PeerOperations
         {
             Detail = typeof(PeerScan),
             MaxItems = 1,
-            MinKeyLength = 0,
             MaxKeyLength = 0,
         },
         // The key is the sender's name, which is omitted if the sender only asks which slots the receiver serves.
-        new(PeerOperation.ImportSlots, Urgent, [Found]) { MaxItems = 1, MinKeyLength = 0 },
-        new(PeerOperation.MigrateSlots, Urgent, [Found, NotFound]) { MaxItems = 1 },
-        new(PeerOperation.Publish, Broadcast, [Found, NotFound, TooLarge, Busy]) { MaxItems = 1 },
+        new(PeerOperation.ImportSlots, Urgent, [Found]) { MaxItems = 1 },
+        new(PeerOperation.MigrateSlots, Urgent, [Found, NotFound]) { MaxItems = 1, MinKeyLength = 1 },
+        new(PeerOperation.Publish, Broadcast, [Found, NotFound, TooLarge, Busy]) { MaxItems = 1, MinKeyLength = 1 },
         new(PeerOperation.AcquireLoadLease,
             ForOwner | ManagesLease | MayWait, [LoadLeaseGranted, Found, NotFound, Busy]),
         new(PeerOperation.RenewLoadLease, ForOwner | ManagesLease | Urgent, [LoadLeaseGranted, Found, NotFound]),
@@ -86,9 +85,10 @@ internal static class PeerOperations
         new(PeerOperation.RemovePrefix, Writes | Broadcast, [Stored, DeadlineExceeded, Busy])
         {
             MaxItems = 1,
+            MinKeyLength = 1,
             MaxKeyLength = PeerItem.MaxPrefixLength,
         },
-        new(PeerOperation.GetReport, LargeReplies, [Found, TooLarge, Busy]) { MaxItems = 1 },
+        new(PeerOperation.GetReport, LargeReplies, [Found, TooLarge, Busy]) { MaxItems = 1, MinKeyLength = 1 },
         DefineTransaction(PeerOperation.ReadTransaction, Reads, []),
         DefineTransaction(PeerOperation.WriteTransaction, Writes, Refusals),
         DefineTransaction(PeerOperation.UpdateTransaction, Writes | NotRepeatable, Refusals),
@@ -183,6 +183,5 @@ internal static class PeerOperations
         new(operation, traits | ForOwner | LargeReplies | BuffersValue, [.. TransactionStatuses, .. refusals])
         {
             Detail = typeof(PeerTransaction),
-            MinKeyLength = 0,
         };
 }

@@ -78,7 +78,8 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
         long bytes = 0;
         for (int i = 0; i < keys.Length; i++)
         {
-            if (ReadEntry(keys[i]) is not { } entry) continue;
+            // Skip the empty key of a Redis client, because no API that imports entries could write it.
+            if (keys[i].IsEmpty || ReadEntry(keys[i]) is not { } entry) continue;
             bytes += entry.Bytes;
             if (bytes > EntryScanPage.MaxBytes && keys[i].Hash != keys[0].Hash)
             {

@@ -36,7 +36,8 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
         var scan = new PeerScan(Cursor: 0, count, pattern.Bytes) { Type = type };
         (PeerScanPage page, ScanCursor next) = await ScanAsync(cursor, scan, cancellationToken);
-        return new ScanPage([.. page.Keys.Select(key => new CacheKey(key))], next);
+        // Omit the empty key of a Redis client, because no method of CacheGroup accepts it.
+        return new ScanPage([.. page.Keys.Where(key => !key.IsEmpty).Select(key => new CacheKey(key))], next);
     }
 
     /// <summary>Returns the next page of entries from the member that <paramref name="cursor"/> points to.</summary>

@@ -110,7 +110,7 @@ public sealed class ReplyCodecTests
         JudgePage(int.MaxValue).ShouldBe(ProtocolError.None);
         JudgePage(1L + int.MaxValue).ShouldBe(ProtocolError.TooManyItems);
         JudgePage(-1).ShouldBe(ProtocolError.TooManyItems);
-        JudgePage(2, new byte[9], default).ShouldBe(ProtocolError.EmptyKey);
+        JudgePage(2, new byte[9], default).ShouldBe(ProtocolError.None);
         JudgePage(1, [.. Enumerable.Repeat(key, 100_000)]).ShouldBe(ProtocolError.None);
         JudgePage(1, [.. Enumerable.Repeat(key, 100_001)]).ShouldBe(ProtocolError.TooManyItems);
 

@@ -185,7 +185,8 @@ public sealed class RequestCodecTests
     [InlineData("RemovePrefix", 0, ProtocolError.EmptyKey)]
     [InlineData("RemovePrefix", 255, ProtocolError.None)]
     [InlineData("RemovePrefix", 256, ProtocolError.KeyTooLong)]
-    [InlineData("Explain", 0, ProtocolError.EmptyKey)]
+    [InlineData("Get", 0, ProtocolError.None)]
+    [InlineData("Publish", 0, ProtocolError.EmptyKey)]
     [InlineData(nameof(PeerOperation.ImportSlots), 0, ProtocolError.None)]
     [InlineData("Explain", 65_535, ProtocolError.None)]
     internal void Read_KeyOfAnOperation_IsAsItMustBe(string operation, int length, ProtocolError expected) =>

@@ -84,9 +84,9 @@ public sealed class InProcessTransportTests
     }
 
     [Fact]
-    public async Task Send_EmptyKey_IsRefusedByTheCodec()
+    public async Task Send_EmptyTag_IsRefusedByTheCodec()
     {
-        var fault = await Should.ThrowAsync<PeerException>(SendAsync(PeerRequests.Get(""u8)));
+        var fault = await Should.ThrowAsync<PeerException>(SendAsync(PeerRequests.RemoveEmptyTag()));
 
         fault.Failure.ShouldBe(PeerFailure.InvalidMessage);
         _handler.Requests.ShouldBeEmpty();

@@ -38,11 +38,9 @@ public abstract class ArgumentKit(StoreSetup setup) : StoreKit(setup)
         store.Statistics.ShouldBe(before);
     }
 
-    [Theory]
-    [InlineData(0)]
-    [InlineData(EntryKey.MaxLength + 1)]
-    public void EntryKey_NoBytesOrTooMany_Throws(int length) =>
-        Should.Throw<ArgumentOutOfRangeException>(() => new EntryKey(new byte[length]).Hash);
+    [Fact]
+    public void EntryKey_TooManyBytes_Throws() =>
+        Should.Throw<ArgumentOutOfRangeException>(() => new EntryKey(new byte[EntryKey.MaxLength + 1]).Hash);
 
     [Fact]
     public void Operation_ValueThatNoStoreTakes_ThrowsAndEvictsNothing()
