@@ -44,12 +44,14 @@ public sealed class CacheGroup
         Broadcaster broadcaster,
         KeyExplainer explainer,
         ClusterScanner scanner,
+        KeyLister lister,
         LoadLeaseClient leases)
     {
         _router = router;
         _broadcaster = broadcaster;
         _explainer = explainer;
         _scanner = scanner;
+        Lister = lister;
         _leases = leases;
         _updater = new AtomicUpdateClient(router);
         _batchReader = new BatchReader(router);
@@ -72,6 +74,12 @@ public sealed class CacheGroup
 
     /// <summary>Reads and writes keys synchronously, when no other member has to be awaited.</summary>
     internal LocalAccessor Local => _router.Local;
+
+    /// <summary>Lists keys with the numeric cursors of the Redis protocol.</summary>
+    internal KeyLister Lister { get; }
+
+    /// <summary>The limits and defaults of the group's transactions on this node.</summary>
+    internal ITransactionHost TransactionHost => _router.LocalGroup.Transactions;
 
     /// <summary>A snapshot of this node's counters and memory usage for the group.</summary>
     public GroupStatistics Statistics => _router.LocalGroup.Statistics;
@@ -644,4 +652,13 @@ public sealed class CacheGroup
         CancellationToken cancellationToken) =>
         _router.ExecuteAsync(
             _router.CreateRequest(kind.ToOperation(), [transaction.ToItem(argument)]), cancellationToken);
+
+    /// <summary>Runs several transactions that write different keys, with one request to each owner.</summary>
+    /// <returns>The result, status or error of each transaction, in the order of <paramref name="items"/>.</returns>
+    internal ValueTask<ItemOutcome[]> TransactAsync(
+        TransactionKind kind, PeerItem[] items, CancellationToken cancellationToken) =>
+        _router.ExecuteAsync(kind.ToOperation(), items, cancellationToken);
+
+    /// <summary>Returns the slot that <paramref name="key"/> has in this group.</summary>
+    internal int GetSlot(in CacheKey key) => key.WithHashTags(_router.LocalGroup.UsesHashTags).Slot;
 }

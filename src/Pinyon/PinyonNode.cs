@@ -23,6 +23,7 @@ using Pinyon.Requests;
 using Pinyon.Store;
 using Pinyon.Timing;
 using Pinyon.Transactions;
+using Pinyon.Transactions.Snapshots;
 
 namespace Pinyon;
 
@@ -107,6 +108,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                 StartGate = new StartGate(options.Start),
                 DescribeOption = options.DescribeOption,
             };
+            UnixClock = new UnixClock(_node.EntryTime, options.TimeProvider);
+            SnapshotProcedures.Register(_node.Procedures, UnixClock);
             var log = new ClusterEventLogger(_node);
             _views = _components.Add(new ViewPublisher(options, _node, log));
             _membershipMonitor = new MembershipMonitor(_views, options.MinMembers, _node);
@@ -206,6 +209,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
 
     /// <inheritdoc cref="NodeContext.Procedures"/>
     internal ProcedureTable Procedures => _node.Procedures;
+
+    /// <summary>Converts between the expiration times of this node's entries and Unix times.</summary>
+    internal UnixClock UnixClock { get; }
 
     /// <summary>A snapshot of this node's statistics on peer traffic, membership and slot migration.</summary>
     public NodeStatistics Statistics => new()
@@ -422,11 +428,13 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     private CacheGroup CreateCacheGroup(LocalGroup localGroup, TimeSpan requestTimeout)
     {
         var router = new RequestRouter(localGroup, Budgets.Reassembly, _views, requestTimeout, _node);
+        var scanner = new ClusterScanner(router, _views, _node);
         return new CacheGroup(
             router,
             new Broadcaster(localGroup, _views, _node),
             new KeyExplainer(router, _views, _node),
-            new ClusterScanner(router, _views, _node),
+            scanner,
+            new KeyLister(scanner, _views),
             new LoadLeaseClient(router, _leaseWaiters, _node.TimeProvider));
     }
 

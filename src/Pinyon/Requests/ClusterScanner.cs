@@ -54,7 +54,9 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
         };
     }
 
-    private async ValueTask<(PeerScanPage Page, ScanCursor Next)> ScanAsync(
+    /// <summary>Runs <paramref name="scan"/> at the member and position of <paramref name="cursor"/>.</summary>
+    /// <exception cref="CacheException">That member is up, but did not reply.</exception>
+    public async ValueTask<(PeerScanPage Page, ScanCursor Next)> ScanAsync(
         ScanCursor cursor, PeerScan scan, CancellationToken cancellationToken)
     {
         await node.StartGate.WaitAsync(cancellationToken);
@@ -230,7 +232,7 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     /// Returns the index of the first member whose name sorts at or after <paramref name="name"/>, or the member count
     /// if there is none.
     /// </summary>
-    private static int FindMemberIndex(ClusterView view, string? name)
+    public static int FindMemberIndex(ClusterView view, string? name)
     {
         int memberIndex = 0;
         while (memberIndex < view.Members.Length && string.CompareOrdinal(view.Members[memberIndex].Name, name) < 0)

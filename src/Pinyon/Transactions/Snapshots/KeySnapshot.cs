@@ -1,0 +1,21 @@
+namespace Pinyon.Transactions.Snapshots;
+
+/// <summary>A copy of a key's state, which a caller can change and then write back to the key's owner.</summary>
+internal sealed class KeySnapshot(CacheKey key)
+{
+    public CacheKey Key { get; } = key;
+
+    /// <summary>The key's <see cref="ITransactionView.GetChangeStamp">change stamp</see> when it was read.</summary>
+    public ulong Stamp { get; set; }
+
+    /// <summary>The entry's metadata, with times on this node's clock, or null if the key has no entry.</summary>
+    public TransactionEntry? Entry { get; set; }
+
+    /// <summary>The entry's value. It is empty if only the metadata was read.</summary>
+    public ReadOnlyMemory<byte> Value { get; set; }
+
+    public SnapshotChange Change { get; set; }
+
+    /// <summary>Whether writing back requires the key to still have <see cref="Stamp"/>.</summary>
+    public bool MustBeUnchanged { get; set; }
+}

@@ -1,0 +1,104 @@
+using Pinyon.Store;
+using Pinyon.Timing;
+
+namespace Pinyon.Transactions.Snapshots;
+
+/// <summary>
+/// The procedures that every node has. With them, a caller can run logic that the keys' owner does not know: it reads
+/// snapshots of the keys, changes the snapshots, and writes them back on condition that the keys are unchanged.
+/// </summary>
+/// <remarks>
+/// The argument of every procedure is a list of snapshots in <see cref="SnapshotCodec"/> format. The result of a read
+/// is that list, filled in. The result of a write is one byte with a <see cref="WriteStatus"/>.
+/// </remarks>
+internal static class SnapshotProcedures
+{
+    /// <summary>Reads entries without their values, and does not count as an access.</summary>
+    public const string ReadMetadata = "peek";
+
+    /// <summary>Reads entries with their values.</summary>
+    public const string ReadValues = "read";
+
+    /// <summary>Writes all changes, or none if a key that must be unchanged has changed.</summary>
+    public const string WriteAll = "write-all";
+
+    /// <summary>Writes all changes except those of keys that must be unchanged but have changed.</summary>
+    public const string WriteUnchanged = "write-unchanged";
+
+    public static void Register(ProcedureTable procedures, UnixClock clock)
+    {
+        procedures.Register(ReadMetadata, (view, argument) => Read(view, argument, clock, readsValues: false));
+        procedures.Register(ReadValues, (view, argument) => Read(view, argument, clock, readsValues: true));
+        procedures.Register(WriteAll, (view, argument) => Write(view, argument, clock, skipsChangedKeys: false));
+        procedures.Register(WriteUnchanged, (view, argument) => Write(view, argument, clock, skipsChangedKeys: true));
+    }
+
+    private static ReadOnlyMemory<byte> Read(
+        ITransactionView view, ReadOnlyMemory<byte> argument, UnixClock clock, bool readsValues)
+    {
+        KeySnapshot[] snapshots = Decode(argument, clock);
+        long valueBytes = 0;
+        foreach (KeySnapshot snapshot in snapshots)
+        {
+            ReadOnlySpan<byte> key = snapshot.Key.Bytes.Span;
+            snapshot.Stamp = view.GetChangeStamp(key);
+            if (!view.TryPeek(key, out TransactionEntry entry)) continue;
+
+            ReadOnlySpan<byte> value = default;
+            valueBytes += entry.Attributes.Tags.Length + (readsValues ? entry.Length : 0);
+            if (valueBytes > view.MaxResultLength)
+            {
+                throw new CacheException(
+                    CacheFailure.TooLarge, $"The command can copy at most {view.MaxResultLength} bytes of values.");
+            }
+
+            if (readsValues && !view.TryRead(key, out entry, out value)) continue;
+            snapshot.Entry = entry;
+            snapshot.Value = value.ToArray();
+        }
+
+        return SnapshotCodec.Encode(snapshots, clock, valuesOfChangesOnly: false);
+    }
+
+    private static byte[] Write(
+        ITransactionView view, ReadOnlyMemory<byte> argument, UnixClock clock, bool skipsChangedKeys)
+    {
+        KeySnapshot[] snapshots = Decode(argument, clock);
+        KeySnapshot[] unchanged = Array.FindAll(
+            snapshots, each => !each.MustBeUnchanged || view.GetChangeStamp(each.Key.Bytes.Span) == each.Stamp);
+        if (unchanged.Length < snapshots.Length && !skipsChangedKeys) return [(byte)WriteStatus.ConditionFailed];
+
+        // Remove keys last, so that a renamed key keeps its value if the new entry is refused.
+        foreach (KeySnapshot snapshot in unchanged.OrderBy(static each => each.Change is SnapshotChange.Remove))
+        {
+            WriteStatus status = Apply(view, snapshot);
+            if (status is not WriteStatus.Stored) return [(byte)status];
+        }
+
+        return [(byte)WriteStatus.Stored];
+    }
+
+    private static WriteStatus Apply(ITransactionView view, KeySnapshot snapshot)
+    {
+        ReadOnlySpan<byte> key = snapshot.Key.Bytes.Span;
+        EntryAttributes attributes = snapshot.Entry.GetValueOrDefault().Attributes;
+        switch (snapshot.Change)
+        {
+            case SnapshotChange.Set:
+                return view.Set(key, snapshot.Value.Span, attributes);
+            case SnapshotChange.Expiration:
+                view.SetExpiration(key, attributes.ExpiresAt, attributes.TimeToIdle);
+                break;
+            case SnapshotChange.Remove:
+                view.Remove(key);
+                break;
+        }
+
+        return WriteStatus.Stored;
+    }
+
+    private static KeySnapshot[] Decode(ReadOnlyMemory<byte> argument, UnixClock clock) =>
+        SnapshotCodec.TryDecode(argument, clock, out KeySnapshot[]? snapshots)
+            ? snapshots
+            : throw new InvalidDataException("The list of snapshots is malformed.");
+}
