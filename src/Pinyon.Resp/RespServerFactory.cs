@@ -2,6 +2,7 @@ using Microsoft.Extensions.Logging;
 using Pinyon.Resp.Commands;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Execution;
+using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp;
 
@@ -12,12 +13,28 @@ internal static class RespServerFactory
     public static CommandTable Commands { get; } = new(
     [
         ("connection", ConnectionCommands.Rows),
+        ("string", StringCommands.Rows),
+        ("string", CounterCommands.Rows),
+        ("generic", KeyCommands.Rows),
+        ("generic", ExpirationCommands.Rows),
+        ("generic", ScanCommands.Rows),
+        ("server", FlushCommands.Rows),
+        ("pinyon", PinyonCommands.Rows),
     ]);
 
     /// <summary>Creates the Redis front end of a node. Listeners pass it their connections.</summary>
     public static RespServer Create(PinyonNode node, RespOptions options, TimeProvider time, ILogger logger)
     {
         var server = new RespServer(node, options, time, logger, Commands, session => new CommandExecutor(session));
+        server.Features.Set(RegisterProcedure(node));
         return server;
+    }
+
+    /// <summary>Lets a node run the data commands that other members send for its keys.</summary>
+    public static RespProcedure RegisterProcedure(PinyonNode node)
+    {
+        var procedure = new RespProcedure(Commands, node.UnixClock);
+        node.Procedures.Register(RespProcedure.Name, procedure.Run);
+        return procedure;
     }
 }

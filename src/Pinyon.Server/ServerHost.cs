@@ -152,6 +152,10 @@ internal static class ServerHost
         {
             services.AddSingleton<RespHost>().AddHostedService(provider => provider.GetRequiredService<RespHost>());
         }
+        else
+        {
+            services.AddHostedService<RespProcedureHost>();
+        }
 
         if (options.ExpectedMembers.Count > 0) services.AddSingleton<IServerTask, ExpectedMembersWatcher>();
         if (!options.IsInteractive) return;

@@ -41,6 +41,7 @@ public sealed class FolderAllowListTests
             "Pinyon.Routing.KeySlot", "Pinyon.Routing.SlotSet", "Pinyon.Routing.MemberHash"),
         new(LargeValues, Root, Store, Timing, Entries),
         new(Transactions, Root, Store, Entries, LargeValues, Messages, Timing, Diagnostics),
+        new(Snapshots, Root, Store, Transactions, Entries, Loading, Messages, Timing),
         new(Cluster,
             "Pinyon.Transactions.ProcedureTable",
             Root, Membership, Routing, Messages, Budget, Watermarks, ReadLeases, Slots, Timing, Diagnostics),
@@ -161,9 +162,13 @@ public sealed class FolderAllowListTests
         new(RespCodec),
         new(RespConnections, Root, RespCodec),
         new("Pinyon.Resp.Transport", RespConnections),
+        new(RespKeyspaces,
+            Root, Store, Entries, Messages, Requests, Timing, Transactions, Snapshots, RespCodec, RespConnections),
         new("Pinyon.Resp.Execution", Root, RespCodec, RespConnections),
-        new("Pinyon.Resp.Commands", Root, RespCodec, RespConnections),
-        new("Pinyon.Resp", Root, "Pinyon.Resp.*"),
+        new("Pinyon.Resp.Commands",
+            Root, Entries, Loading, Requests, Timing, Transactions, Snapshots, "Pinyon.Groups.DatabaseTable",
+            RespCodec, RespConnections, RespKeyspaces, "Pinyon.Resp.Transactions"),
+        new("Pinyon.Resp", Root, Timing, Transactions, "Pinyon.Resp.*"),
 
         // The pinyon command. Commands use the client and the output, and do not use each other.
         new(Cli, "Pinyon.Cli.*", Text),
@@ -259,6 +264,7 @@ public sealed class FolderAllowListTests
     private const string Transfer = "Pinyon.Migration.Transfer";
     private const string Operations = "Pinyon.Operations";
     private const string Transactions = "Pinyon.Transactions";
+    private const string Snapshots = "Pinyon.Transactions.Snapshots";
     private const string Reports = "Pinyon.Reports";
     private const string Requests = "Pinyon.Requests";
     private const string Text = "Pinyon.Text";
@@ -276,6 +282,7 @@ public sealed class FolderAllowListTests
     private const string Serialization = "Pinyon.AspNetCore.Serialization";
     private const string RespCodec = "Pinyon.Resp.Codec";
     private const string RespConnections = "Pinyon.Resp.Connections";
+    private const string RespKeyspaces = "Pinyon.Resp.Keyspaces";
     private const string Server = "Pinyon.Server";
     private const string Api = "Pinyon.Server.Api";
 

@@ -1,0 +1,127 @@
+using Pinyon.Groups;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Keyspaces;
+using Pinyon.Transactions;
+using Pinyon.Transactions.Snapshots;
+
+namespace Pinyon.Resp.Commands;
+
+/// <summary>The command <c>COPY source target [DB number] [REPLACE]</c>.</summary>
+/// <remarks>
+/// A transaction covers one group, and only the client's node knows which group a database number means. With the
+/// option <c>DB</c>, the command therefore runs there, and copies a snapshot of the entry.
+/// </remarks>
+internal static class CopyCommand
+{
+    private const int FirstOption = 3;
+    private const string SameKeyError = "ERR source and destination objects are the same";
+    private const string OutOfRangeError = "ERR value is out of range, value must between -2147483648 and 2147483647";
+
+    public static DataCommand Row { get; } =
+        new("copy", -3, CommandFlags.Write | CommandFlags.DenyOom, "Copies a key, also to another database.", Copy)
+        {
+            Keys = KeyPositions.Two,
+            Permissions = RespPermissions.Read | RespPermissions.Write,
+            AccessesValue = true,
+            SessionHandlerSelector = static arguments => OnlyReplaces(arguments) ? null : CopyToDatabaseAsync,
+        };
+
+    private static bool OnlyReplaces(CommandArguments arguments)
+    {
+        for (int i = FirstOption; i < arguments.Count; i++)
+        {
+            if (!arguments.Is(i, "REPLACE"u8)) return false;
+        }
+
+        return true;
+    }
+
+    private static void Copy(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+    {
+        ReadOnlySpan<byte> source = arguments[1];
+        ReadOnlySpan<byte> target = arguments[2];
+        bool replaces = arguments.Count > FirstOption;
+        if (source.SequenceEqual(target))
+        {
+            reply.WriteError(SameKeyError);
+        }
+        else if (!keyspace.TryPeek(source, out TransactionEntry entry) || (!replaces && keyspace.Contains(target)))
+        {
+            reply.WriteInteger(0);
+        }
+        else if (keyspace.Copy(source, target, entry.Attributes) is { } error)
+        {
+            reply.WriteError(error);
+        }
+        else
+        {
+            keyspace.Notify(KeyspaceEvent.CopyTo, target);
+            reply.WriteInteger(1);
+        }
+    }
+
+    private static async ValueTask CopyToDatabaseAsync(RespSession session, StoredCommand command, RespWriter reply)
+    {
+        CacheKey[] keys = Row.GetKeys(command.Arguments);
+        string? error = ParseOptions(session, command.Arguments, out string targetGroup, out bool replaces);
+        if (error is null && targetGroup == session.GroupName && keys[0] == keys[1]) error = SameKeyError;
+        if (error is not null)
+        {
+            reply.WriteError(error);
+            return;
+        }
+
+        PinyonNode node = session.Server.Node;
+        var sources = new SnapshotClient(node.GetGroup(session.GroupName), node.UnixClock);
+        KeySnapshot source = (await sources.ReadAsync([keys[0]], readsValues: true, session.Closed))[0];
+        bool isCopied = source.Entry is not null
+            && await TryStoreAsync(session, node.GetGroup(targetGroup), keys[1], source, replaces);
+        IKeyspaceObserver? observer = session.Server.Features.GetRequired<RespProcedure>().Observer;
+        if (isCopied) observer?.OnEvent(targetGroup, KeyspaceEvent.CopyTo, keys[1].Bytes.Span);
+        reply.WriteInteger(isCopied ? 1 : 0);
+    }
+
+    // Returns false if the target exists and may not be replaced, or if another client creates it meanwhile.
+    private static async Task<bool> TryStoreAsync(
+        RespSession session, CacheGroup group, CacheKey key, KeySnapshot source, bool replaces)
+    {
+        var targets = new SnapshotClient(group, session.Server.Node.UnixClock);
+        KeySnapshot target =
+            replaces ? new KeySnapshot(key) : (await targets.ReadAsync([key], readsValues: false, session.Closed))[0];
+        if (target.Entry is not null) return false;
+
+        target.Entry = source.Entry;
+        target.Value = source.Value;
+        target.Change = SnapshotChange.Set;
+        target.MustBeUnchanged = !replaces;
+        return await targets.TryWriteAsync(TransactionKind.Update, [target], CancellationToken.None);
+    }
+
+    private static string? ParseOptions(
+        RespSession session, CommandArguments arguments, out string targetGroup, out bool replaces)
+    {
+        targetGroup = session.GroupName;
+        replaces = false;
+        for (int i = FirstOption; i < arguments.Count; i++)
+        {
+            if (arguments.Is(i, "REPLACE"u8))
+            {
+                replaces = true;
+                continue;
+            }
+
+            if (!arguments.Is(i, "DB"u8) || ++i == arguments.Count) return RespErrors.Syntax;
+            if (!arguments.TryGetInt64(i, out long database)) return RespErrors.NotInteger;
+            if (database is < int.MinValue or > int.MaxValue) return OutOfRangeError;
+            if (database is < 0 or >= DatabaseTable.Count) return "ERR DB index is out of range";
+            targetGroup = session.Server.Node.Databases.GetGroupName((int)database);
+        }
+
+        if (targetGroup == session.GroupName) return null;
+        if (session.IsClusterMode) return "ERR Copying to another database is not allowed in cluster mode";
+        return session.Grant?.AllowsGroup(targetGroup, RespPermissions.Write) is true
+            ? null
+            : $"NOPERM this user has no permissions to write to the cache group '{targetGroup}'";
+    }
+}

@@ -1,0 +1,106 @@
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Keyspaces;
+using Pinyon.Transactions;
+using static Pinyon.Resp.Keyspaces.ExpirationOption;
+
+namespace Pinyon.Resp.Commands;
+
+/// <summary>The commands that set and read a key's time to live. They leave a time to idle unchanged.</summary>
+internal static class ExpirationCommands
+{
+    private const long NoSuchKey = -2;
+    private const long NoTimeToLive = -1;
+
+    [Flags]
+    private enum Conditions
+    {
+        None = 0,
+        HasNoTimeToLive = 1,
+        HasTimeToLive = 2,
+        IsLater = 4,
+        IsEarlier = 8,
+    }
+
+    public static Command[] Rows { get; } =
+    [
+        Setter("expire", Seconds, "Lets a key expire after a number of seconds."),
+        Setter("pexpire", Milliseconds, "Lets a key expire after a number of milliseconds."),
+        Setter("expireat", UnixSeconds, "Lets a key expire at a Unix time in seconds."),
+        Setter("pexpireat", UnixMilliseconds, "Lets a key expire at a Unix time in milliseconds."),
+        Getter("ttl", Seconds, "Returns a key's remaining time to live in seconds."),
+        Getter("pttl", Milliseconds, "Returns a key's remaining time to live in milliseconds."),
+        Getter("expiretime", UnixSeconds, "Returns the Unix time in seconds at which a key expires."),
+        Getter("pexpiretime", UnixMilliseconds, "Returns the Unix time in milliseconds at which a key expires."),
+        new DataCommand("persist", 2, CommandFlags.Write | CommandFlags.Fast, "Removes a time to live.", RemoveTime),
+    ];
+
+    private static DataCommand Setter(string name, ExpirationOption unit, string summary) =>
+        new(name, -3, CommandFlags.Write | CommandFlags.Fast, summary, (arguments, keyspace, reply) =>
+        {
+            if (SetTime(name, unit, arguments, keyspace, out bool isSet) is { } error) reply.WriteError(error);
+            else reply.WriteInteger(isSet ? 1 : 0);
+        });
+
+    private static DataCommand Getter(string name, ExpirationOption unit, string summary) =>
+        new(name, 2, CommandFlags.ReadOnly | CommandFlags.Fast, summary,
+            (arguments, keyspace, reply) => reply.WriteInteger(GetTime(unit, arguments[1], keyspace)));
+
+    private static long GetTime(ExpirationOption unit, ReadOnlySpan<byte> key, Keyspace keyspace)
+    {
+        if (!keyspace.TryPeek(key, out TransactionEntry entry)) return NoSuchKey;
+        return keyspace.GetExpiresAt(entry) is { } time ? unit.FromUnixTime(time, keyspace.Now) : NoTimeToLive;
+    }
+
+    // Returns an error text if the arguments are invalid.
+    private static string? SetTime(
+        string name, ExpirationOption unit, CommandArguments arguments, Keyspace keyspace, out bool isSet)
+    {
+        isSet = false;
+        if (ParseConditions(arguments, out Conditions conditions) is { } error) return error;
+        if (!arguments.TryGetInt64(2, out long amount)) return RespErrors.NotInteger;
+        if (!unit.TryToUnixTime(amount, keyspace.Now, out long time)) return KeyspaceErrors.InvalidExpireTime(name);
+        if (!keyspace.TryPeek(arguments[1], out TransactionEntry entry)) return null;
+
+        isSet = GetMetConditions(keyspace.GetExpiresAt(entry), time).HasFlag(conditions);
+        if (isSet) keyspace.Expire(arguments[1], entry, time);
+        return null;
+    }
+
+    // A key without a time to live counts as expiring later than any time.
+    private static Conditions GetMetConditions(long? current, long time)
+    {
+        if (current is null) return Conditions.HasNoTimeToLive | Conditions.IsEarlier;
+        if (time == current) return Conditions.HasTimeToLive;
+        return Conditions.HasTimeToLive | (time > current ? Conditions.IsLater : Conditions.IsEarlier);
+    }
+
+    private static string? ParseConditions(CommandArguments arguments, out Conditions conditions)
+    {
+        conditions = Conditions.None;
+        for (int i = 3; i < arguments.Count; i++)
+        {
+            if (arguments.Is(i, "NX"u8)) conditions |= Conditions.HasNoTimeToLive;
+            else if (arguments.Is(i, "XX"u8)) conditions |= Conditions.HasTimeToLive;
+            else if (arguments.Is(i, "GT"u8)) conditions |= Conditions.IsLater;
+            else if (arguments.Is(i, "LT"u8)) conditions |= Conditions.IsEarlier;
+            else return $"ERR Unsupported option {arguments.Quote(i)}";
+        }
+
+        if (conditions.HasFlag(Conditions.HasNoTimeToLive) && conditions is not Conditions.HasNoTimeToLive)
+        {
+            return "ERR NX and XX, GT or LT options at the same time are not compatible";
+        }
+
+        return conditions.HasFlag(Conditions.IsLater | Conditions.IsEarlier)
+            ? "ERR GT and LT options at the same time are not compatible"
+            : null;
+    }
+
+    private static void RemoveTime(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+    {
+        ReadOnlySpan<byte> key = arguments[1];
+        bool hadTimeToLive = keyspace.TryPeek(key, out TransactionEntry entry) && keyspace.Persist(key, entry);
+        reply.WriteInteger(hadTimeToLive ? 1 : 0);
+    }
+}

@@ -1,0 +1,58 @@
+using Pinyon.Groups;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
+using static Pinyon.Resp.Connections.CommandFlags;
+
+namespace Pinyon.Resp.Commands;
+
+/// <summary>The commands that count or remove all keys of a database in the whole cluster.</summary>
+internal static class FlushCommands
+{
+    public static Command[] Rows { get; } =
+    [
+        new AsyncSessionCommand("dbsize", 1, ReadOnly, "Counts the keys of the selected database.", CountAsync),
+        new AsyncSessionCommand("flushdb", -1, Write, "Removes all keys of the selected database.", FlushAsync),
+        new AsyncSessionCommand("flushall", -1, Write, "Removes all keys of all databases.", FlushAllAsync)
+        {
+            IsNodeWide = true,
+        },
+        new SessionCommand("function|flush", -2, Write | NoScript, "Does nothing: there are no functions.", FlushNone),
+    ];
+
+    private static async ValueTask CountAsync(RespSession session, StoredCommand command, RespWriter reply) =>
+        reply.WriteInteger(await session.Server.Node.GetGroup(session.GroupName).CountAsync(session.Closed));
+
+    private static ValueTask FlushAsync(RespSession session, StoredCommand command, RespWriter reply) =>
+        ClearAsync(session, command, [session.GroupName], reply);
+
+    private static async ValueTask FlushAllAsync(RespSession session, StoredCommand command, RespWriter reply)
+    {
+        DatabaseTable databases = session.Server.Node.Databases;
+        int[] inUse = await databases.FindInUseAsync();
+        await ClearAsync(session, command, inUse.Select(databases.GetGroupName), reply);
+    }
+
+    // A clear takes effect at once and frees the memory in the background, so SYNC and ASYNC mean the same.
+    private static async ValueTask ClearAsync(
+        RespSession session, StoredCommand command, IEnumerable<string> groups, RespWriter reply)
+    {
+        if (!HasOnlyFlushMode(command.Arguments, index: 1))
+        {
+            reply.WriteError(RespErrors.Syntax);
+            return;
+        }
+
+        PinyonNode node = session.Server.Node;
+        await Task.WhenAll(groups.Select(name => node.GetGroup(name).ClearAsync(CancellationToken.None).AsTask()));
+        reply.WriteOk();
+    }
+
+    private static void FlushNone(RespSession session, CommandArguments arguments, RespWriter reply)
+    {
+        if (HasOnlyFlushMode(arguments, index: 2)) reply.WriteOk();
+        else reply.WriteError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
+    }
+
+    private static bool HasOnlyFlushMode(CommandArguments arguments, int index) => arguments.Count == index
+        || (arguments.Count == index + 1 && (arguments.Is(index, "SYNC"u8) || arguments.Is(index, "ASYNC"u8)));
+}

@@ -1,0 +1,96 @@
+using Pinyon.Messages;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
+using Pinyon.Transactions;
+
+namespace Pinyon.Resp.Keyspaces;
+
+/// <summary>A command that reads or writes only the keys that it names, and runs wherever those keys are.</summary>
+internal sealed class DataCommand : Command
+{
+    /// <summary>Creates a command whose only key is its first argument, unless <c>Keys</c> is set.</summary>
+    public DataCommand(string name, int arity, CommandFlags flags, string summary, DataHandler handler)
+        : base(name, arity, flags, summary)
+    {
+        Handler = handler;
+        Keys = KeyPositions.One;
+    }
+
+    public DataHandler Handler { get; }
+
+    public DataRoute Route { get; init; }
+
+    /// <summary>Whether the reply can contain a stored value, and can therefore be large.</summary>
+    public bool ReturnsValue { get; init; }
+
+    /// <summary>
+    /// Whether the handler reads a value or counts as an access. If not, a snapshot for the command holds only
+    /// metadata.
+    /// </summary>
+    public bool AccessesValue
+    {
+        get => field || ReturnsValue;
+        init;
+    }
+
+    /// <summary>
+    /// Returns whether a call leaves the same entries regardless of the previous ones, so that it may be resent and may
+    /// fail over. Null if no call does.
+    /// </summary>
+    public Func<CommandArguments, bool>? IsPlainWrite { get; init; }
+
+    /// <summary>Returns whether a call of a write command has the option <c>GET</c>. Null if it has none.</summary>
+    public Func<CommandArguments, bool>? ReadsOldValue { get; init; }
+
+    /// <summary>
+    /// Returns the handler for a call that needs more than the keys of the session's database, or null for any other
+    /// call.
+    /// </summary>
+    public Func<CommandArguments, AsyncSessionHandler?>? SessionHandlerSelector { get; init; }
+
+    /// <inheritdoc cref="SessionHandlerSelector"/>
+    public AsyncSessionHandler? FindSessionHandler(CommandArguments arguments) =>
+        SessionHandlerSelector?.Invoke(arguments);
+
+    public override RespPermissions GetPermissions(CommandArguments arguments) =>
+        ReadsOldValue?.Invoke(arguments) is true ? Permissions | RespPermissions.Read : Permissions;
+
+    public TransactionKind GetKind(CommandArguments arguments)
+    {
+        if (!Has(CommandFlags.Write)) return TransactionKind.ReadOnly;
+        return IsPlainWrite?.Invoke(arguments) is true ? TransactionKind.PlainWrite : TransactionKind.Update;
+    }
+
+    /// <summary>Returns the number of key arguments of a call, including repeated keys.</summary>
+    public int CountKeys(CommandArguments arguments) => ((Keys.GetLast(arguments.Count) - Keys.First) / Keys.Step) + 1;
+
+    /// <summary>Returns the error for a call with too many keys or a key that is too long, or null.</summary>
+    public string? FindKeyError(CommandArguments arguments)
+    {
+        int count = CountKeys(arguments);
+        if (count > PeerTransaction.MaxKeys && !CanSplit(arguments)) return KeyspaceErrors.TooManyKeys;
+        if (arguments.Encoded.Length <= CacheKey.MaxLength) return null;
+        for (int i = 0; i < count; i++)
+        {
+            if (GetKey(arguments, i).Length > CacheKey.MaxLength) return KeyspaceErrors.KeyTooLong;
+        }
+
+        return null;
+    }
+
+    /// <summary>Returns the key with the given number, counted from 0 among the keys of a call.</summary>
+    public ReadOnlySpan<byte> GetKey(CommandArguments arguments, int number) =>
+        arguments[Keys.First + (number * Keys.Step)];
+
+    /// <summary>Returns copies of the keys of a call for which <see cref="FindKeyError"/> returned null.</summary>
+    public CacheKey[] GetKeys(CommandArguments arguments)
+    {
+        var keys = new CacheKey[CountKeys(arguments)];
+        for (int i = 0; i < keys.Length; i++) keys[i] = new CacheKey(GetKey(arguments, i).ToArray());
+        return keys;
+    }
+
+    // An MSET without its last value is not split, because only its handler writes the error.
+    private bool CanSplit(CommandArguments arguments) =>
+        Route is DataRoute.MultiSet ? arguments.Count % 2 == 1 : Route is not DataRoute.Transaction;
+}

@@ -1,0 +1,30 @@
+namespace Pinyon.Resp.Keyspaces;
+
+/// <summary>Converts between the times in commands and Unix times in milliseconds.</summary>
+internal static class ExpirationTimes
+{
+    private const long MillisecondsPerSecond = TimeSpan.MillisecondsPerSecond;
+
+    /// <summary>Converts a time argument to a Unix time in milliseconds. Returns false on overflow.</summary>
+    public static bool TryToUnixTime(this ExpirationOption unit, long amount, long now, out long unixTime)
+    {
+        Int128 time = unit.IsInSeconds() ? (Int128)amount * MillisecondsPerSecond : amount;
+        bool isInRange = time >= long.MinValue;
+        if (unit.IsRelative()) time += now;
+        unixTime = (long)time;
+        return isInRange && time <= long.MaxValue;
+    }
+
+    /// <summary>Converts a Unix time in milliseconds to the time in a reply. Seconds are rounded.</summary>
+    public static long FromUnixTime(this ExpirationOption unit, long unixTime, long now)
+    {
+        long time = unit.IsRelative() ? Math.Max(0, unixTime - now) : unixTime;
+        return unit.IsInSeconds() ? (long)(((ulong)time + (MillisecondsPerSecond / 2)) / MillisecondsPerSecond) : time;
+    }
+
+    public static bool IsRelative(this ExpirationOption unit) =>
+        unit is ExpirationOption.Seconds or ExpirationOption.Milliseconds;
+
+    private static bool IsInSeconds(this ExpirationOption unit) =>
+        unit is ExpirationOption.Seconds or ExpirationOption.UnixSeconds;
+}

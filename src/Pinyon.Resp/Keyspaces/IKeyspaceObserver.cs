@@ -1,0 +1,11 @@
+namespace Pinyon.Resp.Keyspaces;
+
+/// <summary>Receives the changes that data commands make, for keyspace notifications.</summary>
+internal interface IKeyspaceObserver
+{
+    /// <summary>
+    /// Reports a change. The caller may hold key locks, so the method must not block or call the cache, and must copy
+    /// <paramref name="key"/> to keep it.
+    /// </summary>
+    void OnEvent(string group, KeyspaceEvent keyspaceEvent, ReadOnlySpan<byte> key);
+}

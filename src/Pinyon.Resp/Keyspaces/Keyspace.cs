@@ -1,0 +1,154 @@
+using Pinyon.Entries;
+using Pinyon.Resp.Codec;
+using Pinyon.Timing;
+using Pinyon.Transactions;
+
+namespace Pinyon.Resp.Keyspaces;
+
+/// <summary>
+/// The keys of a running command, in Redis's terms: times are Unix times in milliseconds, changes have event names, and
+/// a refused write is an error text. The keys are either locked at their owner, or a snapshot of them.
+/// </summary>
+/// <param name="view">The entries of the declared keys.</param>
+/// <param name="clock">Converts the expiration times of <paramref name="view"/> to Unix times.</param>
+/// <param name="observer">Receives the keyspace events, or null.</param>
+/// <param name="maxReplyLength">The length up to which values may be added to the reply's writer, in bytes.</param>
+internal readonly struct Keyspace(
+    ITransactionView view, UnixClock clock, IKeyspaceObserver? observer, long maxReplyLength)
+{
+    private readonly long _unixOffset = clock.GetOffset(view.Now);
+
+    /// <summary>The current Unix time in milliseconds. It is the same for all commands of a transaction.</summary>
+    public long Now => view.Now + _unixOffset;
+
+    /// <inheritdoc cref="ITransactionView.MaxValueLength"/>
+    public int MaxValueLength => view.MaxValueLength;
+
+    public bool Contains(ReadOnlySpan<byte> key) => view.TryPeek(key, out _);
+
+    /// <summary>Reads an entry's metadata without counting as an access.</summary>
+    public bool TryPeek(ReadOnlySpan<byte> key, out TransactionEntry entry) => view.TryPeek(key, out entry);
+
+    /// <summary>Counts an access to an entry, and returns whether the entry exists.</summary>
+    public bool Touch(ReadOnlySpan<byte> key) => view.TryTouch(key, out _);
+
+    /// <summary>Reads the metadata of a string without counting as an access.</summary>
+    public StringLookup PeekString(ReadOnlySpan<byte> key, out TransactionEntry entry) =>
+        Classify(view.TryPeek(key, out entry), entry);
+
+    /// <summary>
+    /// Reads up to <paramref name="maxLength"/> bytes of a string. The bytes are valid until the next read.
+    /// </summary>
+    public StringLookup ReadString(
+        ReadOnlySpan<byte> key, int maxLength, out TransactionEntry entry, out ReadOnlySpan<byte> value) =>
+        Classify(view.TryRead(key, out entry, out value, offset: 0, maxLength), entry);
+
+    /// <summary>
+    /// Writes a string, or a range of it, as a bulk string, and counts a hit or miss. Writes nothing unless the string
+    /// is found.
+    /// </summary>
+    /// <exception cref="CacheException">The reply would become too large.</exception>
+    public StringLookup CopyString(ReadOnlySpan<byte> key, RespWriter reply, long offset = 0, int length = int.MaxValue)
+    {
+        // Reading one byte more than fits shows whether the range is too long, without copying all of it.
+        int room = (int)Math.Clamp(maxReplyLength - reply.Length, 0, view.MaxResultLength - 1);
+        bool exists = view.TryRead(
+            key, out TransactionEntry entry, out ReadOnlySpan<byte> value, offset, Math.Min(length, room + 1));
+        if (value.Length > room)
+        {
+            throw new CacheException(
+                CacheFailure.TooLarge,
+                $"The values in one reply can have at most {view.MaxResultLength} bytes. Read each with GET.");
+        }
+
+        view.CountRead(exists);
+        StringLookup lookup = Classify(exists, entry);
+        if (lookup is StringLookup.Found) reply.WriteBulkString(value);
+        return lookup;
+    }
+
+    /// <summary>Returns the Unix time at which an entry's time to live ends, or null if it has none.</summary>
+    public long? GetExpiresAt(in TransactionEntry entry) => entry.Attributes.ExpiresAt == 0
+        ? null
+        : ExpirationPolicy.SaturatingAdd(entry.Attributes.ExpiresAt, _unixOffset);
+
+    /// <summary>Returns the attributes of a new string.</summary>
+    /// <param name="expiresAt">A future Unix time, or null for the group's default time to live.</param>
+    public EntryAttributes CreateAttributes(long? expiresAt = null) => expiresAt is { } time
+        ? view.CreateAttributes() with { ExpiresAt = time - _unixOffset }
+        : view.CreateAttributes();
+
+    /// <summary>Stores a value. Returns an error text if the write was refused and the key is unchanged.</summary>
+    public string? Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in EntryAttributes attributes) =>
+        KeyspaceErrors.ForStatus(view.Set(key, value, attributes));
+
+    /// <summary>
+    /// Overwrites a range of a string, which is created or padded with zeros if necessary. Returns an error text if the
+    /// write was refused and the key is unchanged.
+    /// </summary>
+    public string? SetRange(ReadOnlySpan<byte> key, long offset, ReadOnlySpan<byte> bytes) =>
+        offset > MaxValueLength - bytes.Length
+            ? KeyspaceErrors.ValueTooLarge
+            : KeyspaceErrors.ForStatus(view.WriteRange(key, offset, bytes));
+
+    /// <summary>
+    /// Stores the value and attributes of an existing entry of any type under <paramref name="target"/>, which may be
+    /// the same key. Returns an error text if the write was refused.
+    /// </summary>
+    /// <param name="source">The key of an existing entry.</param>
+    /// <param name="target">The key to write.</param>
+    /// <param name="attributes">The attributes of the written entry.</param>
+    public string? Copy(ReadOnlySpan<byte> source, ReadOnlySpan<byte> target, in EntryAttributes attributes)
+    {
+        // Eviction does not wait for key locks, so the source can have disappeared since the caller looked it up.
+        return view.TryRead(source, out _, out ReadOnlySpan<byte> value)
+            ? Set(target, value, attributes)
+            : KeyspaceErrors.NoSuchKey;
+    }
+
+    /// <summary>Removes an entry without an event, and returns whether the entry existed.</summary>
+    public bool Remove(ReadOnlySpan<byte> key) => view.Remove(key);
+
+    /// <summary>Removes an entry, reports the event <c>del</c>, and returns whether the entry existed.</summary>
+    public bool Delete(ReadOnlySpan<byte> key)
+    {
+        if (!view.Remove(key)) return false;
+        Notify(KeyspaceEvent.Del, key);
+        return true;
+    }
+
+    /// <summary>
+    /// Lets an existing entry expire at a Unix time, or deletes it if that time has passed, and reports the event.
+    /// </summary>
+    public void Expire(ReadOnlySpan<byte> key, in TransactionEntry entry, long expiresAt)
+    {
+        if (expiresAt <= Now)
+        {
+            Delete(key);
+        }
+        else if (view.SetExpiration(key, expiresAt - _unixOffset, entry.Attributes.TimeToIdle))
+        {
+            Notify(KeyspaceEvent.Expire, key);
+        }
+    }
+
+    /// <summary>Removes an existing entry's time to live, reports the event, and returns whether it had one.</summary>
+    public bool Persist(ReadOnlySpan<byte> key, in TransactionEntry entry)
+    {
+        if (entry.Attributes.ExpiresAt == 0 || !view.SetExpiration(key, 0, entry.Attributes.TimeToIdle)) return false;
+        Notify(KeyspaceEvent.Persist, key);
+        return true;
+    }
+
+    /// <inheritdoc cref="ITransactionView.GetChangeStamp"/>
+    public ulong GetChangeStamp(ReadOnlySpan<byte> key) => view.GetChangeStamp(key);
+
+    public void Notify(KeyspaceEvent keyspaceEvent, ReadOnlySpan<byte> key) =>
+        observer?.OnEvent(view.GroupName, keyspaceEvent, key);
+
+    private static StringLookup Classify(bool exists, in TransactionEntry entry)
+    {
+        if (!exists) return StringLookup.Missing;
+        return entry.Attributes.Type is EntryType.String ? StringLookup.Found : StringLookup.WrongType;
+    }
+}

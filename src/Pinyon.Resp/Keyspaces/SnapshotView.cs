@@ -1,0 +1,125 @@
+using Pinyon.Store;
+using Pinyon.Transactions;
+using Pinyon.Transactions.Snapshots;
+
+namespace Pinyon.Resp.Keyspaces;
+
+/// <summary>
+/// A view of copies of entries. It records which keys the commands depend on, which they change, and the keyspace
+/// events that are due once the changes have been written back.
+/// </summary>
+internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
+{
+    private readonly Dictionary<CacheKey, KeySnapshot> _keys;
+    private readonly EntryAttributes _defaults;
+
+    /// <summary>Creates a view of <paramref name="keys"/> with the limits and defaults of the local group.</summary>
+    public SnapshotView(CacheGroup group, IEnumerable<KeySnapshot> keys, long now)
+    {
+        _keys = keys.ToDictionary(static snapshot => snapshot.Key);
+        ITransactionHost host = group.TransactionHost;
+        GroupName = group.Name;
+        Now = now;
+        MaxValueLength = host.Entries.MaxValueLength;
+        MaxResultLength = host.MaxResultLength;
+        _defaults = host.Entries.CreateAttributes(now);
+    }
+
+    public string GroupName { get; }
+
+    public long Now { get; }
+
+    public int MaxValueLength { get; }
+
+    public int MaxResultLength { get; }
+
+    public List<(KeyspaceEvent Event, byte[] Key)> Events { get; } = [];
+
+    public bool TryPeek(ReadOnlySpan<byte> key, out TransactionEntry entry)
+    {
+        TransactionEntry? found = Read(key).Entry;
+        entry = found.GetValueOrDefault();
+        return found is not null;
+    }
+
+    public bool TryTouch(ReadOnlySpan<byte> key, out TransactionEntry entry) => TryPeek(key, out entry);
+
+    public bool TryRead(
+        scoped ReadOnlySpan<byte> key,
+        out TransactionEntry entry,
+        out ReadOnlySpan<byte> value,
+        long offset = 0,
+        int maxLength = int.MaxValue)
+    {
+        value = Read(key).Value.Span;
+        value = value[(int)Math.Min(offset, value.Length)..];
+        value = value[..Math.Min(maxLength, value.Length)];
+        return TryPeek(key, out entry);
+    }
+
+    // Hits and misses are statistics of a key's owner, and this node is not the owner.
+    public void CountRead(bool isHit)
+    {
+    }
+
+    public EntryAttributes CreateAttributes() => _defaults;
+
+    public WriteStatus Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in EntryAttributes attributes) =>
+        Store(Find(key), value.ToArray(), attributes);
+
+    public WriteStatus WriteRange(ReadOnlySpan<byte> key, long offset, ReadOnlySpan<byte> bytes)
+    {
+        KeySnapshot snapshot = Read(key);
+        long length = Math.Max(snapshot.Value.Length, offset + bytes.Length);
+        if (length > MaxResultLength) return WriteStatus.TooLarge;
+
+        byte[] value = new byte[length];
+        snapshot.Value.CopyTo(value);
+        bytes.CopyTo(value.AsSpan((int)offset));
+        return Store(snapshot, value, snapshot.Entry?.Attributes ?? _defaults);
+    }
+
+    public bool SetExpiration(ReadOnlySpan<byte> key, long expiresAt, long timeToIdle)
+    {
+        KeySnapshot snapshot = Read(key);
+        if (snapshot.Entry is not { } entry) return false;
+
+        EntryAttributes attributes = entry.Attributes with { ExpiresAt = expiresAt, TimeToIdle = timeToIdle };
+        snapshot.Entry = entry with { Attributes = attributes };
+        if (snapshot.Change is SnapshotChange.None) snapshot.Change = SnapshotChange.Expiration;
+        return true;
+    }
+
+    public bool Remove(ReadOnlySpan<byte> key)
+    {
+        KeySnapshot snapshot = Read(key);
+        bool existed = snapshot.Entry is not null;
+        snapshot.Entry = null;
+        snapshot.Value = default;
+        snapshot.Change = SnapshotChange.Remove;
+        return existed;
+    }
+
+    public ulong GetChangeStamp(ReadOnlySpan<byte> key) => Read(key).Stamp;
+
+    public void OnEvent(string group, KeyspaceEvent keyspaceEvent, ReadOnlySpan<byte> key) =>
+        Events.Add((keyspaceEvent, key.ToArray()));
+
+    private WriteStatus Store(KeySnapshot snapshot, byte[] value, in EntryAttributes attributes)
+    {
+        if (value.Length > MaxValueLength) return WriteStatus.TooLarge;
+        snapshot.Entry = new TransactionEntry(value.Length, Version: 0, attributes);
+        snapshot.Value = value;
+        snapshot.Change = SnapshotChange.Set;
+        return WriteStatus.Stored;
+    }
+
+    private KeySnapshot Read(ReadOnlySpan<byte> key)
+    {
+        KeySnapshot snapshot = Find(key);
+        snapshot.MustBeUnchanged = true;
+        return snapshot;
+    }
+
+    private KeySnapshot Find(ReadOnlySpan<byte> key) => _keys[new CacheKey(key.ToArray())];
+}

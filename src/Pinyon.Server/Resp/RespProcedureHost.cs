@@ -1,0 +1,16 @@
+using Pinyon.Resp;
+
+namespace Pinyon.Server.Resp;
+
+/// <summary>
+/// Lets a server without a Redis port run the Redis commands that other members send for its keys. The procedure is
+/// registered when the host creates its services, which is before the node joins the cluster.
+/// </summary>
+internal sealed class RespProcedureHost : IHostedService
+{
+    public RespProcedureHost(PinyonNode node) => RespServerFactory.RegisterProcedure(node);
+
+    public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+
+    public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
+}
