@@ -35,8 +35,7 @@ public sealed class CacheGroup
     private readonly KeyExplainer _explainer;
     private readonly AtomicUpdateClient _updater;
     private readonly ClusterScanner _scanner;
-    private readonly BatchReader _batchReader;
-    private readonly BatchWriter _batchWriter;
+    private readonly BatchClient _batches;
     private readonly LoadLeaseClient _leases;
 
     internal CacheGroup(
@@ -54,8 +53,7 @@ public sealed class CacheGroup
         Lister = lister;
         _leases = leases;
         _updater = new AtomicUpdateClient(router);
-        _batchReader = new BatchReader(router);
-        _batchWriter = new BatchWriter(router);
+        _batches = new BatchClient(router);
     }
 
     /// <summary>The shortest lease that <see cref="GetOrLeaseAsync"/> grants: 100 milliseconds.</summary>
@@ -86,6 +84,9 @@ public sealed class CacheGroup
 
     /// <summary>The group's options on this node.</summary>
     internal GroupOptions Options => _router.LocalGroup.Options;
+
+    /// <summary>Acquires and awaits the group's load leases.</summary>
+    internal LoadLeaseClient Leases => _leases;
 
     /// <summary>
     /// Gets the entry for <paramref name="key"/>. On a miss in a group with a loader, the key's owner loads the value
@@ -206,7 +207,7 @@ public sealed class CacheGroup
     /// <returns>One result for each element of <paramref name="keys"/>, in the same order.</returns>
     public ValueTask<IReadOnlyList<BatchGetResult>> GetManyAsync(
         IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default) =>
-        _batchReader.ReadAsync(keys, cancellationToken);
+        _batches.ReadAsync(PeerOperation.Load, keys, maxBytes: long.MaxValue, cancellationToken);
 
     /// <summary>Gets several entries, up to a total size, and loads the missing keys.</summary>
     /// <remarks>
@@ -220,13 +221,13 @@ public sealed class CacheGroup
     /// <returns>One result for each element of <paramref name="keys"/>, in the same order.</returns>
     public ValueTask<IReadOnlyList<BatchGetResult>> GetManyAsync(
         IReadOnlyList<CacheKey> keys, long maxBytes, CancellationToken cancellationToken = default) =>
-        _batchReader.ReadAsync(PeerOperation.Load, keys, maxBytes, cancellationToken);
+        _batches.ReadAsync(PeerOperation.Load, keys, maxBytes, cancellationToken);
 
     /// <summary>Gets the cached entries of several keys, up to a total size. Never calls the loader.</summary>
     /// <inheritdoc cref="GetManyAsync(IReadOnlyList{CacheKey}, long, CancellationToken)"/>
     public ValueTask<IReadOnlyList<BatchGetResult>> GetManyIfPresentAsync(
         IReadOnlyList<CacheKey> keys, long maxBytes, CancellationToken cancellationToken = default) =>
-        _batchReader.ReadAsync(PeerOperation.Get, keys, maxBytes, cancellationToken);
+        _batches.ReadAsync(PeerOperation.Get, keys, maxBytes, cancellationToken);
 
     /// <summary>Stores <paramref name="value"/> under <paramref name="key"/>, replacing any existing entry.</summary>
     /// <exception cref="CacheException">
@@ -274,7 +275,7 @@ public sealed class CacheGroup
         IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> values, CancellationToken cancellationToken = default)
     {
         PeerItem[] items = [.. values.Select(pair => ItemMapper.ToItem(pair.Key, pair.Value))];
-        return await _batchWriter.WriteAsync(items, cancellationToken);
+        return await _batches.WriteAsync(items, cancellationToken);
     }
 
     /// <summary>
@@ -282,8 +283,8 @@ public sealed class CacheGroup
     /// atomic.
     /// </summary>
     /// <remarks>
-    /// If a key occurs more than once, only one of its writes is attempted: the last one without a condition, or else
-    /// the first one. The key's other conditional writes report <see cref="BatchSetResult.IsConditionFailed"/>.
+    /// The writes of one key take effect in order, and each needs its own round trip. Of consecutive writes without a
+    /// condition, only the last value is written.
     /// </remarks>
     /// <returns>One result for each element of <paramref name="writes"/>, in the same order.</returns>
     public async ValueTask<IReadOnlyList<BatchSetResult>> TrySetManyAsync(
@@ -291,7 +292,7 @@ public sealed class CacheGroup
     {
         PeerItem[] items = [.. writes.Select(
             write => ItemMapper.WithCondition(ItemMapper.ToItem(write.Key, write.Value), write.Condition))];
-        return await _batchWriter.WriteAsync(items, cancellationToken);
+        return await _batches.WriteAsync(items, cancellationToken);
     }
 
     /// <summary>Removes the entry for <paramref name="key"/>.</summary>
@@ -318,14 +319,20 @@ public sealed class CacheGroup
 
     /// <summary>Removes several entries, with one request to each owner. The batch is not atomic.</summary>
     /// <returns>One result for each element of <paramref name="keys"/>, in the same order.</returns>
-    public async ValueTask<IReadOnlyList<BatchRemoveResult>> RemoveManyAsync(
-        IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default)
+    public ValueTask<IReadOnlyList<BatchRemoveResult>> RemoveManyAsync(
+        IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default) =>
+        _batches.RemoveAsync(keys, cancellationToken);
+
+    /// <summary>Creates an empty batch of mixed operations that reads no value above 64 KB.</summary>
+    /// <param name="capacity">The expected number of operations.</param>
+    /// <param name="maxValueBytes">See <see cref="OrderedBatch.MaxValueBytes"/>.</param>
+    /// <param name="holdsMisses">See <see cref="OrderedBatch.HoldsMisses"/>.</param>
+    internal OrderedBatch CreateBatch(int capacity, long maxValueBytes, bool holdsMisses) => new(_router, capacity)
     {
-        PeerItem[] items = [.. keys.Select(ItemMapper.ToItem)];
-        ItemOutcome[] outcomes = await _router.ExecuteAsync(PeerOperation.Delete, items, cancellationToken);
-        return [.. outcomes.Select((outcome, i) => new BatchRemoveResult(
-            keys[i], outcome.Error is null && outcome.Result.Status is PeerStatus.Found, outcome.Error))];
-    }
+        MaxValueBytes = maxValueBytes,
+        MaxValueLength = PeerResult.MaxInlineValueLength,
+        HoldsMisses = holdsMisses,
+    };
 
     // The following methods use load leases, which let one caller in the cluster compute a missing value.
 

@@ -89,6 +89,13 @@ public sealed class GroupOptions
     public TimeSpan StaleIfError { get; set; }
 
     /// <summary>
+    /// For Redis clients: how long a <c>GET</c> of a missing key waits for the <c>SET</c> of the client that missed the
+    /// key first, from 100 milliseconds to one minute. The default is null: every <c>GET</c> returns nil at once.
+    /// </summary>
+    /// <remarks>Reads of keys that are never set become slow. A group with a loader ignores this option.</remarks>
+    public TimeSpan? StampedeTimeout { get; set; }
+
+    /// <summary>
     /// The group's guaranteed share of the node's memory, relative to the shares of the other groups. It must be
     /// greater than zero, and the default is 1. A group also borrows the memory that other groups do not use.
     /// </summary>
@@ -216,6 +223,9 @@ public sealed class GroupOptions
             "greater than zero and less than the time to live");
         if (RefreshAfter is not null && !HasLoader) errors.Add(new(nameof(RefreshAfter), "needs a loader"));
         Require(nameof(StaleIfError), StaleIfError, StaleIfError >= zero, "zero or more");
+        Require(nameof(StampedeTimeout), StampedeTimeout,
+            StampedeTimeout >= CacheGroup.MinLeaseDuration && StampedeTimeout <= CacheGroup.MaxLeaseDuration,
+            "from 100ms to 60s");
         Require(nameof(CapacityShare), CapacityShare, CapacityShare is > 0 and <= double.MaxValue, "greater than zero");
         Require(nameof(ReplicaCount), ReplicaCount, ReplicaCount is >= 0 and <= MaxReplicaCount,
             $"from 0 to {MaxReplicaCount}");

@@ -105,7 +105,7 @@ public sealed class BatchTests
     });
 
     [Fact]
-    public void TrySetMany_WithRepeatedKeys_WritesEachKeyOnce() => Run(async cluster =>
+    public void TrySetMany_WithRepeatedKeys_AppliesThemInOrder() => Run(async cluster =>
     {
         CacheGroup group = cluster.GetGroups()[0];
 
@@ -118,7 +118,7 @@ public sealed class BatchTests
             new("b", new CacheValue(new byte[5])),
         ]);
 
-        results.Select(result => result.IsStored).ShouldBe([true, false, false, true, true]);
+        results.Select(result => result.IsStored).ShouldBe([true, false, true, true, true]);
         (await group.GetManyAsync(["a", "b"])).Select(result => result.Entry?.Length).ShouldBe([1L, 5L]);
     });
 

@@ -151,6 +151,7 @@ internal static class PinyonOptionsBinder
         reader.Bind(nameof(group.MaxConcurrentLoads), WholeNumber, value => group.MaxConcurrentLoads = value);
         reader.Bind(nameof(group.RefreshAfter), Duration, value => group.RefreshAfter = value);
         reader.Bind(nameof(group.StaleIfError), Duration, value => group.StaleIfError = value);
+        reader.Bind(nameof(group.StampedeTimeout), Duration, value => group.StampedeTimeout = value);
         reader.Bind(nameof(group.CapacityShare), Number, value => group.CapacityShare = value);
         reader.Bind(nameof(group.ReplicaCount), WholeNumber, value => group.ReplicaCount = value);
         reader.Bind(nameof(group.WaitForReplicas), Switch, value => group.WaitForReplicas = value);

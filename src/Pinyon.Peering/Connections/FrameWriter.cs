@@ -19,7 +19,7 @@ namespace Pinyon.Peering.Connections;
 /// reading.
 /// </param>
 /// <param name="time">The clock for the write timeout.</param>
-internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) : IThreadPoolWorkItem
+internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) : IFlushable, IThreadPoolWorkItem
 {
     /// <summary>
     /// The timeout for one socket write of up to <see cref="MaxWriteBytes"/> bytes. It expires when the other side

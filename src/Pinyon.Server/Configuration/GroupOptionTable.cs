@@ -24,6 +24,8 @@ internal static class GroupOptionTable
         ("NotFoundTimeToLive", "5s", "How long the origin's \"not found\" response is cached."),
         ("RefreshAfter", null, "The age after which a read reloads the value in the background; less than `ttl`."),
         ("StaleIfError", "0s", "How long an expired value is still served if reloading it fails."),
+        ("StampedeTimeout", null, "How long a Redis client's `GET` of a missing key waits for the `SET` of the client "
+            + "that missed the key first: 100ms to 60s."),
         ("CapacityShare", "1", "The group's guaranteed share of `--memory`, relative to the other groups. "
             + "Unused memory is lent to other groups."),
         ("MaxEntries", "0", "The maximum number of entries per node; 0 means that only memory limits the group."),

@@ -69,6 +69,8 @@ internal static class GroupSettings
             group => (long)group.EvictionScope,
             (group, value) => group.EvictionScope = (EvictionScope)value,
             value => ((EvictionScope)value).ToString().ToLowerInvariant())),
+        OptionalDuration(nameof(GroupOptions.StampedeTimeout),
+            group => group.StampedeTimeout, (group, value) => group.StampedeTimeout = value),
     ];
 
     /// <summary>Returns the definition that announces <paramref name="options"/> to other members.</summary>

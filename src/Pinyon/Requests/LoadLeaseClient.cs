@@ -82,6 +82,47 @@ internal sealed class LoadLeaseClient(RequestRouter router, LeaseWaiterLimiter w
             $"Other callers have held the key's lease for {WaitTimeout.TotalSeconds} s without storing a value.");
     }
 
+    /// <summary>Acquires the lease of a missing key, or waits a limited time for its holder's value.</summary>
+    /// <param name="key">The missing key.</param>
+    /// <param name="leaseDuration">The time after which the lease passes to another caller.</param>
+    /// <param name="maxWait">The longest wait for another caller's lease, which may be zero.</param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
+    /// <returns>
+    /// "Load lease granted", "found" if the key has an entry now, or else "not found", also after any failure. The
+    /// caller gets no token, and ends its lease with an ordinary write.
+    /// </returns>
+    public async ValueTask<PeerStatus> AcquireOrWaitAsync(
+        CacheKey key, TimeSpan leaseDuration, TimeSpan maxWait, CancellationToken cancellationToken)
+    {
+        using var timeout = new CancellationTokenSource(maxWait, time);
+        using var waiting = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        bool isWaiter = false;
+        try
+        {
+            while (true)
+            {
+                (PeerStatus status, _) = await AcquireAsync(key, leaseDuration, cancellationToken);
+                if (status is not PeerStatus.NotFound || timeout.IsCancellationRequested) return status;
+
+                if (!isWaiter) waiters.Acquire(key);
+                isWaiter = true;
+                if (await WaitForValueAsync(key, waiting.Token)) return PeerStatus.Found;
+            }
+        }
+        catch (CacheException)
+        {
+            return PeerStatus.NotFound;
+        }
+        catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
+        {
+            return PeerStatus.NotFound;
+        }
+        finally
+        {
+            if (isWaiter) waiters.Release(key);
+        }
+    }
+
     /// <summary>Stores the value in <paramref name="item"/>, if <paramref name="lease"/> is still valid.</summary>
     /// <returns>A result with the status "stored", or "not found" if the lease is not valid.</returns>
     public ValueTask<PeerResult> SetAsync(PeerItem item, LoadLeaseToken lease, CancellationToken cancellationToken) =>

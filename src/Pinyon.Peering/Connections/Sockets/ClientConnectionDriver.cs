@@ -1,3 +1,5 @@
+using Pinyon.Messages;
+
 namespace Pinyon.Peering.Connections.Sockets;
 
 /// <summary>

@@ -1,4 +1,4 @@
-namespace Pinyon.Peering.Connections;
+namespace Pinyon.Messages;
 
 /// <summary>
 /// Delays the frames that one thread writes to any peer connection, so that each connection sends them in a single
@@ -15,14 +15,14 @@ internal sealed class WriteCoalescer
     private static WriteCoalescer? _current;
 
     private readonly Lock _lock = new();
-    private readonly Queue<FrameWriter> _pendingWriters = [];
+    private readonly Queue<IFlushable> _pendingWriters = [];
     private bool _isCoalescing;
 
     /// <summary>
     /// If the current thread is coalescing writes, registers <paramref name="writer"/> to be flushed later and returns
     /// true. Otherwise returns false, and the caller must send immediately.
     /// </summary>
-    public static bool TryDeferFlush(FrameWriter writer)
+    public static bool TryDeferFlush(IFlushable writer)
     {
         if (_current is not { } coalescer) return false;
         lock (coalescer._lock)
@@ -34,6 +34,17 @@ internal sealed class WriteCoalescer
 
             return coalescer._isCoalescing;
         }
+    }
+
+    /// <summary>
+    /// Starts a new coalescer, which the caller must flush. Returns null if the current thread already has one.
+    /// </summary>
+    public static WriteCoalescer? BeginUnlessCoalescing()
+    {
+        if (_current is { _isCoalescing: true }) return null;
+        var coalescer = new WriteCoalescer();
+        coalescer.Begin();
+        return coalescer;
     }
 
     /// <summary>
@@ -54,12 +65,12 @@ internal sealed class WriteCoalescer
         while (DequeueWriter() is { } writer) writer.Flush();
     }
 
-    private FrameWriter? DequeueWriter()
+    private IFlushable? DequeueWriter()
     {
         lock (_lock)
         {
             _isCoalescing = false;
-            return _pendingWriters.TryDequeue(out FrameWriter? writer) ? writer : null;
+            return _pendingWriters.TryDequeue(out IFlushable? writer) ? writer : null;
         }
     }
 }

@@ -1,0 +1,366 @@
+using System.Runtime.InteropServices;
+using Pinyon.Messages;
+using Pinyon.Store;
+
+namespace Pinyon.Requests;
+
+/// <summary>
+/// Executes a caller's gets, loads, sets, deletes and transactions together, so that the operations on each key take
+/// effect in the order in which they were added. Each operation has its own outcome. Not thread-safe.
+/// </summary>
+/// <param name="router">Routes the requests to the owners of the keys.</param>
+/// <param name="capacity">The expected number of operations.</param>
+internal sealed class OrderedBatch(RequestRouter router, int capacity)
+{
+    // A batch runs in rounds. A round has every operation that conflicts with no earlier unfinished operation, where
+    // two operations conflict if they share a key and one of them writes:
+    //
+    //   added     SET a   GET b   GET a   DEL b   SET c
+    //   round 1   SET a   GET b                   SET c
+    //   round 2                   GET a   DEL b
+    //
+    // A round ends when all its operations have been redirected, retried or failed over to their final outcomes. No
+    // two operations of a round conflict, so the router may send and resend them in any order. The price is one round
+    // trip for each conflict on the same key. Consecutive plain sets of a key avoid it: only the last value is sent.
+    //
+    // A round sends one request for each owner and kind of operation, because the kinds differ in their deadlines and
+    // retry rules. The requests for one owner share a socket write.
+    //
+    // To bound memory, the reads of a round share the free part of MaxValueBytes equally. An owner returns only the
+    // length of a longer value, and a later round repeats the read when that many bytes are free. Until then the read
+    // is held: it counts as unfinished, so that a later write of the caller cannot overtake it.
+
+    /// <summary>
+    /// The number of blocked operations after which a round looks no further. Without it, planning would take
+    /// quadratic time for a large batch on one key.
+    /// </summary>
+    private const int MaxLookahead = 1024;
+
+    private readonly List<Entry> _entries = new(capacity);
+    private int _firstUnfinished;
+    private int _unsentReads;
+    private long _valueBytes;
+    private bool _hasWrites;
+
+    private enum State : byte
+    {
+        /// <summary>The operation has not been sent.</summary>
+        Waiting,
+
+        /// <summary>A read is held because its first attempt omitted the value. It may be repeated once.</summary>
+        Omitted,
+
+        /// <summary>The operation has an outcome, but blocks its keys until the caller releases it.</summary>
+        Held,
+
+        Finished,
+    }
+
+    /// <summary>The maximum total length of the values that have been read and not yet released.</summary>
+    public long MaxValueBytes { get; init; } = long.MaxValue;
+
+    /// <summary>The length of the longest value to read. See <see cref="PeerResult.OmittedLength"/>.</summary>
+    public int MaxValueLength { get; init; } = int.MaxValue;
+
+    /// <summary>Whether a read that misses is held, so that the caller can wait for a value and read again.</summary>
+    public bool HoldsMisses { get; init; }
+
+    private Span<Entry> Entries => CollectionsMarshal.AsSpan(_entries);
+
+    /// <summary>Returns the outcome of an operation that has run.</summary>
+    public ref readonly ItemOutcome this[int index] => ref Entries[Entries[index].SentAs].Outcome;
+
+    /// <summary>Appends an operation, and returns its index.</summary>
+    /// <param name="operation">A get, a load, a set, a delete or a transaction.</param>
+    /// <param name="item">The key and the arguments of the operation.</param>
+    /// <param name="isHeld">Whether a read is held in any case, so that the caller can read its keys again.</param>
+    public int Add(PeerOperation operation, in PeerItem item, bool isHeld = false)
+    {
+        if (operation.IsWrite()) _hasWrites = true;
+        else _unsentReads++;
+        _entries.Add(new Entry { Operation = operation, Item = item, SentAs = _entries.Count, IsHeld = isHeld });
+        return _entries.Count - 1;
+    }
+
+    /// <summary>Runs all operations that no held operation blocks, within one request timeout.</summary>
+    public async ValueTask RunAsync(CancellationToken cancellationToken)
+    {
+        Deadline deadline = router.CreateDeadline();
+        while (PlanRound() is { Count: > 0 } round) await RunRoundAsync(round, deadline, cancellationToken);
+    }
+
+    /// <summary>
+    /// Runs rounds until an operation has an outcome. Each round has its own request timeout. A value is still omitted
+    /// afterwards if it does not fit in the limits, and a transaction may still need the caller's help.
+    /// </summary>
+    /// <param name="index">The operation. The caller must have released the earlier ones that conflict with it.</param>
+    /// <param name="cancellationToken">Cancels waiting for the outcome.</param>
+    public ValueTask RunUntilAsync(int index, CancellationToken cancellationToken) =>
+        NeedsRound(index) ? RunRoundsUntilAsync(index, cancellationToken) : default;
+
+    /// <summary>Discards an operation's value, and lets the later operations on its keys run.</summary>
+    public void Release(int index)
+    {
+        ref Entry entry = ref Entries[index];
+        entry.State = State.Finished;
+        if (entry.Operation.IsWrite()) return;
+
+        _valueBytes -= entry.Outcome.Result.Length;
+        entry.Outcome = default;
+    }
+
+    /// <summary>
+    /// Executes a read at once and outside the limits of the batch, in order to complete a held operation. A large
+    /// value is returned as a stream, which the caller must dispose.
+    /// </summary>
+    public async ValueTask<ItemOutcome> ReadAloneAsync(
+        PeerOperation operation, PeerItem item, CancellationToken cancellationToken)
+    {
+        RoutedRequest call =
+            router.CreateRequest(operation, [item]) with { StreamsLargeValue = operation.IsNearCacheable() };
+        ItemOutcome[] outcomes = await SendAsync(call, cancellationToken);
+        return outcomes[0];
+    }
+
+    private bool NeedsRound(int index) => CanSend(Entries[Entries[index].SentAs], MaxValueBytes - _valueBytes);
+
+    private bool CanSend(in Entry entry, long freeBytes) => entry.State switch
+    {
+        State.Waiting => true,
+        State.Omitted => entry.OmittedLength <= Math.Min(freeBytes, MaxValueLength),
+        _ => false,
+    };
+
+    private async ValueTask RunRoundsUntilAsync(int index, CancellationToken cancellationToken)
+    {
+        while (NeedsRound(index))
+        {
+            List<Lane> round = PlanRound();
+            if (round.Count == 0) throw new InvalidOperationException("A held operation blocks the awaited one.");
+            await RunRoundAsync(round, router.CreateDeadline(), cancellationToken);
+        }
+    }
+
+    // Selects the operations of the next round, and groups them by kind.
+    private List<Lane> PlanRound()
+    {
+        Span<Entry> entries = Entries;
+        while (_firstUnfinished < entries.Length && entries[_firstUnfinished].State is State.Finished)
+        {
+            _firstUnfinished++;
+        }
+
+        int remaining = entries.Length - _firstUnfinished;
+        int expected = Math.Min(remaining, MaxLookahead);
+        Dictionary<ulong, int>? lastUseByKey = _hasWrites && remaining > 1 ? new(expected) : null;
+        List<Lane> round = [];
+        long freeBytes = MaxValueBytes - _valueBytes;
+        int repeatedReads = 0;
+        int blocked = 0;
+        for (int i = _firstUnfinished; i < entries.Length && blocked < MaxLookahead; i++)
+        {
+            ref Entry entry = ref entries[i];
+            if (entry.State is State.Finished) continue;
+            if (lastUseByKey is not null && TryMergeSet(i, lastUseByKey)) continue;
+
+            entry.IsBlocked = lastUseByKey is not null && RegisterKeys(i, lastUseByKey);
+            if (entry.IsBlocked) blocked++;
+            if (entry.IsBlocked || !CanSend(entry, freeBytes)) continue;
+
+            if (entry.State is State.Omitted) repeatedReads++;
+            freeBytes -= entry.OmittedLength;
+            FindLane(round, entry, expected).Indexes.Add(i);
+        }
+
+        // A repeated read gets a share too, in case its value has grown in the meantime.
+        long share = freeBytes / Math.Max(_unsentReads + repeatedReads, 1);
+        foreach (Lane lane in round) lane.Items = CreateItems(lane, share);
+        return round;
+    }
+
+    // If a plain set directly follows another on the same key, gives its value to the earlier set, and lets both share
+    // one outcome.
+    private bool TryMergeSet(int index, Dictionary<ulong, int> lastUseByKey)
+    {
+        ref Entry entry = ref Entries[index];
+        if (!entry.IsPlainSet || !lastUseByKey.TryGetValue(entry.Item.Key.Hash, out int previousIndex)) return false;
+
+        ref Entry previous = ref Entries[previousIndex];
+        if (!previous.IsPlainSet || previous.Item.Key != entry.Item.Key) return false;
+
+        previous.Item = entry.Item;
+        entry.SentAs = previousIndex;
+        entry.State = State.Finished;
+        return true;
+    }
+
+    // Records an operation as the last user of its keys. Returns whether it must wait for an earlier operation.
+    private bool RegisterKeys(int index, Dictionary<ulong, int> lastUseByKey)
+    {
+        ref Entry entry = ref Entries[index];
+        CacheKey onlyKey = entry.Item.Key;
+        ReadOnlySpan<CacheKey> keys = entry.Item.Transaction is { } transaction
+            ? transaction.Keys.AsSpan()
+            : new ReadOnlySpan<CacheKey>(in onlyKey);
+        bool isBlocked = false;
+        foreach (CacheKey key in keys)
+        {
+            ref int lastUse = ref CollectionsMarshal.GetValueRefOrAddDefault(lastUseByKey, key.Hash, out bool isUsed);
+            if (isUsed && lastUse != index)
+            {
+                ref Entry previous = ref Entries[lastUse];
+                isBlocked |= entry.Operation.IsWrite() || previous.Operation.IsWrite() || previous.IsBlocked;
+            }
+
+            lastUse = index;
+        }
+
+        return isBlocked;
+    }
+
+    // Conditional sets get their own request, because they would keep plain sets from failing over.
+    private static Lane FindLane(List<Lane> round, in Entry entry, int capacity)
+    {
+        bool isConditional = entry.Item.When is not Condition.Always;
+        foreach (Lane lane in round)
+        {
+            if (lane.Operation == entry.Operation && lane.IsConditional == isConditional) return lane;
+        }
+
+        round.Add(new Lane(entry.Operation, isConditional, new List<int>(capacity)));
+        return round[^1];
+    }
+
+    private PeerItem[] CreateItems(Lane lane, long share)
+    {
+        bool isLimited = !lane.Operation.IsWrite() && MaxValueBytes != long.MaxValue;
+        var items = new PeerItem[lane.Indexes.Count];
+        PeerReadOptions? options = null;
+        for (int i = 0; i < items.Length; i++)
+        {
+            ref Entry entry = ref Entries[lane.Indexes[i]];
+            items[i] = entry.Item;
+            if (!isLimited) continue;
+
+            int maxLength = (int)Math.Min(entry.OmittedLength + share, MaxValueLength);
+            if (entry.Item.Transaction is { } transaction)
+            {
+                items[i] = entry.Item with { Transaction = transaction with { MaxResultLength = maxLength } };
+                continue;
+            }
+
+            if (options?.MaxLength != maxLength) options = new PeerReadOptions(MaxLength: maxLength);
+            items[i] = entry.Item with { ReadOptions = options };
+        }
+
+        return items;
+    }
+
+    private async ValueTask RunRoundAsync(List<Lane> round, Deadline deadline, CancellationToken cancellationToken)
+    {
+        if (round is [var onlyLane])
+        {
+            Record(onlyLane, await SendAsync(onlyLane, deadline, cancellationToken));
+            return;
+        }
+
+        Task<ItemOutcome[]>[] requests = StartTogether(round, deadline, cancellationToken);
+        try
+        {
+            await Task.WhenAll(requests);
+        }
+        finally
+        {
+            // Record the outcomes even if another request threw, so that no write is sent twice.
+            for (int i = 0; i < requests.Length; i++)
+            {
+                if (requests[i].IsCompletedSuccessfully) Record(round[i], await requests[i]);
+            }
+        }
+    }
+
+    private Task<ItemOutcome[]>[] StartTogether(
+        List<Lane> round, Deadline deadline, CancellationToken cancellationToken)
+    {
+        WriteCoalescer? coalescer = WriteCoalescer.BeginUnlessCoalescing();
+        try
+        {
+            return [.. round.Select(lane => SendAsync(lane, deadline, cancellationToken).AsTask())];
+        }
+        finally
+        {
+            coalescer?.Flush();
+        }
+    }
+
+    private ValueTask<ItemOutcome[]> SendAsync(Lane lane, Deadline deadline, CancellationToken cancellationToken)
+    {
+        RoutedRequest call = router.CreateRequest(lane.Operation, lane.Items);
+        call.Deadline = deadline;
+        return SendAsync(call, cancellationToken);
+    }
+
+    private ValueTask<ItemOutcome[]> SendAsync(RoutedRequest call, CancellationToken cancellationToken) =>
+        call.Operation.IsNearCacheable()
+            ? router.ReadManyAsync(call, cancellationToken)
+            : router.ExecuteBatchAsync(call, cancellationToken);
+
+    private void Record(Lane lane, ItemOutcome[] outcomes)
+    {
+        bool isRead = !lane.Operation.IsWrite();
+        for (int i = 0; i < outcomes.Length; i++)
+        {
+            ref Entry entry = ref Entries[lane.Indexes[i]];
+            entry.Outcome = outcomes[i];
+            if (isRead)
+            {
+                if (entry.State is State.Waiting) _unsentReads--;
+                _valueBytes += outcomes[i].Result.Length;
+                entry.OmittedLength = outcomes[i].Result.OmittedLength;
+            }
+
+            entry.State = GetNextState(entry);
+        }
+    }
+
+    private State GetNextState(in Entry entry)
+    {
+        if (entry.Outcome.Error is not null) return State.Finished;
+        if (entry.OmittedLength > 0) return entry.State is State.Waiting ? State.Omitted : State.Held;
+
+        bool isHeld = entry.Outcome.Result.Status switch
+        {
+            PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure => true,
+            PeerStatus.NotFound => HoldsMisses && !entry.Operation.IsWrite(),
+            _ => entry.IsHeld,
+        };
+        return isHeld ? State.Held : State.Finished;
+    }
+
+    [StructLayout(LayoutKind.Auto)]
+    private struct Entry
+    {
+        public PeerOperation Operation;
+        public PeerItem Item;
+        public ItemOutcome Outcome;
+        public State State;
+        public bool IsHeld;
+
+        /// <summary>The index of the operation that is sent for this one. It differs only for a merged set.</summary>
+        public int SentAs;
+
+        /// <summary>The length of the value that the last attempt of a read omitted, or 0.</summary>
+        public int OmittedLength;
+
+        /// <summary>Whether the round that is being planned must leave this operation for a later round.</summary>
+        public bool IsBlocked;
+
+        public readonly bool IsPlainSet => Operation is PeerOperation.Set && Item.When is Condition.Always;
+    }
+
+    /// <summary>The operations of one kind in a round, which the router sends as one request for each owner.</summary>
+    private sealed record Lane(PeerOperation Operation, bool IsConditional, List<int> Indexes)
+    {
+        public PeerItem[] Items { get; set; } = [];
+    }
+}
