@@ -1,31 +1,175 @@
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
+using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.Execution;
 
-/// <summary>Runs a session's commands one at a time.</summary>
+/// <summary>Executes the commands of one connection, and writes their replies in order.</summary>
 internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 {
-    private (AsyncSessionCommand Row, StoredCommand Command)? _pending;
+    // A data command whose keys this node can serve without waiting runs at once. Any other data command starts a
+    // Pipeline, which also takes the data commands that follow it, so that they share requests to other members.
+    // A command without keys is a barrier: it starts after all earlier commands, and ends before the next one starts.
 
-    public bool HasPending => _pending is not null;
+    private readonly RespProcedure _procedure = session.Server.Features.GetRequired<RespProcedure>();
+    private readonly CommandRecorder _recorder = new(session);
+    private readonly IClusterRedirector? _redirector =
+        session.IsClusterMode ? session.Server.Features.Get<IClusterRedirector>() : null;
+    private CacheGroup? _group;
+    private Pipeline? _pipeline;
+    private Barrier? _barrier;
+
+    public bool HasPending => _pipeline is not null || _barrier is not null;
+
+    private CacheGroup Group => _group is { } group && group.Name == session.GroupName
+        ? group
+        : _group = session.Server.Node.GetGroup(session.GroupName);
 
     public bool TryExecute(Command command, CommandArguments arguments, RespWriter output)
     {
-        if (HasPending) return false;
-        if (command is AsyncSessionCommand row) _pending = (row, arguments.Store());
-        else ((SessionCommand)command).Handler(session, arguments, output);
+        // 1. Wait for the pending commands, unless this one can join them.
+        if (_barrier is not null || (_pipeline is not null && command is not DataCommand)) return false;
+        if (FindError(command, arguments) is { } error)
+        {
+            if (HasPending) return false;
+            Reject(command, error, output);
+            return true;
+        }
+
+        // 2. Queue the command if a transaction is open. Otherwise execute it, or make it pending.
+        if (session.Features.Get<MultiState>() is { IsOpen: true } multi && !command.Has(CommandFlags.NotQueued))
+        {
+            multi.Queue(command, arguments, output);
+            return true;
+        }
+
+        if (command is not DataCommand data) ExecuteSessionCommand(command, arguments, output);
+        else if (!TryExecuteDataCommand(data, arguments, output)) return false;
+        session.Features.Get<IKeyReadObserver>()?.OnCommandCompleted(command);
         return true;
     }
 
-    public void Reject(Command? command, string error, RespWriter output) => output.WriteError(error);
-
-    public ValueTask CompleteAsync(RespWriter output)
+    public void Reject(Command? command, string error, RespWriter output)
     {
-        (AsyncSessionCommand row, StoredCommand command) = _pending!.Value;
-        _pending = null;
-        return row.Handler(session, command, output);
+        if (session.Features.Get<MultiState>() is { IsOpen: true } multi)
+        {
+            if (command?.Name == "exec")
+            {
+                session.Features.Remove<MultiState>();
+                error = MultiState.ToAbortError(error);
+            }
+            else
+            {
+                multi.MarkDirty();
+            }
+        }
+
+        _recorder.RecordRejection(command, error);
+        output.WriteError(error);
     }
 
-    public void Dispose() => _pending = null;
+    public async ValueTask CompleteAsync(RespWriter output)
+    {
+        using Pipeline? pipeline = _pipeline;
+        Barrier? barrier = _barrier;
+        _pipeline = null;
+        _barrier = null;
+        if (pipeline is not null) await pipeline.RunAsync(output);
+        if (barrier is not null) await RunAsync(barrier, output);
+    }
+
+    public void Dispose() => _pipeline?.Dispose();
+
+    private string? FindError(Command command, CommandArguments arguments)
+    {
+        if (command is DataCommand data && data.FindKeyError(arguments) is { } error) return error;
+        return command.Keys.First > 0 ? _redirector?.FindRedirect(session, command, arguments) : null;
+    }
+
+    private void ExecuteSessionCommand(Command command, CommandArguments arguments, RespWriter output)
+    {
+        if (command is AsyncSessionCommand asynchronous)
+        {
+            _barrier = new Barrier(command, asynchronous.Handler, arguments.Store());
+            return;
+        }
+
+        long startedAt = _recorder.GetTimestamp();
+        long errorCount = output.ErrorCount;
+        ((SessionCommand)command).Handler(session, arguments, output);
+        _recorder.Record(command, arguments, startedAt, isError: output.ErrorCount != errorCount);
+    }
+
+    private bool TryExecuteDataCommand(DataCommand command, CommandArguments arguments, RespWriter output)
+    {
+        if (command.FindSessionHandler(arguments) is { } handler)
+        {
+            if (HasPending) return false;
+            _barrier = new Barrier(command, handler, arguments.Store());
+            return true;
+        }
+
+        if (_pipeline?.CanAdd(command, arguments) is false) return false;
+
+        long startedAt = _recorder.GetTimestamp();
+        ValueTask tracking = command.Has(CommandFlags.ReadOnly)
+            ? session.Features.Get<IKeyReadObserver>()?.OnReadingAsync(session, command, arguments) ?? default
+            : default;
+        bool isMissing = false;
+        if (tracking.IsCompletedSuccessfully && _pipeline is null)
+        {
+            long errorCount = output.ErrorCount;
+            if (TryExecuteLocally(command, arguments, output, out isMissing))
+            {
+                _recorder.Record(command, arguments, startedAt, isError: output.ErrorCount != errorCount);
+                return true;
+            }
+        }
+
+        _pipeline ??= new Pipeline(session, Group, _procedure, _recorder);
+        if (!tracking.IsCompletedSuccessfully) _pipeline.StartAfter(tracking.AsTask());
+        _pipeline.Add(command, arguments, startedAt, isMissing);
+        return true;
+    }
+
+    // isMissing is set for a GET that has missed, and now needs stampede protection.
+    private bool TryExecuteLocally(
+        DataCommand command, CommandArguments arguments, RespWriter output, out bool isMissing)
+    {
+        CacheGroup group = Group;
+        isMissing = false;
+        switch (command.Route)
+        {
+            case DataRoute.Get:
+                if (LocalCommands.TryGet(group, arguments[1], output, out isMissing)) return true;
+                if (!isMissing || StampedeGuard.GetTimeout(group) is not null) return false;
+                output.WriteNull();
+                return true;
+            case DataRoute.Set when SetOptions.TryParsePlain(command, arguments, out int valueIndex, out long ttl):
+                return LocalCommands.TrySet(group, arguments[1], arguments[valueIndex], ttl, output);
+            case DataRoute.MultiGet:
+                return LocalCommands.TryGetMany(group, arguments, output);
+            default:
+                return _procedure.TryRunLocally(group, command, arguments, output);
+        }
+    }
+
+    private async ValueTask RunAsync(Barrier barrier, RespWriter output)
+    {
+        long startedAt = _recorder.GetTimestamp();
+        long errorCount = output.ErrorCount;
+        try
+        {
+            await barrier.Handler(session, barrier.Stored, output);
+        }
+        catch (CacheException exception)
+        {
+            output.WriteError(FailureErrors.ToError(exception));
+        }
+
+        _recorder.Record(barrier.Command, barrier.Stored.Arguments, startedAt, output.ErrorCount != errorCount);
+    }
+
+    /// <summary>A pending command that runs asynchronously and alone.</summary>
+    private sealed record Barrier(Command Command, AsyncSessionHandler Handler, StoredCommand Stored);
 }

@@ -1,6 +1,7 @@
 using System.Collections.Concurrent;
 using System.ComponentModel;
 using System.Runtime.InteropServices;
+using Pinyon.Messages;
 
 namespace Pinyon.Resp.Transport;
 
@@ -64,12 +65,17 @@ internal sealed class EpollLoop : IDisposable
     private void Run()
     {
         uint[] events = new uint[MaxEvents * EventWords];
+        var coalescer = new WriteCoalescer();
         bool isRunning = true;
         while (isRunning)
         {
             int count = Libc.EpollWait(_epoll, events, MaxEvents, Timeout.Infinite);
             if (count < 0 && Marshal.GetLastPInvokeError() == Libc.Interrupted) continue;
+
+            // Send the commands that these connections forward to one member in one socket write.
+            coalescer.Begin();
             isRunning = RunReadyConnections(events.AsSpan(0, Check(count) * EventWords));
+            coalescer.Flush();
         }
 
         _ = Libc.Close(_stopEvent);

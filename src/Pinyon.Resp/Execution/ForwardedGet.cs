@@ -1,0 +1,51 @@
+using Pinyon.Messages;
+using Pinyon.Requests;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Keyspaces;
+
+namespace Pinyon.Resp.Execution;
+
+/// <summary>A GET as a load, which uses the near cache, the group's loader and fallback nodes.</summary>
+/// <param name="row">The command's row.</param>
+/// <param name="stored">The command's arguments.</param>
+/// <param name="isMissing">
+/// Whether the key has just been found missing, so that only stampede protection remains. Such a GET is the first
+/// command of its pipeline, and ends before the batch sends anything.
+/// </param>
+internal sealed class ForwardedGet(DataCommand row, StoredCommand stored, bool isMissing)
+    : ForwardedCommand(row, stored)
+{
+    private readonly CacheKey _key = new(stored[1]);
+    private int _index;
+
+    public override void AddTo(Pipeline pipeline)
+    {
+        if (!isMissing) _index = pipeline.Batch.Add(PeerOperation.Load, new PeerItem(_key));
+    }
+
+    public override async ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
+    {
+        try
+        {
+            ItemOutcome outcome = isMissing
+                ? new ItemOutcome(new PeerResult(PeerStatus.NotFound))
+                : await pipeline.GetOutcomeAsync(_index, PeerOperation.Load, new PeerItem(_key));
+            if (outcome is { Error: null, Result.Status: PeerStatus.NotFound } && await WaitForValueAsync(pipeline))
+            {
+                outcome = await pipeline.Batch.ReadAloneAsync(
+                    PeerOperation.Load, new PeerItem(_key), pipeline.Session.Closed);
+            }
+
+            await ValueReplies.WriteAsync(pipeline, outcome, isOtherTypeAnError: true, output);
+        }
+        finally
+        {
+            if (!isMissing) pipeline.Batch.Release(_index);
+        }
+    }
+
+    private ValueTask<bool> WaitForValueAsync(Pipeline pipeline) => pipeline.Batch.HoldsMisses
+        ? pipeline.Session.Features.GetOrAdd<StampedeGuard>()
+            .WaitForValueAsync(pipeline.Session, pipeline.Group, _key, pipeline.StampedeDeadline)
+        : new(false);
+}

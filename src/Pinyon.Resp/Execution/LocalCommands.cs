@@ -1,0 +1,84 @@
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Requests;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Keyspaces;
+using Pinyon.Transactions;
+
+namespace Pinyon.Resp.Execution;
+
+/// <summary>
+/// Executes GET, plain SET and MGET on the calling thread, without allocating. Each method returns false, and has
+/// changed and written nothing, if the command needs another member, a loader or a stream.
+/// </summary>
+internal static class LocalCommands
+{
+    /// <summary>Executes GET. If <paramref name="isMissing"/> is set, the caller must write the reply.</summary>
+    public static bool TryGet(CacheGroup group, ReadOnlySpan<byte> key, RespWriter output, out bool isMissing)
+    {
+        var sink = new BulkStringSink(output);
+        LocalReadStatus status = group.Local.Read(key, load: true, PeerResult.MaxInlineValueLength, ref sink, out _);
+        isMissing = status is LocalReadStatus.Miss;
+        if (status is LocalReadStatus.WrongType) output.WriteError(RespErrors.WrongType);
+        return status is LocalReadStatus.Hit or LocalReadStatus.WrongType;
+    }
+
+    public static bool TrySet(
+        CacheGroup group, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long timeToLive, RespWriter output)
+    {
+        if (!group.Local.TrySet(key, value, new PeerItem { TimeToLive = timeToLive }, out PeerResult result))
+        {
+            return false;
+        }
+
+        if (result.Status is PeerStatus.Stored) output.WriteOk();
+        else output.WriteError(FailureErrors.ToError(FailureMapper.ResolveStatus(new ItemOutcome(result)).Error!));
+        return true;
+    }
+
+    /// <summary>Executes MGET atomically, unless its reply exceeds <see cref="SplitRead.MaxAtomicBytes"/>.</summary>
+    public static bool TryGetMany(CacheGroup group, CommandArguments arguments, RespWriter output)
+    {
+        if (group.Options.HasLoader) return false;
+
+        using Transaction transaction = group.CreateTransaction(TransactionKind.ReadOnly);
+        for (int i = 1; i < arguments.Count; i++) transaction.Declare(arguments[i]);
+        if (!transaction.TryBegin()) return false;
+
+        int start = output.Length;
+        try
+        {
+            if (TryWriteValues(transaction, arguments, output)) return true;
+        }
+        catch (BufferLimitException)
+        {
+            // Stream the values instead, which needs no large buffer.
+        }
+
+        output.Truncate(start);
+        return false;
+    }
+
+    private static bool TryWriteValues(Transaction transaction, CommandArguments arguments, RespWriter output)
+    {
+        int keyCount = arguments.Count - 1;
+        int freeBytes = SplitRead.MaxAtomicBytes;
+        int hits = 0;
+        output.WriteArrayHeader(keyCount);
+        for (int i = 1; i <= keyCount; i++)
+        {
+            bool exists = transaction.TryRead(
+                arguments[i], out TransactionEntry entry, out ReadOnlySpan<byte> value, offset: 0, freeBytes);
+            if (exists && entry.Length > freeBytes) return false;
+
+            freeBytes -= value.Length;
+            if (exists) hits++;
+            if (exists && entry.Attributes.Type is EntryType.String) output.WriteBulkString(value);
+            else output.WriteNull();
+        }
+
+        // Count the reads only now, because a command that gives up is executed again.
+        for (int i = 0; i < keyCount; i++) transaction.CountRead(isHit: i < hits);
+        return true;
+    }
+}

@@ -1,0 +1,128 @@
+using Pinyon.Messages;
+using Pinyon.Requests;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Keyspaces;
+using Pinyon.Transactions;
+
+namespace Pinyon.Resp.Execution;
+
+/// <summary>An MGET. The values are written in the order of the keys, as fast as the client reads them.</summary>
+internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCommand(row, stored)
+{
+    /// <summary>
+    /// The total size in bytes of the values that one MGET reads in transactions. Values beyond it are read and
+    /// streamed one by one, and therefore not atomically.
+    /// </summary>
+    public const int MaxAtomicBytes = 1 << 20;
+
+    /// <summary>For each transaction: its unwritten values, or nothing if its keys are read one by one.</summary>
+    private Dictionary<Part, ReadOnlyMemory<byte>>? _values;
+
+    private long _reservedBytes;
+
+    public override async ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
+    {
+        try
+        {
+            // Report a failure as the reply of the whole command while that is possible. After the array has begun,
+            // an error takes the place of the key's value.
+            foreach (Part part in Parts)
+            {
+                await pipeline.RunUntilAsync(part.Index);
+                if (pipeline.Batch[part.Index].Error is not { } error) continue;
+                output.WriteError(FailureErrors.ToError(error));
+                return;
+            }
+
+            output.WriteArrayHeader(KeyCount);
+            do
+            {
+                foreach ((CacheKey key, Part part) in Keys)
+                {
+                    await pipeline.FlushIfFullAsync(output);
+                    await WriteValueAsync(pipeline, key, part, output);
+                }
+
+                ReleaseValues(pipeline);
+            }
+            while (TryStartNextStep(pipeline));
+        }
+        finally
+        {
+            ReleaseValues(pipeline);
+        }
+    }
+
+    private async ValueTask WriteValueAsync(Pipeline pipeline, CacheKey key, Part part, RespWriter output)
+    {
+        ItemOutcome outcome;
+        try
+        {
+            if (part.IsTransaction && await TakeValueAsync(pipeline, part) is { IsEmpty: false } value)
+            {
+                await ValueReplies.CopyAsync(pipeline, value, output);
+                return;
+            }
+
+            outcome = part.IsTransaction
+                ? await pipeline.Batch.ReadAloneAsync(PeerOperation.Load, new PeerItem(key), pipeline.Session.Closed)
+                : await pipeline.GetOutcomeAsync(part.Index, part.Operation, part.Item);
+        }
+        catch (CacheException exception)
+        {
+            outcome = new ItemOutcome(default, exception);
+        }
+
+        await ValueReplies.WriteAsync(pipeline, outcome, isOtherTypeAnError: false, output);
+        if (!part.IsTransaction) pipeline.Batch.Release(part.Index);
+    }
+
+    // Returns the encoded next value of a transaction's reply, or nothing if the key must be read by itself.
+    private async ValueTask<ReadOnlyMemory<byte>> TakeValueAsync(Pipeline pipeline, Part part)
+    {
+        _values ??= [];
+        if (!_values.TryGetValue(part, out ReadOnlyMemory<byte> values)) values = await ReadValuesAsync(pipeline, part);
+        int length = values.IsEmpty ? -1 : ReplyFrames.GetLength(values.Span);
+        if (length < 0 && !values.IsEmpty)
+        {
+            throw new CacheException(CacheFailure.InvalidReply, "The key's owner sent a malformed reply.");
+        }
+
+        _values[part] = values[Math.Max(length, 0)..];
+        return values[..Math.Max(length, 0)];
+    }
+
+    // Returns the elements of a transaction's reply, or nothing if they are too large.
+    private async ValueTask<ReadOnlyMemory<byte>> ReadValuesAsync(Pipeline pipeline, Part part)
+    {
+        await pipeline.RunUntilAsync(part.Index);
+        ItemOutcome outcome = pipeline.Batch[part.Index];
+        if (outcome is { Error: null, Result.OmittedLength: > 0 and int length })
+        {
+            // Allow for values that have grown since the first attempt.
+            int maxLength = (int)Math.Min(2L * length, MaxAtomicBytes - _reservedBytes);
+            if (length > maxLength || !pipeline.Session.Server.Buffers.TryReserve(maxLength)) return default;
+
+            _reservedBytes += maxLength;
+            PeerTransaction limited = part.Item.Transaction! with { MaxResultLength = maxLength };
+            PeerItem item = part.Item with { Transaction = limited };
+            outcome = await pipeline.Batch.ReadAloneAsync(part.Operation, item, pipeline.Session.Closed);
+        }
+
+        if (outcome.Error is { } error) throw error;
+        if (outcome.Result.Status is PeerStatus.ResultTooLarge) return default;
+
+        ReadOnlyMemory<byte> reply = await pipeline.Procedure.GetRepliesAsync(
+            pipeline.Group, TransactionKind.ReadOnly, part.Item, outcome.Result, pipeline.Session.Closed);
+        bool isArray = reply.Span is [(byte)'*', ..] && reply.Length <= MaxAtomicBytes;
+        return isArray ? reply[(reply.Span.IndexOf((byte)'\n') + 1)..] : default;
+    }
+
+    private void ReleaseValues(Pipeline pipeline)
+    {
+        foreach (Part part in Parts) pipeline.Batch.Release(part.Index);
+        if (_reservedBytes > 0) pipeline.Session.Server.Buffers.Release(_reservedBytes);
+        _reservedBytes = 0;
+        _values = null;
+    }
+}

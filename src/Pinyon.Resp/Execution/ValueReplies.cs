@@ -1,0 +1,85 @@
+using Pinyon.Messages;
+using Pinyon.Requests;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Keyspaces;
+
+namespace Pinyon.Resp.Execution;
+
+/// <summary>Writes the outcomes of reads as replies. Large values are sent in chunks as the client reads.</summary>
+internal static class ValueReplies
+{
+    private const int ChunkBytes = 32 << 10;
+
+    /// <summary>Writes a value, nil or an error, and disposes the outcome's stream.</summary>
+    /// <param name="pipeline">The pipeline of the command.</param>
+    /// <param name="outcome">The outcome of a get or a load.</param>
+    /// <param name="isOtherTypeAnError">Whether an entry that is not a string gives an error instead of nil.</param>
+    /// <param name="output">The connection's output.</param>
+    public static ValueTask WriteAsync(
+        Pipeline pipeline, in ItemOutcome outcome, bool isOtherTypeAnError, RespWriter output)
+    {
+        PeerResult result = outcome.Result;
+        if (outcome.Error is { } error)
+        {
+            output.WriteError(FailureErrors.ToError(error));
+        }
+        else if (result.Status is not PeerStatus.Found)
+        {
+            output.WriteNull();
+        }
+        else if (result.Type is not EntryType.String)
+        {
+            result.Stream?.Dispose();
+            if (isOtherTypeAnError) output.WriteError(RespErrors.WrongType);
+            else output.WriteNull();
+        }
+        else if (result.Stream is null && result.Value.Length <= ChunkBytes)
+        {
+            output.WriteBulkString(result.Value.Span);
+        }
+        else
+        {
+            return WriteLargeValueAsync(pipeline, result, output);
+        }
+
+        return default;
+    }
+
+    /// <summary>Copies bytes to the output without letting its buffer grow.</summary>
+    public static async ValueTask CopyAsync(Pipeline pipeline, ReadOnlyMemory<byte> bytes, RespWriter output)
+    {
+        for (int offset = 0; offset < bytes.Length; offset += ChunkBytes)
+        {
+            await pipeline.FlushIfFullAsync(output);
+            output.WriteRaw(bytes.Span.Slice(offset, Math.Min(ChunkBytes, bytes.Length - offset)));
+        }
+    }
+
+    private static async ValueTask WriteLargeValueAsync(Pipeline pipeline, PeerResult result, RespWriter output)
+    {
+        await using ValueStream? stream = result.Stream;
+        output.WriteBulkHeader(result.Length);
+        await CopyAsync(pipeline, result.Value, output);
+        while (stream is not null && stream.Position < stream.Length)
+        {
+            await pipeline.FlushIfFullAsync(output);
+            output.Advance(await ReadChunkAsync(pipeline, stream, output.GetMemory(ChunkBytes)[..ChunkBytes]));
+        }
+
+        output.WriteLineEnd();
+    }
+
+    private static async ValueTask<int> ReadChunkAsync(Pipeline pipeline, ValueStream stream, Memory<byte> buffer)
+    {
+        try
+        {
+            return await stream.ReadAsync(buffer, pipeline.Session.Closed);
+        }
+        catch (Exception exception) when (exception is IOException or PeerException or CacheException)
+        {
+            // The value's length has been sent, so the protocol has no way to report an error.
+            pipeline.Session.Close();
+            throw new OperationCanceledException("The rest of a large value is no longer available.", exception);
+        }
+    }
+}
