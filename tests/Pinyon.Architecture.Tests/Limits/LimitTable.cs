@@ -11,6 +11,7 @@ internal static class LimitTable
         ("HTTP clients", ClientRows.Clients),
         ("gRPC clients", GrpcRows.All),
         ("Connections of Redis clients", RespConnectionRows.All),
+        ("Pipelines of Redis clients", PipelineRows.All),
         ("The peer port", PeerPort),
         ("Requests between members", PeerRequests),
         ("Groups of other members", GroupRows.All),

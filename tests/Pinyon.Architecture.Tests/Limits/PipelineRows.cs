@@ -1,0 +1,55 @@
+namespace Pinyon.Architecture.Tests.Limits;
+
+/// <summary>The rows of <see cref="LimitTable"/> for Redis commands that wait for other members or clients.</summary>
+internal static class PipelineRows
+{
+    public static Limit[] All =>
+    [
+        new()
+        {
+            Resource = "Commands of one connection that are forwarded together",
+            Bound = "{Pipeline.MaxKeys} keys and {Pipeline.MaxCommandBytes:bytes}, or one larger command; "
+                + "{Pipeline.MaxUnreservedKeys} keys while a quarter of the buffer memory is in use",
+            Time = "The request timeout for each round trip",
+            WhenFull = "Further commands wait",
+            Test = "PipelineTests.Pipeline_OfManyCommands_SharesRequests",
+        },
+        new()
+        {
+            Resource = "Values that one connection reads ahead of its replies",
+            Bound = "{Pipeline.MaxValueBytes:bytes}; {Pipeline.MaxUnreservedValueBytes:bytes} while a quarter of the "
+                + "buffer memory is in use",
+            WhenFull = "Further values are read, or streamed, when the client has read the earlier replies",
+            Test = "LargeReplyTests.Gets_WhoseRepliesAreNotRead_StopReadingValues",
+        },
+        new()
+        {
+            Resource = "Values that one `MGET` reads atomically",
+            Bound = "{SplitRead.MaxAtomicBytes:bytes}",
+            WhenFull = "The values are read and streamed one by one",
+            Test = "LargeReplyTests.MultiGet_OfLargeValuesInOneSlot_StreamsThem",
+        },
+        new()
+        {
+            Resource = "Keys of one command in several slots that are forwarded together",
+            Bound = "{SplitCommand.MaxKeysPerStep}",
+            WhenFull = "The command runs in several steps",
+            Test = "SplitCommandTests.Commands_WithThousandsOfKeys_RunInSteps",
+        },
+        new()
+        {
+            Resource = "Wait of a `GET` for another client's `SET`",
+            Bound = "Counted among the callers that wait for another caller's lease",
+            Time = "The group's `StampedeTimeout`, for all pipelined commands together",
+            WhenFull = "The `GET` returns nil",
+            Test = "StampedeTests.Gets_OfKeysThatAreNeverSet_WaitOneTimeoutTogether",
+        },
+        new()
+        {
+            Resource = "Load leases that one connection tracks by key",
+            Bound = "{StampedeGuard.MaxTrackedLeases}",
+            WhenFull = "The connection's `GET`s do not wait until its further leases have expired",
+            Test = "StampedeTests.Get_AfterMoreLeasesThanAreTracked_DoesNotWaitForItsOwnLease",
+        },
+    ];
+}

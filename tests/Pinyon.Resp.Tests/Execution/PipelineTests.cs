@@ -1,0 +1,183 @@
+using Pinyon.Testing;
+using static Pinyon.Resp.Tests.Execution.ExecutionCluster;
+
+namespace Pinyon.Resp.Tests.Execution;
+
+/// <summary>Tests the order, the round trips and the failures of pipelined commands on several nodes.</summary>
+public sealed class PipelineTests
+{
+    public enum Change
+    {
+        None,
+        Kill,
+        Freeze,
+        Stop,
+        Add,
+    }
+
+    [Fact]
+    public void Pipeline_OfManyCommands_SharesRequests() => Run(_ => { }, async cluster =>
+    {
+        (string[] replies, int roundTrips) =
+            await cluster.CountRoundTripsAsync([.. CreateKeys(1000).Select(key => $"SET {key} v")]);
+
+        replies.ShouldAllBe(reply => reply == "OK");
+        roundTrips.ShouldBeInRange(8, 10, "a pipeline takes 128 keys, or what one socket read has");
+    });
+
+    [Fact]
+    public void Pipeline_OfReplicatedWrites_WaitsForTheReplicasOnce() => Run(
+        options => options.ReplicaCount = 1,
+        async cluster =>
+        {
+            string[] keys = CreateKeys(30);
+
+            (_, int roundTrips) = await cluster.CountRoundTripsAsync(
+                [.. keys.SelectMany(key => (string[])[$"SET a{key} v", $"INCR b{key}", $"DEL c{key}", $"GET d{key}"])]);
+
+            roundTrips.ShouldBe(1);
+        });
+
+    [Theory]
+    [InlineData("SET k 1|SET k 2|SET k 3|GET k", "OK|OK|OK|3", 2)]
+    [InlineData("INCR k|EXPIRE k 100|INCRBY k x|INCR k", ":1|:1|-ERR value is not an integer or out of range|:2", 1)]
+    [InlineData("GET k|SET k 1|GET k|DEL k|GET k", "(nil)|OK|1|:1|(nil)", 5)]
+    [InlineData("SET k 1 NX|SET k 2 NX|APPEND k 3|STRLEN k|GET k", "OK|(nil)|:2|:2|13", 2)]
+    public void Pipeline_OnOneKey_RunsInOrderWithFewRoundTrips(string commands, string expected, int roundTrips) =>
+        Run(_ => { }, async cluster =>
+        {
+            string key = cluster.KeyOwnedBy(1);
+
+            (string[] Replies, int RoundTrips) result =
+                await cluster.CountRoundTripsAsync(commands.Replace(" k", $" {key}").Split('|'));
+
+            result.Replies.ShouldBe(expected.Split('|'));
+            result.RoundTrips.ShouldBe(roundTrips);
+        });
+
+    [Fact]
+    public void Pipeline_WithErrorsAndCommandsWithoutKeys_RepliesInOrder() => Run(_ => { }, async cluster =>
+    {
+        string remote = cluster.KeyOwnedBy(1);
+        string local = cluster.KeyOwnedBy(0);
+
+        string[] replies = await cluster.Connect().PipelineAsync(
+            $"SET {remote} a", $"SET {local} b", "ECHO c", $"GET {remote}", "GET", $"RENAME {remote} {local}",
+            $"GET {local}", $"GET {new string('k', 70_000)}", $"MSET {remote}  {local}", $"EXISTS {remote}");
+
+        replies.Select(reply => reply.Split(' ')[0])
+            .ShouldBe(["OK", "OK", "c", "a", "-ERR", "OK", "a", "-ERR", "-ERR", ":0"]);
+    });
+
+    [Theory]
+    [InlineData(Change.None)]
+    [InlineData(Change.Kill)]
+    [InlineData(Change.Freeze)]
+    [InlineData(Change.Stop)]
+    [InlineData(Change.Add)]
+    public void Pipelines_OfPlainCommandsWhileMembersChange_SeeTheirOwnWritesAndNoError(Change change) => Run(
+        options =>
+        {
+            options.ReplicaCount = 1;
+            options.NearCacheMinReadsPerSecond = 0;
+        },
+        async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            var random = new Random((int)change);
+            Dictionary<string, string> model = [];
+            VirtualNode[] nodes = [.. cluster.Virtual.Nodes];
+            foreach (VirtualNode node in nodes) cluster.Virtual.Delay(node, TimeSpan.FromMilliseconds(5));
+            Task changing = ChangeSoonAsync(cluster, nodes[2], change);
+
+            for (int round = 0; round < 100 || !changing.IsCompleted; round++)
+            {
+                (string Command, string? Reply)[] steps = [.. Enumerable.Range(0, 20).Select(_ => Next(random, model))];
+                string[] replies = await client.PipelineAsync([.. steps.Select(step => step.Command)]);
+
+                replies.ShouldAllBe(reply => !reply.StartsWith('-'));
+                replies.ShouldBe(steps.Select((step, i) => step.Reply ?? replies[i]));
+            }
+
+            await changing;
+        });
+
+    [Fact]
+    public void Update_WhileTheOwnerIsDown_FailsAloneAndSaysWhatToDo() => Run(_ => { }, async cluster =>
+    {
+        string key = cluster.KeyOwnedBy(2);
+        TestClient client = cluster.Connect();
+        cluster.Virtual.Kill(cluster.Virtual.Nodes[2]);
+        await client.CallAsync("GET", key);
+
+        string[] replies = await client.PipelineAsync($"SET {key} 1", $"INCR {key}", $"INCR {key}", $"GET {key}");
+
+        replies.Select(reply => reply.Split(' ')[0]).ShouldBe(["OK", "-TRYAGAIN", "-TRYAGAIN", "1"]);
+    });
+
+    [Fact]
+    public void Writes_OfAClientThatDisconnectsAtOnce_AreApplied() => Run(_ => { }, async cluster =>
+    {
+        string key = cluster.KeyOwnedBy(1);
+        TestClient client = cluster.Connect();
+        client.Send("SET", key, 1);
+        client.Send("INCR", key);
+
+        client.Dispose();
+        await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(1));
+
+        (await cluster.Connect().CallAsync("GET", key)).ShouldBe("2");
+    });
+
+    [Fact]
+    public void Get_OfAValueWithMetadata_ReturnsOnlyTheValueOnEveryNode() => Run(_ => { }, async cluster =>
+    {
+        var value = new CacheValue("123456789"u8.ToArray()) { ContentType = "text/x-digits", Tags = ["numbers"] };
+        await cluster.Virtual.Nodes[0].GetGroup().SetAsync("k", value);
+
+        for (int node = 0; node < 3; node++)
+        {
+            (await cluster.Connect(node).PipelineAsync("GET k", "MGET k")).ShouldBe(["123456789", "[123456789]"]);
+        }
+    });
+
+    private static async Task ChangeSoonAsync(RespCluster cluster, VirtualNode node, Change change)
+    {
+        await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(207));
+        if (change is Change.Kill) cluster.Virtual.Kill(node);
+        if (change is Change.Freeze) cluster.Virtual.Freeze(node);
+        if (change is Change.Stop) await cluster.Virtual.StopAsync(node);
+        if (change is Change.Add) await cluster.Virtual.AddAsync();
+    }
+
+    // Returns a random plain command, and the reply that sequential execution gives if a failover cannot change it.
+    private static (string Command, string? Reply) Next(Random random, Dictionary<string, string> model)
+    {
+        string key = $"key{random.Next(12)}";
+        string other = $"other{random.Next(6)}";
+        string value = $"{random.Next()}";
+        switch (random.Next(7))
+        {
+            case 0:
+                model[key] = value;
+                return ($"SET {key} {value}", "OK");
+            case 1:
+                model[key] = value;
+                return ($"SETEX {key} 1000 {value}", "OK");
+            case 2:
+                model[key] = model[other] = value;
+                return ($"MSET {key} {value} {other} {value}", "OK");
+            case 3:
+                model.Remove(key);
+                return ($"DEL {key}", null);
+            case 4:
+                return ($"EXISTS {key}", model.ContainsKey(key) ? ":1" : ":0");
+            case 5:
+                return ($"MGET {key} {other}", $"[{Read(key)}, {Read(other)}]");
+            default:
+                return ($"GET {key}", Read(key));
+        }
+
+        string Read(string name) => model.GetValueOrDefault(name, "(nil)");
+    }
+}
