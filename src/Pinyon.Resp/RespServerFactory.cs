@@ -19,6 +19,7 @@ internal static class RespServerFactory
         ("generic", ExpirationCommands.Rows),
         ("generic", ScanCommands.Rows),
         ("server", FlushCommands.Rows),
+        ("transactions", TransactionCommands.Rows),
         ("pinyon", PinyonCommands.Rows),
     ]);
 

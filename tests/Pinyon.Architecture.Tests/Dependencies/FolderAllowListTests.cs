@@ -170,6 +170,8 @@ public sealed class FolderAllowListTests
         new("Pinyon.Resp.Commands",
             Root, Entries, Loading, Requests, Timing, Transactions, Snapshots, "Pinyon.Groups.DatabaseTable",
             RespCodec, RespConnections, RespKeyspaces, "Pinyon.Resp.Transactions"),
+        new("Pinyon.Resp.Transactions",
+            Root, Messages, Requests, Transactions, RespCodec, RespConnections, RespKeyspaces, "Pinyon.Resp.Execution"),
         new("Pinyon.Resp", Root, Timing, Transactions, "Pinyon.Resp.*"),
 
         // The pinyon command. Commands use the client and the output, and do not use each other.

@@ -1,0 +1,57 @@
+using Pinyon.Messages;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Keyspaces;
+using Pinyon.Transactions;
+
+namespace Pinyon.Resp.Transactions;
+
+/// <summary>Queued data commands that are sent to one owner together, and run there atomically.</summary>
+internal sealed class TransactionPart
+{
+    /// <summary>Combines commands into one transaction.</summary>
+    /// <param name="queue">All queued commands.</param>
+    /// <param name="indexes">The positions of the part's commands in the queue, in ascending order.</param>
+    /// <param name="watches">The keys that must still have the given change stamps for the commands to run.</param>
+    /// <param name="protocol">The protocol of the replies.</param>
+    public TransactionPart(
+        List<QueuedCommand> queue, int[] indexes, KeyValuePair<WatchedKey, ulong>[] watches, RespProtocol protocol)
+    {
+        Indexes = indexes;
+        using var commands = new RespWriter();
+        List<CacheKey> keys = [];
+        foreach ((WatchedKey watched, ulong stamp) in watches)
+        {
+            WatchProtocol.WriteCheck(commands, watched.Key, stamp);
+            keys.Add(watched.Key);
+        }
+
+        bool hasWrite = false;
+        bool isPlain = watches.Length == 0;
+        foreach (int index in indexes)
+        {
+            var command = (DataCommand)queue[index].Row;
+            CommandArguments arguments = queue[index].Call.Arguments;
+            commands.WriteRaw(arguments.Encoded);
+            keys.AddRange(command.GetKeys(arguments));
+            TransactionKind kind = command.GetKind(arguments);
+            hasWrite |= kind is not TransactionKind.ReadOnly;
+            isPlain &= kind is TransactionKind.PlainWrite;
+            ReturnsValues |= command.ReturnsValue && kind is not TransactionKind.PlainWrite;
+        }
+
+        // A read among plain writes makes an update, because the read would see those writes if the part were resent.
+        Kind = hasWrite ? TransactionKind.Update : TransactionKind.ReadOnly;
+        if (isPlain) Kind = TransactionKind.PlainWrite;
+        Item = RespProcedure.CreateItem(commands.WrittenSpan, [.. keys], protocol);
+    }
+
+    /// <summary>The positions of the part's commands in the queue.</summary>
+    public int[] Indexes { get; }
+
+    public TransactionKind Kind { get; }
+
+    /// <summary>Whether the replies can contain stored values, and can therefore be large.</summary>
+    public bool ReturnsValues { get; }
+
+    public PeerItem Item { get; }
+}
