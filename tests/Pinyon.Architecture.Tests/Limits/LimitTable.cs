@@ -12,6 +12,7 @@ internal static class LimitTable
         ("gRPC clients", GrpcRows.All),
         ("Connections of Redis clients", RespConnectionRows.All),
         ("Pipelines of Redis clients", PipelineRows.All),
+        ("Commands of Redis clients", RespCommandRows.All),
         ("The peer port", PeerPort),
         ("Requests between members", PeerRequests),
         ("Groups of other members", GroupRows.All),

@@ -1,0 +1,38 @@
+namespace Pinyon.Architecture.Tests.Limits;
+
+/// <summary>The rows of <see cref="LimitTable"/> for the Redis protocol's data commands and transactions.</summary>
+internal static class RespCommandRows
+{
+    public static Limit[] All =>
+    [
+        new()
+        {
+            Resource = "Commands and keys of one `MULTI`",
+            Bound = "{MultiState.MaxCommands} commands and {PeerTransaction.MaxKeys} keys, "
+                + "and together the size of one command",
+            WhenFull = "The command gets an error, and `EXEC` answers `EXECABORT`",
+            Test = "TransactionCommandTests.Multi_BeyondItsLimits_IsAbortedAndFreesItsMemory",
+        },
+        new()
+        {
+            Resource = "Keys that one connection watches",
+            Bound = "{MultiState.MaxWatchedKeys}",
+            WhenFull = "`WATCH` gets an error, and the next `EXEC` runs nothing",
+            Test = "TransactionCommandTests.Watch_BeyondTheLimit_FailsAndAbortsTheNextExec",
+        },
+        new()
+        {
+            Resource = "Attempts of a command whose keys have several owners or an embedded owner",
+            Bound = "{SnapshotExecutor.MaxAttempts}",
+            WhenFull = "The command gets `TRYAGAIN`, and changes nothing",
+            Test = "RespProcedureTests.Incr_OfAKeyThatAlwaysChanges_GivesUp",
+        },
+        new()
+        {
+            Resource = "Reply to `KEYS`",
+            Bound = "A quarter of the memory for buffers",
+            WhenFull = "The command gets an error that recommends `SCAN`",
+            Test = "ScanCommandTests.Keys_BeyondTheLimits_AreRefused",
+        },
+    ];
+}

@@ -1,0 +1,78 @@
+using System.Globalization;
+using Pinyon.Resp.Connections;
+
+namespace Pinyon.Resp.Tests.Commands;
+
+public sealed class ScanCommandTests
+{
+    private static readonly string[] Keys = [.. Enumerable.Range(0, 1500).Select(number => $"key:{number}")];
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Scan_ContinuedThroughChangingNodes_ListsEveryKeyOnce(bool isNodeDown) => RespCluster.Run(
+        3,
+        async cluster =>
+        {
+            TestClient[] clients = [cluster.Connect(0), cluster.Connect(2)];
+            await FillAsync(clients[0]);
+            if (isNodeDown) cluster.Virtual.Partition(cluster.Virtual.Nodes[1]);
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(3));
+
+            List<string> listed = [];
+            long cursor = 0;
+            int pages = 0;
+            do
+            {
+                RespReply reply = await clients[pages++ % 2].RequestAsync("SCAN", cursor, "TYPE", "string");
+                cursor = long.Parse(reply.Items[0].Text, CultureInfo.InvariantCulture);
+                cursor.ShouldBeLessThan(1L << 53);
+                listed.AddRange(reply.Items[1].Items.Select(key => key.Text));
+            }
+            while (cursor != 0);
+
+            pages.ShouldBeGreaterThan(3);
+            listed.Order(StringComparer.Ordinal).ShouldBe(Keys.Order(StringComparer.Ordinal));
+        },
+        pinyon => pinyon.AddGroup(PinyonNodeOptions.DefaultGroup, group => group.ReplicaCount = 1));
+
+    [Fact]
+    public void Scan_OfASmallDatabase_EndsAfterOneCall() => Transcript.ExpectEverywhere("""
+        MSET a 1 b 2 c 3 d 4 => OK
+        SCAN 0 MATCH [c] => [0, [c]]
+        SCAN 0 TYPE list => [0, []]
+        SCAN 0 TYPE unknown => [0, []]
+        SCAN 18446744073709551616 => -ERR invalid cursor
+        SCAN x COUNT 0 => -ERR invalid cursor
+        SCAN 0 COUNT 0 => -ERR syntax error
+        SCAN 0 COUNT x => -ERR value is not an integer or out of range
+        SCAN 0 MATCH => -ERR syntax error
+        """);
+
+    [Fact]
+    public void Keys_BeyondTheLimits_AreRefused() => RespCluster.Run(
+        3,
+        async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            await FillAsync(client);
+            (await client.RequestAsync("KEYS key:1??")).Items.Count.ShouldBe(100);
+            (await client.CallAsync("KEYS *")).ShouldEndWith("Use SCAN.");
+            (await client.CallAsync("KEYS", new string('?', 513))).ShouldStartWith("-ERR a pattern can have at most");
+        },
+        options: new RespOptions { BufferBytes = 64 << 10 });
+
+    [Fact]
+    public void RandomKey_OfALargeDatabase_ReturnsKeysOfEveryNode() => RespCluster.Run(3, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        await FillAsync(client);
+        string[] keys = await client.PipelineAsync([.. Enumerable.Repeat("RANDOMKEY", 100)]);
+
+        keys.ShouldBeSubsetOf(Keys);
+        keys.Select(key => cluster.Virtual.GetOwner(key)).Distinct().Count().ShouldBe(3);
+    });
+
+    private static async Task FillAsync(TestClient client) =>
+        (await client.PipelineAsync([.. Keys.Select(key => $"SET {key} v")])).ShouldAllBe(reply => reply == "OK");
+}

@@ -1,0 +1,182 @@
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Keyspaces;
+
+namespace Pinyon.Resp.Tests.Commands;
+
+public sealed class TransactionCommandTests
+{
+    private const string Aborted = "-EXECABORT Transaction discarded because of previous errors.";
+
+    [Fact]
+    public void Exec_WithCommandsOfEveryKind_RepliesInOrder() => Transcript.ExpectEverywhere("""
+        MULTI => OK
+        SET a x => QUEUED
+        PING => QUEUED
+        RENAME z a => QUEUED
+        INCR b => QUEUED
+        MSET b 5 c 6 d 7 => QUEUED
+        INCR b => QUEUED
+        RENAME b e => QUEUED
+        MGET a b e => QUEUED
+        DBSIZE => QUEUED
+        SELECT 1 => QUEUED
+        SETNX a y => QUEUED
+        FLUSHDB => QUEUED
+        UNWATCH => QUEUED
+        INCR a => QUEUED
+        EXEC => [OK, PONG, -ERR no such key, :1, OK, :6, OK, [x, (nil), 6], :4, OK, :1, OK, OK, :1]
+        GET a => 1
+        """);
+
+    [Fact]
+    public void Multi_Misused_RepliesAsRedisDoes() => RespCluster.Run(1, cluster => cluster.Connect().ExpectAsync($"""
+        EXEC => -ERR EXEC without MULTI
+        DISCARD => -ERR DISCARD without MULTI
+        MULTI => OK
+        MULTI => -ERR MULTI calls can not be nested
+        WATCH a => -ERR WATCH inside MULTI is not allowed
+        EXEC => []
+        MULTI => OK
+        GET => -ERR wrong number of arguments for 'get' command
+        SET a 1 => QUEUED
+        EXEC => {Aborted}
+        MULTI => OK
+        SET a 1 => QUEUED
+        DISCARD => OK
+        GET a => (nil)
+        """));
+
+    [Theory]
+    [InlineData("SET w 1", "SET w 1", true)]
+    [InlineData("SET w 1", "EXPIRE w 100", true)]
+    [InlineData("SET w 1", "FLUSHALL", true)]
+    [InlineData("SET w 1 PX 500", "PING", true)]
+    [InlineData("PING", "SET w 1;DEL w", true)]
+    [InlineData("PING", "DEL w;FLUSHALL", false)]
+    [InlineData("SET w 1", "GET w;SETNX w 2;SET other 1", false)]
+    public void Exec_AfterWatch_RunsOnlyIfTheKeyIsUnchanged(string before, string meanwhile, bool isAborted) =>
+        RespCluster.Run(3, async cluster =>
+        {
+            string[] onEveryNode = [.. Enumerable.Range(0, 3).Select(node => $"INCR {cluster.KeyOwnedBy(node)}")];
+            string[][] transactions = [["PING"], ["INCR w"], ["INCR a"], onEveryNode];
+            foreach (string[] commands in transactions)
+            {
+                TestClient client = cluster.Connect(0);
+                await client.PipelineAsync("FLUSHALL", before, "WATCH w x");
+                await cluster.Connect(1).PipelineAsync(meanwhile.Split(';'));
+                await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(1));
+
+                string[] replies =
+                    await client.PipelineAsync(["DBSIZE", "WATCH w", "MULTI", .. commands, "EXEC", "DBSIZE"]);
+
+                (replies[^2] is "(nil)").ShouldBe(isAborted, commands[0]);
+                if (isAborted) replies[^1].ShouldBe(replies[0]);
+                (await client.PipelineAsync("MULTI", "PING", "EXEC"))[^1].ShouldBe("[PONG]");
+            }
+        });
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Exec_OfCompetingClients_LosesNoUpdateOfTheWatchedKey(bool isOwnerEmbedded) =>
+        RespCluster.Run(3, async cluster =>
+        {
+            var owner = isOwnerEmbedded ? await cluster.Virtual.AddAsync() : cluster.Virtual.Nodes[2];
+            string key = Enumerable.Range(0, 100).Select(n => $"n{n}").First(k => cluster.Virtual.GetOwner(k) == owner);
+            string log = cluster.KeyOwnedBy(1);
+            await cluster.Connect().CallAsync("SET", key, 0);
+
+            await Task.WhenAll(Enumerable.Range(0, 6).Select(async number =>
+            {
+                TestClient client = cluster.Connect(number % 3);
+                for (int done = 0; done < 5;)
+                {
+                    string value = (await client.PipelineAsync($"WATCH {key}", $"GET {key}"))[1];
+                    string[] replies =
+                        await client.PipelineAsync("MULTI", $"INCR {log}", $"SET {key} {value}1", "EXEC");
+                    if (replies[^1] is not "(nil)") done++;
+                }
+            }));
+
+            await cluster.Connect().ExpectAsync($"STRLEN {key} => :31\nGET {log} => 30");
+        });
+
+    [Fact]
+    public void Exec_InOneSlot_IsNeverSeenInPart() => RespCluster.Run(3, async cluster =>
+    {
+        TestClient[] clients = [cluster.Connect(0), cluster.Connect(1), cluster.Connect(2)];
+        await Task.WhenAll(clients.Select(async client =>
+        {
+            await client.CallAsync("SELECT 1");
+            for (int i = 0; i < 20; i++)
+            {
+                string[] replies = await client.PipelineAsync("MULTI", "INCR {t}a", "PING", "INCR {t}b", "EXEC");
+                string[] counts = replies[^1].Trim('[', ']').Split(", ");
+                counts[2].ShouldBe(counts[0]);
+            }
+        }));
+    });
+
+    [Fact]
+    public void Exec_WhileAnOwnerIsDown_FailsOnlyThatOwnersUpdates() => RespCluster.Run(3, async cluster =>
+    {
+        string up = cluster.KeyOwnedBy(1);
+        string down = cluster.KeyOwnedBy(2);
+        cluster.Virtual.Partition(cluster.Virtual.Nodes[2]);
+        await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(3));
+        TestClient client = cluster.Connect();
+
+        (await client.PipelineAsync("MULTI", $"SET {down} 1", $"SET {up} 1", "EXEC"))[^1].ShouldBe("[OK, OK]");
+        string[] replies = await client.PipelineAsync("MULTI", $"INCR {up}", $"INCR {down}", "EXEC");
+        replies[^1].ShouldStartWith("[:2, -TRYAGAIN");
+    });
+
+    [Fact]
+    public void Exec_AfterAQueuedAuth_ChecksThePermissionsAgain() => RespCluster.Run(
+        1,
+        cluster => cluster.Connect().ExpectAsync("""
+            AUTH writer => OK
+            MULTI => OK
+            AUTH reader => QUEUED
+            SET a 1 => QUEUED
+            EXEC => [OK, -NOPERM…
+            """),
+        options: new RespOptions
+        {
+            Authenticator = new TestTokens().Add("writer", RespPermissions.Write).Add("reader", RespPermissions.Read),
+        });
+
+    [Fact]
+    public void Multi_BeyondItsLimits_IsAbortedAndFreesItsMemory() => RespCluster.Run(
+        1,
+        async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            object[] keys = [.. Enumerable.Range(0, 30_000).Select(number => $"k{number}")];
+            await client.CallAsync("MULTI");
+            (await client.CallAsync(["DEL", .. keys])).ShouldBe("QUEUED");
+            (await client.CallAsync(["DEL", .. keys])).ShouldStartWith("-ERR a transaction can have at most");
+            await client.ExpectAsync($"EXEC => {Aborted}\nMULTI => OK");
+
+            (await client.CallAsync("SET", "a", new byte[3 << 20])).ShouldBe("QUEUED");
+            (await client.CallAsync("SET", "b", new byte[3 << 20])).ShouldStartWith("-ERR a transaction and its");
+            await client.ExpectAsync($"EXEC => {Aborted}\nDBSIZE => :0");
+            cluster.Servers[0].Buffers.UsedBytes.ShouldBe(0);
+        },
+        options: new RespOptions { MaxCommandBytes = 4 << 20 });
+
+    [Fact]
+    public void Watch_BeyondTheLimit_FailsAndAbortsTheNextExec() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        object[] keys = [.. Enumerable.Range(0, MultiState.MaxWatchedKeys).Select(number => $"k{number}")];
+        (await client.CallAsync(["WATCH", .. keys])).ShouldBe("OK");
+        await client.ExpectAsync("""
+            WATCH k0 => OK
+            WATCH another => -ERR a connection can watch at most 10000 keys
+            MULTI => OK
+            SET a 1 => QUEUED
+            EXEC => (nil)
+            """);
+    });
+}

@@ -1,0 +1,127 @@
+using System.Text;
+using Pinyon.Messages;
+using Pinyon.Resp.Keyspaces;
+using Pinyon.Store;
+using Pinyon.Transactions;
+using Pinyon.Transactions.Snapshots;
+
+namespace Pinyon.Resp.Tests.Keyspaces;
+
+public sealed class RespProcedureTests
+{
+    [Theory]
+    [InlineData(RespProcedure.Name, "")]
+    [InlineData(RespProcedure.Name, "\u0004*1\r\n$4\r\nPING\r\n")]
+    [InlineData(RespProcedure.Name, "\u0002*2\r\n$3\r\nGET\r\n$99\r\n")]
+    [InlineData(RespProcedure.Name, "\u0002*0\r\n")]
+    [InlineData(RespProcedure.Name, "\u0002*2\r\n$4\r\nINCR\r\n$10\r\nundeclared\r\n")]
+    [InlineData(SnapshotProcedures.WriteAll, "\u0001\0\0\0k")]
+    [InlineData(SnapshotProcedures.ReadValues, "\u00FF\u00FF\u00FF\u00FF")]
+    public void Transaction_WithAMalformedArgument_FailsAndChangesNothing(string procedure, string argument) =>
+        RespCluster.Run(2, async cluster =>
+        {
+            (await SendAsync(cluster, procedure, argument)).Status.ShouldBe(PeerStatus.ProcedureFailed);
+            await cluster.Connect().ExpectAsync("DBSIZE => :0");
+        });
+
+    [Theory]
+    [InlineData("*1\r\n$8\r\nFLUSHALL\r\n", "-ERR the command cannot run at a key's owner")]
+    [InlineData("*1\r\n$3\r\nGET\r\n", "-ERR wrong number of arguments")]
+    [InlineData("*1\r\n$3\r\nNEW\r\n", "-ERR unknown command")]
+    public void Transaction_WithAnInvalidCommand_RepliesWithAnError(string command, string expected) =>
+        RespCluster.Run(2, async cluster =>
+        {
+            PeerResult result = await SendAsync(cluster, RespProcedure.Name, $"\u0002{command}");
+            Encoding.ASCII.GetString(result.Value.Span).ShouldStartWith(expected);
+        });
+
+    [Fact]
+    public void Incr_ByManyClientsAtAnEmbeddedOwner_LosesNoUpdate() => RespCluster.Run(2, async cluster =>
+    {
+        var owner = await cluster.Virtual.AddAsync();
+        string key = Enumerable.Range(0, 100).Select(n => $"n{n}").First(k => cluster.Virtual.GetOwner(k) == owner);
+
+        string[] replies =
+            await Task.WhenAll(Enumerable.Range(0, 100).Select(n => cluster.Connect(n % 2).CallAsync("INCR", key)));
+
+        replies.ShouldBe(Enumerable.Range(1, 100).Select(n => $":{n}"), ignoreOrder: true);
+    });
+
+    [Fact]
+    public void Incr_OfAKeyThatAlwaysChanges_GivesUp() => RespCluster.Run(1, async cluster =>
+    {
+        var owner = await cluster.Virtual.AddAsync();
+        string key = Enumerable.Range(0, 100).Select(n => $"n{n}").First(k => cluster.Virtual.GetOwner(k) == owner);
+        int attempts = 0;
+        owner.Node.Procedures.Register(SnapshotProcedures.WriteAll, (_, _) =>
+        {
+            attempts++;
+            return new[] { (byte)WriteStatus.ConditionFailed };
+        });
+
+        await cluster.Connect().ExpectAsync($"INCR {key} => -TRYAGAIN…");
+
+        attempts.ShouldBe(SnapshotExecutor.MaxAttempts);
+    });
+
+    [Fact]
+    public void MSetNx_ByCompetingClientsAcrossOwners_SucceedsOnce() => RespCluster.Run(3, async cluster =>
+    {
+        string[] keys = [cluster.KeyOwnedBy(0), cluster.KeyOwnedBy(1), cluster.KeyOwnedBy(2)];
+
+        string[] replies = await Task.WhenAll(Enumerable.Range(0, 3).Select(n => cluster.Connect(n)
+            .CallAsync("MSETNX", keys[n], n, keys[(n + 1) % 3], n, keys[(n + 2) % 3], n)));
+
+        replies.Count(reply => reply == ":1").ShouldBe(1);
+        int winner = Array.IndexOf(replies, ":1");
+        (await cluster.Connect().CallAsync(["MGET", .. keys])).ShouldBe($"[{winner}, {winner}, {winner}]");
+    });
+
+    [Fact]
+    public void Rename_WhileTheTargetsOwnerIsDown_KeepsTheSource() => RespCluster.Run(3, async cluster =>
+    {
+        string source = cluster.KeyOwnedBy(1);
+        string target = cluster.KeyOwnedBy(2);
+        cluster.Virtual.Partition(cluster.Virtual.Nodes[2]);
+        await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(3));
+
+        await cluster.Connect().ExpectAsync($"""
+            SET {source} v => OK
+            RENAME {source} {target} => -TRYAGAIN…
+            GET {source} => v
+            """);
+    });
+
+    [Theory]
+    [InlineData(1)]
+    [InlineData(3)]
+    public void Commands_ThatChangeKeys_ReportRedisEventsOnce(int nodes) => RespCluster.Run(nodes, async cluster =>
+    {
+        var events = new EventLog();
+        foreach (var server in cluster.Servers) server.Features.GetRequired<RespProcedure>().Observer = events;
+        TestClient client = cluster.Connect();
+
+        string[] commands =
+        [
+            "SET a 1 NX EX 9", "SET a 1 NX", "INCR a", "INCRBYFLOAT a 1", "APPEND a 1", "SETRANGE a 0 1", "PERSIST a",
+            "PERSIST a", "RENAME a b", "COPY b c", "EXPIRE b -1", "GETDEL c", "GETDEL c",
+        ];
+        foreach (string command in commands) await client.CallAsync(command);
+
+        string.Join(", ", events).ShouldBe("set a, expire a, incrby a, incrbyfloat a, append a, setrange a, persist a, "
+            + "rename_from a, rename_to b, copy_to c, del b, del c");
+    });
+
+    private static async Task<PeerResult> SendAsync(RespCluster cluster, string procedure, string argument) =>
+        await cluster.Virtual.Nodes[0].GetGroup().TransactAsync(
+            TransactionKind.Update,
+            new PeerTransaction(procedure, [cluster.KeyOwnedBy(1)]),
+            Encoding.Latin1.GetBytes(argument),
+            CancellationToken.None);
+
+    private sealed class EventLog : List<string>, IKeyspaceObserver
+    {
+        public void OnEvent(string group, KeyspaceEvent keyspaceEvent, ReadOnlySpan<byte> key) =>
+            Add($"{keyspaceEvent.Name} {Encoding.ASCII.GetString(key)}");
+    }
+}
