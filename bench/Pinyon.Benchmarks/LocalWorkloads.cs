@@ -11,6 +11,9 @@ internal static class LocalWorkloads
 {
     private const long StoreBudgetBytes = 16 << 20;
 
+    /// <summary>The number of entries that fill about 85% of the store.</summary>
+    private const int NearlyFullCount = 90_000;
+
     private static readonly string[] TextKeys = [.. Keys.All.Take(Keys.Count)];
     private static readonly byte[][] ByteKeys = [.. TextKeys.Select(key => Encoding.ASCII.GetBytes(key))];
     private static readonly byte[] Value = new byte[Keys.ValueBytes];
@@ -18,9 +21,11 @@ internal static class LocalWorkloads
     public static Workload Create(string name) => name switch
     {
         "dictionary-get" => CreateDictionaryGets(),
+        "dictionary-copy" => CreateDictionaryCopies(),
         "memorycache-get" => CreateMemoryCacheGets(CreateMemoryCache()),
         "memorycache-set" => CreateMemoryCacheSets(CreateMemoryCache()),
         "store-get" => CreateStoreGets(CreateStore()),
+        "store-full-get" => CreateNearlyFullStoreGets(),
         "store-set" => CreateStoreSets(CreateStore()),
         "store-insert" => CreateStoreInserts(CreateStore()),
         _ => throw new ArgumentException($"Unknown workload '{name}'.", nameof(name)),
@@ -31,6 +36,36 @@ internal static class LocalWorkloads
         var dictionary = new ConcurrentDictionary<string, byte[]>(
             TextKeys.Select(key => KeyValuePair.Create(key, new byte[Keys.ValueBytes])), StringComparer.Ordinal);
         return Workload.Create(TextKeys, key => new ValueTask<byte[]>(dictionary[key]));
+    }
+
+    /// <summary>Creates a workload for any number of callers, which copies each value as the store does.</summary>
+    private static Workload CreateDictionaryCopies()
+    {
+        string[] keys = [.. Keys.All.Take(NearlyFullCount)];
+        var dictionary = new ConcurrentDictionary<string, byte[]>(
+            Keys.All.Take(NearlyFullCount).Select(key => KeyValuePair.Create(key, new byte[Keys.ValueBytes])),
+            StringComparer.Ordinal);
+        return Workload.Create(keys, key =>
+        {
+            Span<byte> buffer = stackalloc byte[Keys.ValueBytes];
+            dictionary[key].AsSpan().CopyTo(buffer);
+            return new ValueTask<string?>(buffer[^1] == 0 ? key : null);
+        });
+    }
+
+    /// <summary>Creates a workload for any number of callers, in which the eviction policy orders the hits.</summary>
+    private static Workload CreateNearlyFullStoreGets()
+    {
+        byte[][] keys = [.. Keys.All.Take(NearlyFullCount).Select(key => Encoding.ASCII.GetBytes(key))];
+        EntryStore store = CreateStore();
+        Array.ForEach(keys[Keys.Count..], key => Write(store, key));
+        return Workload.Create(keys, key =>
+        {
+            Span<byte> buffer = stackalloc byte[Keys.ValueBytes];
+            var sink = new BufferSink(buffer);
+            bool found = store.Read(new EntryKey(key), 0, ref sink) == ReadStatus.Found;
+            return new ValueTask<byte[]?>(found ? key : null);
+        });
     }
 
     private static MemoryCache CreateMemoryCache()

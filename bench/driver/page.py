@@ -211,12 +211,15 @@ def render_local(page, data):
         the storage engine below it. Pinyon stores bytes in native memory and copies the value on every operation. The
         others store and return a reference, and the dictionary has neither eviction nor expiration. The entries fit
         in the processor's caches, and only the inserts run against a full store. The times include the benchmark
-        loop.""")
+        loop. The gets on two threads use nine times as many keys, which nearly fill the store, and a dictionary that
+        copies each value too.""")
     times = render_in_process(page, data, "local")
     for other in ("MemoryCache", "groupcache"):
         page.compare("Local get", times["get"]["Pinyon node"], {other: times["get"][other]}, duration)
     overwrites = times["overwrite"]
     page.compare("Local overwrite, store alone", overwrites["Pinyon store alone"], without_pinyon(overwrites), duration)
+    if gets := times.get("get on two threads, nearly full"):
+        page.compare("Get on two threads, store alone", gets["Pinyon store alone"], without_pinyon(gets), duration)
 
 
 def gap_closed(ratios, policy):

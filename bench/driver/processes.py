@@ -112,9 +112,9 @@ class Worker:
             raise RuntimeError(f"The worker exited or did not reply: {self.process.args}")
         return line
 
-    def in_process(self, workload):
-        """Returns a function that measures one caller of a workload that does not leave the process."""
-        return lambda seconds: self.measure(workload, 1, 1000, seconds, servers=[])
+    def in_process(self, workload, callers=1):
+        """Returns a function that measures a workload that does not leave the process."""
+        return lambda seconds: self.measure(workload, callers, 1000, seconds, servers=[])
 
     def remote(self, workload, callers, *servers):
         """Returns a function that measures a workload whose requests go to the processes `servers`."""

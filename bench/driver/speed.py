@@ -132,9 +132,9 @@ def measure_local(plan):
         node, _ = processes.start_embedded_pair(CURRENT)
         _, groupcache = start_groupcache_pair(processes)
 
-        def isolated(workload):
+        def isolated(workload, callers=1):
             """A process per workload, so that the JIT compiler does not optimize for another workload's profile."""
-            return processes.start_worker(CURRENT, "local").in_process(workload)
+            return processes.start_worker(CURRENT, "local").in_process(workload, callers)
 
         cases = {
             "get": {
@@ -143,6 +143,10 @@ def measure_local(plan):
                 "groupcache": groupcache.in_process("local-get"),
                 "MemoryCache": isolated("memorycache-get"),
                 "ConcurrentDictionary": isolated("dictionary-get"),
+            },
+            "get on two threads, nearly full": {
+                "Pinyon store alone": isolated("store-full-get", callers=2),
+                "ConcurrentDictionary with a copy": isolated("dictionary-copy", callers=2),
             },
             "overwrite": {"Pinyon store alone": isolated("store-set"), "MemoryCache": isolated("memorycache-set")},
             "insert with eviction": {"Pinyon store alone": isolated("store-insert")},
