@@ -1,5 +1,5 @@
 using Pinyon.Blocking;
-using Pinyon.Requests;
+using Pinyon.PubSub;
 using ZiggyCreatures.Caching.Fusion;
 using ZiggyCreatures.Caching.Fusion.Backplane;
 

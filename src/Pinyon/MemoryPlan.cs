@@ -29,6 +29,7 @@ internal sealed record MemoryPlan
     //   buffers of peer connections         1/8
     //   queues of keys, and load leases     1/32 each
     //   watermarks of removed key prefixes  1/32
+    //   tracked keys, and watched keys      1/16 each
     //
     // docs/operations/memory.md lists the results for common container sizes.
 
@@ -145,6 +146,9 @@ internal sealed record MemoryPlan
 
     /// <summary>The memory for one group's records of removed key prefixes (invalidation watermarks).</summary>
     public long PrefixWatermarkBytes => Math.Min(WorkingBytes / 32, MaxPrefixWatermarkBytes);
+
+    /// <summary>The memory for the keys that local clients track, and for the keys that members watch.</summary>
+    public long WatchedKeyBytes => Math.Min(WorkingBytes / 16, 64 * Megabyte);
 
     /// <summary>The number of concurrent requests that a server's most limited client port admits.</summary>
     public int AdmittedRequests { get; init; } = int.MaxValue;

@@ -8,6 +8,7 @@ using Pinyon.Cluster.Slots;
 using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Groups;
+using Pinyon.KeyEvents;
 using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
@@ -17,6 +18,7 @@ using Pinyon.Migration.Transfer;
 using Pinyon.NearCaching;
 using Pinyon.Operations;
 using Pinyon.Operations.Inbound;
+using Pinyon.PubSub;
 using Pinyon.Replication;
 using Pinyon.Reports;
 using Pinyon.Requests;
@@ -145,11 +147,15 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                 Throttle = new MigrationThrottle(_node),
             };
             Channels = new PubSubService(_views, options.RequestTimeout, _node);
+            KeyEvents = new KeyEventHub(Databases.FindNumber, Channels, _views, _node);
+            _localGroups.Created += KeyEvents.Add;
+            Array.ForEach(declared, KeyEvents.Add);
             Reporter = new MemberReporter(options, _localGroups, _views, _migrator, _migrations, _node);
             Reports = new ReportCollector(Reporter, _views, _node);
             Handler = new PeerRequestHandler(_localGroups, _views, _migrator, _importer, Budgets.RepliesSent, _node)
             {
                 Channels = Channels,
+                KeyEvents = KeyEvents,
                 Reporter = Reporter,
             };
             foreach (GroupOptions group in options.Groups)
@@ -168,7 +174,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                     resync,
                     new SpareReplicaRetainer(_views, sources, _node),
                 ];
-            _views.Start([_localGroups, log, .. migrationObservers]);
+            _views.Start([_localGroups, log, .. migrationObservers, KeyEvents, KeyEvents.Notifier]);
             _components.Add(Ticker.Start(options.TimeProvider, TickInterval, Tick));
         }
         catch
@@ -265,6 +271,12 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
 
     /// <summary>The publish/subscribe service that broadcasts messages to all members.</summary>
     internal PubSubService Channels { get; }
+
+    /// <summary>Reports the changes of keys as keyspace notifications, and to clients that cache values.</summary>
+    internal KeyEventHub KeyEvents { get; }
+
+    /// <inheritdoc cref="PinyonNodeOptions.MemoryPlan"/>
+    internal MemoryPlan MemoryPlan => _node.MemoryPlan;
 
     /// <summary>Creates the report that describes this node to operators.</summary>
     internal MemberReporter Reporter { get; }
@@ -453,6 +465,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         NodeStatistics now = Statistics;
         _monitor.Check(now, RingChecksum, View.TakeRingMismatch(), _node.Time.Now);
         _membershipMonitor.Check();
+        KeyEvents.Notifier.RepeatSetting();
         if (_node.StartGate.IsOpen && now.Migration.SlotsImporting == 0) _hasImportedSlots = true;
         if (!IsLeaving) _monitor.LogImportProgress(now.Migration.SlotsImporting);
     }
@@ -462,6 +475,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         try
         {
             _renewals.Tick();
+            KeyEvents.Tick();
             foreach (LocalGroup localGroup in _localGroups.All) localGroup.Tick(MaxWorkPerTick);
             _memory.Tick(_node.EntryTime.Now);
             if (Interlocked.Increment(ref _tickCount) % TicksPerHealthCheck == 0) CheckHealth();

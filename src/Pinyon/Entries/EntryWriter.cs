@@ -23,6 +23,9 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
     /// <summary>The stamps of the missing keys that callers watch. Writing a key removes its stamp.</summary>
     public MissingKeyStamps MissingKeys { get; init; } = new(capacity: 0);
 
+    /// <summary>Reports the writes that create a key, or null if nobody listens.</summary>
+    public CreationDetector? Creations { get; set; }
+
     /// <summary>Stores a value together with its prefix.</summary>
     /// <param name="key">The key to write.</param>
     /// <param name="prefix">The additional metadata. It is stored in front of the value unless it is empty.</param>
@@ -43,6 +46,23 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
 
         if (!prefix.IsNegative) MissingKeys.Remove(key.Hash);
         WriteOptions marked = options with { IsMarked = prefix.IsNeeded };
+        if (Creations is not { } creations || prefix.IsNegative || !creations.IsNew(key))
+        {
+            return WriteMarked(key, prefix, value, marked, received);
+        }
+
+        WriteResult result = WriteMarked(key, prefix, value, marked, received);
+        if (result.Status is WriteStatus.Stored) creations.OnCreated(key);
+        return result;
+    }
+
+    private WriteResult WriteMarked(
+        in CacheKey key,
+        in EntryPrefix prefix,
+        ReadOnlySpan<byte> value,
+        in WriteOptions marked,
+        UncommittedEntry? received)
+    {
         if (received is not null) return store.Write(received, marked, time.Now);
         return marked.IsMarked ? WriteWithPrefix(key, prefix, value, marked) : WriteStored(key, value, marked);
     }

@@ -6,11 +6,23 @@ internal enum KeyChange : byte
     /// <summary>A caller stored a whole value.</summary>
     Set,
 
+    /// <summary>A caller stored a whole value, and gave it a time to live.</summary>
+    SetWithExpiration,
+
     /// <summary>A caller removed an existing entry.</summary>
     Removed,
 
-    /// <summary>An increment, an append or a write of a range changed or created the value.</summary>
-    Updated,
+    /// <summary>An increment changed or created the value.</summary>
+    Incremented,
+
+    /// <summary>An append changed or created the value.</summary>
+    Appended,
+
+    /// <summary>A write of a range changed or created the value.</summary>
+    RangeSet,
+
+    /// <summary>A caller removed the entry's time to live.</summary>
+    Persisted,
 
     /// <summary>A caller changed the entry's time to live or time to idle.</summary>
     ExpirationChanged,
@@ -24,6 +36,9 @@ internal enum KeyChange : byte
     /// <summary>The store evicted the entry to free memory.</summary>
     Evicted,
 
-    /// <summary>A transaction wrote or removed the key, once or several times.</summary>
-    Transacted,
+    /// <summary>This node, as the key's owner, has received a write that another member had accepted for it.</summary>
+    Replicated,
+
+    /// <summary>A write, which is reported too, created the key. See <see cref="CreationDetector"/>.</summary>
+    Created,
 }

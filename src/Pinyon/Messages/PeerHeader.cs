@@ -37,7 +37,8 @@ internal readonly record struct PeerHeader(
     public int ReplicaCount { get; init; }
 
     /// <summary>
-    /// The sender's name if the sender wants to store the results in its near cache; otherwise empty.
+    /// The sender's name if the sender wants to store the results in its near cache, or if the request comes from a
+    /// <c>LinkQueue</c>; otherwise empty.
     /// </summary>
     public string LeaseHolder { get; init; } = "";
 

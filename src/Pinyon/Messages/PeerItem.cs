@@ -21,6 +21,7 @@ namespace Pinyon.Messages;
 /// <param name="ExpectedVersion">
 /// The version that <see cref="Condition.IfVersion"/> requires or, in a get, the version that the sender already has.
 /// In <see cref="PeerOperation.Replicate"/>, the sender's clock at a time when the sender still had the entry.
+/// In a transaction, a number by which the sender recognizes its own writes among reported changes, or 0.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PeerItem(

@@ -84,8 +84,9 @@ internal enum PeerOperation : byte
     MigrateSlots,
 
     /// <summary>
-    /// Delivers a message to the receiver's subscribers of a channel. Broadcast to every member; the group is ignored.
-    /// The single item's key is the channel, and its value is the message.
+    /// Delivers messages to the receiver's subscribers. Each item's key is a channel, its value is the message, and its
+    /// flags are a <c>SubscriptionKind</c>. Only clients that may read the request's group receive the messages. The
+    /// flags of a result are the number of receivers.
     /// </summary>
     Publish,
 
@@ -156,4 +157,28 @@ internal enum PeerOperation : byte
 
     /// <summary>Runs transactions whose writes depend on the existing entries.</summary>
     UpdateTransaction,
+
+    /// <summary>
+    /// Counts the receiver's subscribers. Each item's key is a channel, and its flags are a <c>SubscriptionKind</c>.
+    /// The flags of a result are the number of subscribers.
+    /// </summary>
+    CountSubscribers,
+
+    /// <summary>
+    /// Lists the receiver's subscribed channels or patterns as a <see cref="NameList"/>. The single item's key is a
+    /// glob, and its flags are a <c>SubscriptionKind</c>.
+    /// </summary>
+    ListSubscriptions,
+
+    /// <summary>
+    /// Renews the sender's watch lease, or asks to be told when keys change. Each item's flags are a
+    /// <c>WatchItemKind</c>. The version of a result is the number of the lease, or zero if the sender has none.
+    /// </summary>
+    WatchKeys,
+
+    /// <summary>
+    /// Tells the holder of a watch lease that keys have changed. Each item's flags are a <c>WatchItemKind</c>, and its
+    /// expected version is that of the transaction that made the change.
+    /// </summary>
+    ReportChanges,
 }

@@ -71,7 +71,7 @@ internal static class PeerOperations
         // The key is the sender's name, which is omitted if the sender only asks which slots the receiver serves.
         new(PeerOperation.ImportSlots, Urgent, [Found]) { MaxItems = 1 },
         new(PeerOperation.MigrateSlots, Urgent, [Found, NotFound]) { MaxItems = 1, MinKeyLength = 1 },
-        new(PeerOperation.Publish, Broadcast, [Found, NotFound, TooLarge, Busy]) { MaxItems = 1, MinKeyLength = 1 },
+        new(PeerOperation.Publish, Broadcast | BuffersValue, [Found, NotFound, TooLarge, Busy]),
         new(PeerOperation.AcquireLoadLease,
             ForOwner | ManagesLease | MayWait, [LoadLeaseGranted, Found, NotFound, Busy]),
         new(PeerOperation.RenewLoadLease, ForOwner | ManagesLease | Urgent, [LoadLeaseGranted, Found, NotFound]),
@@ -92,6 +92,10 @@ internal static class PeerOperations
         DefineTransaction(PeerOperation.ReadTransaction, Reads, []),
         DefineTransaction(PeerOperation.WriteTransaction, Writes, Refusals),
         DefineTransaction(PeerOperation.UpdateTransaction, Writes | NotRepeatable, Refusals),
+        new(PeerOperation.CountSubscribers, Broadcast, [Found]),
+        new(PeerOperation.ListSubscriptions, Broadcast | LargeReplies, [Found, TooLarge, Busy]) { MaxItems = 1 },
+        new(PeerOperation.WatchKeys, Urgent, [Found, NotFound]),
+        new(PeerOperation.ReportChanges, Urgent, [Found]),
     ];
 
     /// <summary>Returns the operation's row of the table.</summary>

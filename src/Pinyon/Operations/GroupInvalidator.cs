@@ -66,6 +66,9 @@ internal sealed class GroupInvalidator(
     /// </summary>
     public required LoadLeaseTable LoadLeases { get; init; }
 
+    /// <summary>Is told of clears and of removals by tag or prefix, or null if nobody listens.</summary>
+    public IKeyObserver? Observer { get; set; }
+
     string IWatermarkSource.Name => group;
 
     IEnumerable<GroupWatermarks> IWatermarkSource.Watermarks
@@ -116,6 +119,7 @@ internal sealed class GroupInvalidator(
         ReadOnlyMemory<byte> prefix = item.Key.Bytes;
         if (operation is not PeerOperation.RemovePrefix) flights?.DetachAll();
         else flights?.DetachWhere(key => key.Bytes.Span.StartsWith(prefix.Span));
+        Observer?.OnInvalidated();
         return result;
     }
 
@@ -166,6 +170,7 @@ internal sealed class GroupInvalidator(
         watermarks.Raise(all, otherTags, tags);
         foreach ((byte[] prefix, ulong version) in prefixes) watermarks.RaisePrefix(prefix, version);
         flights?.DetachAll();
+        Observer?.OnInvalidated();
     }
 
     // Invalidates old entries that this node still has in the slots that the new view gives it, so that they cannot

@@ -58,11 +58,11 @@ internal sealed class KeyWriter(
 
     /// <summary>
     /// Completes a write that did not pass through <see cref="Apply"/>: prevents the key's loads in progress from
-    /// storing their results, and notifies the observer. The caller must hold the key's lock.
+    /// storing their results. The caller must hold the key's lock, and notify the observer.
     /// </summary>
-    public void OnWritten(in CacheKey key, KeyChange change)
+    public void OnWritten(in CacheKey key)
     {
-        OnWrittenLocked(key, change);
+        OnWrittenLocked(key, change: null);
         LoadLeases.Revoke(key);
     }
 
@@ -151,17 +151,22 @@ internal sealed class KeyWriter(
         return mutator.Apply(write);
     }
 
-    // Returns the change that an applied write has made. It is null for a replicated entry, or a missing key's removal.
-    private static KeyChange? GetChange(in KeyWrite write, PeerStatus status) => write.Operation switch
+    // Returns the change that an applied write has made. It is null for a replica's copy, or a missing key's removal.
+    private KeyChange? GetChange(in KeyWrite write, PeerStatus status) => write.Operation switch
     {
-        PeerOperation.Set => KeyChange.Set,
+        PeerOperation.Set => write.Item.TimeToLive > 0 ? KeyChange.SetWithExpiration : KeyChange.Set,
+        PeerOperation.Replicate when Observer is not null && views.Current.IsServing(write.Item.Key.Slot) =>
+            KeyChange.Replicated,
         PeerOperation.Delete when status is PeerStatus.Found => KeyChange.Removed,
         PeerOperation.Update => write.Item.Update switch
         {
             { Kind: PeerUpdateKind.GetAndSet } => KeyChange.Set,
             { Kind: PeerUpdateKind.GetAndRemove } => KeyChange.Removed,
-            { ChangesExpiration: true } => KeyChange.ExpirationChanged,
-            _ => KeyChange.Updated,
+            { Kind: PeerUpdateKind.Increment } => KeyChange.Incremented,
+            { Kind: PeerUpdateKind.Append } => KeyChange.Appended,
+            { Kind: PeerUpdateKind.SetRange } => KeyChange.RangeSet,
+            { Kind: PeerUpdateKind.Persist } => KeyChange.Persisted,
+            _ => KeyChange.ExpirationChanged,
         },
         _ => null,
     };

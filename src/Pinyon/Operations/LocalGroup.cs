@@ -47,6 +47,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     private readonly EntryStore _store;
     private readonly InvalidationWatermarks _watermarks;
     private readonly EntryReader _reader;
+    private readonly EntryWriter _writer;
     private readonly LargeValueStore _largeValues;
     private readonly InvalidationSweeper _sweeper;
     private readonly HotKeyTracker _hotKeys;
@@ -99,6 +100,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             MaxValueBytes = GroupStoreFactory.GetMaxValueBytes(memory.Bytes),
             MissingKeys = new MissingKeyStamps(node.MemoryPlan.QueueKeys),
         };
+        _writer = writer;
         var times =
             new ExpirationPolicy(options, GroupStoreFactory.GetJitterSeed(views.Current.Self.Name, options.Name));
         Expiration = times;
@@ -182,6 +184,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         set
         {
             KeyWriter.Observer = value;
+            Invalidator.Observer = value;
             _store.EntryDropped = value is null ? null : OnEntryDropped;
         }
     }
@@ -247,6 +250,10 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         MaxUnevictableBytes = Options.EvictionScope is EvictionScope.All ? 0 : _share.MaxUnevictableBytes,
         UnstoredCopies = UnstoredCopies.Total,
     };
+
+    /// <summary>Sets the observer of <see cref="KeyChange.Created"/>, or turns that report off with null.</summary>
+    public void ReportCreationsTo(IKeyObserver? observer) => _writer.Creations =
+        observer is null ? null : new CreationDetector(_reader, slot => _views.Current.IsServing(slot), observer);
 
     /// <summary>Gives every key of the items the slot that it has in this group.</summary>
     public void AssignSlots(PeerItem[] items)

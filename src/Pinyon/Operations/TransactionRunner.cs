@@ -270,7 +270,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
         }
         finally
         {
-            UnlockKeys(transaction);
+            UnlockKeys(transaction, origin: item.ExpectedVersion);
             foreach (ref readonly DeclaredKey key in transaction.Keys)
             {
                 if (key.Version != 0) writes.Add(ToReplicaWrite(key));
@@ -305,14 +305,19 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
         return version;
     }
 
-    private void UnlockKeys(Transaction transaction)
+    private void UnlockKeys(Transaction transaction, ulong origin = 0)
     {
         try
         {
+            List<CacheKey>? written = null;
             foreach (ref readonly DeclaredKey key in transaction.Keys)
             {
-                if (key.Version != 0) group.KeyWriter.OnWritten(key.Key, KeyChange.Transacted);
+                if (key.Version == 0) continue;
+                group.KeyWriter.OnWritten(key.Key);
+                if (group.Observer is not null) (written ??= []).Add(key.Key);
             }
+
+            if (written is not null) group.Observer?.OnCommitted([.. written], origin);
         }
         finally
         {

@@ -55,7 +55,8 @@ public sealed class RequestCodecTests
             "Get", "Load", "Set", "Delete", "Clear", "RemoveTag", "Explain", "Invalidate", "Replicate",
             "RenewReadLease", "Update", "Touch", "Scan", "ImportSlots", "MigrateSlots", "Publish", "AcquireLoadLease",
             "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease", "ReportReads", "RemovePrefix", "GetReport",
-            "ReadTransaction", "WriteTransaction", "UpdateTransaction",
+            "ReadTransaction", "WriteTransaction", "UpdateTransaction", "CountSubscribers", "ListSubscriptions",
+            "WatchKeys", "ReportChanges",
         ]);
         Enum.GetNames<PeerUpdateKind>().ShouldBe(
         [
@@ -169,7 +170,7 @@ public sealed class RequestCodecTests
         Validate(Of(PeerOperation.Scan, default, default)).ShouldBe(ProtocolError.TooManyItems);
         Validate(Of(PeerOperation.ImportSlots, two)).ShouldBe(ProtocolError.TooManyItems);
         Validate(Of(PeerOperation.MigrateSlots, two)).ShouldBe(ProtocolError.TooManyItems);
-        Validate(Of(PeerOperation.Publish, two)).ShouldBe(ProtocolError.TooManyItems);
+        Validate(Of(PeerOperation.ListSubscriptions, two)).ShouldBe(ProtocolError.TooManyItems);
         Validate(Of(PeerOperation.Update, [.. two.Select(item => item with { Update = append })]))
             .ShouldBe(ProtocolError.TooManyItems);
         Validate(Of(PeerOperation.Get, [.. Enumerable.Repeat(two[0], 100_000)])).ShouldBe(ProtocolError.None);
@@ -186,7 +187,7 @@ public sealed class RequestCodecTests
     [InlineData("RemovePrefix", 255, ProtocolError.None)]
     [InlineData("RemovePrefix", 256, ProtocolError.KeyTooLong)]
     [InlineData("Get", 0, ProtocolError.None)]
-    [InlineData("Publish", 0, ProtocolError.EmptyKey)]
+    [InlineData("Publish", 0, ProtocolError.None)]
     [InlineData(nameof(PeerOperation.ImportSlots), 0, ProtocolError.None)]
     [InlineData("Explain", 65_535, ProtocolError.None)]
     internal void Read_KeyOfAnOperation_IsAsItMustBe(string operation, int length, ProtocolError expected) =>

@@ -182,7 +182,7 @@ public sealed class LocalAccessTests
             await cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
 
             observer.Changes.ShouldBe(
-                ["Set k", "Updated k", "Removed k", "Loaded k", "ExpirationChanged k", "Expired k"]);
+                ["Set k", "Appended k", "Removed k", "Loaded k", "ExpirationChanged k", "Expired k"]);
         });
 
     [Fact]

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using Pinyon.Messages;
-using Pinyon.Requests;
+using Pinyon.PubSub;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Operations;
@@ -100,6 +100,19 @@ public sealed class PubSubServiceTests : IAsyncDisposable
 
         (fault.Failure, answer.Status).ShouldBe((CacheFailure.TooLarge, PeerStatus.TooLarge));
         _heard.ShouldBeEmpty();
+    }
+
+    [Fact]
+    public async Task ClientMessage_ThatArrivesAfterItsSuccessor_IsDropped()
+    {
+        PubSubService receiver = _cluster["b"].Channels;
+        var header = new PeerHeader(RingChecksum: 0, Clock: 2, IsFinal: false, NotAfter: 0) { LeaseHolder = "a" };
+        PeerItem[] items = [new("news", Flags: (uint)SubscriptionKind.Channel)];
+        var newer = new PeerRequest(PeerOperation.Publish, "any", header, items);
+
+        (await receiver.HandleAsync(newer))[0].Status.ShouldBe(PeerStatus.Found);
+        (await receiver.HandleAsync(newer with { Header = header with { Clock = 1 } }))[0].Status
+            .ShouldBe(PeerStatus.NotFound);
     }
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();

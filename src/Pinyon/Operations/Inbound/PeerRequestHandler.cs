@@ -1,10 +1,12 @@
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Groups;
+using Pinyon.KeyEvents;
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
 using Pinyon.Migration;
 using Pinyon.NearCaching.Leases;
+using Pinyon.PubSub;
 using Pinyon.Reports;
 using Pinyon.Requests;
 using Pinyon.Routing;
@@ -40,6 +42,8 @@ internal sealed class PeerRequestHandler(
     private readonly PeerTransactionHandler _transactionHandler = new(budget);
 
     public required PubSubService Channels { get; init; }
+
+    public required KeyEventHub KeyEvents { get; init; }
 
     public required MemberReporter Reporter { get; init; }
 
@@ -81,7 +85,12 @@ internal sealed class PeerRequestHandler(
                 BudgetReservation.None),
             PeerOperation.MigrateSlots =>
                 ([await importer.HandleMigrationRequestAsync(request)], BudgetReservation.None),
-            PeerOperation.Publish => ([await Channels.ReceiveAsync(request.Items[0])], BudgetReservation.None),
+            PeerOperation.Publish => (await Channels.HandleAsync(request), BudgetReservation.None),
+            PeerOperation.CountSubscribers => (Channels.Collector.HandleCount(request), BudgetReservation.None),
+            PeerOperation.ListSubscriptions =>
+                await Channels.Collector.HandleListAsync(request, budget, cancellationToken),
+            PeerOperation.WatchKeys => (KeyEvents.HandleWatches(request), BudgetReservation.None),
+            PeerOperation.ReportChanges => (KeyEvents.Watcher.Handle(group, request), BudgetReservation.None),
             PeerOperation.GetReport => await Reporter.HandleAsync(request, budget, cancellationToken),
             _ when group is null => (HandleUnknownGroup(view, request), BudgetReservation.None),
             PeerOperation.Get or PeerOperation.Load =>
@@ -99,6 +108,13 @@ internal sealed class PeerRequestHandler(
                 (await ClearAsync(group, request, cancellationToken), BudgetReservation.None),
             _ => (await group.Writes.WriteAsync(request, cancellationToken), BudgetReservation.None),
         };
+
+        // Let the invalidations of a write reach the sender's tracking clients before the write's reply does.
+        if (KeyEvents.Grantor.IsActive && request.Operation.IsWrite() && !request.Operation.IsUrgent())
+        {
+            await KeyEvents.Grantor.WaitForDeliveryAsync();
+        }
+
         ReadLeaseGrant lease = views.ReadLeases.EndRequest(readLease, request);
         if (watch is not null) watch.Result = RequestMeasurement.Answered;
         // Reply with a ring checksum of 0, which means "not joined yet", until this node has started to join the

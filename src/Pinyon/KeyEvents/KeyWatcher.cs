@@ -1,0 +1,224 @@
+using Pinyon.Cluster;
+using Pinyon.Messages;
+using Pinyon.NearCaching.Leases;
+using Pinyon.Operations;
+
+namespace Pinyon.KeyEvents;
+
+/// <summary>
+/// Watches keys and key prefixes at their owners, so that this node's clients can cache values. The
+/// <see cref="Listener"/> is told of every change, or else that changes may have been missed.
+/// </summary>
+internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
+{
+    // This node holds a watch lease from each owner whose keys it watches. A watch lease follows the rule of a read
+    // lease: as long as its number is unchanged, the owner has reported every change, or is about to.
+    //
+    //   this node                          owner (WatchGrantor)
+    //   renew, with all prefixes ────────► start or extend lease 7
+    //   watch k ─────────────────────────► record k
+    //   read k ──────────────────────────►
+    //                                      write k
+    //   tell the listener ◄─────────────── k has changed; forget k
+    //
+    // The owner ends the lease if a report fails, if too many reports are queued, or if its slots change. This node
+    // renews three times per second. When a request fails or a reply has another number, all watches count as lost.
+    // See docs/decisions/0053-publish-subscribe-and-tracking.md for why near caches have leases of their own.
+
+    /// <summary>The time between two renewals of a watch lease, in milliseconds.</summary>
+    public const long RenewalInterval = ReadLeaseTimes.Duration / 3;
+
+    /// <summary>The maximum number of prefixes that one node watches. Owners compare each with every write.</summary>
+    public const int MaxPrefixes = 128;
+
+    /// <summary>The size of the largest <see cref="NameList"/> of prefixes.</summary>
+    public const int MaxPrefixListBytes = MaxPrefixes * (sizeof(ushort) + PeerItem.MaxPrefixLength);
+
+    /// <summary>The time after which an unanswered request ends a watch lease.</summary>
+    public static readonly TimeSpan RequestTimeout = TimeSpan.FromMilliseconds(ReadLeaseTimes.Duration);
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<MemberLink, Lease> _leases = [];
+
+    /// <summary>The watched prefixes as a <see cref="NameList"/>.</summary>
+    private byte[] _prefixes = [];
+    private long _missReportedAt;
+
+    public IWatchListener? Listener { get; set; }
+
+    /// <summary>Watches a key until it changes once. Read the key only after the task has completed.</summary>
+    /// <param name="group">The key's group.</param>
+    /// <param name="key">The key, whose bytes must stay unchanged.</param>
+    /// <returns>False if the key cannot be watched now, for example because its owner is unreachable.</returns>
+    public async ValueTask<bool> WatchAsync(LocalGroup group, CacheKey key)
+    {
+        int slot = key.WithHashTags(group.UsesHashTags).Slot;
+        ClusterView view = views.Current;
+        if (view.IsServing(slot)) return true;
+        bool isOwnerChosen = view.ChooseTarget(slot, out MemberLink? link) == 0;
+        if (!isOwnerChosen || link is null || link.State is LinkState.Down) return false;
+
+        Lease lease;
+        LinkQueue.Ticket ticket;
+        lock (_lock)
+        {
+            lease = GetLeaseLocked(link);
+            if (lease.Requests.IsFull) return false;
+            if (lease.Number == 0 && lease.Renewal.IsCompleted) RenewLocked(lease);
+            WatchItemKind kind = group.UsesHashTags ? WatchItemKind.HashTaggedKey : WatchItemKind.Key;
+            ticket = lease.Requests.Enqueue(group.Name, new PeerItem(key, Flags: (uint)kind));
+        }
+
+        // Never continue on the caller's stack, which may hold the listener's lock.
+        PeerResult[]? results = await ticket.Results.ConfigureAwait(
+            ConfigureAwaitOptions.ForceYielding | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        PeerResult? result = results?[ticket.Index];
+
+        // The near cache can have a value that the owner had evicted or reloaded before it recorded the watch.
+        group.NearCache?.Cache.Invalidate(key.StoreKey, node.Time.Now);
+        lock (_lock) return result is { Status: PeerStatus.Found } watched && watched.Version == lease.Number;
+    }
+
+    /// <summary>
+    /// Replaces the watched prefixes, which apply to all databases. The task completes when the reachable owners have
+    /// them, and never fails.
+    /// </summary>
+    public Task WatchPrefixesAsync(IReadOnlyCollection<CacheKey> prefixes)
+    {
+        lock (_lock)
+        {
+            Lease[] leases = [.. GetOwnerLinks().Select(GetLeaseLocked)];
+            _prefixes = NameList.Encode(prefixes);
+            foreach (Lease lease in leases) RenewLocked(lease);
+            return Task.WhenAll(leases.Select(static lease => lease.Renewal));
+        }
+    }
+
+    /// <summary>Answers an owner's <see cref="PeerOperation.ReportChanges"/>.</summary>
+    /// <param name="group">This node's storage of the request's group, or null if it has none.</param>
+    /// <param name="request">The changes, in order.</param>
+    public PeerResult[] Handle(LocalGroup? group, PeerRequest request)
+    {
+        List<CacheKey> keys = [];
+        for (int i = 0; i < request.Items.Length; i++)
+        {
+            PeerItem item = request.Items[i];
+            if (item.Flags == (uint)WatchItemKind.WholeGroup)
+            {
+                Listener?.OnGroupChanged(request.Group);
+            }
+            else
+            {
+                group?.NearCache?.Cache.Invalidate(item.Key.StoreKey, node.Time.Now);
+                keys.Add(item.Key);
+            }
+
+            // Report consecutive keys with the same origin together.
+            bool isLast = i == request.Items.Length - 1 || request.Items[i + 1].ExpectedVersion != item.ExpectedVersion;
+            if (!isLast || keys.Count == 0) continue;
+            Listener?.OnKeysChanged(request.Group, [.. keys], item.ExpectedVersion);
+            keys.Clear();
+        }
+
+        return Array.ConvertAll(request.Items, static _ => new PeerResult(PeerStatus.Found));
+    }
+
+    /// <summary>Ends the lease from a member that is down, because its keys are now read elsewhere.</summary>
+    public void OnLinkDown(MemberLink link) => SetNumber(link, number: 0);
+
+    /// <summary>Renews the leases that are due, and drops those that are no longer needed.</summary>
+    public void Tick()
+    {
+        if (Listener is not { } listener) return;
+        bool hasLostWatches = false;
+        bool hasMissedChanges = false;
+        lock (_lock)
+        {
+            bool isActive = listener.IsActive;
+            if (isActive && _prefixes.Length > 0)
+            {
+                foreach (MemberLink link in GetOwnerLinks()) GetLeaseLocked(link);
+            }
+
+            long now = node.Time.Now;
+            foreach ((MemberLink link, Lease lease) in _leases)
+            {
+                if (link.IsClosed || !isActive)
+                {
+                    _leases.Remove(link);
+                    hasLostWatches |= lease.Number != 0;
+                    continue;
+                }
+
+                if (lease.Renewal.IsCompleted && now - lease.RenewedAt >= RenewalInterval) RenewLocked(lease);
+
+                // An unreachable owner can still accept writes from other members, unless its process has exited.
+                hasMissedChanges |= lease is { Number: 0, HasGap: true } && !link.HasExited;
+            }
+
+            hasMissedChanges &= now - _missReportedAt >= ReadLeaseTimes.Duration;
+            if (hasMissedChanges) _missReportedAt = now;
+        }
+
+        if (hasLostWatches) listener.OnWatchesLost();
+        else if (hasMissedChanges) listener.OnPrefixChangesMissed();
+    }
+
+    private IEnumerable<MemberLink> GetOwnerLinks() =>
+        views.Current.Links.Where(static link => link.Member.Weight > 0);
+
+    private Lease GetLeaseLocked(MemberLink link)
+    {
+        if (_leases.TryGetValue(link, out Lease? existing)) return existing;
+        var requests = new LinkQueue(link, PeerOperation.WatchKeys, RequestTimeout, views, node)
+        {
+            OnCompleted = results => OnReply(link, results),
+        };
+        var lease = new Lease(requests) { HasGap = _prefixes.Length > 0 };
+        _leases.Add(link, lease);
+        return lease;
+    }
+
+    private void RenewLocked(Lease lease)
+    {
+        var renewal = new PeerItem(Key: default, _prefixes, Flags: (uint)WatchItemKind.Renewal);
+        lease.RenewedAt = node.Time.Now;
+        lease.Renewal = lease.Requests.Enqueue(PinyonNodeOptions.DefaultGroup, renewal).Results;
+    }
+
+    private void OnReply(MemberLink link, PeerResult[]? results) => SetNumber(link, results?[^1].Version ?? 0);
+
+    // Records the number of the lease that a member grants now, or 0 if it grants none.
+    private void SetNumber(MemberLink link, ulong number)
+    {
+        bool hasLostWatches;
+        bool hasClosedGap;
+        lock (_lock)
+        {
+            if (!_leases.TryGetValue(link, out Lease? lease)) return;
+            hasLostWatches = lease.Number != 0 && lease.Number != number;
+            hasClosedGap = lease.HasGap && number != 0;
+            lease.Number = number;
+            lease.HasGap = number == 0;
+        }
+
+        if (hasLostWatches) Listener?.OnWatchesLost();
+        else if (hasClosedGap) Listener?.OnPrefixChangesMissed();
+    }
+
+    /// <summary>The watch lease that this node holds from one owner, or is trying to get.</summary>
+    private sealed class Lease(LinkQueue requests)
+    {
+        public LinkQueue Requests => requests;
+
+        /// <summary>The number that the owner has given the lease, or 0 while this node has no lease.</summary>
+        public ulong Number { get; set; }
+
+        /// <summary>Whether clients may rely on prefixes that the owner does not watch.</summary>
+        public bool HasGap { get; set; }
+
+        public long RenewedAt { get; set; }
+
+        public Task Renewal { get; set; } = Task.CompletedTask;
+    }
+}

@@ -1,0 +1,262 @@
+using System.Collections.Immutable;
+using System.Runtime.CompilerServices;
+using Pinyon.Cluster;
+using Pinyon.Messages;
+using Pinyon.Requests;
+
+namespace Pinyon.PubSub;
+
+/// <summary>
+/// Publish/subscribe: delivers each message to the subscribers of a channel on all members, including lite members.
+/// </summary>
+/// <remarks>
+/// <para>
+/// Every message is sent to every member, and a member knows only its own subscriptions. A subscription therefore
+/// takes effect without any request. Messages are never retried.
+/// </para>
+/// <para>
+/// The messages of clients reach each member in order, through a <see cref="LinkQueue"/>. The messages of internal
+/// channels bypass that queue and are not ordered, because a member replies only after its handlers have finished.
+/// </para>
+/// </remarks>
+internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeContext node)
+{
+    /// <summary>
+    /// The maximum combined size of an internal message and its channel name, in bytes. It equals the size limit of a
+    /// request on the TCP connection between two members.
+    /// </summary>
+    public const int MaxMessageBytes = 64 << 10;
+
+    /// <summary>The maximum number of internal messages from other members that are handled concurrently.</summary>
+    public const int MaxConcurrentMessages = 1_024;
+
+    /// <summary>The maximum size of a client's message, in bytes.</summary>
+    public const int MaxPayloadBytes = 8 << 20;
+
+    /// <summary>The maximum length of the name of a client's channel, in bytes.</summary>
+    public const int MaxChannelLength = 4 << 10;
+
+    private readonly ConditionalWeakTable<MemberLink, LinkQueue> _queues = [];
+
+    /// <summary>For each member, the clock of the newest request with client messages that it has sent.</summary>
+    private readonly ConditionalWeakTable<MemberLink, StrongBox<ulong>> _lastClocks = [];
+    private readonly Lock _receiveLock = new();
+    private ImmutableArray<Subscription> _subscriptions = [];
+    private int _activeMessages;
+    private long _undeliveredMessages;
+
+    /// <summary>The subscriptions of this node's clients.</summary>
+    public SubscriptionTable Subscriptions { get; } = new();
+
+    /// <summary>Lists and counts the subscriptions of the clients of all members.</summary>
+    public SubscriptionCollector Collector => field ??= new SubscriptionCollector(Subscriptions, views, timeout, node);
+
+    /// <summary>
+    /// How often a client message was not passed to a member, because the member was down or its queue was full. A
+    /// failed request counts once.
+    /// </summary>
+    public long UndeliveredMessages => Interlocked.Read(ref _undeliveredMessages);
+
+    /// <summary>
+    /// Delivers a message to the subscribed clients of all reachable members. Messages arrive in the order of the
+    /// calls, even if the caller does not await each one. The caller must limit the messages that it has in flight.
+    /// </summary>
+    /// <returns>The number of subscriptions that have received the message. The task never fails.</returns>
+    public async ValueTask<long> PublishAsync(ChannelMessage message)
+    {
+        List<LinkQueue.Ticket> tickets = [];
+        foreach (MemberLink link in views.Current.Links)
+        {
+            if (link.State is LinkState.Down) CountUndelivered();
+            else tickets.Add(GetQueue(link).Enqueue(message.Group, ToItem(message)));
+        }
+
+        long receivers = Subscriptions.Deliver(message);
+        foreach (LinkQueue.Ticket ticket in tickets) receivers += (await ticket.GetResultAsync())?.Flags ?? 0;
+        return receivers;
+    }
+
+    /// <summary>
+    /// Publishes a message for clients without waiting. A member whose queue is full misses the message. The caller
+    /// may hold locks.
+    /// </summary>
+    public void Post(in ChannelMessage message)
+    {
+        foreach (MemberLink link in views.Current.Links)
+        {
+            LinkQueue queue = GetQueue(link);
+            if (link.State is LinkState.Down || queue.IsFull) CountUndelivered();
+            else queue.Enqueue(message.Group, ToItem(message));
+        }
+
+        Subscriptions.Deliver(message);
+    }
+
+    /// <summary>
+    /// Subscribes <paramref name="handler"/> to all messages on an internal channel, including those that this node
+    /// publishes. Dispose the result to unsubscribe.
+    /// </summary>
+    public IDisposable Subscribe(CacheKey channel, Func<ReadOnlyMemory<byte>, Task> handler)
+    {
+        var subscription = new Subscription(this, channel, handler);
+        ImmutableInterlocked.Update(ref _subscriptions, all => all.Add(subscription));
+        return subscription;
+    }
+
+    /// <summary>
+    /// Sends a message to the subscribers of an internal channel on all members, and completes when all subscribers
+    /// have handled it.
+    /// </summary>
+    /// <exception cref="CacheException">
+    /// The message is too large, or some members may have missed it. The exception lists those members.
+    /// </exception>
+    public async Task PublishAsync(CacheKey channel, ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
+    {
+        var item = new PeerItem(channel, message);
+        if (IsTooLarge(item))
+        {
+            throw new CacheException(
+                CacheFailure.TooLarge, $"A message and its channel name must not exceed {MaxMessageBytes} bytes.");
+        }
+
+        await node.StartGate.WaitAsync(cancellationToken);
+        ClusterView view = views.Current;
+        Task<CacheException?[]> remoteSends = Task.WhenAll(
+            view.Links.Select(link => SendAsync(link, channel, message, cancellationToken)));
+        await Task.WhenAll(remoteSends, NotifySubscribersAsync(item));
+        Broadcaster.ThrowIfAnyFailed([.. view.Links.Zip(await remoteSends)
+            .Where(sent => sent.Second is not null)
+            .Select(sent => new Broadcaster.MemberFailure(sent.First, sent.Second!))]);
+    }
+
+    /// <summary>Sends a message to the subscribers of an internal channel on one member.</summary>
+    /// <returns>The error if the member may have missed the message; otherwise null.</returns>
+    public async Task<CacheException?> SendAsync(
+        MemberLink link, CacheKey channel, ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
+    {
+        var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
+        var request = new PeerRequest(
+            PeerOperation.Publish, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(channel, message)]);
+        try
+        {
+            // If the member's process is known to have exited, ping it first. The member may have restarted since, with
+            // new subscribers, and sending fails immediately until a ping has found it reachable.
+            if (link.HasExited) await link.ProbeAsync().WaitAsync(cancellationToken);
+            using PeerReply reply = await link.SendAsync(request, timeout, cancellationToken);
+            return reply.Results[0].Status is PeerStatus.Busy
+                ? new CacheException(
+                    CacheFailure.Busy, $"The subscribers are busy with {MaxConcurrentMessages} messages.")
+                : FailureMapper
+                    .ResolveStatus(FailureMapper.ToOutcome(reply.Results[0], request.Operation, request.Items[0]))
+                    .Error;
+        }
+        catch (PeerException exception)
+        {
+            return link.HasExited ? null : FailureMapper.ToException(exception, request.Operation, request.Items[0]);
+        }
+    }
+
+    /// <summary>Answers another member's <see cref="PeerOperation.Publish"/>.</summary>
+    public async ValueTask<PeerResult[]> HandleAsync(PeerRequest request) =>
+        request.Items is [{ Flags: (uint)SubscriptionKind.Internal }]
+            ? [await ReceiveAsync(request.Items[0])]
+            : DeliverInOrder(request);
+
+    /// <summary>
+    /// Passes an internal message from another member to this node's subscribers, and returns the status for the reply
+    /// to that member.
+    /// </summary>
+    public async ValueTask<PeerResult> ReceiveAsync(PeerItem item)
+    {
+        if (IsTooLarge(item)) return new PeerResult(PeerStatus.TooLarge);
+        if (!GetSubscribers(item.Key).Any()) return new PeerResult(PeerStatus.NotFound);
+        try
+        {
+            if (Interlocked.Increment(ref _activeMessages) > MaxConcurrentMessages)
+            {
+                return new PeerResult(PeerStatus.Busy);
+            }
+
+            // Switch threads before calling the subscribers. A subscriber may block, which would stall the loop that
+            // reads the sending member's connection.
+            await Task.Yield();
+            await NotifySubscribersAsync(item);
+            return new PeerResult(PeerStatus.Found);
+        }
+        finally
+        {
+            Interlocked.Decrement(ref _activeMessages);
+        }
+    }
+
+    private static PeerItem ToItem(in ChannelMessage message) =>
+        new(message.Channel, message.Payload, Flags: (uint)message.Kind);
+
+    private static bool IsTooLarge(in PeerItem item) =>
+        item.Stream is not null || item.Key.Bytes.Length + item.Length > MaxMessageBytes;
+
+    // A request on which its sender has given up can still arrive, over another connection than its successor. Such a
+    // request is dropped, so that a client may miss messages but never receives them out of order.
+    private PeerResult[] DeliverInOrder(PeerRequest request)
+    {
+        lock (_receiveLock)
+        {
+            bool isLate = IsLateLocked(request.Header);
+            return Array.ConvertAll(
+                request.Items, item => isLate ? new PeerResult(PeerStatus.NotFound) : Deliver(request.Group, item));
+        }
+    }
+
+    private bool IsLateLocked(in PeerHeader header)
+    {
+        MemberLink? sender = views.Current.FindLink(header.LeaseHolder);
+        if (sender is null || !node.Clock.IsPlausible(header.Clock)) return false;
+
+        StrongBox<ulong> lastClock = _lastClocks.GetValue(sender, static _ => new StrongBox<ulong>());
+        if (header.Clock <= lastClock.Value) return true;
+        lastClock.Value = header.Clock;
+        return false;
+    }
+
+    private PeerResult Deliver(string group, in PeerItem item)
+    {
+        bool isForClients = item.Flags is (uint)SubscriptionKind.Channel or (uint)SubscriptionKind.ShardChannel;
+        if (!isForClients) return new PeerResult(PeerStatus.NotFound);
+        if (item.Stream is not null || item.Length > MaxPayloadBytes || item.Key.Bytes.Length > MaxChannelLength)
+        {
+            return new PeerResult(PeerStatus.TooLarge);
+        }
+
+        var message = new ChannelMessage((SubscriptionKind)item.Flags, group, item.Key, item.Value);
+        return new PeerResult(PeerStatus.Found, Flags: (uint)Subscriptions.Deliver(message));
+    }
+
+    private LinkQueue GetQueue(MemberLink link) =>
+        _queues.TryGetValue(link, out LinkQueue? queue) ? queue : _queues.GetValue(link, CreateQueue);
+
+    private LinkQueue CreateQueue(MemberLink link) => new(link, PeerOperation.Publish, timeout, views, node)
+    {
+        OnCompleted = results =>
+        {
+            if (results is null) CountUndelivered();
+        },
+    };
+
+    private void CountUndelivered() => Interlocked.Increment(ref _undeliveredMessages);
+
+    private IEnumerable<Subscription> GetSubscribers(CacheKey channel) =>
+        _subscriptions.Where(subscription => subscription.Channel == channel);
+
+    private Task NotifySubscribersAsync(PeerItem item) =>
+        Task.WhenAll(GetSubscribers(item.Key).Select(async subscription => await subscription.Handler(item.Value)));
+
+    private sealed class Subscription(PubSubService owner, CacheKey channel, Func<ReadOnlyMemory<byte>, Task> handler)
+        : IDisposable
+    {
+        public CacheKey Channel => channel;
+
+        public Func<ReadOnlyMemory<byte>, Task> Handler => handler;
+
+        public void Dispose() => ImmutableInterlocked.Update(ref owner._subscriptions, all => all.Remove(this));
+    }
+}

@@ -1,0 +1,107 @@
+using Pinyon.Cluster;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
+
+namespace Pinyon.PubSub;
+
+/// <summary>
+/// Lists and counts the subscriptions of the clients of all members. A member that does not reply is left out.
+/// </summary>
+internal sealed class SubscriptionCollector(
+    SubscriptionTable table, ViewPublisher views, TimeSpan timeout, NodeContext node)
+{
+    /// <summary>The maximum number of channels in one call of <see cref="CountAsync"/>.</summary>
+    public const int MaxCountedChannels = 10_000;
+
+    /// <summary>Returns the number of subscribers of each channel.</summary>
+    /// <exception cref="CacheException">A member is too busy to answer.</exception>
+    public async Task<long[]> CountAsync(
+        SubscriptionKind kind, CacheKey[] channels, CancellationToken cancellationToken)
+    {
+        long[] counts = Array.ConvertAll(channels, channel => (long)table.CountSubscribers(kind, channel));
+        if (channels.Length == 0) return counts;
+        PeerResult[][] replies = await AskAsync(PeerOperation.CountSubscribers, kind, channels, cancellationToken);
+        foreach (PeerResult[] results in replies)
+        {
+            for (int i = 0; i < counts.Length; i++) counts[i] += results[i].Flags;
+        }
+
+        return counts;
+    }
+
+    /// <summary>Returns the distinct channels or patterns that have subscribers and match a glob.</summary>
+    /// <exception cref="CacheException">A member is too busy to answer, or has too many matching names.</exception>
+    public async Task<HashSet<CacheKey>> ListAsync(
+        SubscriptionKind kind, CacheKey filter, CancellationToken cancellationToken)
+    {
+        PeerResult[][] replies = await AskAsync(PeerOperation.ListSubscriptions, kind, [filter], cancellationToken);
+        return [.. table.List(kind, filter), .. replies.SelectMany(results => NameList.Decode(results[0].Value))];
+    }
+
+    /// <summary>Answers another member's <see cref="PeerOperation.CountSubscribers"/>.</summary>
+    public PeerResult[] HandleCount(PeerRequest request) => Array.ConvertAll(
+        request.Items,
+        item => GetKind(item) is { } kind
+            ? new PeerResult(PeerStatus.Found, Flags: (uint)table.CountSubscribers(kind, item.Key))
+            : new PeerResult(PeerStatus.Found));
+
+    /// <summary>Answers another member's <see cref="PeerOperation.ListSubscriptions"/>.</summary>
+    public async ValueTask<(PeerResult[] Results, BudgetReservation Share)> HandleListAsync(
+        PeerRequest request, MessageBudget budget, CancellationToken cancellationToken)
+    {
+        // Leave the thread that reads the member's connection, because the filter is compared with every name.
+        await Task.Yield();
+        PeerItem item = request.Items[0];
+        if (item.Key.Bytes.Length > KeyPattern.MaxLength)
+        {
+            return ([new PeerResult(PeerStatus.TooLarge)], BudgetReservation.None);
+        }
+
+        CacheKey[] names = GetKind(item) is { } kind ? table.List(kind, item.Key) : [];
+        long bytes = NameList.SizeOf(names);
+        if (bytes > node.MemoryPlan.QueueBytes) return ([new PeerResult(PeerStatus.TooLarge)], BudgetReservation.None);
+
+        BudgetReservation? share = await budget.ReserveAsync(bytes, request.BudgetTimeout, cancellationToken);
+        if (share is null) return ([new PeerResult(PeerStatus.Busy)], BudgetReservation.None);
+        return ([new PeerResult(PeerStatus.Found, NameList.Encode(names))], share);
+    }
+
+    private static SubscriptionKind? GetKind(in PeerItem item) =>
+        item.Flags is >= (uint)SubscriptionKind.Channel and <= (uint)SubscriptionKind.ShardChannel
+            ? (SubscriptionKind)item.Flags
+            : null;
+
+    private async Task<PeerResult[][]> AskAsync(
+        PeerOperation operation, SubscriptionKind kind, CacheKey[] names, CancellationToken cancellationToken)
+    {
+        ClusterView view = views.Current;
+        var header = new PeerHeader(view.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
+        PeerItem[] items = Array.ConvertAll(names, name => new PeerItem(name, Flags: (uint)kind));
+        var request = new PeerRequest(operation, PinyonNodeOptions.DefaultGroup, header, items);
+        PeerResult[][] replies =
+            await Task.WhenAll(view.Links.Select(link => AskMemberAsync(link, request, cancellationToken)));
+        return Array.FindAll(replies, results => results.Length == names.Length);
+    }
+
+    private async Task<PeerResult[]> AskMemberAsync(
+        MemberLink link, PeerRequest request, CancellationToken cancellationToken)
+    {
+        try
+        {
+            using PeerReply reply = await link.SendAsync(request, timeout, cancellationToken);
+            return reply.Results switch
+            {
+                [{ Status: PeerStatus.TooLarge }] => throw new CacheException(
+                    CacheFailure.TooLarge,
+                    $"{link.Member.Name} has too many channels to list them. Use a pattern that matches fewer."),
+                [{ Status: PeerStatus.Busy }] => throw new CacheException(
+                    CacheFailure.Busy, $"{link.Member.Name} is too busy to list its channels."),
+                _ => reply.Results,
+            };
+        }
+        catch (PeerException)
+        {
+            return [];
+        }
+    }
+}

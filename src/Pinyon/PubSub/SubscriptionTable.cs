@@ -1,0 +1,113 @@
+namespace Pinyon.PubSub;
+
+/// <summary>The subscriptions of this node's clients.</summary>
+/// <remarks>
+/// Messages are delivered under the table's lock, so a subscriber receives nothing after <see cref="Remove"/> has
+/// returned. A channel is found by its hash, but every pattern is compared with every message's channel.
+/// </remarks>
+internal sealed class SubscriptionTable
+{
+    /// <summary>The total length of the distinct patterns, which bounds the work for one message.</summary>
+    public const int MaxPatternBytes = 64 << 10;
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<CacheKey, IChannelSubscriber[]> _channels = [];
+    private readonly Dictionary<CacheKey, IChannelSubscriber[]> _patterns = [];
+    private readonly Dictionary<CacheKey, IChannelSubscriber[]> _shardChannels = [];
+    private int _patternBytes;
+
+    /// <summary>Returns whether a channel matches a glob. As in Redis, the empty glob matches only itself.</summary>
+    public static bool Matches(in CacheKey pattern, in CacheKey channel) =>
+        pattern.IsEmpty ? channel.IsEmpty : new KeyPattern(pattern.Bytes).Matches(channel.Bytes.Span);
+
+    /// <summary>Adds a subscription that the subscriber does not have yet. The table keeps the name's bytes.</summary>
+    /// <returns>False if a new pattern would exceed <see cref="MaxPatternBytes"/>.</returns>
+    public bool TryAdd(SubscriptionKind kind, CacheKey name, IChannelSubscriber subscriber)
+    {
+        lock (_lock)
+        {
+            Dictionary<CacheKey, IChannelSubscriber[]> names = GetNames(kind);
+            IChannelSubscriber[] others = names.GetValueOrDefault(name) ?? [];
+            if (kind is SubscriptionKind.Pattern && others.Length == 0)
+            {
+                if (_patternBytes + name.Bytes.Length > MaxPatternBytes) return false;
+                _patternBytes += name.Bytes.Length;
+            }
+
+            names[name] = [.. others, subscriber];
+            return true;
+        }
+    }
+
+    public void Remove(SubscriptionKind kind, CacheKey name, IChannelSubscriber subscriber)
+    {
+        lock (_lock)
+        {
+            Dictionary<CacheKey, IChannelSubscriber[]> names = GetNames(kind);
+            if (!names.TryGetValue(name, out IChannelSubscriber[]? subscribers)) return;
+            IChannelSubscriber[] others = Array.FindAll(subscribers, each => each != subscriber);
+            if (others.Length > 0)
+            {
+                names[name] = others;
+                return;
+            }
+
+            names.Remove(name);
+            if (kind is SubscriptionKind.Pattern) _patternBytes -= name.Bytes.Length;
+        }
+    }
+
+    /// <summary>Delivers a message to the matching subscriptions, and returns how many have received it.</summary>
+    public int Deliver(in ChannelMessage message)
+    {
+        lock (_lock)
+        {
+            int receivers = Deliver(GetNames(message.Kind).GetValueOrDefault(message.Channel) ?? [], message, null);
+            if (message.Kind is not SubscriptionKind.Channel) return receivers;
+            foreach ((CacheKey pattern, IChannelSubscriber[] subscribers) in _patterns)
+            {
+                if (Matches(pattern, message.Channel)) receivers += Deliver(subscribers, message, pattern);
+            }
+
+            return receivers;
+        }
+    }
+
+    /// <summary>Returns the number of distinct channels or patterns that have subscribers.</summary>
+    public int Count(SubscriptionKind kind)
+    {
+        lock (_lock) return GetNames(kind).Count;
+    }
+
+    public int CountSubscribers(SubscriptionKind kind, CacheKey name)
+    {
+        lock (_lock) return GetNames(kind).GetValueOrDefault(name)?.Length ?? 0;
+    }
+
+    /// <summary>Returns the subscribed channels or patterns whose names match <paramref name="filter"/>.</summary>
+    public CacheKey[] List(SubscriptionKind kind, CacheKey filter)
+    {
+        CacheKey[] names;
+        lock (_lock) names = [.. GetNames(kind).Keys];
+        return Array.FindAll(names, name => Matches(filter, name));
+    }
+
+    private static int Deliver(IChannelSubscriber[] subscribers, in ChannelMessage message, CacheKey? pattern)
+    {
+        int receivers = 0;
+        foreach (IChannelSubscriber subscriber in subscribers)
+        {
+            if (subscriber.TryDeliver(message, pattern)) receivers++;
+        }
+
+        return receivers;
+    }
+
+    private Dictionary<CacheKey, IChannelSubscriber[]> GetNames(SubscriptionKind kind) => kind switch
+    {
+        SubscriptionKind.Channel => _channels,
+        SubscriptionKind.Pattern => _patterns,
+        SubscriptionKind.ShardChannel => _shardChannels,
+        _ => throw new ArgumentOutOfRangeException(nameof(kind), kind, "Clients have no subscriptions of this kind."),
+    };
+}
