@@ -3,6 +3,8 @@ using Pinyon.Resp.Commands;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Execution;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Resp.PubSub;
+using Pinyon.Resp.Tracking;
 
 namespace Pinyon.Resp;
 
@@ -13,6 +15,8 @@ internal static class RespServerFactory
     public static CommandTable Commands { get; } = new(
     [
         ("connection", ConnectionCommands.Rows),
+        ("connection", TrackingCommands.Rows),
+        ("pubsub", PubSubCommands.Rows),
         ("string", StringCommands.Rows),
         ("string", CounterCommands.Rows),
         ("generic", KeyCommands.Rows),
@@ -28,13 +32,18 @@ internal static class RespServerFactory
     {
         var server = new RespServer(node, options, time, logger, Commands, session => new CommandExecutor(session));
         server.Features.Set(RegisterProcedure(node));
+        server.Features.Set(new SubscriptionBudget(options));
+        server.Features.Set(new ClientTracker(node));
         return server;
     }
 
     /// <summary>Lets a node run the data commands that other members send for its keys.</summary>
     public static RespProcedure RegisterProcedure(PinyonNode node)
     {
-        var procedure = new RespProcedure(Commands, node.UnixClock);
+        var procedure = new RespProcedure(Commands, node.UnixClock)
+        {
+            Observer = new KeyspaceEventPublisher(node.KeyEvents.Notifier),
+        };
         node.Procedures.Register(RespProcedure.Name, procedure.Run);
         return procedure;
     }

@@ -1,6 +1,7 @@
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Resp.PubSub;
 
 namespace Pinyon.Resp.Execution;
 
@@ -10,6 +11,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
     // A data command whose keys this node can serve without waiting runs at once. Any other data command starts a
     // Pipeline, which also takes the data commands that follow it, so that they share requests to other members.
     // A command without keys is a barrier: it starts after all earlier commands, and ends before the next one starts.
+    // The exception is PUBLISH, of which consecutive calls run together in a PublishPipeline.
 
     private readonly RespProcedure _procedure = session.Server.Features.GetRequired<RespProcedure>();
     private readonly CommandRecorder _recorder = new(session);
@@ -17,9 +19,10 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         session.IsClusterMode ? session.Server.Features.Get<IClusterRedirector>() : null;
     private CacheGroup? _group;
     private Pipeline? _pipeline;
+    private PublishPipeline? _publishes;
     private Barrier? _barrier;
 
-    public bool HasPending => _pipeline is not null || _barrier is not null;
+    public bool HasPending => _pipeline is not null || _publishes is not null || _barrier is not null;
 
     private CacheGroup Group => _group is { } group && group.Name == session.GroupName
         ? group
@@ -29,6 +32,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
     {
         // 1. Wait for the pending commands, unless this one can join them.
         if (_barrier is not null || (_pipeline is not null && command is not DataCommand)) return false;
+        if (_publishes?.CanAdd(command, arguments) is false) return false;
         if (FindError(command, arguments) is { } error)
         {
             if (HasPending) return false;
@@ -43,7 +47,8 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
             return true;
         }
 
-        if (command is not DataCommand data) ExecuteSessionCommand(command, arguments, output);
+        if (command is PublishCommand publish) (_publishes ??= new(session, _recorder)).Add(publish, arguments);
+        else if (command is not DataCommand data) ExecuteSessionCommand(command, arguments, output);
         else if (!TryExecuteDataCommand(data, arguments, output)) return false;
         session.Features.Get<IKeyReadObserver>()?.OnCommandCompleted(command);
         return true;
@@ -71,17 +76,25 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
     public async ValueTask CompleteAsync(RespWriter output)
     {
         using Pipeline? pipeline = _pipeline;
+        using PublishPipeline? publishes = _publishes;
         Barrier? barrier = _barrier;
         _pipeline = null;
+        _publishes = null;
         _barrier = null;
         if (pipeline is not null) await pipeline.RunAsync(output);
+        if (publishes is not null) await publishes.RunAsync(output);
         if (barrier is not null) await RunAsync(barrier, output);
     }
 
-    public void Dispose() => _pipeline?.Dispose();
+    public void Dispose()
+    {
+        _pipeline?.Dispose();
+        _publishes?.Dispose();
+    }
 
     private string? FindError(Command command, CommandArguments arguments)
     {
+        if (command is PublishCommand) return PublishCommand.FindError(session, arguments);
         if (command is DataCommand data && data.FindKeyError(arguments) is { } error) return error;
         return command.Keys.First > 0 ? _redirector?.FindRedirect(session, command, arguments) : null;
     }
@@ -102,7 +115,8 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 
     private bool TryExecuteDataCommand(DataCommand command, CommandArguments arguments, RespWriter output)
     {
-        if (command.FindSessionHandler(arguments) is { } handler)
+        IKeyReadObserver? tracker = session.Features.Get<IKeyReadObserver>();
+        if ((command.FindSessionHandler(arguments) ?? tracker?.FindWriteHandler(command, arguments)) is { } handler)
         {
             if (HasPending) return false;
             _barrier = new Barrier(command, handler, arguments.Store());
@@ -113,7 +127,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 
         long startedAt = _recorder.GetTimestamp();
         ValueTask tracking = command.Has(CommandFlags.ReadOnly)
-            ? session.Features.Get<IKeyReadObserver>()?.OnReadingAsync(session, command, arguments) ?? default
+            ? tracker?.OnReadingAsync(session, command, arguments) ?? default
             : default;
         bool isMissing = false;
         if (tracking.IsCompletedSuccessfully && _pipeline is null)

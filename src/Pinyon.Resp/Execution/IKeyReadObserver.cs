@@ -1,5 +1,6 @@
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
+using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.Execution;
 
@@ -14,4 +15,7 @@ internal interface IKeyReadObserver
 
     /// <summary>Records that a command has been executed or queued, and that the next one follows.</summary>
     void OnCommandCompleted(Command command);
+
+    /// <summary>Returns a handler that must run a write instead of the executor, or null.</summary>
+    AsyncSessionHandler? FindWriteHandler(DataCommand command, CommandArguments arguments) => null;
 }

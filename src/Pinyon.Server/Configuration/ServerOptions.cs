@@ -1,3 +1,4 @@
+using Pinyon.KeyEvents;
 using Pinyon.Server.Configuration.Values;
 
 namespace Pinyon.Server.Configuration;
@@ -35,6 +36,9 @@ internal sealed class ServerOptions
 
     /// <summary>Whether the node serves the Redis protocol on any port.</summary>
     public bool HasRespPort => Resp is not null;
+
+    /// <summary>The keyspace notifications to turn on, or null to adopt the setting of the other members.</summary>
+    public KeyspaceEventClasses? KeyspaceEvents { get; init; }
 
     /// <summary>The endpoint for other members.</summary>
     public BindAddress Peer => new(Node.PeerEndpoint!.Address, Node.PeerEndpoint.Port);

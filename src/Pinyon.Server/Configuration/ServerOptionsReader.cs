@@ -3,6 +3,7 @@ using System.Net;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.Etcd;
+using Pinyon.KeyEvents;
 using Pinyon.Server.Access;
 using Pinyon.Server.Configuration.Values;
 using Pinyon.Server.Loaders;
@@ -104,6 +105,7 @@ internal sealed class ServerOptionsReader
             Http = ReadEndpoint("--http").GetValueOrDefault(),
             Grpc = ReadEndpoint("--grpc"),
             Resp = ReadEndpoint("--resp"),
+            KeyspaceEvents = ReadKeyspaceEvents(),
             ApiPort = ReadEndpoint("--api-port"),
             CompatibilityApis =
                 CompatibilityApiOptions.Read(_settings, [.. _node.Groups.Select(group => group.Name)], _errors),
@@ -430,6 +432,16 @@ internal sealed class ServerOptionsReader
     {
         Func<string, Parsed<IPEndPoint>> parse = flag is "--peer-listen" ? EndpointWithAnyPort : Endpoint;
         return _settings.TryRead(flag, parse, out IPEndPoint value) ? new BindAddress(value.Address, value.Port) : null;
+    }
+
+    private KeyspaceEventClasses? ReadKeyspaceEvents()
+    {
+        return _settings.TryRead("--notify-keyspace-events", Parse, out KeyspaceEventClasses value) ? value : null;
+
+        static Parsed<KeyspaceEventClasses> Parse(string text) =>
+            KeyspaceEventClasses.TryParse(text, out KeyspaceEventClasses classes)
+                ? Parsed<KeyspaceEventClasses>.Valid(classes)
+                : Parsed<KeyspaceEventClasses>.Invalid("must consist of the letters Ag$lshzxeKEtmdn, such as Ex");
     }
 
     /// <summary>Returns the full path of the file that a flag names, or null if the flag is unset or invalid.</summary>

@@ -79,6 +79,10 @@ internal static class Settings
             "With 0.0.0.0 or [::], every machine that can reach this node can read and write the cache, unless "
             + "--tokens is set.")
             { DefaultText = "none, the Redis protocol is off", Summary = "Endpoint for Redis clients" },
+        new("--notify-keyspace-events CLASSES", "The keyspace notifications that the cluster publishes to Redis "
+            + "clients, in the letters of Redis's setting. Ex, for example, reports expired keys.",
+            "The flag of the most recently started node applies to all members. CONFIG SET overrides it until the "
+            + "whole cluster restarts.") { DefaultText = "the setting of the other members, or none" },
         new("--peer-listen [ADDR:]PORT", "The address and port on which this node accepts connections from other "
             + "cluster members. A port without an address listens on 127.0.0.1.",
             "Members on other machines need a non-loopback address, which requires --peer-secret-file or --peer-cert. "

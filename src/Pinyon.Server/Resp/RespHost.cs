@@ -32,6 +32,7 @@ internal sealed class RespHost : IHostedService, IAsyncDisposable, IDisposable
         ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.Resp");
         var time = services.GetRequiredService<TimeProvider>();
         Server = RespServerFactory.Create(node, CreateOptions(options, services), time, logger);
+        if (options.KeyspaceEvents is { } classes) node.KeyEvents.Notifier.SetDefault(classes);
         RespInstruments.Publish(services.GetRequiredService<IMeterFactory>(), Server);
     }
 

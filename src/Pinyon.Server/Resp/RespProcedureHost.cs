@@ -1,4 +1,5 @@
 using Pinyon.Resp;
+using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server.Resp;
 
@@ -8,7 +9,11 @@ namespace Pinyon.Server.Resp;
 /// </summary>
 internal sealed class RespProcedureHost : IHostedService
 {
-    public RespProcedureHost(PinyonNode node) => RespServerFactory.RegisterProcedure(node);
+    public RespProcedureHost(PinyonNode node, ServerOptions options)
+    {
+        RespServerFactory.RegisterProcedure(node);
+        if (options.KeyspaceEvents is { } classes) node.KeyEvents.Notifier.SetDefault(classes);
+    }
 
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 

@@ -1,0 +1,11 @@
+using Pinyon.KeyEvents;
+using Pinyon.Resp.Keyspaces;
+
+namespace Pinyon.Resp.PubSub;
+
+/// <summary>Publishes the events of commands that run as transactions. The core reports all other changes.</summary>
+internal sealed class KeyspaceEventPublisher(KeyspaceNotifier notifier) : IKeyspaceObserver
+{
+    public void OnEvent(string group, KeyspaceEvent keyspaceEvent, ReadOnlySpan<byte> key) =>
+        notifier.Notify(group, keyspaceEvent.Name, keyspaceEvent.Class, key);
+}

@@ -1,0 +1,39 @@
+using Pinyon.PubSub;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
+
+namespace Pinyon.Resp.PubSub;
+
+/// <summary>The row of PUBLISH or SPUBLISH. Consecutive calls do not wait for each other.</summary>
+/// <param name="name">The command's name.</param>
+/// <param name="kind">The namespace of the channel.</param>
+/// <param name="summary">One sentence that describes the command.</param>
+internal sealed class PublishCommand(string name, SubscriptionKind kind, string summary)
+    : Command(name, 3, CommandFlags.PubSub | CommandFlags.Loading | CommandFlags.Stale | CommandFlags.Fast, summary)
+{
+    /// <summary>Returns the error reply if the message may not be published.</summary>
+    public static string? FindError(RespSession session, CommandArguments arguments)
+    {
+        if (arguments[1].Length > PubSubService.MaxChannelLength)
+        {
+            return $"ERR a channel's name must not be longer than {PubSubService.MaxChannelLength} bytes";
+        }
+
+        if (arguments[2].Length > PubSubService.MaxPayloadBytes)
+        {
+            return $"ERR a message must not be larger than {PubSubService.MaxPayloadBytes} bytes. Store the data under "
+                + "a key, and publish the key";
+        }
+
+        // A token for some groups must not be able to forge the notifications or invalidations of other groups.
+        bool isReserved = arguments[1].StartsWith("__key"u8) || arguments[1].StartsWith("__redis__"u8);
+        return isReserved && session.Grant?.AllowsNode(RespPermissions.Write) is not true
+            ? "NOPERM publishing on a channel that starts with __key or __redis__ needs 'write' for the whole node"
+            : null;
+    }
+
+    /// <summary>Publishes the message of a valid call, and returns the number of receivers in the cluster.</summary>
+    public Task<long> StartAsync(RespSession session, StoredCommand call) => session.Server.Node.Channels
+        .PublishAsync(new ChannelMessage(kind, session.GroupName, new CacheKey(call[1]), call[2]))
+        .AsTask();
+}

@@ -1,0 +1,256 @@
+using Pinyon.KeyEvents;
+using Pinyon.Operations;
+using Pinyon.Resp.Connections;
+
+namespace Pinyon.Resp.Tracking;
+
+/// <summary>
+/// Remembers which of this node's clients have read which keys, watches those keys at their owners, and passes their
+/// changes to the clients as invalidations.
+/// </summary>
+/// <remarks>
+/// A key is recorded before it is read, and never leaves the table without an invalidation. Whenever this node cannot
+/// be sure to learn of a change, it invalidates at once.
+/// </remarks>
+internal sealed class ClientTracker : IWatchListener
+{
+    /// <summary>The default of <see cref="MaxKeys"/>, as in Redis.</summary>
+    public const long DefaultMaxKeys = 1_000_000;
+
+    /// <summary>The memory of a tracked key apart from its bytes: its table entry, its objects and its task.</summary>
+    private const int BytesPerKey = 320;
+
+    private readonly Lock _lock = new();
+    private readonly PinyonNode _node;
+    private readonly WatchTable<TrackedKey> _keys = new(BytesPerKey);
+
+    /// <summary>The clients by session ID. The table refers to IDs, so that it keeps no closed session alive.</summary>
+    private readonly Dictionary<long, TrackingClient> _clients = [];
+    private readonly Dictionary<CacheKey, HashSet<TrackingClient>> _prefixes = [];
+    private volatile bool _isActive;
+    private long _maxKeys = DefaultMaxKeys;
+    private long _items;
+
+    public ClientTracker(PinyonNode node)
+    {
+        _node = node;
+        node.KeyEvents.Watcher.Listener = this;
+    }
+
+    public bool IsActive => _isActive;
+
+    /// <summary>The maximum number of tracked keys, or 0 if only their memory is limited.</summary>
+    public long MaxKeys
+    {
+        get => Volatile.Read(ref _maxKeys);
+        set
+        {
+            lock (_lock)
+            {
+                _maxKeys = value;
+                EvictExcessLocked();
+            }
+        }
+    }
+
+    public TrackingStatistics Statistics
+    {
+        get
+        {
+            lock (_lock) return new TrackingStatistics(_clients.Count, _keys.Count, _items, _prefixes.Count);
+        }
+    }
+
+    /// <summary>Turns tracking on for a client, or changes its options. Prefixes can only be added.</summary>
+    /// <returns>
+    /// A task that completes when the owners watch the prefixes, or null if the node would have too many prefixes.
+    /// </returns>
+    public Task? TryEnable(TrackingClient client, TrackingOptions options)
+    {
+        _node.KeyEvents.EnableWatches();
+        lock (_lock)
+        {
+            if (_prefixes.Keys.Union(options.Prefixes).Count() > KeyWatcher.MaxPrefixes) return null;
+
+            client.Options = options;
+            client.IsRedirectBroken = false;
+            _clients[client.Session.Id] = client;
+            _isActive = true;
+            foreach (CacheKey prefix in options.Prefixes)
+            {
+                if (!_prefixes.TryAdd(prefix, [client])) _prefixes[prefix].Add(client);
+            }
+
+            return options.IsBroadcast
+                ? _node.KeyEvents.Watcher.WatchPrefixesAsync(_prefixes.Keys)
+                : Task.CompletedTask;
+        }
+    }
+
+    /// <summary>Turns tracking off for a client.</summary>
+    public void Remove(TrackingClient client)
+    {
+        lock (_lock)
+        {
+            if (!_clients.Remove(client.Session.Id)) return;
+
+            int prefixCount = _prefixes.Count;
+            foreach (CacheKey prefix in client.Options.Prefixes)
+            {
+                HashSet<TrackingClient> clients = _prefixes[prefix];
+                if (clients.Remove(client) && clients.Count == 0) _prefixes.Remove(prefix);
+            }
+
+            if (_prefixes.Count != prefixCount) _ = _node.KeyEvents.Watcher.WatchPrefixesAsync(_prefixes.Keys);
+            _isActive = _clients.Count > 0;
+            if (!_isActive) ForgetLocked(group: null);
+        }
+    }
+
+    /// <summary>Records that a client is about to read keys. Read them only after the task has completed.</summary>
+    public ValueTask TrackAsync(TrackingClient client, CacheKey[] keys)
+    {
+        // Getting the group creates the storage of a database at its first use.
+        LocalGroup group = _node.GetLocalGroup(_node.GetGroup(client.Session.GroupName).Name);
+        List<Task>? watches = null;
+        foreach (CacheKey key in keys)
+        {
+            Task watch;
+            lock (_lock) watch = TrackLocked(client, group, key);
+            if (!watch.IsCompleted) (watches ??= []).Add(watch);
+        }
+
+        return watches is null ? default : new ValueTask(Task.WhenAll(watches));
+    }
+
+    public void OnKeysChanged(string group, ReadOnlySpan<CacheKey> keys, ulong origin)
+    {
+        lock (_lock)
+        {
+            foreach (CacheKey key in keys) InvalidateLocked(group, key, origin);
+            if (_prefixes.Count > 0 && IsDatabase(group)) BroadcastLocked(group, keys, origin);
+        }
+    }
+
+    public void OnGroupChanged(string group)
+    {
+        lock (_lock)
+        {
+            ForgetLocked(group);
+            InvalidateAllLocked(client => client.Options.IsBroadcast
+                ? IsDatabase(group) && MayRead(client, group)
+                : client.CachedGroups.Contains(group));
+        }
+    }
+
+    public void OnWatchesLost()
+    {
+        lock (_lock)
+        {
+            ForgetLocked(group: null);
+            InvalidateAllLocked(static client => client.Options.IsBroadcast || client.CachedGroups.Count > 0);
+        }
+    }
+
+    public void OnPrefixChangesMissed()
+    {
+        lock (_lock) InvalidateAllLocked(static client => client.Options.IsBroadcast);
+    }
+
+    private static bool MayRead(TrackingClient client, string group) =>
+        client.Session.Grant?.AllowsGroup(group, RespPermissions.Read) is true;
+
+    private static bool IsOwnWrite(TrackingClient client, ulong origin) =>
+        client.Options.IsNoLoop && client.Origin == origin;
+
+    private bool IsDatabase(string group) => _node.Databases.FindNumber(group) is not null;
+
+    private Task TrackLocked(TrackingClient client, LocalGroup group, CacheKey key)
+    {
+        client.CachedGroups.Add(group.Name);
+        TrackedKey tracked = _keys.TryGet(group.Name, key, out TrackedKey? existing) ? existing : new TrackedKey();
+        long id = client.Session.Id;
+        if (!tracked.ClientIds.AsSpan().Contains(id))
+        {
+            long[] ids = [.. tracked.ClientIds.Where(_clients.ContainsKey), id];
+            _items += ids.Length - tracked.ClientIds.Length;
+            tracked.ClientIds = ids;
+        }
+
+        if (existing is null)
+        {
+            _keys.Add(group.Name, key, tracked);
+            tracked.Watch = WatchAsync(group, key);
+        }
+
+        EvictExcessLocked();
+        return tracked.Watch;
+    }
+
+    private async Task WatchAsync(LocalGroup group, CacheKey key)
+    {
+        if (await _node.KeyEvents.Watcher.WatchAsync(group, key)) return;
+        lock (_lock) InvalidateLocked(group.Name, key, origin: 0);
+    }
+
+    private void EvictExcessLocked()
+    {
+        if (_maxKeys > 0 && _keys.Count > _maxKeys) EvictLocked(minCount: (int)(_keys.Count - _maxKeys));
+        while (_keys.Bytes + (_items * sizeof(long)) > _node.MemoryPlan.WatchedKeyBytes) EvictLocked(minCount: 1);
+    }
+
+    private void EvictLocked(int minCount)
+    {
+        foreach ((string group, CacheKey key) in _keys.ChooseVictims(minCount)) InvalidateLocked(group, key, origin: 0);
+    }
+
+    private void InvalidateLocked(string group, CacheKey key, ulong origin)
+    {
+        if (!_keys.Remove(group, key, out TrackedKey? tracked)) return;
+        _items -= tracked.ClientIds.Length;
+        foreach (long id in tracked.ClientIds)
+        {
+            TrackingClient? client = _clients.GetValueOrDefault(id);
+            if (client is { Options.IsBroadcast: false } && !IsOwnWrite(client, origin)) client.Invalidate([key]);
+        }
+    }
+
+    // Sends one invalidation for each prefix, as Redis does.
+    private void BroadcastLocked(string group, ReadOnlySpan<CacheKey> keys, ulong origin)
+    {
+        foreach ((CacheKey prefix, HashSet<TrackingClient> clients) in _prefixes)
+        {
+            List<CacheKey>? matches = null;
+            foreach (CacheKey key in keys)
+            {
+                if (key.Bytes.Span.StartsWith(prefix.Bytes.Span)) (matches ??= []).Add(key);
+            }
+
+            if (matches is null) continue;
+            foreach (TrackingClient client in clients)
+            {
+                if (MayRead(client, group) && !IsOwnWrite(client, origin)) client.Invalidate(matches);
+            }
+        }
+    }
+
+    // Every member reports a clear, and does so twice. CachedGroups reduces those reports to one invalidation.
+    private void InvalidateAllLocked(Func<TrackingClient, bool> isAffected)
+    {
+        foreach (TrackingClient client in _clients.Values.Where(isAffected))
+        {
+            client.CachedGroups.Clear();
+            client.Invalidate(keys: null);
+        }
+    }
+
+    private void ForgetLocked(string? group) => _keys.Clear(group, tracked => _items -= tracked.ClientIds.Length);
+
+    private sealed class TrackedKey
+    {
+        public long[] ClientIds { get; set; } = [];
+
+        /// <summary>Completes when the key's owner watches the key, or the key has been invalidated instead.</summary>
+        public Task Watch { get; set; } = Task.CompletedTask;
+    }
+}

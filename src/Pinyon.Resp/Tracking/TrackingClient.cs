@@ -1,0 +1,143 @@
+using Pinyon.Messages;
+using Pinyon.Requests;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Execution;
+using Pinyon.Resp.Keyspaces;
+using Pinyon.Transactions;
+
+namespace Pinyon.Resp.Tracking;
+
+/// <summary>
+/// A connection with CLIENT TRACKING on: reports its reads to the <see cref="ClientTracker"/>, and sends it
+/// invalidations. Disposing it turns tracking off.
+/// </summary>
+internal sealed class TrackingClient(RespSession session, ClientTracker tracker) : IKeyReadObserver, IDisposable
+{
+    private bool _hasCachingException;
+
+    /// <summary>The transaction to whose commands CLIENT CACHING applies, or null.</summary>
+    private MultiState? _cachingTransaction;
+
+    public RespSession Session => session;
+
+    /// <summary>The client's options. Only the tracker changes them, under its lock.</summary>
+    public TrackingOptions Options { get; set; } = new();
+
+    /// <summary>
+    /// The groups whose values the client can have cached since it was last told to drop everything. The tracker's lock
+    /// guards the set.
+    /// </summary>
+    public HashSet<string> CachedGroups { get; } = new(StringComparer.Ordinal) { session.GroupName };
+
+    /// <summary>
+    /// The number that marks this client's writes in the cluster. It is a hash with a seed that differs between
+    /// processes, and never 0.
+    /// </summary>
+    public ulong Origin { get; } = new CacheKey($"{session.Server.Node.Self.Name} {session.Id}").Hash | 1;
+
+    /// <summary>Whether the connection that should receive the invalidations was found to be closed.</summary>
+    public bool IsRedirectBroken { get; set; }
+
+    /// <summary>Whether CLIENT CACHING has reversed the default for the next command or transaction.</summary>
+    public bool HasCachingException
+    {
+        get
+        {
+            if (_cachingTransaction is null) return _hasCachingException;
+            return _cachingTransaction == session.Features.Get<MultiState>();
+        }
+
+        set
+        {
+            _hasCachingException = value;
+            _cachingTransaction = null;
+        }
+    }
+
+    public ValueTask OnReadingAsync(RespSession session, Command command, CommandArguments arguments)
+    {
+        bool isTracked = !Options.IsBroadcast && Options.IsOptIn == HasCachingException;
+        return isTracked && command is DataCommand read ? tracker.TrackAsync(this, read.GetKeys(arguments)) : default;
+    }
+
+    public void OnCommandCompleted(Command command)
+    {
+        if (!HasCachingException) return;
+        if (command.Name is "multi") _cachingTransaction = session.Features.Get<MultiState>();
+        bool isKept = _cachingTransaction is not null || command.Name.StartsWith("client|", StringComparison.Ordinal);
+        if (!isKept) HasCachingException = false;
+    }
+
+    // A write that is not marked is reported to its own client too, which is safe.
+    public AsyncSessionHandler? FindWriteHandler(DataCommand command, CommandArguments arguments)
+    {
+        if (!Options.IsNoLoop || !command.Has(CommandFlags.Write)) return null;
+        bool isSmall = command.CountKeys(arguments) == 1 && arguments.Encoded.Length <= Pipeline.MaxCommandBytes;
+        return isSmall ? (_, call, reply) => WriteWithOriginAsync(command, call, reply) : null;
+    }
+
+    /// <summary>Tells the client that keys have changed, or with null that any key may have changed.</summary>
+    public void Invalidate(IReadOnlyList<CacheKey>? keys)
+    {
+        long redirectId = Options.RedirectId;
+        RespSession? receiver = redirectId == 0 ? session : session.Server.FindSession(redirectId);
+        if (receiver is null)
+        {
+            ReportBrokenRedirect(redirectId);
+            return;
+        }
+
+        // As in Redis, a RESP2 connection receives invalidations only for another connection, as a subscriber.
+        using var push = new RespWriter(receiver.Protocol);
+        if (push.Protocol is RespProtocol.Resp3)
+        {
+            push.WritePushHeader(2);
+            push.WriteBulkString("invalidate"u8);
+        }
+        else if (redirectId != 0 && receiver.IsSubscribed)
+        {
+            push.WritePushHeader(3);
+            push.WriteBulkString("message"u8);
+            push.WriteBulkString("__redis__:invalidate"u8);
+        }
+        else
+        {
+            return;
+        }
+
+        if (keys is null) push.WriteNull();
+        else push.WriteArrayHeader(keys.Count);
+        foreach (CacheKey key in keys ?? []) push.WriteBulkString(key.Bytes.Span);
+        if (!receiver.TryPush(push.WrittenSpan) && receiver != session) ReportBrokenRedirect(redirectId);
+    }
+
+    public void Dispose() => tracker.Remove(this);
+
+    private void ReportBrokenRedirect(long redirectId)
+    {
+        IsRedirectBroken = true;
+        if (session.Protocol is not RespProtocol.Resp3) return;
+
+        using var push = new RespWriter(RespProtocol.Resp3);
+        push.WritePushHeader(2);
+        push.WriteBulkString("tracking-redir-broken"u8);
+        push.WriteInteger(redirectId);
+        session.TryPush(push.WrittenSpan);
+    }
+
+    // Runs a write as a transaction, because only a transaction carries its origin to the key's owner.
+    private async ValueTask WriteWithOriginAsync(DataCommand command, StoredCommand call, RespWriter reply)
+    {
+        CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
+        TransactionKind kind = command.GetKind(call.Arguments);
+        PeerItem item = RespProcedure.CreateItem(call.Encoded.Span, command.GetKeys(call.Arguments), session.Protocol)
+            with { ExpectedVersion = Origin };
+        ItemOutcome outcome = (await group.TransactAsync(kind, [item], CancellationToken.None))[0];
+        if (outcome.Error is { } error) throw error;
+
+        ReadOnlyMemory<byte> replies = await session.Server.Features.GetRequired<RespProcedure>()
+            .GetRepliesAsync(group, kind, item, outcome.Result, CancellationToken.None);
+        reply.WriteRaw(replies.Span);
+    }
+}
