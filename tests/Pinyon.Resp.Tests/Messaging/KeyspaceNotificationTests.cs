@@ -1,0 +1,81 @@
+using Pinyon.KeyEvents;
+using Pinyon.Resp.Tests.Execution;
+
+namespace Pinyon.Resp.Tests.Messaging;
+
+public sealed class KeyspaceNotificationTests
+{
+    [Theory]
+    [InlineData("KEg", "gKE")]
+    [InlineData("KA", "AK")]
+    [InlineData("nE$", "$nE")]
+    [InlineData("", "")]
+    [InlineData("E?", null)]
+    public void Classes_AreListedAsRedisDoes(string text, string? expected) =>
+        (KeyspaceEventClasses.TryParse(text, out KeyspaceEventClasses classes) ? classes.ToString() : null)
+            .ShouldBe(expected);
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void Events_OfAKeyWithAReplica_ArriveOnceAndInOrder(int owner) => ExecutionCluster.Run(
+        group => group.ReplicaCount = 1,
+        async cluster =>
+        {
+            string key = cluster.KeyOwnedBy(owner);
+            TestClient writer = cluster.Connect(0);
+            TestClient subscriber = cluster.Connect(1);
+            await ConfigureAsync(cluster, "KAn");
+            await subscriber.CallAsync($"SUBSCRIBE __keyspace@0__:{key}");
+
+            await writer.PipelineAsync($"SET {key} 1 EX 60", $"INCR {key}", $"PERSIST {key}");
+            await cluster.Virtual.Nodes[2].GetGroup().AppendAsync(key, new CacheValue("0"u8.ToArray()));
+            await writer.PipelineAsync($"DEL {key}", $"DEL {key}", $"SET {key} 1 PX 500");
+
+            string[] expected =
+                ["new", "set", "expire", "incrby", "persist", "append", "del", "new", "set", "expire", "expired"];
+            foreach (string name in expected) (await subscriber.ReadReplyAsync()).Items[2].Text.ShouldBe(name);
+            (await subscriber.IsSilentAsync(TimeSpan.FromSeconds(5))).ShouldBeTrue();
+        });
+
+    [Fact]
+    public void Setting_ReachesAMemberThatJoinsLaterAndOutranksItsFlag() => RespCluster.Run(2, async cluster =>
+    {
+        TestClient subscriber = cluster.Connect(1);
+        await ConfigureAsync(cluster, "Eg");
+        await subscriber.CallAsync("PSUBSCRIBE *");
+
+        (await cluster.AddAsync()).Node.KeyEvents.Notifier.SetDefault(default);
+        await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(3));
+        string key = cluster.KeyOwnedBy(2);
+        await cluster.Connect(0).PipelineAsync($"SET {key} 1", $"DEL {key}");
+
+        (await subscriber.ReadAsync()).ShouldBe($"[pmessage, *, __keyevent@0__:del, {key}]");
+        await ConfigureAsync(cluster, "");
+        await cluster.Connect(0).PipelineAsync($"SET {key} 1", $"DEL {key}");
+        (await subscriber.IsSilentAsync()).ShouldBeTrue();
+    });
+
+    [Fact]
+    public void Events_BeyondAMembersQueue_AreDroppedAndCounted() => RespCluster.Run(2, async cluster =>
+    {
+        PinyonNode node = cluster.Servers[0].Node;
+        await ConfigureAsync(cluster, "Eg");
+        byte[] key = new byte[60_000];
+
+        // Nothing is sent during this loop, because it awaits nothing.
+        for (long bytes = 0; bytes < 2 * node.MemoryPlan.QueueBytes; bytes += key.Length)
+        {
+            node.KeyEvents.Notifier.Notify("default", "del", KeyspaceEventClasses.Generic, key);
+        }
+
+        node.Channels.UndeliveredMessages.ShouldBePositive();
+    });
+
+    private static Task ConfigureAsync(RespCluster cluster, string text)
+    {
+        KeyspaceEventClasses.TryParse(text, out KeyspaceEventClasses classes).ShouldBeTrue();
+        return cluster.Servers[0].Node.KeyEvents.Notifier.ConfigureAsync(classes);
+    }
+}

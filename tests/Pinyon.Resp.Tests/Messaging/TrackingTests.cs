@@ -1,0 +1,176 @@
+using Pinyon.KeyEvents;
+using Pinyon.Resp.Tracking;
+
+namespace Pinyon.Resp.Tests.Messaging;
+
+public sealed class TrackingTests
+{
+    private const string Everything = ">[invalidate, (nil)]";
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void Write_InvalidatesOnceAndBeforeItsReply(int owner) => RespCluster.Run(3, async cluster =>
+    {
+        string key = cluster.KeyOwnedBy(owner);
+        TestClient client = await ConnectAsync(cluster);
+        TestClient writer = cluster.Connect(0);
+        await client.CallAsync($"GET {key}");
+
+        await writer.CallAsync($"SET {key} 1");
+
+        (await client.CallAsync("PING")).ShouldBe(Invalidation(key));
+        (await client.ReadAsync()).ShouldBe("PONG");
+        await writer.CallAsync($"INCR {key}");
+        (await client.IsSilentAsync(TimeSpan.FromMinutes(1))).ShouldBeTrue();
+    });
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void Expiration_LongAfterTheRead_Invalidates(int owner) => RespCluster.Run(2, async cluster =>
+    {
+        string key = cluster.KeyOwnedBy(owner);
+        TestClient client = await ConnectAsync(cluster);
+        await client.CallAsync($"SET {key} 1 EX 30");
+        await client.CallAsync($"GET {key}");
+
+        (await client.IsSilentAsync(TimeSpan.FromSeconds(29))).ShouldBeTrue();
+        (await client.ReadAsync()).ShouldBe(Invalidation(key));
+    });
+
+    [Theory]
+    [InlineData("clear")]
+    [InlineData("kill")]
+    [InlineData("partition")]
+    [InlineData("join")]
+    public void ChangeOfManyKeys_InvalidatesEverythingOnce(string change) => RespCluster.Run(3, async cluster =>
+    {
+        TestClient client = await ConnectAsync(cluster);
+        await client.CallAsync($"GET {cluster.KeyOwnedBy(1)}");
+
+        if (change is "clear") await cluster.Connect(2).CallAsync("FLUSHDB");
+        if (change is "kill") cluster.Virtual.Kill(cluster.Virtual.Nodes[1]);
+        if (change is "partition") cluster.Virtual.Partition(cluster.Virtual.Nodes[1]);
+        if (change is "join") await cluster.AddAsync();
+
+        (await client.IsSilentAsync(TimeSpan.FromSeconds(2))).ShouldBeFalse();
+        (await client.ReadAsync()).ShouldBe(Everything);
+        (await client.IsSilentAsync(TimeSpan.FromSeconds(5))).ShouldBeTrue();
+    });
+
+    [Fact]
+    public void Read_WhileTheOwnerIsDown_IsInvalidatedAtOnce() => RespCluster.Run(3, async cluster =>
+    {
+        string key = cluster.KeyOwnedBy(1);
+        TestClient client = await ConnectAsync(cluster);
+        cluster.Virtual.Kill(cluster.Virtual.Nodes[1]);
+
+        (await client.CallAsync($"GET {key}")).ShouldBe("(nil)");
+
+        (await client.ReadAsync()).ShouldBe(Invalidation(key));
+    });
+
+    [Fact]
+    public void Broadcast_ReportsThePrefixesOfAllOwnersAndEveryGap() => RespCluster.Run(3, async cluster =>
+    {
+        TestClient client = await ConnectAsync(cluster, " BCAST PREFIX user:");
+        for (int owner = 0; owner < 3; owner++)
+        {
+            string key = cluster.KeyOwnedBy(owner, "user:");
+            await cluster.Connect(2).PipelineAsync($"SET {cluster.KeyOwnedBy(owner)} 1", $"SET {key} 1");
+            (await client.ReadAsync()).ShouldBe(Invalidation(key));
+        }
+
+        cluster.Virtual.Partition(cluster.Virtual.Nodes[1]);
+
+        for (int i = 0; i < 3; i++) (await client.ReadAsync()).ShouldBe(Everything);
+    });
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void NoLoop_HidesOnlyTheClientsOwnWrites(int owner) => RespCluster.Run(2, async cluster =>
+    {
+        string key = cluster.KeyOwnedBy(owner);
+        TestClient client = await ConnectAsync(cluster, " BCAST NOLOOP");
+        TestClient other = await ConnectAsync(cluster, " BCAST NOLOOP");
+
+        (await client.CallAsync($"SET {key} 1")).ShouldBe("OK");
+
+        (await other.ReadAsync()).ShouldBe(Invalidation(key));
+        (await client.IsSilentAsync()).ShouldBeTrue();
+    });
+
+    [Fact]
+    public void OptIn_TracksOnlyTheNextCommandOrTransaction() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient client = await ConnectAsync(cluster, " OPTIN");
+        await client.PipelineAsync("GET a", "CLIENT CACHING yes", "GET b", "GET c");
+        await client.PipelineAsync("CLIENT CACHING yes", "MULTI", "PING", "GET d", "EXEC", "GET e");
+
+        await cluster.Connect().PipelineAsync("SET a 1", "SET b 1", "SET c 1", "SET d 1", "SET e 1");
+
+        (await client.ReadAsync()).ShouldBe(Invalidation("b"));
+        (await client.ReadAsync()).ShouldBe(Invalidation("d"));
+        (await client.IsSilentAsync()).ShouldBeTrue();
+    });
+
+    [Fact]
+    public void Redirect_SendsMessagesUntilItsTargetCloses() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient target = cluster.Connect();
+        TestClient writer = cluster.Connect();
+        long id = target.Session.Id;
+        await target.CallAsync("SUBSCRIBE __redis__:invalidate");
+        TestClient client = await ConnectAsync(cluster, $" REDIRECT {id}");
+        await client.CallAsync("MGET a b");
+
+        await writer.CallAsync("SET a 1");
+        (await target.ReadAsync()).ShouldBe("[message, __redis__:invalidate, [a]]");
+        await target.CallAsync("QUIT");
+        await writer.CallAsync("SET b 1");
+
+        (await client.ReadAsync()).ShouldBe($">[tracking-redir-broken, :{id}]");
+        (await client.CallAsync("CLIENT TRACKINGINFO"))
+            .ShouldBe($"{{flags: [on, broken_redirect], redirect: :{id}, prefixes: []}}");
+    });
+
+    [Fact]
+    public void Table_ThatIsFull_InvalidatesTheKeysThatItDrops() => RespCluster.Run(2, async cluster =>
+    {
+        ClientTracker tracker = cluster.Servers[0].Features.GetRequired<ClientTracker>();
+        tracker.MaxKeys = 3;
+        TestClient client = await ConnectAsync(cluster);
+
+        await client.CallAsync("MGET a b c d e");
+
+        (await client.ReadAsync()).ShouldStartWith(">[invalidate, [");
+        (await client.ReadAsync()).ShouldStartWith(">[invalidate, [");
+        tracker.Statistics.ShouldBe(new TrackingStatistics(Clients: 1, Keys: 3, Items: 3, Prefixes: 0));
+        await client.CallAsync("CLIENT TRACKING OFF");
+        tracker.Statistics.ShouldBe(default(TrackingStatistics));
+    });
+
+    [Fact]
+    public void Prefixes_BeyondTheLimit_AreRefused() => RespCluster.Run(1, async cluster =>
+    {
+        string prefixes = string.Concat(Enumerable.Range(0, KeyWatcher.MaxPrefixes).Select(i => $" PREFIX {i}:"));
+        await ConnectAsync(cluster, $" BCAST{prefixes}");
+        TestClient client = cluster.Connect();
+
+        (await client.CallAsync("CLIENT TRACKING ON BCAST PREFIX new:")).ShouldStartWith("-ERR The clients of one");
+        (await client.CallAsync("CLIENT TRACKING ON BCAST PREFIX a PREFIX ab")).ShouldStartWith("-ERR Prefix 'a' over");
+        (await client.CallAsync("CLIENT GETREDIR")).ShouldBe(":-1");
+    });
+
+    private static string Invalidation(string key) => $">[invalidate, [{key}]]";
+
+    private static async Task<TestClient> ConnectAsync(RespCluster cluster, string options = "")
+    {
+        TestClient client = cluster.Connect(0);
+        await client.CallAsync("HELLO 3");
+        (await client.CallAsync($"CLIENT TRACKING ON{options}")).ShouldBe("OK");
+        return client;
+    }
+}
