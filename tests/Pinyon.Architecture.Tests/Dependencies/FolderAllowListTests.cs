@@ -65,6 +65,10 @@ public sealed class FolderAllowListTests
         new(Requests,
             Root, Store, Cluster, Slots, NearCaching, ReadLeases, Replication, Operations, Membership, Routing,
             Messages, Budget, Entries, LargeValues, Loading, LoadLeases, Timing, Diagnostics, Text),
+        new(PubSub, Root, Cluster, Requests, Messages, Budget, Timing, "Pinyon.Membership.Member"),
+        new(KeyEvents,
+            Root, Store, Cluster, NearCaching, ReadLeases, Operations, PubSub, Routing, Messages, Entries, Timing,
+            "Pinyon.Membership.Member"),
         new("Pinyon.Groups",
             Root, Eviction, Cluster, Watermarks, Transfer, Replication, Operations, Membership, Messages, Timing,
             Diagnostics, Text),
@@ -75,7 +79,7 @@ public sealed class FolderAllowListTests
             "Pinyon.Groups", $"{Reports}.MemberReporter",
             Root, Store, Cluster, Watermarks, Slots, Migration, NearCaching, ReadLeases, Operations, Membership,
             Routing, Messages, Budget, Entries, LargeValues, Loading, LoadLeases, Timing, Diagnostics,
-            "Pinyon.Requests.Broadcaster", "Pinyon.Requests.PubSubService"),
+            "Pinyon.Requests.Broadcaster", PubSub, KeyEvents),
         new("Pinyon", "Pinyon.*"),
 
         // The peer transport. Peer connections and bulk connections share the codecs and the port.
@@ -133,7 +137,7 @@ public sealed class FolderAllowListTests
             Root, Serialization, "Pinyon.Requests.L2Cache", "Pinyon.Blocking", "Pinyon.AspNetCore.PinyonOptions",
             "Pinyon.AspNetCore.Hosting.NodeServiceProviderExtensions"),
         new("Pinyon.FusionCache",
-            Root, "Pinyon.AspNetCore.Distributed", "Pinyon.Blocking", "Pinyon.Requests.PubSubService",
+            Root, "Pinyon.AspNetCore.Distributed", "Pinyon.Blocking", $"{PubSub}.PubSubService",
             Serialization, "Pinyon.Messages.Deadline", "Pinyon.AspNetCore.Hosting.NodeServiceProviderExtensions"),
         new("Pinyon.Aspire"),
         new("Pinyon.Testing",
@@ -164,15 +168,22 @@ public sealed class FolderAllowListTests
         new("Pinyon.Resp.Transport", RespConnections, "Pinyon.Messages.WriteCoalescer"),
         new(RespKeyspaces,
             Root, Store, Entries, Messages, Requests, Timing, Transactions, Snapshots, RespCodec, RespConnections),
+        new(RespPubSub, Root, PubSub, KeyEvents, RespCodec, RespConnections, RespKeyspaces),
+        new("Pinyon.Resp.Tracking",
+            Root, KeyEvents, Messages, Requests, Transactions, RespCodec, RespConnections, RespKeyspaces,
+            "Pinyon.Resp.Execution", "Pinyon.Operations.LocalGroup", "Pinyon.Groups.DatabaseTable",
+            "Pinyon.Membership.Member"),
         new("Pinyon.Resp.Execution",
+            RespPubSub,
             Root, Store, Entries, Messages, Requests, Transactions, RespCodec, RespConnections, RespKeyspaces,
             "Pinyon.Cluster.ClusterView", "Pinyon.Cluster.MemberLink"),
         new("Pinyon.Resp.Commands",
+            PubSub, KeyEvents, RespPubSub, "Pinyon.Resp.Tracking", "Pinyon.Resp.Execution", $"{Messages}.PeerItem",
             Root, Entries, Loading, Requests, Timing, Transactions, Snapshots, "Pinyon.Groups.DatabaseTable",
             RespCodec, RespConnections, RespKeyspaces, "Pinyon.Resp.Transactions"),
         new("Pinyon.Resp.Transactions",
             Root, Messages, Requests, Transactions, RespCodec, RespConnections, RespKeyspaces, "Pinyon.Resp.Execution"),
-        new("Pinyon.Resp", Root, Timing, Transactions, "Pinyon.Resp.*"),
+        new("Pinyon.Resp", Root, KeyEvents, Timing, Transactions, "Pinyon.Resp.*"),
 
         // The pinyon command. Commands use the client and the output, and do not use each other.
         new(Cli, "Pinyon.Cli.*", Text),
@@ -224,6 +235,7 @@ public sealed class FolderAllowListTests
             Root, Diagnostics, "Pinyon.AspNetCore.Dashboard", "Pinyon.AspNetCore.Monitoring", "Pinyon.Server.Access",
             "Pinyon.Server.Http", "Pinyon.Server.Configuration.OtlpOptions"),
         new("Pinyon.Server.Resp",
+            KeyEvents,
             Root, Diagnostics, "Pinyon.Blocking", "Pinyon.Membership.Member", "Pinyon.Resp.*", "Pinyon.Server.Access",
             "Pinyon.Server.Configuration.*", "Pinyon.Server.Http.Limits"),
         new("Pinyon.Server.Admin",
@@ -231,6 +243,7 @@ public sealed class FolderAllowListTests
             Server, Root, "Pinyon.Server.Access", "Pinyon.Membership.Member", "Pinyon.Messages.Budget",
             "Pinyon.Store.StoreStatistics", "Pinyon.Server.Http.Responses", "Pinyon.Server.Http.Requests"),
         new("Pinyon.Server.Configuration",
+            $"{KeyEvents}.KeyspaceEventClasses",
             Root, Membership, Store, Eviction, Text, "Pinyon.Server.Access", "Pinyon.Server.Loaders",
             "Pinyon.Server.Loaders.Sql", "Pinyon.Server.Configuration.Values", "Pinyon.AspNetCore.PinyonOptions",
             "Pinyon.AspNetCore.Configuration", "Pinyon.AspNetCore.Discovery",
@@ -284,6 +297,9 @@ public sealed class FolderAllowListTests
     private const string RestContracts = "Pinyon.Server.Rest.Contracts";
     private const string Hybrid = "Pinyon.AspNetCore.Hybrid";
     private const string Serialization = "Pinyon.AspNetCore.Serialization";
+    private const string PubSub = "Pinyon.PubSub";
+    private const string KeyEvents = "Pinyon.KeyEvents";
+    private const string RespPubSub = "Pinyon.Resp.PubSub";
     private const string RespCodec = "Pinyon.Resp.Codec";
     private const string RespConnections = "Pinyon.Resp.Connections";
     private const string RespKeyspaces = "Pinyon.Resp.Keyspaces";

@@ -13,6 +13,7 @@ internal static class LimitTable
         ("Connections of Redis clients", RespConnectionRows.All),
         ("Pipelines of Redis clients", PipelineRows.All),
         ("Commands of Redis clients", RespCommandRows.All),
+        ("Subscriptions and tracking of Redis clients", PubSubRows.All),
         ("The peer port", PeerPort),
         ("Requests between members", PeerRequests),
         ("Groups of other members", GroupRows.All),
