@@ -29,7 +29,7 @@ COPY --from=build /image/system/ /
 COPY --from=build --chown=65532:65532 /image/state/ /var/lib/
 COPY --from=build /image/program/ /usr/local/bin/
 USER 65532:65532
-ENV PATH=/usr/local/bin PINYON__HTTP=0.0.0.0:8000 PINYON_NODE=127.0.0.1:8000
-EXPOSE 8000
+ENV PATH=/usr/local/bin PINYON__HTTP=0.0.0.0:8000 PINYON__RESP=0.0.0.0:6379 PINYON_NODE=127.0.0.1:8000
+EXPOSE 8000 6379
 HEALTHCHECK --interval=5s --timeout=4s --start-period=10s CMD ["pinyon-server", "--health"]
 ENTRYPOINT ["pinyon-server"]

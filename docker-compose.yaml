@@ -10,15 +10,24 @@ services:
     <<: *node
     build: {context: ., dockerfile: deploy/Containerfile}
     hostname: node1
-    ports: ["${PINYON_PUBLISH:-127.0.0.1}:9527:8000", "${PINYON_PUBLISH:-127.0.0.1}:9627:8001"]
+    ports:
+      - "${PINYON_PUBLISH:-127.0.0.1}:9527:8000"
+      - "${PINYON_PUBLISH:-127.0.0.1}:9627:8001"
+      - "${PINYON_PUBLISH:-127.0.0.1}:9727:6379"
   node2:
     <<: *node
     hostname: node2
-    ports: ["${PINYON_PUBLISH:-127.0.0.1}:9528:8000", "${PINYON_PUBLISH:-127.0.0.1}:9628:8001"]
+    ports:
+      - "${PINYON_PUBLISH:-127.0.0.1}:9528:8000"
+      - "${PINYON_PUBLISH:-127.0.0.1}:9628:8001"
+      - "${PINYON_PUBLISH:-127.0.0.1}:9728:6379"
   node3:
     <<: *node
     hostname: node3
-    ports: ["${PINYON_PUBLISH:-127.0.0.1}:9529:8000", "${PINYON_PUBLISH:-127.0.0.1}:9629:8001"]
+    ports:
+      - "${PINYON_PUBLISH:-127.0.0.1}:9529:8000"
+      - "${PINYON_PUBLISH:-127.0.0.1}:9629:8001"
+      - "${PINYON_PUBLISH:-127.0.0.1}:9729:6379"
 
 volumes:
   secret:

@@ -3,7 +3,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
-readonly HTTP_BASE=9527 PEER_BASE=7946 MAX_NODES=64 READY_SECONDS=30
+readonly HTTP_BASE=9527 RESP_BASE=9727 PEER_BASE=7946 MAX_NODES=64 READY_SECONDS=30
 export PINYON__MEMORY_BYTES=${PINYON__MEMORY_BYTES:-256MB} # so that several nodes fit on one machine
 export PINYON__LOG_LEVEL=${PINYON__LOG_LEVEL:-warning} # --log-level takes precedence
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 MSBUILDDISABLENODEREUSE=1
@@ -19,8 +19,8 @@ Builds pinyon-server and starts a cluster on 127.0.0.1.
   FLAG ...  passed to every node; "./run.sh 1 --help" lists the flags
   demo      runs three nodes under load; press a key to kill one
 
-HTTP ports start at $HTTP_BASE and peer ports at $PEER_BASE. The nodes find each other by
-gossip, unless you pass --etcd, --static or --members-file.
+HTTP ports start at $HTTP_BASE, Redis ports at $RESP_BASE and peer ports at $PEER_BASE. The nodes
+find each other by gossip, unless you pass --etcd, --static or --members-file.
 
 Only warnings and errors are logged. For more, pass --log-level information.
 Set SKIP_BUILD=1 to start the last build without building again.
@@ -98,7 +98,11 @@ if [[ " $*" =~ \ --(etcd|static|members-file)[\ =] ]]; then
     join=() initial_members='*'
 fi
 
-node_flags() { echo "--name node$1 --http $((HTTP_BASE + $1 - 1)) --peer-listen $((PEER_BASE + $1 - 1))"; }
+node_flags() {
+    local offset=$(($1 - 1))
+    echo "--name node$1 --http $((HTTP_BASE + offset)) --resp $((RESP_BASE + offset))" \
+        "--peer-listen $((PEER_BASE + offset))"
+}
 
 start() {
     # shellcheck disable=SC2046 # splits the output of node_flags into arguments
@@ -138,14 +142,15 @@ for ((i = 1; i <= count; i++)); do wait_until_ready "$i" "$count"; done
 
 ready="$count nodes are ready. Any node serves any key."
 ((count > 1)) || ready="1 node is ready."
-node_option=
-[[ $scheme == http ]] || node_option=" --node $scheme://127.0.0.1:$HTTP_BASE"
+node_option= tls_option=
+[[ $scheme == http ]] || node_option=" --node $scheme://127.0.0.1:$HTTP_BASE" tls_option=" --tls"
 cat <<EOF
 
 $ready In another terminal, try:
 
   curl -X PUT $scheme://127.0.0.1:$HTTP_BASE/v1/groups/default/keys/pine -d nut
   curl $scheme://127.0.0.1:$((HTTP_BASE + count - 1))/v1/groups/default/keys/pine
+  redis-cli$tls_option -p $RESP_BASE get pine
   curl -X DELETE $scheme://127.0.0.1:$((HTTP_BASE + count / 2))/v1/groups/default/keys/pine
   ./pinyon.sh members$node_option
 

@@ -21,6 +21,7 @@ spec:
   selector: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
   ports:
     - {name: http, port: 8000, targetPort: http}
+    - {name: resp, port: 6379, targetPort: resp}
 ---
 # The headless Service for member discovery. It includes unready pods, because a node must join before it is ready.
 apiVersion: v1
@@ -71,7 +72,9 @@ spec:
           ports:
             - {name: http, containerPort: 8000}
             - {name: peers, containerPort: 7946}
+            - {name: resp, containerPort: 6379}
           env:
+            - {name: PINYON__RESP, value: "0.0.0.0:6379"}
             - {name: PINYON__PEER_ENDPOINT, value: "0.0.0.0:7946"}
             - {name: PINYON__SEEDS, value: "pinyon-members:7946"}
             - {name: PINYON__CLUSTER_NAME, value: "pinyon"}

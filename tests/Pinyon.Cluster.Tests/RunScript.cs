@@ -67,7 +67,7 @@ internal sealed class RunScript : IAsyncDisposable
     public static async Task<FileStream> ReservePortsAsync()
     {
         FileStream turn = await LockAsync();
-        if (Ports.IsFree(9527) && Ports.IsFree(7946)) return turn;
+        if (Ports.IsFree(9527) && Ports.IsFree(9727) && Ports.IsFree(7946)) return turn;
         await turn.DisposeAsync();
         Tier.Require(isAvailable: false, "The ports of ./run.sh are in use");
         return turn;

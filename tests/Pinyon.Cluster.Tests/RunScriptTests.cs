@@ -19,6 +19,8 @@ public sealed class RunScriptTests
         string score = await client.GetStringAsync(new Uri("http://127.0.0.1:9528/_geecache/scores/Tom"), Cancellation);
         score.ShouldBe("630");
         script.Process.Output.ShouldNotContain("is ready:");
+        script.Process.Output.ShouldContain("redis-cli -p 9727 get pine");
+        Ports.IsFree(9728).ShouldBeFalse("every node has a Redis port");
     }
 
     [Fact]

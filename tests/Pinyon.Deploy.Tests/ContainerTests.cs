@@ -107,7 +107,7 @@ public sealed class ContainerTests(Engine engine, ITestOutputHelper output) : IA
         state.ShouldContain("Uid:\t65532");
         state.ShouldContain("CapBnd:\t0000000000000000");
         state.ShouldContain("NoNewPrivs:\t1");
-        string ports = await shell.RunAsync($"podman port {container}");
-        ports.ShouldBe("8000/tcp -> 127.0.0.1:9529\n8001/tcp -> 127.0.0.1:9629");
+        string ports = await shell.RunAsync($"podman port {container} | sort");
+        ports.ShouldBe("6379/tcp -> 127.0.0.1:9729\n8000/tcp -> 127.0.0.1:9529\n8001/tcp -> 127.0.0.1:9629");
     }
 }

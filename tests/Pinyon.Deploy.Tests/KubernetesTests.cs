@@ -26,6 +26,7 @@ public sealed class KubernetesTests(Engine engine)
     [Theory]
     [InlineData("--set-json settings.max-connections=1000000", "PINYON__MAX_CONNECTIONS, value: \"1000000\"")]
     [InlineData("--set grpc=true", "PINYON__GRPC, value: \"0.0.0.0:8001\"")]
+    [InlineData("--set resp=false", "PINYON__RESP, value: \"\"")]
     [InlineData("--set settings.demo=true", "PINYON__DEMO, value: \"on\"")]
     [InlineData("--set settings.http-cert=node.pem", "scheme: HTTPS")]
     [InlineData("--set zone.fieldPath=status.hostIP", "ZONE, valueFrom: {fieldRef: {fieldPath: \"status.hostIP\"")]

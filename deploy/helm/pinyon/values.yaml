@@ -4,6 +4,9 @@ imagePullSecrets: []
 
 nodes: 3
 
+# Whether the nodes serve Redis clients, on port 6379 of the Service.
+resp: true
+
 # Whether the nodes also serve gRPC, on port 8001 of the Service.
 grpc: false
 

@@ -8,6 +8,9 @@ spec:
   selector: {{ include "pinyon.labels" . }}
   ports:
     - {name: http, port: 8000, targetPort: http}
+    {{- if .Values.resp }}
+    - {name: resp, port: 6379, targetPort: resp}
+    {{- end }}
     {{- if .Values.grpc }}
     - {name: grpc, port: 8001, targetPort: grpc}
     {{- end }}

@@ -41,10 +41,14 @@ spec:
           ports:
             - {name: http, containerPort: 8000}
             - {name: peers, containerPort: 7946}
+            {{- if .Values.resp }}
+            - {name: resp, containerPort: 6379}
+            {{- end }}
             {{- if .Values.grpc }}
             - {name: grpc, containerPort: 8001}
             {{- end }}
           env:
+            - {name: PINYON__RESP, value: "{{ if .Values.resp }}0.0.0.0:6379{{ end }}"}
             {{- if .Values.grpc }}
             - {name: PINYON__GRPC, value: "0.0.0.0:8001"}
             {{- end }}
@@ -62,7 +66,7 @@ spec:
             {{- fail "settings.groups would replace the groups of settings.config; set it to an empty string" }}
             {{- end }}
             {{- range $key, $value := .Values.settings }}
-            {{- if has $key (concat $own (list "grpc" "migration-timeout" "drain-timeout")) }}
+            {{- if has $key (concat $own (list "grpc" "resp" "migration-timeout" "drain-timeout")) }}
             {{- fail (printf "settings.%s is set by the chart; see values.yaml" $key) }}
             {{- end }}
             {{- $text := kindIs "string" $value | ternary $value (toJson $value) }}
