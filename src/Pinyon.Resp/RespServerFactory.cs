@@ -1,8 +1,10 @@
 using Microsoft.Extensions.Logging;
+using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Commands;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Execution;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Resp.Monitoring;
 using Pinyon.Resp.PubSub;
 using Pinyon.Resp.Tracking;
 
@@ -25,6 +27,14 @@ internal static class RespServerFactory
         ("server", FlushCommands.Rows),
         ("transactions", TransactionCommands.Rows),
         ("pinyon", PinyonCommands.Rows),
+        ("connection", ClientCommands.Rows),
+        ("generic", MemoryCommands.ObjectRows),
+        ("server", ServerCommands.Rows),
+        ("server", CommandTableCommands.Rows),
+        ("server", ConfigCommands.Rows),
+        ("server", MemoryCommands.Rows),
+        ("server", LatencyCommands.Rows),
+        ("cluster", ClusterCommands.Rows),
     ]);
 
     /// <summary>Creates the Redis front end of a node. Listeners pass it their connections.</summary>
@@ -34,6 +44,13 @@ internal static class RespServerFactory
         server.Features.Set(RegisterProcedure(node));
         server.Features.Set(new SubscriptionBudget(options));
         server.Features.Set(new ClientTracker(node));
+
+        server.Features.Set<ICommandObserver>(server.Features.Set(new CommandMonitor(Commands, time)));
+        server.Features.Set(new InfoCounters(server));
+
+        ClientAddressDirectory addresses = server.Features.Set(new ClientAddressDirectory(node, time));
+        node.Reporter.AddSource(addresses);
+        server.Features.Set<IClusterRedirector>(new ClusterRedirector(node, addresses));
         return server;
     }
 

@@ -33,9 +33,11 @@ internal sealed partial class LifetimeLog(
     {
         bool isEncrypted = options.HttpSecurity.Certificate is not null;
         LogReady(_logger, node.Self.Name, isEncrypted ? "https" : "http", options.Http, options.Peer);
-        if (options.Grpc is { } grpc) LogGrpcPort(_logger, grpc, isEncrypted ? "TLS" : "plaintext");
-        if (options.Resp is { } resp) LogRespPort(_logger, resp, isEncrypted ? "TLS" : "plaintext");
-        BindAddress?[] endpoints = [options.Http, options.ApiPort, options.Grpc, options.Resp];
+        string transport = isEncrypted ? "TLS" : "plaintext";
+        if (options.Grpc is { } grpc) LogGrpcPort(_logger, grpc, transport);
+        if (options.Resp is { } resp) LogRespPort(_logger, resp, transport);
+        if (options.RespCluster is { } cluster) LogRespClusterPort(_logger, cluster, transport);
+        BindAddress?[] endpoints = [options.Http, options.ApiPort, options.Grpc, options.Resp, options.RespCluster];
         BindAddress? exposed = Array.Find(endpoints, each => each is { } used && !IPAddress.IsLoopback(used.Address));
         bool hasUnencryptedTokens = options.HttpSecurity.TokensFile is not null && !isEncrypted;
         if (hasUnencryptedTokens && exposed is { } exposedAddress)
@@ -83,8 +85,11 @@ internal sealed partial class LifetimeLog(
     [LoggerMessage(9, LogLevel.Information, "Also serving gRPC at {Grpc} ({Transport})")]
     private static partial void LogGrpcPort(ILogger logger, BindAddress grpc, string transport);
 
-    [LoggerMessage(21, LogLevel.Information, "Also serving the Redis protocol at {Resp} ({Transport})")]
+    [LoggerMessage(21, LogLevel.Information, "Also serving Redis clients at {Resp} ({Transport})")]
     private static partial void LogRespPort(ILogger logger, BindAddress resp, string transport);
+
+    [LoggerMessage(22, LogLevel.Information, "Also serving Redis Cluster clients at {Resp} ({Transport})")]
+    private static partial void LogRespClusterPort(ILogger logger, BindAddress resp, string transport);
 
     [LoggerMessage(6, LogLevel.Warning,
         "Clients send their tokens to {Http} unencrypted, so anyone on the network path can steal them. Enable TLS "

@@ -17,6 +17,9 @@ internal readonly record struct StoreStatistics
     /// <summary>The number of entries that are currently stored.</summary>
     public long Entries { get; init; }
 
+    /// <summary>The part of <see cref="Entries"/> that has a time to live or a time to idle.</summary>
+    public long ExpiringEntries { get; init; }
+
     /// <summary>
     /// The memory that is currently charged to the budget for keys, values and bookkeeping, in bytes.
     /// </summary>

@@ -606,7 +606,11 @@ public sealed class CacheGroup
     /// A member is up but did not reply, a key's owner and all its fallback nodes are down, or counting timed out.
     /// </exception>
     public ValueTask<long> CountAsync(CancellationToken cancellationToken = default) =>
-        _scanner.CountAsync(cancellationToken);
+        _scanner.CountAsync(static _ => true, cancellationToken);
+
+    /// <summary>Counts the keys that the selected members serve.</summary>
+    internal ValueTask<long> CountAtAsync(Func<Member, bool> isIncluded, CancellationToken cancellationToken) =>
+        _scanner.CountAsync(isIncluded, cancellationToken);
 
     /// <summary>Removes all entries that have <paramref name="tag"/>, on every member.</summary>
     /// <remarks>A member that is down does not fail the call. It applies the removal when it reconnects.</remarks>

@@ -1,4 +1,5 @@
 using Pinyon.Groups;
+using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using static Pinyon.Resp.Connections.CommandFlags;
@@ -19,8 +20,13 @@ internal static class FlushCommands
         new SessionCommand("function|flush", -2, Write | NoScript, "Does nothing: there are no functions.", FlushNone),
     ];
 
-    private static async ValueTask CountAsync(RespSession session, StoredCommand command, RespWriter reply) =>
-        reply.WriteInteger(await session.Server.Node.GetGroup(session.GroupName).CountAsync(session.Closed));
+    private static async ValueTask CountAsync(RespSession session, StoredCommand command, RespWriter reply)
+    {
+        // A cluster-aware client adds up the counts of all nodes.
+        SlotMap? map = session.IsClusterMode ? await ClusterCommands.GetMapAsync(session) : null;
+        CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
+        reply.WriteInteger(await group.CountAtAsync(member => map?.CountsKeysOf(member) ?? true, session.Closed));
+    }
 
     private static ValueTask FlushAsync(RespSession session, StoredCommand command, RespWriter reply) =>
         ClearAsync(session, command, [session.GroupName], reply);

@@ -1,5 +1,6 @@
 using System.Globalization;
 using Pinyon.Requests;
+using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 
@@ -142,6 +143,13 @@ internal static class ScanCommands
         (List<ReadOnlyMemory<byte>> keys, ulong next) =
             await GetLister(session).ListAsync(cursor, options.Count, pattern, options.Type, session.Closed);
         if (options.Pattern is { IsEmpty: true }) keys.RemoveAll(static key => !key.IsEmpty);
+        if (session.IsClusterMode)
+        {
+            // A cluster-aware client lists the keys of every node, and would otherwise get each key several times.
+            SlotMap map = await ClusterCommands.GetMapAsync(session);
+            keys.RemoveAll(key => !map.IsAnnouncedHere(key.Span));
+        }
+
         return (keys, next);
     }
 

@@ -34,8 +34,14 @@ internal sealed class ServerOptions
     /// <summary>The endpoint for Redis clients, or null.</summary>
     public required BindAddress? Resp { get; init; }
 
+    /// <summary>The endpoint for Redis Cluster clients, or null.</summary>
+    public required BindAddress? RespCluster { get; init; }
+
+    /// <summary>The address at which clients reach <see cref="RespCluster"/>, or null to derive it.</summary>
+    public required HostPort? RespClusterAdvertise { get; init; }
+
     /// <summary>Whether the node serves the Redis protocol on any port.</summary>
-    public bool HasRespPort => Resp is not null;
+    public bool HasRespPort => Resp is not null || RespCluster is not null;
 
     /// <summary>The keyspace notifications to turn on, or null to adopt the setting of the other members.</summary>
     public KeyspaceEventClasses? KeyspaceEvents { get; init; }

@@ -106,6 +106,8 @@ internal sealed class ServerOptionsReader
             Grpc = ReadEndpoint("--grpc"),
             Resp = ReadEndpoint("--resp"),
             KeyspaceEvents = ReadKeyspaceEvents(),
+            RespCluster = ReadEndpoint("--resp-cluster"),
+            RespClusterAdvertise = ReadRespClusterAdvertise(),
             ApiPort = ReadEndpoint("--api-port"),
             CompatibilityApis =
                 CompatibilityApiOptions.Read(_settings, [.. _node.Groups.Select(group => group.Name)], _errors),
@@ -130,6 +132,7 @@ internal sealed class ServerOptionsReader
         _node.DescribeOption = DescribeOption;
         _errors.AddRange(PinyonOptionsValidator.FindErrors(_node));
         ValidateListeners(probe: !isCheckOnly);
+        if (options.RespCluster is not null) RequireHashTags();
         WarnAboutMemory(options);
         return options;
     }
@@ -296,6 +299,22 @@ internal sealed class ServerOptionsReader
         }
     }
 
+    private HostPort? ReadRespClusterAdvertise()
+    {
+        const string Flag = "--resp-cluster-advertise";
+        if (!_settings.TryRead(Flag, Address, out HostPort address)) return null;
+        if (!_settings.IsGiven("--resp-cluster")) _errors.Add($"{_settings.Describe(Flag)} needs --resp-cluster too.");
+        return address;
+    }
+
+    /// <summary>Reports an error if the default group assigns keys to other slots than Redis Cluster does.</summary>
+    private void RequireHashTags()
+    {
+        if (_node.Groups.Any(group => group is { Name: PinyonNodeOptions.DefaultGroup, UseHashTags: true })) return;
+        _errors.Add($"{_settings.Describe("--resp-cluster")} needs hash tags in the group default, because Redis "
+            + "Cluster clients compute slots with them. Set --groups 'default;hash-tags=on' on every member.");
+    }
+
     private HttpSecurity ReadHttpSecurity()
     {
         string? certificate = ReadPath("--http-cert");
@@ -391,7 +410,8 @@ internal sealed class ServerOptionsReader
     private void ValidateListeners(bool probe)
     {
         List<(string Subject, BindAddress Address)> earlier = [];
-        foreach (string flag in (string[])["--http", "--peer-listen", "--grpc", "--resp", "--api-port"])
+        string[] flags = ["--http", "--peer-listen", "--grpc", "--resp", "--resp-cluster", "--api-port"];
+        foreach (string flag in flags)
         {
             if (ReadEndpoint(flag) is not { } address) continue;
             string subject = _settings.Describe(flag);

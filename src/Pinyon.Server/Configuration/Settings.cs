@@ -83,6 +83,14 @@ internal static class Settings
             + "clients, in the letters of Redis's setting. Ex, for example, reports expired keys.",
             "The flag of the most recently started node applies to all members. CONFIG SET overrides it until the "
             + "whole cluster restarts.") { DefaultText = "the setting of the other members, or none" },
+        new("--resp-cluster [ADDR:]PORT", "The address and port on which this node serves Redis clients in cluster "
+            + "mode, which send each command to the owner of its key. The group default must have hash-tags=on. The "
+            + "settings that apply to --resp apply to this port too.",
+            "Cluster mode saves a network hop, but clients must reach every node, and one command cannot name keys "
+            + "of several slots.") { DefaultText = "none, cluster mode is off" },
+        new("--resp-cluster-advertise HOST:PORT", "The address at which clients reach this node's --resp-cluster port. "
+            + "Set it behind NAT or a port mapping, or to a name that the TLS certificate has.")
+            { DefaultText = "the address of --resp-cluster; for 0.0.0.0 or [::], the host that members use" },
         new("--peer-listen [ADDR:]PORT", "The address and port on which this node accepts connections from other "
             + "cluster members. A port without an address listens on 127.0.0.1.",
             "Members on other machines need a non-loopback address, which requires --peer-secret-file or --peer-cert. "

@@ -1,6 +1,7 @@
 using System.Diagnostics.Metrics;
 using Pinyon.Blocking;
 using Pinyon.Resp;
+using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Transport;
 using Pinyon.Server.Access;
@@ -34,6 +35,7 @@ internal sealed class RespHost : IHostedService, IAsyncDisposable, IDisposable
         Server = RespServerFactory.Create(node, CreateOptions(options, services), time, logger);
         if (options.KeyspaceEvents is { } classes) node.KeyEvents.Notifier.SetDefault(classes);
         RespInstruments.Publish(services.GetRequiredService<IMeterFactory>(), Server);
+        AdvertiseClusterPort(isOpen: false);
     }
 
     public RespServer Server { get; }
@@ -46,11 +48,13 @@ internal sealed class RespHost : IHostedService, IAsyncDisposable, IDisposable
             _listeners.Add(RespListener.Start(Server, secured));
         }
 
+        AdvertiseClusterPort(isOpen: true);
         return Task.CompletedTask;
     }
 
     public async Task StopAsync(CancellationToken cancellationToken)
     {
+        AdvertiseClusterPort(isOpen: false);
         foreach (RespListener listener in _listeners) await listener.StopAsync();
         await Server.StopAsync(cancellationToken);
     }
@@ -80,5 +84,14 @@ internal sealed class RespHost : IHostedService, IAsyncDisposable, IDisposable
     private IEnumerable<RespEndpoint> GetEndpoints()
     {
         if (_options.Resp is { } resp) yield return new RespEndpoint(resp.ToEndPoint());
+        if (_options.RespCluster is { } port) yield return new RespEndpoint(port.ToEndPoint()) { IsClusterMode = true };
+    }
+
+    private void AdvertiseClusterPort(bool isOpen)
+    {
+        if (_options.RespCluster is not { } port) return;
+        string host = port.IsWildcard ? Server.Node.Self.Address.Host : $"{port.Address}";
+        HostPort address = _options.RespClusterAdvertise ?? new HostPort(host, port.Port);
+        Server.Features.GetRequired<ClientAddressDirectory>().Advertise(address, isOpen);
     }
 }

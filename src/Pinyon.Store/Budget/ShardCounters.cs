@@ -10,6 +10,7 @@ namespace Pinyon.Store.Budget;
 internal struct ShardCounters
 {
     public long Entries;
+    public long ExpiringEntries;
     public long Bytes;
     public long Hits;
     public long Misses;
@@ -29,6 +30,7 @@ internal struct ShardCounters
     public void Add(in ShardCounters other)
     {
         Entries += other.Entries;
+        ExpiringEntries += other.ExpiringEntries;
         Bytes += other.Bytes;
         Hits += other.Hits;
         Misses += other.Misses;
@@ -49,6 +51,7 @@ internal struct ShardCounters
     public readonly StoreStatistics ToStatistics() => new()
     {
         Entries = Entries,
+        ExpiringEntries = ExpiringEntries,
         Bytes = Bytes,
         Hits = Hits,
         Misses = Misses,

@@ -44,6 +44,9 @@ internal sealed class TimerWheel(EntryMemory entries)
     private readonly ulong[] _occupied = new ulong[Levels];
     private ulong _time;
 
+    /// <summary>The number of entries in the wheel.</summary>
+    public int Count { get; private set; }
+
     /// <summary>
     /// Adds an entry to the wheel bucket for its expiration time. The entry must not be in the wheel already. An entry
     /// that never expires is not added.
@@ -54,6 +57,7 @@ internal sealed class TimerWheel(EntryMemory entries)
         long expirationTime = entries.ExpirationTime(entry);
         if (expirationTime == Expiry.Never) return;
 
+        Count++;
         ulong dueTime = Math.Max((ulong)expirationTime, _time);
         ulong differing = dueTime ^ _time;
         int level = differing == 0 ? 0 : BitOperations.Log2(differing) / DigitBits;
@@ -66,6 +70,7 @@ internal sealed class TimerWheel(EntryMemory entries)
         uint previous = entries.PreviousInBucket(entry);
         if (previous == 0) return;
 
+        Count--;
         uint next = entries.NextInBucket(entry);
         if (next != 0) entries.PreviousInBucket(next) = previous;
         if (previous > BucketCount) entries.NextInBucket(previous) = next;

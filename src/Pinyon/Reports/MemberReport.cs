@@ -91,6 +91,12 @@ internal sealed record MemberReport
     /// <summary>When the certificate chain for clients expires, or null if the member does not serve HTTPS.</summary>
     public DateTimeOffset? HttpsCertificateExpiry { get; init; }
 
+    /// <summary>The advertised <c>host:port</c> for Redis Cluster clients, or null if the member has none.</summary>
+    public string? RespClusterAddress { get; init; }
+
+    /// <summary>Whether the port at <see cref="RespClusterAddress"/> accepts connections.</summary>
+    public bool IsRespClusterPortOpen { get; init; }
+
     /// <summary>The node's settings that should be the same on all members, by configuration key.</summary>
     public required IReadOnlyDictionary<string, string> Settings { get; init; }
 

@@ -46,6 +46,10 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
         }
     }
 
+    /// <summary>Asks one other member for its plain report. Returns null if the member fails or is slow.</summary>
+    public async Task<MemberReport?> RequestAsync(Member member) =>
+        (await AskAsync(member, views.Current, diagnose: false)).Report;
+
     private async Task<ClusterReport> RunCollectionAsync(bool diagnose)
     {
         await Task.Yield(); // Let the caller register this collection and release the lock.

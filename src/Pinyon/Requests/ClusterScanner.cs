@@ -138,8 +138,10 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     }
 
     /// <summary>Counts the keys of all members in parallel, and returns the sum.</summary>
+    /// <param name="isIncluded">Selects the members whose keys are added up.</param>
+    /// <param name="cancellationToken">Cancels waiting for the result.</param>
     /// <exception cref="CacheException">A member is up but did not reply, or counting timed out.</exception>
-    public async ValueTask<long> CountAsync(CancellationToken cancellationToken)
+    public async ValueTask<long> CountAsync(Func<Member, bool> isIncluded, CancellationToken cancellationToken)
     {
         await node.StartGate.WaitAsync(cancellationToken);
         ClusterView view = views.Current;
@@ -158,7 +160,9 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
             throw new CacheException(CacheFailure.OwnerUnreachable, "A second member failed during the count.");
         }
 
-        return counts.Concat(fallbackCounts).Sum(count => count ?? 0);
+        return Enumerable.Range(0, counts.Length)
+            .Where(member => isIncluded(view.Members[member]))
+            .Sum(member => (counts[member] ?? 0) + (fallbackCounts[member] ?? 0));
 
         // Returns null if the member is down.
         async Task<long?> CountMemberAsync(Member member, SlotSet? fallbackSlots)

@@ -1,0 +1,80 @@
+using System.Runtime.CompilerServices;
+using Pinyon.Cluster;
+using Pinyon.Reports;
+using Pinyon.Timing;
+
+namespace Pinyon.Resp.Cluster;
+
+/// <summary>
+/// Publishes the address of this node's cluster-mode port in the node's report, and looks up the addresses of the other
+/// members. It sends requests only while cluster-aware clients use this node.
+/// </summary>
+internal sealed class ClientAddressDirectory(PinyonNode node, TimeProvider time) : IReportSource
+{
+    /// <summary>The minimum time between two rounds of <see cref="RefreshAsync"/>.</summary>
+    public static readonly TimeSpan RefreshInterval = TimeSpan.FromSeconds(1);
+
+    /// <summary>How long <see cref="RefreshAsync"/> waits. It is long enough for a ping to time out.</summary>
+    public static readonly TimeSpan RefreshTimeout = TimeSpan.FromSeconds(1.5);
+
+    private readonly ConditionalWeakTable<MemberLink, MemberAddressCache> _members = new();
+    private readonly Lock _lock = new();
+    private volatile OwnPort? _ownPort;
+    private Task? _refresh;
+    private long _refreshedAt;
+
+    /// <summary>The address at which clients reach this node's cluster-mode port.</summary>
+    public HostPort OwnAddress => _ownPort?.Address ?? node.Self.Address;
+
+    /// <summary>Sets this node's address. Other members send clients there only while the port is open.</summary>
+    public void Advertise(HostPort address, bool isOpen) => _ownPort = new OwnPort(address, isOpen);
+
+    public MemberReport AddTo(MemberReport report, bool diagnose) => _ownPort is { } port
+        ? report with { RespClusterAddress = port.Address.ToString(), IsRespClusterPortOpen = port.IsOpen }
+        : report;
+
+    /// <summary>
+    /// Returns the address to which a member's clients can be sent, or null if there is none or it is not known yet.
+    /// Never waits: a missing or old address is requested in the background.
+    /// </summary>
+    public HostPort? Find(MemberLink link)
+    {
+        if (!link.CanAcceptSlots) return null;
+        MemberAddressCache cache = GetCache(link);
+        _ = cache.UpdateAsync();
+        return cache.Address;
+    }
+
+    /// <summary>
+    /// Requests the missing addresses, and pings the members. A node whose clients send each command to the owner has
+    /// no traffic to the other members, and would otherwise not notice that one of them is down.
+    /// </summary>
+    public Task RefreshAsync()
+    {
+        lock (_lock)
+        {
+            if (_refresh is not null && time.GetElapsedTime(_refreshedAt) < RefreshInterval) return _refresh;
+            _refreshedAt = time.GetTimestamp();
+            return _refresh = RunRefreshAsync();
+        }
+    }
+
+    private async Task RunRefreshAsync()
+    {
+        await Task.Yield(); // Let the caller release the lock.
+        List<Task> requests = [];
+        foreach (MemberLink link in node.View.Links.Where(link => link.Member.Weight > 0 && link.CanAcceptSlots))
+        {
+            requests.Add(link.ProbeAsync());
+            requests.Add(GetCache(link).UpdateAsync());
+        }
+
+        await Task.WhenAll(requests).CompletesWithinAsync(RefreshTimeout, time, CancellationToken.None);
+    }
+
+    private MemberAddressCache GetCache(MemberLink link) => _members.TryGetValue(link, out MemberAddressCache? cache)
+        ? cache
+        : _members.GetValue(link, key => new MemberAddressCache(key, node.Reports, time));
+
+    private sealed record OwnPort(HostPort Address, bool IsOpen);
+}

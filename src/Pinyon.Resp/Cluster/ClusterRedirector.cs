@@ -1,0 +1,41 @@
+using Pinyon.Cluster;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Execution;
+using Pinyon.Routing;
+
+namespace Pinyon.Resp.Cluster;
+
+/// <summary>Sends the clients of the cluster-mode port to the owners of their keys.</summary>
+/// <remarks>
+/// MOVED names only a member that will execute the command: the slot's assigned owner, or the member to which this
+/// leaving node has migrated the slot. If clients cannot use that member, this node executes the command itself, by
+/// forwarding or failing over. Members that disagree about who is down therefore cannot send a client in a circle.
+/// </remarks>
+internal sealed class ClusterRedirector(PinyonNode node, ClientAddressDirectory addresses) : IClusterRedirector
+{
+    public string? FindRedirect(RespSession session, Command command, CommandArguments arguments)
+    {
+        KeyPositions keys = command.Keys;
+        int slot = KeySlot.Of(arguments[keys.First], useHashTags: true);
+        for (int i = keys.First + keys.Step; i <= keys.GetLast(arguments.Count); i += keys.Step)
+        {
+            if (KeySlot.Of(arguments[i], useHashTags: true) != slot)
+            {
+                return "CROSSSLOT Keys in request don't hash to the same slot";
+            }
+        }
+
+        return FindOtherOwner(slot) is { } link && addresses.Find(link) is { } address
+            ? $"MOVED {slot} {ClusterNode.Format(address)}"
+            : null;
+    }
+
+    private MemberLink? FindOtherOwner(int slot)
+    {
+        ClusterView view = node.View;
+        if (view.IsServing(slot)) return null;
+        if (view.GetOwnerLink(slot) is { } assigned) return assigned;
+        return node.IsLeaving ? view.FindLink(view.GetCurrentOwner(slot).Name) : null;
+    }
+}

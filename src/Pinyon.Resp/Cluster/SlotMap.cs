@@ -1,0 +1,79 @@
+using Pinyon.Cluster;
+using Pinyon.Routing;
+
+namespace Pinyon.Resp.Cluster;
+
+/// <summary>A snapshot of the nodes at which the slots are announced to cluster-aware clients.</summary>
+/// <remarks>
+/// A slot is announced at its assigned owner. If that member is down, leaving or has no cluster-mode port, the slot is
+/// announced at the next member of its preference list that accepts clients. That member forwards the commands, or
+/// serves them as the fallback node. Nodes with the same view of the cluster announce the same map.
+/// </remarks>
+internal sealed class SlotMap
+{
+    private readonly SlotTable _slots;
+
+    /// <summary>One element for each member of the slot table, which is null if clients cannot use it.</summary>
+    private readonly ClusterNode?[] _members;
+
+    /// <summary>The nodes at which slots can be announced. There is at least one.</summary>
+    private readonly ClusterNode[] _candidates;
+
+    public SlotMap(PinyonNode node, ClientAddressDirectory addresses)
+    {
+        ClusterView view = node.View;
+        _slots = view.Slots;
+        Self = new ClusterNode(view.Self.Name, addresses.OwnAddress);
+        _members = [.. view.Members.Select(member => FindNode(member.Name))];
+        ClusterNode[] usable = [.. _members.OfType<ClusterNode>()];
+        _candidates = usable.Length > 0 ? usable : [Self];
+        Nodes = [.. usable.Union([Self])];
+
+        ClusterNode? FindNode(string name)
+        {
+            if (view.FindLink(name) is not { } link) return node.IsLeaving ? null : Self;
+            return addresses.Find(link) is { } address ? new ClusterNode(name, address) : null;
+        }
+    }
+
+    public ClusterNode Self { get; }
+
+    /// <summary>The nodes that clients can use. They include this node, even if it has no slots.</summary>
+    public IReadOnlyList<ClusterNode> Nodes { get; }
+
+    /// <summary>Returns the node at which a slot is announced.</summary>
+    public ClusterNode GetNode(int slot)
+    {
+        for (int rank = 0; rank <= ClusterView.MaxFallbackNodes && rank < _members.Length; rank++)
+        {
+            if (_members[_slots.MemberAt(slot, rank)] is { } node) return node;
+        }
+
+        return _candidates[slot * _candidates.Length / KeySlot.Count];
+    }
+
+    /// <summary>Returns whether the slot of a key is announced at this node.</summary>
+    public bool IsAnnouncedHere(ReadOnlySpan<byte> key) =>
+        ReferenceEquals(GetNode(KeySlot.Of(key, useHashTags: true)), Self);
+
+    /// <summary>
+    /// Returns whether this node's DBSIZE includes a member's keys. The first node counts the keys of the members that
+    /// clients cannot use, so that the sum over all nodes is the size of the database.
+    /// </summary>
+    public bool CountsKeysOf(Member member) =>
+        (Array.Find(_candidates, node => node.Name == member.Name) ?? _candidates[0]) == Self;
+
+    /// <summary>Returns all slots in ascending order. A member's slots are scattered over many ranges.</summary>
+    public List<SlotRange> GetRanges()
+    {
+        List<SlotRange> ranges = [];
+        for (int slot = 0; slot < KeySlot.Count; slot++)
+        {
+            ClusterNode node = GetNode(slot);
+            if (slot > 0 && ReferenceEquals(ranges[^1].Node, node)) ranges[^1] = ranges[^1] with { Last = slot };
+            else ranges.Add(new SlotRange(slot, slot, node));
+        }
+
+        return ranges;
+    }
+}

@@ -1,0 +1,47 @@
+using System.Numerics;
+
+namespace Pinyon.Resp.Monitoring;
+
+/// <summary>Counts the calls of one command by duration. Recording takes no lock and allocates nothing.</summary>
+/// <remarks>Each processor adds to its own stripe of counters, and a reader sums the stripes.</remarks>
+internal sealed class CommandCounters
+{
+    /// <summary>The number of duration buckets. The last one, for about a minute, also counts longer calls.</summary>
+    private const int BucketCount = 27;
+
+    // The positions of the other counters in a stripe, after the buckets.
+    private const int Nanoseconds = BucketCount;
+    private const int Failures = BucketCount + 1;
+    private const int Rejections = BucketCount + 2;
+
+    /// <summary>The length of a stripe, with padding that keeps two stripes off the same cache line.</summary>
+    private const int StripeLength = 40;
+
+    private static readonly int StripeCount =
+        (int)BitOperations.RoundUpToPowerOf2((uint)Math.Min(Environment.ProcessorCount, 8));
+
+    private readonly long[] _cells = new long[StripeCount * StripeLength];
+
+    private static int CurrentStripe => (Thread.GetCurrentProcessorId() & (StripeCount - 1)) * StripeLength;
+
+    public void RecordCall(long nanoseconds, bool isError)
+    {
+        int stripe = CurrentStripe;
+        int bucket = nanoseconds <= 1000 ? 0 : BitOperations.Log2((ulong)(nanoseconds - 1) / 1000) + 1;
+        Interlocked.Increment(ref _cells[stripe + Math.Min(bucket, BucketCount - 1)]);
+        Interlocked.Add(ref _cells[stripe + Nanoseconds], nanoseconds);
+        if (isError) Interlocked.Increment(ref _cells[stripe + Failures]);
+    }
+
+    public void RecordRejection() => Interlocked.Increment(ref _cells[CurrentStripe + Rejections]);
+
+    public CommandTotals Read() => new(
+        [.. Enumerable.Range(0, BucketCount).Select(Sum)], Sum(Nanoseconds) / 1000, Sum(Failures), Sum(Rejections));
+
+    private long Sum(int position)
+    {
+        long sum = 0;
+        for (int i = position; i < _cells.Length; i += StripeLength) sum += Interlocked.Read(ref _cells[i]);
+        return sum;
+    }
+}

@@ -1,0 +1,51 @@
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Execution;
+
+namespace Pinyon.Resp.Monitoring;
+
+/// <summary>Records every command in the statistics, and slow commands in the slow log and latency history.</summary>
+internal sealed class CommandMonitor(CommandTable commands, TimeProvider time) : ICommandObserver
+{
+    private readonly double _nanosecondsPerTimestamp = 1e9 / time.TimestampFrequency;
+
+    /// <summary>The counters by <see cref="Command.Index"/>. A command that was never sent has none.</summary>
+    private readonly CommandCounters?[] _counters = new CommandCounters?[commands.All.Count];
+
+    public SlowLog SlowLog { get; } = new(time);
+
+    public LatencyHistory Latency { get; } = new(time);
+
+    public void OnExecuted(
+        RespSession session, Command command, CommandArguments arguments, long elapsedTimestamp, bool isError)
+    {
+        long nanoseconds = (long)(elapsedTimestamp * _nanosecondsPerTimestamp);
+        GetCounters(command).RecordCall(nanoseconds, isError);
+        long microseconds = nanoseconds / 1000;
+        if (SlowLog.IsSlow(microseconds)) SlowLog.Add(session, command, arguments, microseconds);
+        Latency.Record(command, microseconds / 1000);
+    }
+
+    public void OnRejected(Command? command, string error)
+    {
+        if (command is not null) GetCounters(command).RecordRejection();
+    }
+
+    /// <summary>Returns the statistics of the commands that clients have sent, ordered by name.</summary>
+    public IEnumerable<(Command Command, CommandTotals Totals)> ReadTotals()
+    {
+        foreach (Command command in commands.All)
+        {
+            if (_counters[command.Index] is { } counters) yield return (command, counters.Read());
+        }
+    }
+
+    public void ResetTotals() => Array.Clear(_counters);
+
+    private CommandCounters GetCounters(Command command)
+    {
+        if (_counters[command.Index] is { } existing) return existing;
+        var created = new CommandCounters();
+        return Interlocked.CompareExchange(ref _counters[command.Index], created, comparand: null) ?? created;
+    }
+}
