@@ -14,6 +14,7 @@ internal static class LimitTable
         ("Pipelines of Redis clients", PipelineRows.All),
         ("Commands of Redis clients", RespCommandRows.All),
         ("Subscriptions and tracking of Redis clients", PubSubRows.All),
+        ("Monitoring and cluster mode for Redis clients", RespServerRows.All),
         ("The peer port", PeerPort),
         ("Requests between members", PeerRequests),
         ("Groups of other members", GroupRows.All),

@@ -27,6 +27,32 @@ public sealed class RespPortTests : IDisposable
         $"{_machine.WithVariable("PINYON__RESP", "6379").OptionsOf().Resp}".ShouldBe("127.0.0.1:6379");
     }
 
+    [Theory]
+    [InlineData("--resp-cluster 7000", "Set --groups 'default;hash-tags=on' on every member.")]
+    [InlineData("--resp-cluster-advertise cache:7000", "needs --resp-cluster too")]
+    [InlineData("--resp-cluster 7000 --resp 7000 --groups default;hash-tags=on", "both use port 7000")]
+    public void ClusterFlags_WithoutWhatTheyNeed_AreRefused(string flags, string expected) =>
+        _machine.ErrorsOf(flags.Split(' ')).ShouldHaveSingleItem().ShouldContain(expected);
+
+    [Theory]
+    [InlineData(null)]
+    [InlineData("cache.example:7000")]
+    public async Task ClusterPort_OfOneNode_AnnouncesAllSlotsAtItsAddress(string? advertised)
+    {
+        int port = Ports.Next();
+        string[] advertise = advertised is null ? [] : ["--resp-cluster-advertise", advertised];
+        await using WebApplication app =
+            await StartAsync(["--resp-cluster", $"{port}", "--groups", "default;hash-tags=on", .. advertise]);
+        await using Stream client = await ConnectAsync(port);
+        using var reader = new StreamReader(client);
+
+        await client.WriteAsync("CLUSTER NODES\r\nQUIT\r\n"u8.ToArray(), _timeout.Token);
+
+        string address = advertised ?? $"127.0.0.1:{port}";
+        string replies = await reader.ReadToEndAsync(_timeout.Token);
+        replies.ShouldContain($" {address}@0 myself,master - 0 0 1 connected 0-16383\n");
+    }
+
     [Fact]
     public async Task Port_WithACertificateAndTokens_NeedsBothUntilTheTokenIsRevoked()
     {
@@ -87,10 +113,10 @@ public sealed class RespPortTests : IDisposable
         return app;
     }
 
-    private async Task<Stream> ConnectAsync()
+    private async Task<Stream> ConnectAsync(int? port = null)
     {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
-        await socket.ConnectAsync(IPAddress.Loopback, _port, _timeout.Token);
+        await socket.ConnectAsync(IPAddress.Loopback, port ?? _port, _timeout.Token);
         return new NetworkStream(socket, ownsSocket: true);
     }
 

@@ -1,0 +1,40 @@
+namespace Pinyon.Architecture.Tests.Limits;
+
+/// <summary>The rows of <see cref="LimitTable"/> for the server commands and cluster mode of the Redis port.</summary>
+internal static class RespServerRows
+{
+    public static Limit[] All =>
+    [
+        new()
+        {
+            Resource = "The slow log",
+            Bound = "{SlowLog.DefaultCapacity} commands, or up to {SlowLog.MaxCapacity} with `slowlog-max-len`; "
+                + "{SlowLog.MaxArguments} arguments of {SlowLog.MaxArgumentBytes} bytes for each",
+            WhenFull = "The oldest command is dropped, and arguments are shortened",
+            Test = "LatencyCommandTests.SlowLog_WithManyLargeCommands_RetainsTheNewestShortened",
+        },
+        new()
+        {
+            Resource = "The history of `LATENCY`",
+            Bound = "{LatencyEvent.MaxSamples} samples for each of two events",
+            WhenFull = "The oldest sample is dropped",
+            Test = "LatencyCommandTests.Latency_OfManySlowCommands_RetainsTheNewestSamples",
+        },
+        new()
+        {
+            Resource = "Arguments of `CONFIG`",
+            Bound = "{ConfigCommands.MaxPatterns} patterns; {ConfigCommands.MaxValueBytes} bytes for a value",
+            WhenFull = "The command gets an error",
+            Test = "ConfigCommandTests.Config_WithTooMuchInput_IsRefused",
+        },
+        new()
+        {
+            Resource = "Requests to other members for `CLUSTER SLOTS` and its relatives",
+            Bound = "One ping of each member every {ClientAddressDirectory.RefreshInterval}, and one report every "
+                + "{MemberAddressCache.Lifetime}, or every {MemberAddressCache.RetryDelay} while a member is joining",
+            Time = "{ClientAddressDirectory.RefreshTimeout}",
+            WhenFull = "The command uses the addresses that the node already knows",
+            Test = "ClusterModeTests.Slots_WhileAMemberIsFrozen_AnswersInTimeWithoutIt",
+        },
+    ];
+}
