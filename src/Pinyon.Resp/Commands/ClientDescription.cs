@@ -1,5 +1,8 @@
+using Pinyon.PubSub;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Resp.PubSub;
+using Pinyon.Resp.Tracking;
 
 namespace Pinyon.Resp.Commands;
 
@@ -10,16 +13,32 @@ internal static class ClientDescription
     public static string Format(RespSession client)
     {
         int queued = client.Features.Get<MultiState>() is { IsOpen: true } multi ? multi.Commands.Count : -1;
-        string flags = (client.IsSubscribed ? "P" : "") + (queued >= 0 ? "x" : "");
+        TrackingClient? tracking = client.Features.Get<TrackingClient>();
+        string flags = FormatFlags(client.IsSubscribed, isQueuing: queued >= 0, tracking);
+        long redirectId = tracking?.Options.RedirectId ?? -1;
         int input = client.InputBytes;
         int output = client.OutputBytes;
 
         // The constant fields describe internals of Redis. Client libraries fail to parse a line without them.
         return $"id={client.Id} addr={client.RemoteEndPoint} laddr={client.LocalEndPoint} fd=-1 name={client.Name} "
-            + $"age={(long)client.Age.TotalSeconds} idle={(long)client.IdleTime.TotalSeconds} "
-            + $"flags={(flags is "" ? "N" : flags)} db={client.Database} sub=0 psub=0 ssub=0 multi={queued} "
+            + $"age={(long)client.Age.TotalSeconds} idle={(long)client.IdleTime.TotalSeconds} flags={flags} "
+            + $"db={client.Database} sub={Count(SubscriptionKind.Channel)} psub={Count(SubscriptionKind.Pattern)} "
+            + $"ssub={Count(SubscriptionKind.ShardChannel)} multi={queued} "
             + $"qbuf={input} qbuf-free=0 argv-mem=0 multi-mem=0 obl=0 oll=0 omem={output} tot-mem={input + output} "
-            + $"events=r cmd={client.LastCommand?.Name ?? "NULL"} user={client.User} redir=-1 "
+            + $"events=r cmd={client.LastCommand?.Name ?? "NULL"} user={client.User} redir={redirectId} "
             + $"resp={(int)client.Protocol} lib-name={client.LibraryName} lib-ver={client.LibraryVersion}\n";
+
+        int Count(SubscriptionKind kind) => client.Features.Get<Subscriber>()?.Count(kind) ?? 0;
+    }
+
+    private static string FormatFlags(bool isSubscribed, bool isQueuing, TrackingClient? tracking)
+    {
+        string flags = "";
+        if (isSubscribed) flags += 'P';
+        if (isQueuing) flags += 'x';
+        if (tracking is not null) flags += 't';
+        if (tracking is { IsRedirectBroken: true }) flags += 'R';
+        if (tracking is { Options.IsBroadcast: true }) flags += 'B';
+        return flags is "" ? "N" : flags;
     }
 }

@@ -1,8 +1,10 @@
 using System.Globalization;
 using System.Net;
 using Pinyon.Groups;
+using Pinyon.KeyEvents;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Monitoring;
+using Pinyon.Resp.Tracking;
 
 namespace Pinyon.Resp.Commands;
 
@@ -14,7 +16,14 @@ internal static class ConfigParameters
 
     public static IReadOnlyList<ConfigParameter> All { get; } =
     [
-        // The parameters that can be changed while the node runs.
+        // The parameters that can be changed while the node runs. Applications turn on notifications at their start.
+        new("notify-keyspace-events", session => $"{session.Server.Node.KeyEvents.Notifier.Classes}", PrepareEvents)
+        {
+            Permission = RespPermissions.Write,
+        },
+        Number("tracking-table-max-keys", min: 0, long.MaxValue,
+            session => session.Server.Features.GetRequired<ClientTracker>().MaxKeys,
+            (session, value) => session.Server.Features.GetRequired<ClientTracker>().MaxKeys = value),
         Number("slowlog-log-slower-than", min: -1, long.MaxValue,
             session => GetMonitor(session).SlowLog.ThresholdMicroseconds,
             (session, value) => GetMonitor(session).SlowLog.ThresholdMicroseconds = value),
@@ -72,6 +81,11 @@ internal static class ConfigParameters
 
     private static CommandMonitor GetMonitor(RespSession session) =>
         session.Server.Features.GetRequired<CommandMonitor>();
+
+    private static ConfigChange PrepareEvents(RespSession session, string text) =>
+        KeyspaceEventClasses.TryParse(text, out KeyspaceEventClasses classes)
+            ? new ConfigChange(Refusal: null, () => session.Server.Node.KeyEvents.Notifier.ConfigureAsync(classes))
+            : ConfigChange.Refuse(KeyspaceEventClasses.InvalidText);
 
     private static string Restart(string flags) => $"restart the node with {flags} to change it";
 

@@ -1,9 +1,11 @@
 using System.Runtime.InteropServices;
 using System.Text;
+using Pinyon.PubSub;
 using Pinyon.Reports;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Monitoring;
+using Pinyon.Resp.Tracking;
 
 namespace Pinyon.Resp.Commands;
 
@@ -96,6 +98,7 @@ internal sealed class InfoReport
         _text.Add("connected_clients", _server.Statistics.ConnectedClients);
         _text.Add("maxclients", _server.Options.MaxConnections);
         _text.Add("blocked_clients", 0);
+        _text.Add("tracking_clients", _server.Features.GetRequired<ClientTracker>().Statistics.Clients);
     }
 
     // used_memory covers what maxmemory limits, so that their ratio shows how full the cache is.
@@ -128,6 +131,16 @@ internal sealed class InfoReport
         InfoCounters counters = _server.Features.GetRequired<InfoCounters>();
         foreach ((string name, long value) in counters.Read()) _text.Add(name, value);
         _text.Add("instantaneous_ops_per_sec", counters.MeasureCommandRate());
+
+        PubSubService channels = _server.Node.Channels;
+        _text.Add("pubsub_channels", channels.Subscriptions.Count(SubscriptionKind.Channel));
+        _text.Add("pubsub_patterns", channels.Subscriptions.Count(SubscriptionKind.Pattern));
+        _text.Add("pubsubshard_channels", channels.Subscriptions.Count(SubscriptionKind.ShardChannel));
+
+        TrackingStatistics tracking = _server.Features.GetRequired<ClientTracker>().Statistics;
+        _text.Add("tracking_total_keys", tracking.Keys);
+        _text.Add("tracking_total_items", tracking.Items);
+        _text.Add("tracking_total_prefixes", tracking.Prefixes);
     }
 
     // Pinyon's replicas are not listed, because a client would try to connect to them as Redis replicas.

@@ -57,6 +57,7 @@ internal sealed class InfoCounters(RespServer server)
             ("keyspace_hits", totals.Hits),
             ("keyspace_misses", totals.Reads - totals.Hits),
             ("total_error_replies", clients.ErrorReplies),
+            ("pubsub_undelivered_messages", server.Node.Channels.UndeliveredMessages),
         ];
     }
 }

@@ -49,6 +49,17 @@ public sealed class ClientCommandTests
     });
 
     [Fact]
+    public void ListAndInfo_WithATrackingSubscriber_ShowIt() => RespCluster.Run(nodes: 1, async cluster =>
+    {
+        await cluster.Connect().PipelineAsync("CLIENT TRACKING on BCAST", "SUBSCRIBE news");
+        TestClient admin = cluster.Connect();
+
+        (await admin.CallAsync("CLIENT LIST TYPE pubsub")).ShouldMatch("^id=1 .* flags=PtB db=0 sub=1 psub=0 .*\n$");
+        (await admin.CallAsync("INFO clients")).ShouldContain("tracking_clients:1\r\n");
+        (await admin.CallAsync("INFO stats")).ShouldContain("pubsub_channels:1\r\n");
+    });
+
+    [Fact]
     public void Reply_OffOrSkip_DropsRepliesButExecutes() => RespCluster.Run(nodes: 3, async cluster =>
     {
         TestClient client = cluster.Connect();

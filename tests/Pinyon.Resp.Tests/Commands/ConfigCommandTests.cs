@@ -36,6 +36,24 @@ public sealed class ConfigCommandTests
     });
 
     [Fact]
+    public void Set_WithAReadWriteToken_TurnsOnNotificationsInTheClusterAndNothingElse()
+    {
+        TestTokens tokens = new TestTokens().Add("app", RespPermissions.Read | RespPermissions.Write);
+        RespCluster.Run(nodes: 2, options: new RespOptions { Authenticator = tokens }, test: async cluster =>
+        {
+            string[] replies = await cluster.Connect(0).PipelineAsync(
+                "AUTH app", "CONFIG SET notify-keyspace-events Egx", "CONFIG SET notify-keyspace-events Q",
+                "CONFIG SET tracking-table-max-keys 1");
+
+            replies[1].ShouldBe("OK");
+            replies[2].ShouldStartWith(Failed);
+            replies[3].ShouldStartWith("-NOPERM");
+            (await cluster.Connect(1).PipelineAsync("AUTH app", "CONFIG GET notify-keyspace-events"))
+                .ShouldBe(["OK", "[notify-keyspace-events, gxE]"]);
+        });
+    }
+
+    [Fact]
     public void Config_WithTooMuchInput_IsRefused() => RespCluster.Run(nodes: 1, async cluster =>
     {
         TestClient client = cluster.Connect();
