@@ -17,6 +17,7 @@ internal static class RespServerFactory
     public static CommandTable Commands { get; } = new(
     [
         ("connection", ConnectionCommands.Rows),
+        ("connection", DatabaseCommands.Rows),
         ("connection", TrackingCommands.Rows),
         ("pubsub", PubSubCommands.Rows),
         ("string", StringCommands.Rows),

@@ -110,7 +110,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                 StartGate = new StartGate(options.Start),
                 DescribeOption = options.DescribeOption,
             };
-            UnixClock = new UnixClock(_node.EntryTime, options.TimeProvider);
+            UnixClock = new UnixClock(_node.EntryTime!, options.TimeProvider);
             SnapshotProcedures.Register(_node.Procedures, UnixClock);
             var log = new ClusterEventLogger(_node);
             _views = _components.Add(new ViewPublisher(options, _node, log));

@@ -12,13 +12,13 @@ internal static class ConnectionCommands
     public const int MaxNameLength = 1 << 10;
 
     private const int MaxTokenLength = 1 << 10;
-    private const CommandFlags Handshake = NoScript | Loading | Stale | Fast | NoAuth;
+    private const CommandFlags Handshake = NoScript | CommandFlags.Loading | Stale | Fast | NoAuth;
     private const CommandFlags Ending = Handshake | AllowedWhileSubscribed | NotQueued;
 
     public static Command[] Rows { get; } =
     [
         new SessionCommand("auth", -2, Handshake, "Authenticates the connection with a token.", Auth),
-        new SessionCommand("echo", 2, Loading | Stale | Fast, "Returns its argument.", Echo),
+        new SessionCommand("echo", 2, CommandFlags.Loading | Stale | Fast, "Returns its argument.", Echo),
         new SessionCommand("hello", -1, Handshake, "Selects the protocol version, and can authenticate.", Hello),
         new SessionCommand("ping", -1, Fast | AllowedWhileSubscribed, "Returns PONG, or its argument.", Ping),
         new SessionCommand("quit", -1, Ending, "Closes the connection.", Quit),

@@ -9,7 +9,7 @@ internal static class DatabaseCommands
 {
     public static Command[] Rows { get; } =
     [
-        new SessionCommand("select", 2, Loading | Stale | Fast, "Selects a database from 0 to 15.", Select),
+        new SessionCommand("select", 2, CommandFlags.Loading | Stale | Fast, "Selects a database from 0 to 15.", Select),
     ];
 
     private static void Select(RespSession session, CommandArguments arguments, RespWriter reply)

@@ -10,7 +10,7 @@ namespace Pinyon.Resp.Keyspaces;
 /// </summary>
 /// <remarks>
 /// This is optimistic concurrency control: if another client has changed a key that the commands read, they run again
-/// on a new snapshot. For keys of one slot the result is atomic. <see cref="SnapshotClient.TryWriteAsync"/> describes
+/// on a new snapshot. For keys of one slot the result is atomic. <c>SnapshotClient.TryWriteAsync</c> describes
 /// what holds for several slots.
 /// </remarks>
 internal sealed class SnapshotExecutor(UnixClock clock)

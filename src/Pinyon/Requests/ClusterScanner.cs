@@ -140,7 +140,9 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     /// <summary>Counts the keys of all members in parallel, and returns the sum.</summary>
     /// <param name="isIncluded">Selects the members whose keys are added up.</param>
     /// <param name="cancellationToken">Cancels waiting for the result.</param>
-    /// <exception cref="CacheException">A member is up but did not reply, or counting timed out.</exception>
+    /// <exception cref="CacheException">
+    /// A member is up but did not reply, a fallback node failed during the count, or counting timed out.
+    /// </exception>
     public async ValueTask<long> CountAsync(Func<Member, bool> isIncluded, CancellationToken cancellationToken)
     {
         await node.StartGate.WaitAsync(cancellationToken);
