@@ -139,12 +139,12 @@ public sealed class StringCommandTests
                 TTL b => :100000
                 SET c 1 NX => OK
                 """);
-            (await client.RequestAsync("TTL c")).Integer.ShouldBeInRange(1800, 3600);
+            (await client.RequestAsync("TTL c")).Integer.ShouldBeInRange(3240, 3600);
         },
         pinyon => pinyon.AddGroup(PinyonNodeOptions.DefaultGroup, group =>
         {
             group.TimeToLive = TimeSpan.FromHours(1);
-            group.JitterRatio = 0.5;
+            group.JitterRatio = 0.1;
         }));
 
     [Fact]
