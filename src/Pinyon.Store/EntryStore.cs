@@ -136,7 +136,6 @@ internal sealed class EntryStore : IDisposable
         where TSink : IEntrySink, allows ref struct
     {
         ArgumentOutOfRangeException.ThrowIfNegative(now);
-        ThrowIfDefault(key);
         if (_readers is not { } readers) return CountMissWithoutShards();
         ShardReader reader = readers[GetShardIndex(key.Hash)];
         ReadStatus status = reader.Read(key.Bytes, key.Hash, now, ref sink);
@@ -334,7 +333,6 @@ internal sealed class EntryStore : IDisposable
     {
         ArgumentOutOfRangeException.ThrowIfNegative(now);
         if (!IsUnused) return GetShard(key).LargeValues.TryPin(key, now, isAccess, out pin);
-        ThrowIfDefault(key);
         if (isAccess) _ = CountMissWithoutShards();
         pin = null;
         return false;
@@ -663,16 +661,7 @@ internal sealed class EntryStore : IDisposable
         ArgumentOutOfRangeException.ThrowIfGreaterThanOrEqual(index, _shared.Watermarks.Count);
     }
 
-    private Shard GetShard(scoped EntryKey key)
-    {
-        ThrowIfDefault(key);
-        return GetShardAt(key.Hash);
-    }
-
-    // Throws if the key is default(EntryKey). Such a key is empty, because it bypassed the length check in the
-    // constructor.
-    private static void ThrowIfDefault(scoped EntryKey key) =>
-        ArgumentOutOfRangeException.ThrowIfZero(key.Bytes.Length, nameof(key));
+    private Shard GetShard(scoped EntryKey key) => GetShardAt(key.Hash);
 
     private Shard GetShardAt(ulong position) => Shards[GetShardIndex(position)];
 

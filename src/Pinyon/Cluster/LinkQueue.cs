@@ -159,7 +159,6 @@ internal sealed class LinkQueue(
 
         public long Bytes { get; set; }
 
-        public TaskCompletionSource<PeerResult[]?> Results { get; } =
-            new(TaskCreationOptions.RunContinuationsAsynchronously);
+        public TaskCompletionSource<PeerResult[]?> Results { get; } = new();
     }
 }

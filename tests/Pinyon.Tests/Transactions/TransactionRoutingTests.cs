@@ -48,7 +48,7 @@ public sealed class TransactionRoutingTests
 
         (await group.RunAsync("get {t}a; get {t}b; get {t}c", TransactionKind.ReadOnly)).ShouldBe("3 nil 1");
         (await group.RunAsync("set {t}b 2; remove {t}c", TransactionKind.PlainWrite)).ShouldBe("Stored True");
-        (await Should.ThrowAsync<CacheException>(() => group.RunAsync("add {t}a 1")))
+        (await Assert.ThrowsAsync<CacheException>(() => group.RunAsync("add {t}a 1")))
             .Failure.ShouldBe(CacheFailure.OwnerUnreachable);
         await cluster.HealAsync();
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
