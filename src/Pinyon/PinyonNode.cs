@@ -148,7 +148,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             };
             Channels = new PubSubService(_views, options.RequestTimeout, _node);
             KeyEvents = new KeyEventHub(Databases.FindNumber, Channels, _views, _node);
-            _localGroups.Created += KeyEvents.Add;
+            _localGroups.OnCreated = KeyEvents.Add;
             Array.ForEach(declared, KeyEvents.Add);
             Reporter = new MemberReporter(options, _localGroups, _views, _migrator, _migrations, _node);
             Reports = new ReportCollector(Reporter, _views, _node);
@@ -184,13 +184,6 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             _ = _components.DisposeAsync().AsTask();
             throw;
         }
-    }
-
-    /// <inheritdoc cref="GroupRegistry.Created"/>
-    internal event Action<LocalGroup>? GroupCreated
-    {
-        add => _localGroups.Created += value;
-        remove => _localGroups.Created -= value;
     }
 
     /// <summary>This node's identity and address, as other members see them.</summary>

@@ -113,7 +113,8 @@ internal static class StringCommands
         {
             attributes = attributes with
             {
-                ExpiresAt = old.Attributes.ExpiresAt, TimeToIdle = old.Attributes.TimeToIdle,
+                ExpiresAt = old.Attributes.ExpiresAt,
+                TimeToIdle = old.Attributes.TimeToIdle,
             };
         }
 

@@ -53,7 +53,7 @@ internal static class TrackingCommands
         options = options with { Prefixes = [.. added.Union(existing?.Options.Prefixes ?? [])] };
         ClientTracker tracker = session.Server.Features.GetRequired<ClientTracker>();
         TrackingClient client = existing ?? new TrackingClient(session, tracker);
-        if (tracker.TryEnable(client, options) is not { } enabled)
+        if (!tracker.TryEnable(client, options, out Task enabled))
         {
             return $"ERR The clients of one node can track at most {KeyWatcher.MaxPrefixes} distinct prefixes.";
         }

@@ -26,7 +26,7 @@ internal abstract class Command(string name, int arity, CommandFlags flags, stri
     public RespPermissions Permissions { get; init; } = GetDefaultPermissions(flags);
 
     /// <summary>Whether <see cref="Permissions"/> are needed for the whole node, not just the selected group.</summary>
-    public bool IsNodeWide { get; init; } = (flags & CommandFlags.Admin) != 0;
+    public bool IsNodeWide { get; init; } = flags.HasFlag(CommandFlags.Admin);
 
     /// <summary>The command's family, such as <c>string</c>. The table sets it.</summary>
     public string Family { get; set; } = "";
@@ -38,7 +38,7 @@ internal abstract class Command(string name, int arity, CommandFlags flags, stri
     public IReadOnlyList<Command> Subcommands { get; set; } = [];
 
     /// <summary>Returns true if the command has any of the given flags.</summary>
-    public bool Has(CommandFlags flag) => (Flags & flag) != 0;
+    public bool Has(CommandFlags flag) => (Flags & flag) != CommandFlags.None;
 
     /// <summary>Returns true if a number of arguments, which includes the name, fits <see cref="Arity"/>.</summary>
     public bool Accepts(int argumentCount) => arity < 0 ? argumentCount >= -arity : argumentCount == arity;
@@ -50,8 +50,8 @@ internal abstract class Command(string name, int arity, CommandFlags flags, stri
 
     private static RespPermissions GetDefaultPermissions(CommandFlags commandFlags)
     {
-        if ((commandFlags & CommandFlags.Admin) != 0) return RespPermissions.Admin;
-        if ((commandFlags & CommandFlags.Write) != 0) return RespPermissions.Write;
-        return (commandFlags & CommandFlags.ReadOnly) != 0 ? RespPermissions.Read : RespPermissions.None;
+        if (commandFlags.HasFlag(CommandFlags.Admin)) return RespPermissions.Admin;
+        if (commandFlags.HasFlag(CommandFlags.Write)) return RespPermissions.Write;
+        return commandFlags.HasFlag(CommandFlags.ReadOnly) ? RespPermissions.Read : RespPermissions.None;
     }
 }

@@ -27,7 +27,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
     private const int MaxLocalReadLength = 256 << 10;
 
     [ThreadStatic]
-    private static CommandParser? t_parser;
+    private static CommandParser? _parser;
 
     private readonly SnapshotExecutor _snapshots = new(clock);
 
@@ -164,7 +164,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
     // Parses the first command. Its arguments are valid until this thread parses the next one.
     private static CommandArguments Parse(ReadOnlySpan<byte> encodedCommands, out int consumed)
     {
-        CommandParser parser = t_parser ??= new CommandParser();
+        CommandParser parser = _parser ??= new CommandParser();
         parser.Reset();
         parser.Trim();
         ParseStatus status = parser.Parse(encodedCommands, out CommandArguments arguments, out consumed);

@@ -43,7 +43,7 @@ internal sealed class InfoCounters(RespServer server)
     {
         RespStatistics clients = server.Statistics;
         GroupStatistics[] groups = [.. server.Node.LocalGroups.Select(group => group.Statistics)];
-        GroupTotals totals = GroupTotals.Sum(groups.Select(group => GroupTotals.From(group)));
+        var totals = GroupTotals.Sum(groups.Select(group => GroupTotals.From(group)));
         return
         [
             ("total_connections_received", clients.ConnectionsReceived),

@@ -62,15 +62,17 @@ internal sealed class ClientTracker : IWatchListener
     }
 
     /// <summary>Turns tracking on for a client, or changes its options. Prefixes can only be added.</summary>
-    /// <returns>
-    /// A task that completes when the owners watch the prefixes, or null if the node would have too many prefixes.
-    /// </returns>
-    public Task? TryEnable(TrackingClient client, TrackingOptions options)
+    /// <param name="client">The tracking state of the client's connection.</param>
+    /// <param name="options">The new options.</param>
+    /// <param name="watching">A task that completes when the owners watch the prefixes.</param>
+    /// <returns>False if the node would have too many prefixes.</returns>
+    public bool TryEnable(TrackingClient client, TrackingOptions options, out Task watching)
     {
+        watching = Task.CompletedTask;
         _node.KeyEvents.EnableWatches();
         lock (_lock)
         {
-            if (_prefixes.Keys.Union(options.Prefixes).Count() > KeyWatcher.MaxPrefixes) return null;
+            if (_prefixes.Keys.Union(options.Prefixes).Count() > KeyWatcher.MaxPrefixes) return false;
 
             client.Options = options;
             client.IsRedirectBroken = false;
@@ -81,9 +83,8 @@ internal sealed class ClientTracker : IWatchListener
                 if (!_prefixes.TryAdd(prefix, [client])) _prefixes[prefix].Add(client);
             }
 
-            return options.IsBroadcast
-                ? _node.KeyEvents.Watcher.WatchPrefixesAsync(_prefixes.Keys)
-                : Task.CompletedTask;
+            if (options.IsBroadcast) watching = _node.KeyEvents.Watcher.WatchPrefixesAsync(_prefixes.Keys);
+            return true;
         }
     }
 

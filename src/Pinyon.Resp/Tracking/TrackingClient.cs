@@ -131,8 +131,8 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
     {
         CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
         TransactionKind kind = command.GetKind(call.Arguments);
-        PeerItem item = RespProcedure.CreateItem(call.Encoded.Span, command.GetKeys(call.Arguments), session.Protocol)
-            with { ExpectedVersion = Origin };
+        PeerItem item = RespProcedure.CreateItem(call.Encoded.Span, command.GetKeys(call.Arguments), session.Protocol);
+        item = item with { ExpectedVersion = Origin };
         ItemOutcome outcome = (await group.TransactAsync(kind, [item], CancellationToken.None))[0];
         if (outcome.Error is { } error) throw error;
 

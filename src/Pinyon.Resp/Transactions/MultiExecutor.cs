@@ -129,7 +129,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     private async ValueTask RunBySlotAsync(int[] indexes)
     {
         CacheGroup group = Group;
-        Dictionary<int, int[]> slots = indexes.GroupBy(GetSlot).ToDictionary(slot => slot.Key, slot => slot.ToArray());
+        var slots = indexes.GroupBy(GetSlot).ToDictionary(slot => slot.Key, slot => slot.ToArray());
 
         // Choose the lowest slot with a watched key, so that transactions on the same keys are checked at one owner.
         int? guardedSlot = _watches.Select(watch => (int?)group.GetSlot(watch.Key.Key))

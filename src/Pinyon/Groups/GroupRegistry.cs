@@ -90,9 +90,9 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     }
 
     /// <summary>
-    /// Raised for each undeclared group before it serves a request. Handlers run under a lock, and must not block.
+    /// Receives each undeclared group before the group serves a request. Runs under a lock, and must not block.
     /// </summary>
-    public event Action<LocalGroup>? Created;
+    public Action<LocalGroup>? OnCreated { get; set; }
 
     /// <inheritdoc/>
     public GroupAnnouncement Announcement => _announcement;
@@ -263,7 +263,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             LocalGroup group = _createGroup(options);
             UpdateReplicaCountsLocked(group);
             _lastDeclaredAt[group] = _node.Time.Now;
-            Created?.Invoke(group);
+            OnCreated?.Invoke(group);
             PublishLocked([.. All, group]);
             if (!isDatabase) NodeLog.UndeclaredGroupCreated(_node.Logger, name);
             return group;

@@ -78,7 +78,7 @@ internal sealed class WatchGrantor(Func<string, bool> isDatabase, ViewPublisher 
         Lease[] behind = Array.FindAll(_leases, static lease => !lease.Changes.Completion.IsCompleted);
         if (behind.Length == 0) return;
 
-        Task delivered = Task.WhenAll(behind.Select(static lease => lease.Changes.Completion));
+        var delivered = Task.WhenAll(behind.Select(static lease => lease.Changes.Completion));
         await delivered.WaitAsync(MaxWriteDelay, node.TimeProvider).ConfigureAwait(Quietly);
     }
 

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
@@ -214,6 +215,7 @@ internal sealed class GroupReplicator(
     }
 
     // Starts one call to each replica that is not down, and returns the number of calls.
+    [SuppressMessage("Reliability", "CA2012", Justification = "The caller awaits each call exactly once.")]
     private int SendToReplicas(
         in ReplicaWrite write, PeerItem[] items, Span<(MemberLink Replica, ValueTask<PeerReply> Reply)> calls)
     {

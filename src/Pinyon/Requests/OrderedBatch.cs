@@ -282,7 +282,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     private Task<ItemOutcome[]>[] StartTogether(
         List<Lane> round, Deadline deadline, CancellationToken cancellationToken)
     {
-        WriteCoalescer? coalescer = WriteCoalescer.BeginUnlessCoalescing();
+        var coalescer = WriteCoalescer.BeginUnlessCoalescing();
         try
         {
             return [.. round.Select(lane => SendAsync(lane, deadline, cancellationToken).AsTask())];

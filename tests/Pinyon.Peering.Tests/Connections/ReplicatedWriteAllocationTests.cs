@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Messages;
 using Pinyon.Peering.Connections;
@@ -35,6 +36,7 @@ public sealed class ReplicatedWriteAllocationTests
     [Theory]
     [InlineData(1)]
     [InlineData(8)]
+    [SuppressMessage("Reliability", "CA2012", Justification = "Converting a write to a task would allocate.")]
     public async Task Set_WithAReplica_AllocatesAtMostTenObjectsAtTheOwner(int writesInFlight)
     {
         await using PinyonNode replica = Start("replica", new InProcessTransport(_time));

@@ -84,7 +84,7 @@ public sealed class CommandParserTests
     public void Parse_DamagedCommands_NeverThrows()
     {
         var random = new Random(1);
-        ReadOnlySpan<byte> alphabet = "*$\r\n-0129\"'\\x "u8;
+        var alphabet = "*$\r\n-0129\"'\\x "u8;
         for (int i = 0; i < 20_000; i++)
         {
             byte[] bytes = TestClient.Encode("SET key value");

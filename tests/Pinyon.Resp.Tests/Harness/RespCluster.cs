@@ -39,7 +39,7 @@ internal sealed class RespCluster
             finally
             {
                 // The clock of a killed node stands still, so its server may never finish.
-                Task disposed = Task.WhenAll(cluster.Servers.Select(server => server.DisposeAsync().AsTask()));
+                var disposed = Task.WhenAll(cluster.Servers.Select(server => server.DisposeAsync().AsTask()));
                 await Task.WhenAny(disposed, virtualCluster.AdvanceAsync(TimeSpan.FromSeconds(2)));
                 cluster.Log.Exceptions.ShouldBeEmpty();
             }

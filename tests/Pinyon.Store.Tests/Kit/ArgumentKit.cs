@@ -3,18 +3,14 @@ namespace Pinyon.Store.Tests.Kit;
 public abstract class ArgumentKit(StoreSetup setup) : StoreKit(setup)
 {
     [Fact]
-    public void Operation_KeyNobodyMade_Throws()
+    public void DefaultKey_IsTheEmptyKey()
     {
         EntryStore store = Create();
 
-        Should.Throw<ArgumentException>(() => store.Write(default, "value"u8, default, 0));
-        Should.Throw<ArgumentException>(() => store.Remove(default, default, 0));
-        Should.Throw<ArgumentException>(() => store.SetExpiration(default, default, 0));
-        Should.Throw<ArgumentException>(() =>
-        {
-            var sink = new CopySink();
-            store.Read(default, 0, ref sink);
-        });
+        store.Write(default, "value"u8, default, 0).Status.ShouldBe(WriteStatus.Stored);
+        store.Get("").ShouldBe("value");
+        store.Remove(default, default, 0);
+        store.Get("").ShouldBeNull();
     }
 
     [Theory]

@@ -61,10 +61,12 @@ public sealed class LocalAccessTests
             output.Clear();
             long before = GC.GetAllocatedBytesForCurrentThread();
             isSynchronous &= owner.Local.TrySet(key.Bytes.Span, "pine"u8, ifAbsent, out _);
+#pragma warning disable CA2012 // The calls must complete synchronously, so there is nothing to await.
             isSynchronous &= owner.TryGetAsync(key, output, token).IsCompletedSuccessfully;
             isSynchronous &= holder.TryGetAsync(cluster.Key, output, token).IsCompletedSuccessfully;
             isSynchronous &= owner.SetAsync(key, Nut, token).IsCompletedSuccessfully;
             isSynchronous &= owner.RemoveAsync(key, token).IsCompletedSuccessfully;
+#pragma warning restore CA2012
             isSynchronous &= owner.Local.TryRemove(key.Bytes.Span, out _);
             allocated = GC.GetAllocatedBytesForCurrentThread() - before;
         }
@@ -210,7 +212,7 @@ public sealed class LocalAccessTests
         CacheKey key = "k";
         TrySet(group, key, "final");
 
-        Task transactions = Task.Run(
+        var transactions = Task.Run(
             () =>
             {
                 for (int i = 0; i < 20_000; i++)

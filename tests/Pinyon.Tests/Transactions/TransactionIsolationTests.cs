@@ -115,7 +115,7 @@ public sealed class TransactionIsolationTests
     });
 
     private static bool IsBlockedOrDone(Thread thread) =>
-        (thread.ThreadState & (ThreadState.WaitSleepJoin | ThreadState.Stopped)) != 0;
+        (thread.ThreadState & (ThreadState.WaitSleepJoin | ThreadState.Stopped)) != ThreadState.Running;
 
     private static async Task<string?> GetAsync(CacheGroup group, CacheKey key) =>
         await group.GetAsync(key, CancellationToken.None) is { } entry
