@@ -224,7 +224,7 @@ public sealed class GroupOptions
         if (RefreshAfter is not null && !HasLoader) errors.Add(new(nameof(RefreshAfter), "needs a loader"));
         Require(nameof(StaleIfError), StaleIfError, StaleIfError >= zero, "zero or more");
         Require(nameof(StampedeTimeout), StampedeTimeout,
-            StampedeTimeout >= CacheGroup.MinLeaseDuration && StampedeTimeout <= CacheGroup.MaxLeaseDuration,
+            StampedeTimeout >= TimeSpan.FromMilliseconds(100) && StampedeTimeout <= TimeSpan.FromMinutes(1),
             "from 100ms to 60s");
         Require(nameof(CapacityShare), CapacityShare, CapacityShare is > 0 and <= double.MaxValue, "greater than zero");
         Require(nameof(ReplicaCount), ReplicaCount, ReplicaCount is >= 0 and <= MaxReplicaCount,

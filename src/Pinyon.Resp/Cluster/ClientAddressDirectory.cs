@@ -17,7 +17,7 @@ internal sealed class ClientAddressDirectory(PinyonNode node, TimeProvider time)
     /// <summary>How long <see cref="RefreshAsync"/> waits. It is long enough for a ping to time out.</summary>
     public static readonly TimeSpan RefreshTimeout = TimeSpan.FromSeconds(1.5);
 
-    private readonly ConditionalWeakTable<MemberLink, MemberAddressCache> _members = new();
+    private readonly ConditionalWeakTable<MemberLink, ClusterPortLookup> _members = new();
     private readonly Lock _lock = new();
     private volatile OwnPort? _ownPort;
     private Task? _refresh;
@@ -40,7 +40,7 @@ internal sealed class ClientAddressDirectory(PinyonNode node, TimeProvider time)
     public HostPort? Find(MemberLink link)
     {
         if (!link.CanAcceptSlots) return null;
-        MemberAddressCache cache = GetCache(link);
+        ClusterPortLookup cache = GetCache(link);
         _ = cache.UpdateAsync();
         return cache.Address;
     }
@@ -72,9 +72,9 @@ internal sealed class ClientAddressDirectory(PinyonNode node, TimeProvider time)
         await Task.WhenAll(requests).CompletesWithinAsync(RefreshTimeout, time, CancellationToken.None);
     }
 
-    private MemberAddressCache GetCache(MemberLink link) => _members.TryGetValue(link, out MemberAddressCache? cache)
+    private ClusterPortLookup GetCache(MemberLink link) => _members.TryGetValue(link, out ClusterPortLookup? cache)
         ? cache
-        : _members.GetValue(link, key => new MemberAddressCache(key, node.Reports, time));
+        : _members.GetValue(link, key => new ClusterPortLookup(key, node.Reports, time));
 
     private sealed record OwnPort(HostPort Address, bool IsOpen);
 }

@@ -71,7 +71,7 @@ public sealed class FolderAllowListTests
             "Pinyon.Membership.Member"),
         new("Pinyon.Groups",
             Root, Eviction, Cluster, Watermarks, Transfer, Replication, Operations, Membership, Messages, Timing,
-            Diagnostics, Text),
+            Diagnostics, Text, EvictionScope),
         new(Reports,
             Root, Store, Cluster, Slots, Transfer, Migration, Operations, Membership, Routing, Messages, Budget, Timing,
             Diagnostics, Text, "Pinyon.Groups"),
@@ -122,7 +122,7 @@ public sealed class FolderAllowListTests
             "Pinyon.AspNetCore.*", "Pinyon.Store.EntryStore"),
         new("Pinyon.AspNetCore.Configuration",
             Root, Membership, Text, Eviction, "Pinyon.AspNetCore", "Pinyon.Peering", "Pinyon.Store.EntryStore",
-            "Pinyon.AspNetCore.Discovery", Hybrid),
+            "Pinyon.AspNetCore.Discovery", Hybrid, EvictionScope),
         new("Pinyon.AspNetCore.Discovery", Membership),
         new("Pinyon.AspNetCore.Hosting",
             Root, Membership, Gossip, Messages, "Pinyon.AspNetCore", "Pinyon.AspNetCore.Configuration",
@@ -180,7 +180,7 @@ public sealed class FolderAllowListTests
         new("Pinyon.Resp.Commands",
             PubSub, KeyEvents, RespPubSub, "Pinyon.Resp.Tracking", "Pinyon.Resp.Execution", $"{Messages}.PeerItem",
             Root, Entries, Loading, Requests, Timing, Transactions, Snapshots, "Pinyon.Groups.DatabaseTable",
-            RespCodec, RespConnections, RespKeyspaces, "Pinyon.Resp.Transactions",
+            RespCodec, RespConnections, RespKeyspaces, "Pinyon.Resp.Transactions", Eviction, EvictionScope,
             Reports, "Pinyon.Resp.Cluster", "Pinyon.Resp.Monitoring", "Pinyon.Routing.KeySlot",
             "Pinyon.PubSub", "Pinyon.KeyEvents", "Pinyon.Resp.PubSub", "Pinyon.Resp.Tracking",
             "Pinyon.Membership.Member", "Pinyon.Membership.HostPort", "Pinyon.Store.StoreStatistics"),
@@ -244,7 +244,7 @@ public sealed class FolderAllowListTests
             Root, Diagnostics, "Pinyon.AspNetCore.Dashboard", "Pinyon.AspNetCore.Monitoring", "Pinyon.Server.Access",
             "Pinyon.Server.Http", "Pinyon.Server.Configuration.OtlpOptions"),
         new("Pinyon.Server.Resp",
-            KeyEvents,
+            KeyEvents, "Pinyon.AspNetCore.PinyonOptions",
             Root, Diagnostics, "Pinyon.Blocking", "Pinyon.Membership.Member", "Pinyon.Resp.*", "Pinyon.Server.Access",
             "Pinyon.Server.Configuration.*", "Pinyon.Server.Http.Limits", "Pinyon.Membership.HostPort"),
         new("Pinyon.Server.Admin",
@@ -271,6 +271,7 @@ public sealed class FolderAllowListTests
     private const string StoredEntries = "Pinyon.Store.Entries";
     private const string Index = "Pinyon.Store.Index";
     private const string Eviction = "Pinyon.Store.Eviction";
+    private const string EvictionScope = "Pinyon.Store.EvictionScope";
     private const string Expiration = "Pinyon.Store.Expiration";
     private const string Tracking = "Pinyon.Store.Tracking";
     private const string Root = "Pinyon";

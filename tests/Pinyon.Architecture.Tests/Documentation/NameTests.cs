@@ -11,6 +11,7 @@ public sealed partial class NameTests
         // .NET
         "ConfigureAwait", "HttpClient", "Random", "Socket.ReceiveAsync", "SocketsHttpHandler", "SslStream",
         "TimeProvider", "appsettings.json", "ServiceCollection", "WebApplicationFactory", "FakeTimeProvider",
+        "IBufferWriter",
 
         // Protocol Buffers
         "go_package",
@@ -26,6 +27,9 @@ public sealed partial class NameTests
 
         // Test runners, HTTP, sizes
         "FullyQualifiedName", "Unit_Condition_Outcome", "Allow", "KiB",
+
+        // Redis and its clients
+        "Errorstats", "avg_ttl", "execute_command",
 
         // gRPC
         "Google.Protobuf", "Grpc.AspNetCore", "Grpc.Net.Client", "Grpc.Tools", "doc/PROTOCOL-HTTP2.md",

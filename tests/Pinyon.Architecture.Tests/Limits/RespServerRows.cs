@@ -31,7 +31,7 @@ internal static class RespServerRows
         {
             Resource = "Requests to other members for `CLUSTER SLOTS` and its relatives",
             Bound = "One ping of each member every {ClientAddressDirectory.RefreshInterval}, and one report every "
-                + "{MemberAddressCache.Lifetime}, or every {MemberAddressCache.RetryDelay} while a member is joining",
+                + "{ClusterPortLookup.Lifetime}, or every {ClusterPortLookup.RetryDelay} while a member is joining",
             Time = "{ClientAddressDirectory.RefreshTimeout}",
             WhenFull = "The command uses the addresses that the node already knows",
             Test = "ClusterModeTests.Slots_WhileAMemberIsFrozen_AnswersInTimeWithoutIt",

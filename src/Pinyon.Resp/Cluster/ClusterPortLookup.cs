@@ -4,7 +4,7 @@ using Pinyon.Reports;
 namespace Pinyon.Resp.Cluster;
 
 /// <summary>Remembers the address of one other member's cluster-mode port, which it reads from its report.</summary>
-internal sealed class MemberAddressCache(MemberLink link, ReportCollector reports, TimeProvider time)
+internal sealed class ClusterPortLookup(MemberLink link, ReportCollector reports, TimeProvider time)
 {
     /// <summary>How long an answer is used, unless the member restarts.</summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromMinutes(1);
