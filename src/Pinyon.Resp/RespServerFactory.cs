@@ -62,7 +62,7 @@ internal static class RespServerFactory
         {
             Observer = new KeyspaceEventPublisher(node.KeyEvents.Notifier),
         };
-        node.Procedures.Register(RespProcedure.Name, procedure.Run);
+        procedure.Register(node.Procedures);
         return procedure;
     }
 }

@@ -5,18 +5,19 @@ namespace Pinyon.Peering.Codecs;
 /// <summary>Encodes and decodes the transaction field of a request's item.</summary>
 internal static class TransactionCodec
 {
-    // Wire format: procedure (length u16 | UTF-8) | maximum result length u32 | number of further keys u32
-    //              | for each further key: length u16 | key
+    // Wire format: procedure (length u16 | UTF-8) | maximum result length u32 | maximum copied bytes u32
+    //              | number of further keys u32 | for each further key: length u16 | key
     //
     // The transaction's first key is the key of the item.
 
     public static int SizeOf(PeerTransaction transaction) =>
-        MessageWriter.SizeOf(transaction.Procedure) + (2 * sizeof(uint)) + (int)transaction.FurtherKeyBytes;
+        MessageWriter.SizeOf(transaction.Procedure) + (3 * sizeof(uint)) + (int)transaction.FurtherKeyBytes;
 
     public static void Write(PeerTransaction transaction, ref MessageWriter message)
     {
         message.Write(transaction.Procedure);
         message.Write((uint)transaction.MaxResultLength);
+        message.Write((uint)transaction.MaxCopiedBytes);
         message.Write((uint)(transaction.Keys.Length - 1));
         foreach (CacheKey key in transaction.Keys.AsSpan(1))
         {
@@ -30,6 +31,7 @@ internal static class TransactionCodec
     {
         string procedure = message.ReadName();
         int maxResultLength = (int)Math.Min(message.ReadUInt32(), int.MaxValue);
+        int maxCopiedBytes = (int)Math.Min(message.ReadUInt32(), int.MaxValue);
         ProtocolError error = message.ReadCount(PeerTransaction.MaxKeys - 1, sizeof(ushort), out int furtherKeys);
         if (error is not ProtocolError.None) return error;
         if (procedure.Length is 0 or > PeerTransaction.MaxProcedureLength) return ProtocolError.BadTransaction;
@@ -42,7 +44,11 @@ internal static class TransactionCodec
             keys[i] = key.IsEmpty ? default : new CacheKey(key);
         }
 
-        item = item with { Transaction = new PeerTransaction(procedure, keys) { MaxResultLength = maxResultLength } };
+        var transaction = new PeerTransaction(procedure, keys)
+        {
+            MaxResultLength = maxResultLength, MaxCopiedBytes = maxCopiedBytes,
+        };
+        item = item with { Transaction = transaction };
         return ProtocolError.None;
     }
 }

@@ -30,10 +30,12 @@ internal sealed class BufferBudget(long maxBytes, int spareBytes = 0)
     public bool IsOverdrawn => UsedBytes > maxBytes + (maxBytes / 2);
 
     /// <summary>Reserves memory if it fits the budget.</summary>
-    public bool TryReserve(long bytes)
+    /// <param name="bytes">The memory to reserve.</param>
+    /// <param name="replacedBytes">The size of a reservation that the caller is about to release.</param>
+    public bool TryReserve(long bytes, long replacedBytes = 0)
     {
         long used = UsedBytes;
-        while (used + bytes <= maxBytes)
+        while (used + bytes - replacedBytes <= maxBytes)
         {
             long seen = Interlocked.CompareExchange(ref _usedBytes, used + bytes, used);
             if (seen == used) return true;

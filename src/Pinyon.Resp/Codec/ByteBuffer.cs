@@ -28,11 +28,18 @@ internal sealed class ByteBuffer(BufferBudget? budget, int guaranteedBytes = 0)
     private int _end;
     private int _reservedBytes;
     private bool _hasSpare;
+    private bool _isShared;
 
     public int Length => _end - _start;
 
     /// <summary>Whether the buffer holds memory of the budget, or its spare.</summary>
     public bool IsCounted => _reservedBytes > 0 || _hasSpare;
+
+    /// <summary>The memory that the buffer has reserved in the budget, without the spare.</summary>
+    public int ReservedBytes => _reservedBytes;
+
+    /// <summary>An estimate of the final length, to which a large array grows at once instead of doubling.</summary>
+    public int ExpectedLength { get; set; }
 
     public ReadOnlySpan<byte> Span => _array.AsSpan(_start, Length);
 
@@ -63,6 +70,19 @@ internal sealed class ByteBuffer(BufferBudget? budget, int guaranteedBytes = 0)
         bytes.CopyTo(FreeSpan);
         _end += bytes.Length;
         return true;
+    }
+
+    /// <summary>
+    /// Returns <paramref name="bytes"/> in memory that never changes. They are copied, unless they are most of this
+    /// buffer's array and that array is too large for a pool.
+    /// </summary>
+    public ReadOnlyMemory<byte> Share(ReadOnlySpan<byte> bytes)
+    {
+        bool isWorthSharing = _capacity > MaxPooledBytes && bytes.Length > _capacity / 4 * 3;
+        if (!isWorthSharing || !_array.AsSpan().Overlaps(bytes, out int start)) return bytes.ToArray();
+
+        _isShared = true;
+        return _array.AsMemory(start, bytes.Length);
     }
 
     /// <summary>Moves the contents to the end of another buffer with the same budget, if the budget allows.</summary>
@@ -116,15 +136,17 @@ internal sealed class ByteBuffer(BufferBudget? budget, int guaranteedBytes = 0)
     {
         _array = [];
         _capacity = _start = _end = _reservedBytes = 0;
-        _hasSpare = false;
+        _hasSpare = _isShared = false;
     }
 
     private bool TryMakeRoom(long needed, int maxUsefulCapacity)
     {
         if (needed > MaxCapacity) return false;
 
-        // Move the contents to the front only if that frees as many bytes as it copies, so that the cost stays linear.
-        if (needed <= _capacity && _start >= Length)
+        // Move the contents to the front only if that frees as many bytes as it copies, so that the cost stays linear,
+        // or if a larger array would need the budget.
+        bool isWorthMoving = _start >= Length || _capacity == MaxUncountedBytes;
+        if (needed <= _capacity && isWorthMoving && !_isShared)
         {
             Span.CopyTo(_array);
             _end = Length;
@@ -134,6 +156,7 @@ internal sealed class ByteBuffer(BufferBudget? budget, int guaranteedBytes = 0)
 
         int doubled = RoundUp(Math.Max(needed, _capacity + 1L));
         int capacity = (int)Math.Max(needed, Math.Min(doubled, maxUsefulCapacity));
+        if (capacity > MaxPooledBytes && needed <= ExpectedLength) capacity = ExpectedLength;
         if (TryResize(capacity)) return true;
 
         // Doubling may overshoot the spare although the contents fit it.
@@ -151,6 +174,7 @@ internal sealed class ByteBuffer(BufferBudget? budget, int guaranteedBytes = 0)
         _capacity = capacity;
         _end = Length;
         _start = 0;
+        _isShared = false;
         return true;
     }
 

@@ -31,7 +31,7 @@ internal sealed class RespWriter(RespProtocol protocol = RespProtocol.Resp2, Buf
 
     public ReadOnlyMemory<byte> WrittenMemory => Buffer.Memory;
 
-    /// <summary>The total number of calls of <see cref="WriteError"/>.</summary>
+    /// <summary>The total number of error replies.</summary>
     public long ErrorCount { get; private set; }
 
     private static ReadOnlySpan<byte> LineEnd => "\r\n"u8;
@@ -48,6 +48,14 @@ internal sealed class RespWriter(RespProtocol protocol = RespProtocol.Resp2, Buf
     public void Dispose() => Clear();
 
     public byte[] ToArray() => WrittenSpan.ToArray();
+
+    /// <summary>Returns the written bytes, without copying a large buffer, and clears the writer.</summary>
+    public ReadOnlyMemory<byte> Detach()
+    {
+        ReadOnlyMemory<byte> bytes = Buffer.Share(WrittenSpan);
+        Clear();
+        return bytes;
+    }
 
     public void WriteOk() => WriteRaw("+OK\r\n"u8);
 
@@ -67,8 +75,11 @@ internal sealed class RespWriter(RespProtocol protocol = RespProtocol.Resp2, Buf
     public void WriteError(string message)
     {
         WriteLine("-"u8, message);
-        ErrorCount++;
+        CountError();
     }
+
+    /// <summary>Counts an error reply that is written in its encoded form.</summary>
+    public void CountError() => ErrorCount++;
 
     public void WriteInteger(long value) => WriteHeader(':', value);
 

@@ -1,9 +1,9 @@
 namespace Pinyon.Resp.Codec;
 
 /// <summary>A command that owns its bytes, so that it can be queued or used across an <c>await</c>.</summary>
-internal sealed class StoredCommand(byte[] encoded, ArgumentRange[] ranges)
+internal sealed class StoredCommand(ReadOnlyMemory<byte> encoded, ArgumentRange[] ranges)
 {
-    public CommandArguments Arguments => new(encoded, ranges);
+    public CommandArguments Arguments => new(encoded.Span, ranges);
 
     /// <inheritdoc cref="CommandArguments.Encoded"/>
     public ReadOnlyMemory<byte> Encoded => encoded;
@@ -11,7 +11,7 @@ internal sealed class StoredCommand(byte[] encoded, ArgumentRange[] ranges)
     /// <inheritdoc cref="CommandArguments.Count"/>
     public int Count => ranges.Length;
 
-    public ReadOnlyMemory<byte> this[int index] => encoded.AsMemory(ranges[index].Start, ranges[index].Length);
+    public ReadOnlyMemory<byte> this[int index] => encoded.Slice(ranges[index].Start, ranges[index].Length);
 
     /// <summary>Encodes a command from its name and its other arguments.</summary>
     public static StoredCommand Create(params ReadOnlySpan<ReadOnlyMemory<byte>> arguments)

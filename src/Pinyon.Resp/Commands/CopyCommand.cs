@@ -24,6 +24,7 @@ internal static class CopyCommand
             Keys = KeyPositions.Two,
             Permissions = RespPermissions.Read | RespPermissions.Write,
             AccessesValue = true,
+            CopiedLength = static (_, length) => length,
             SessionHandlerSelector = static arguments => OnlyReplaces(arguments) ? null : CopyToDatabaseAsync,
         };
 
@@ -73,8 +74,8 @@ internal static class CopyCommand
         }
 
         PinyonNode node = session.Server.Node;
-        var sources = new SnapshotClient(node.GetGroup(session.GroupName), node.UnixClock);
-        KeySnapshot source = (await sources.ReadAsync([keys[0]], readsValues: true, session.Closed))[0];
+        var sources = new SnapshotClient(node.GetGroup(session.GroupName), session);
+        KeySnapshot source = (await sources.ReadAsync([keys[0]], valueKeys: [keys[0]]))[0];
         bool isCopied = source.Entry is not null
             && await TryStoreAsync(session, node.GetGroup(targetGroup), keys[1], source, replaces);
         IKeyspaceObserver? observer = session.Server.Features.GetRequired<RespProcedure>().Observer;
@@ -86,16 +87,15 @@ internal static class CopyCommand
     private static async Task<bool> TryStoreAsync(
         RespSession session, CacheGroup group, CacheKey key, KeySnapshot source, bool replaces)
     {
-        var targets = new SnapshotClient(group, session.Server.Node.UnixClock);
-        KeySnapshot target =
-            replaces ? new KeySnapshot(key) : (await targets.ReadAsync([key], readsValues: false, session.Closed))[0];
+        var targets = new SnapshotClient(group, session);
+        KeySnapshot target = replaces ? new KeySnapshot(key) : (await targets.ReadAsync([key], valueKeys: []))[0];
         if (target.Entry is not null) return false;
 
         target.Entry = source.Entry;
         target.Value = source.Value;
         target.Change = SnapshotChange.Set;
         target.MustBeUnchanged = !replaces;
-        return await targets.TryWriteAsync(TransactionKind.Update, [target], CancellationToken.None);
+        return await targets.TryWriteAsync(TransactionKind.Update, [target]);
     }
 
     private static string? ParseOptions(

@@ -17,6 +17,9 @@ internal static class ScanCommands
     /// <summary>The number of entries that <c>KEYS</c> examines per request.</summary>
     private const int KeysPageSize = 10_000;
 
+    /// <summary>The number of listed keys that need as much memory as one key of a data command.</summary>
+    private const int ListedKeysPerRoutedKey = 4;
+
     private static readonly string PatternTooLong = $"ERR a pattern can have at most {KeyPattern.MaxLength} bytes";
 
     public static Command[] Rows { get; } =
@@ -138,11 +141,13 @@ internal static class ScanCommands
     private static async Task<(List<ReadOnlyMemory<byte>> Keys, ulong Next)> ListAsync(
         RespSession session, ulong cursor, ScanOptions options)
     {
-        // An empty KeyPattern matches every key, but an empty pattern in Redis matches only the empty key.
+        await session.Memory.ReserveKeysAsync(options.Count / ListedKeysPerRoutedKey);
         var pattern = new KeyPattern(options.Pattern.GetValueOrDefault());
         (List<ReadOnlyMemory<byte>> keys, ulong next) =
             await GetLister(session).ListAsync(cursor, options.Count, pattern, options.Type, session.Closed);
-        if (options.Pattern is { IsEmpty: true }) keys.RemoveAll(static key => !key.IsEmpty);
+
+        // In Redis, an empty pattern matches only the empty key, and the only other pattern that matches it is "*".
+        if (options.Pattern is { Span: not [(byte)'*'] } text) keys.RemoveAll(key => key.IsEmpty != text.IsEmpty);
         if (session.IsClusterMode)
         {
             // A cluster-aware client lists the keys of every node, and would otherwise get each key several times.

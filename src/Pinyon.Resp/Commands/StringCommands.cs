@@ -29,10 +29,13 @@ internal static class StringCommands
         {
             ReturnsValue = true, Permissions = ReadAndWrite,
         },
-        new DataCommand("getrange", 4, ReadOnly, "Returns a range of a value.", GetRange) { ReturnsValue = true },
+        new DataCommand("getrange", 4, ReadOnly, "Returns a range of a value.", GetRange)
+        {
+            ReturnsValue = true, CopiedLength = GetMaxRangeLength,
+        },
         new DataCommand("substr", 4, ReadOnly, "Returns a range of a value, like GETRANGE.", GetRange)
         {
-            ReturnsValue = true,
+            ReturnsValue = true, CopiedLength = GetMaxRangeLength,
         },
         new DataCommand("strlen", 2, ReadOnly | Fast, "Returns the length of a value.", GetLength),
         new DataCommand("set", -3, Write | DenyOom, "Stores a value, with an optional condition and expiration.", Set)
@@ -71,7 +74,10 @@ internal static class StringCommands
         },
         new DataCommand("setrange", 4, Write | DenyOom, "Overwrites a range of a value.", SetRange)
         {
+            // Count the padding, which makes a short command create a long value.
             AccessesValue = true,
+            CopiedLength = static (arguments, _) =>
+                arguments.TryGetInt64(2, out long offset) ? Math.Clamp(offset, 0, int.MaxValue) : 0,
         },
     ];
 
@@ -192,6 +198,13 @@ internal static class StringCommands
         {
             reply.WriteBulkString(""u8);
         }
+    }
+
+    // Returns a length that GETRANGE does not exceed for any value of at most the given length.
+    private static long GetMaxRangeLength(CommandArguments arguments, long valueLength)
+    {
+        if (!arguments.TryGetInt64(2, out long first) || !arguments.TryGetInt64(3, out long last)) return 0;
+        return (first < 0) == (last < 0) ? (long)Int128.Clamp((Int128)last - first + 1, 0, valueLength) : valueLength;
     }
 
     private static void GetLength(CommandArguments arguments, Keyspace keyspace, RespWriter reply)

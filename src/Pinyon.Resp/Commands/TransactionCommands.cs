@@ -24,7 +24,7 @@ internal static class TransactionCommands
     ];
 
     private static MultiState GetOrAddState(RespSession session) =>
-        session.Features.Get<MultiState>() ?? session.Features.Set(new MultiState(session.Server));
+        session.Features.Get<MultiState>() ?? session.Features.Set(new MultiState(session));
 
     private static void Multi(RespSession session, CommandArguments arguments, RespWriter reply)
     {
@@ -93,6 +93,7 @@ internal static class TransactionCommands
     // Returns an error text if a limit is exceeded. A key that is already watched keeps its earlier stamp.
     private static async Task<string?> AddWatchesAsync(RespSession session, StoredCommand command, MultiState state)
     {
+        await session.Memory.ReserveKeysAsync(command.Count);
         CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
         HashSet<CacheKey> added = [];
         for (int i = 1; i < command.Count && added.Count <= MultiState.MaxWatchedKeys; i++)

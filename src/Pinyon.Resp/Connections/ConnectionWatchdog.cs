@@ -37,8 +37,7 @@ internal sealed class ConnectionWatchdog(RespConnection connection)
         RespSession session = connection.Session;
         long bytes = connection.BytesReceived + connection.BytesSent;
         bool isStalled = connection.IsTransferring && bytes == _lastBytes;
-        bool holdsMemory = connection.IsTransferring && connection.HoldsBudget && !connection.IsWaitingForMemory;
-        bool isSlow = holdsMemory && bytes - _bytesWhenLastFast < MinContendedBytes;
+        bool isSlow = HoldsMemoryForClient() && bytes - _bytesWhenLastFast < MinContendedBytes;
         _lastBytes = bytes;
         if (!isSlow) _bytesWhenLastFast = bytes;
 
@@ -74,6 +73,14 @@ internal sealed class ConnectionWatchdog(RespConnection connection)
     {
         duration = condition ? duration + Interval : TimeSpan.Zero;
         return duration > timeout;
+    }
+
+    /// <summary>Returns whether the connection holds shared memory while it waits for its client.</summary>
+    private bool HoldsMemoryForClient()
+    {
+        if (connection.IsWaitingForMemory) return false;
+        if (connection.Session.ReservedQueueBytes > 0 && !connection.IsExecuting) return true;
+        return connection.IsTransferring && (connection.HoldsBudget || connection.Memory.IsHeld);
     }
 
     private void CloseStalled()

@@ -45,6 +45,7 @@ internal sealed class RespConnection : IDisposable
         Input = new ByteBuffer(server.Buffers);
         Output = new RespWriter(RespProtocol.Resp2, server.Buffers);
         Pushes = new PushQueue(server.Buffers, server.Options.MaxPushBytes);
+        Memory = new CommandMemory(server);
         LastReceivedAt = server.Time.GetTimestamp();
         Closed = _closed.Token;
         Watchdog = new ConnectionWatchdog(this);
@@ -64,6 +65,8 @@ internal sealed class RespConnection : IDisposable
 
     public PushQueue Pushes { get; }
 
+    public CommandMemory Memory { get; }
+
     public CancellationToken Closed { get; }
 
     public long BytesReceived { get; private set; }
@@ -75,6 +78,9 @@ internal sealed class RespConnection : IDisposable
 
     /// <summary>Whether the connection still runs commands.</summary>
     public bool IsOpen => !_isClosing;
+
+    /// <summary>Whether commands are completing asynchronously.</summary>
+    public bool IsExecuting { get; private set; }
 
     /// <summary>Whether the connection waits for the rest of a command, or for the client to read.</summary>
     public bool IsTransferring { get; private set; }
@@ -102,7 +108,11 @@ internal sealed class RespConnection : IDisposable
                 if (_dispatcher.HasPending)
                 {
                     IsTransferring = false;
+                    IsExecuting = true;
+                    _dispatcher.Parser.Trim();
                     await _dispatcher.CompleteAsync();
+                    IsExecuting = false;
+                    Memory.Release();
                     _dispatcher.EndCommand();
                 }
 
@@ -214,6 +224,7 @@ internal sealed class RespConnection : IDisposable
         Pushes.Close();
         Input.Clear();
         Output.Dispose();
+        Memory.Release();
         Session.Features.Clear();
         _dispatcher.Dispose();
     }
@@ -312,7 +323,8 @@ internal sealed class RespConnection : IDisposable
     /// <summary>Releases the memory that the connection does not need while it waits, and waits for work.</summary>
     private ValueTask WaitAsync()
     {
-        Input.Trim();
+        // The input's reservation also covers the stored form of a large command that is still running.
+        if (!IsExecuting) Input.Trim();
         Output.Buffer.Trim();
         _dispatcher.Parser.Trim();
         IsTransferring = Input.Length > 0 || Output.Length > 0;

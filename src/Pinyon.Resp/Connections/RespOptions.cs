@@ -1,3 +1,5 @@
+using Pinyon.Messages;
+
 namespace Pinyon.Resp.Connections;
 
 /// <summary>The settings of a <see cref="RespServer"/>.</summary>
@@ -8,6 +10,12 @@ internal sealed record RespOptions
 
     /// <summary>The part of <see cref="MaxCommandBytes"/> that allows one more argument.</summary>
     public const int BytesPerArgument = 64;
+
+    /// <summary>The part of <see cref="MaxCommandBytes"/> that allows one more key in a transaction.</summary>
+    public const int BytesPerTransactionKey = 1024;
+
+    /// <summary>The lowest value of <see cref="MaxTransactionKeys"/>.</summary>
+    public const int MinTransactionKeys = 4096;
 
     /// <summary>The maximum number of connections on all listeners.</summary>
     public int MaxConnections { get; init; } = 10_000;
@@ -20,6 +28,10 @@ internal sealed record RespOptions
 
     /// <summary>The maximum number of arguments of one command.</summary>
     public int MaxArguments => MaxCommandBytes / BytesPerArgument;
+
+    /// <summary>The maximum number of keys, and of queued commands, that are processed in one step.</summary>
+    public int MaxTransactionKeys =>
+        Math.Clamp(MaxCommandBytes / BytesPerTransactionKey, MinTransactionKeys, PeerTransaction.MaxKeys);
 
     /// <summary>The maximum size of the push messages that wait for one slow client.</summary>
     public int MaxPushBytes

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
+using Pinyon.Messages.Budget;
 using Pinyon.Resp.Codec;
 
 namespace Pinyon.Resp.Connections;
@@ -50,6 +51,8 @@ internal sealed class RespServer : IAsyncDisposable
         Commands = commands;
         _createExecutor = createExecutor;
         Buffers = new BufferBudget(options.BufferBytes, options.MaxCommandBytes + SpareMarginBytes);
+        KeyMemory = new MessageBudget(options.BufferBytes / 4, time);
+        ValueMemory = new MessageBudget(options.BufferBytes / 2, time);
         _startedAt = time.GetTimestamp();
         TimeSpan interval = ConnectionWatchdog.Interval;
         _watchdogTimer = time.CreateTimer(_ => CheckTimeouts(), state: null, interval, interval);
@@ -67,6 +70,12 @@ internal sealed class RespServer : IAsyncDisposable
 
     /// <summary>The memory that all connections share.</summary>
     public BufferBudget Buffers { get; }
+
+    /// <summary>The memory for running commands with many keys. See <see cref="CommandMemory"/>.</summary>
+    public MessageBudget KeyMemory { get; }
+
+    /// <summary>The memory for running commands that copy large values. See <see cref="CommandMemory"/>.</summary>
+    public MessageBudget ValueMemory { get; }
 
     /// <summary>The objects that the sessions of a command family share. They are disposed with the server.</summary>
     public FeatureSet Features { get; } = new();
@@ -224,7 +233,8 @@ internal sealed class RespServer : IAsyncDisposable
     {
         if (Interlocked.Exchange(ref _isCheckingTimeouts, true)) return;
         long refusals = Buffers.Refusals;
-        bool isMemoryContended = refusals != _lastRefusals;
+        bool isMemoryContended = refusals != _lastRefusals
+            || KeyMemory.Statistics.Waiting + ValueMemory.Statistics.Waiting > 0;
         _lastRefusals = refusals;
         foreach (RespConnection connection in Connections) connection.Watchdog.Check(isMemoryContended);
         Volatile.Write(ref _isCheckingTimeouts, false);

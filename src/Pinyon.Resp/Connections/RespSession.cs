@@ -90,8 +90,20 @@ internal sealed class RespSession
     /// <summary>The size of the unsent replies and push messages.</summary>
     public int OutputBytes => Math.Max(_connection.Output.Length, 0) + _connection.Pushes.Length;
 
+    /// <summary>The memory of the buffer budget that the received commands occupy.</summary>
+    public int ReservedInputBytes => _connection.Input.ReservedBytes;
+
+    /// <summary>The memory of the buffer budget that queued commands and watched keys occupy.</summary>
+    public long ReservedQueueBytes { get; set; }
+
+    /// <summary>The memory of the commands that are completing asynchronously.</summary>
+    public CommandMemory Memory => _connection.Memory;
+
     /// <summary>A token that is cancelled when the connection is closed.</summary>
     public CancellationToken Closed => _connection.Closed;
+
+    /// <summary>Returns a received command in a form that can be run later. A large command is not copied.</summary>
+    public StoredCommand Store(CommandArguments arguments) => arguments.Store(_connection.Input);
 
     /// <summary>Returns the error reply if the client may not run a command on the selected database.</summary>
     public string? FindAccessError(Command command, CommandArguments arguments)

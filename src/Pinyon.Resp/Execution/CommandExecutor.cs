@@ -76,7 +76,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
     public async ValueTask CompleteAsync(RespWriter output)
     {
         using Pipeline? pipeline = _pipeline;
-        using PublishPipeline? publishes = _publishes;
+        PublishPipeline? publishes = _publishes;
         Barrier? barrier = _barrier;
         _pipeline = null;
         _publishes = null;
@@ -86,16 +86,12 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         if (barrier is not null) await RunAsync(barrier, output);
     }
 
-    public void Dispose()
-    {
-        _pipeline?.Dispose();
-        _publishes?.Dispose();
-    }
+    public void Dispose() => _pipeline?.Dispose();
 
     private string? FindError(Command command, CommandArguments arguments)
     {
         if (command is PublishCommand) return PublishCommand.FindError(session, arguments);
-        if (command is DataCommand data && data.FindKeyError(arguments) is { } error) return error;
+        if ((command as DataCommand)?.FindKeyError(arguments, session.Server.Options) is { } error) return error;
         return command.Keys.First > 0 ? _redirector?.FindRedirect(session, command, arguments) : null;
     }
 
@@ -103,7 +99,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
     {
         if (command is AsyncSessionCommand asynchronous)
         {
-            _barrier = new Barrier(command, asynchronous.Handler, arguments.Store());
+            _barrier = new Barrier(command, asynchronous.Handler, session.Store(arguments));
             return;
         }
 
@@ -119,7 +115,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         if ((command.FindSessionHandler(arguments) ?? tracker?.FindWriteHandler(command, arguments)) is { } handler)
         {
             if (HasPending) return false;
-            _barrier = new Barrier(command, handler, arguments.Store());
+            _barrier = new Barrier(command, handler, session.Store(arguments));
             return true;
         }
 

@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.Text;
 using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
@@ -41,7 +40,7 @@ internal sealed class ForwardedTransaction : ForwardedCommand
     public override void AddTo(Pipeline pipeline)
     {
         if (!_isFirst) return;
-        ReadOnlySpan<byte> commands = _next is null ? Stored.Encoded.Span : EncodeChain();
+        ReadOnlyMemory<byte> commands = _next is null ? Stored.Encoded : EncodeChain();
         _item = RespProcedure.CreateItem(commands, Row.GetKeys(Stored.Arguments), pipeline.Session.Protocol);
         _index = pipeline.Batch.Add(_kind.ToOperation(), _item);
     }
@@ -62,24 +61,11 @@ internal sealed class ForwardedTransaction : ForwardedCommand
         }
 
         if (_error is not null) output.WriteError(FailureErrors.ToError(_error));
-        else Copy(_replies.Span[..length], output);
+        else await ValueReplies.CopyReplyAsync(pipeline.Session, _replies[..length], output);
         _replies = default;
     }
 
-    private static void Copy(ReadOnlySpan<byte> reply, RespWriter output)
-    {
-        try
-        {
-            if (reply is [(byte)'-', .. var error, _, _]) output.WriteError(Encoding.UTF8.GetString(error));
-            else output.WriteRaw(reply);
-        }
-        catch (BufferLimitException exception)
-        {
-            output.WriteError(exception.Message);
-        }
-    }
-
-    private ReadOnlySpan<byte> EncodeChain()
+    private ReadOnlyMemory<byte> EncodeChain()
     {
         var commands = new ArrayBufferWriter<byte>();
         for (ForwardedTransaction? command = this; command is not null; command = command._next)
@@ -87,7 +73,7 @@ internal sealed class ForwardedTransaction : ForwardedCommand
             commands.Write(command.Stored.Encoded.Span);
         }
 
-        return commands.WrittenSpan;
+        return commands.WrittenMemory;
     }
 
     private async ValueTask ReceiveRepliesAsync(Pipeline pipeline)
@@ -99,7 +85,7 @@ internal sealed class ForwardedTransaction : ForwardedCommand
             if (_error is not null) return;
 
             _replies = await pipeline.Procedure.GetRepliesAsync(
-                pipeline.Group, _kind, _item, outcome.Result, CancellationToken.None);
+                pipeline.Session, pipeline.Group, _kind, _item, outcome.Result);
         }
         catch (CacheException exception)
         {

@@ -19,6 +19,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     //   commands       A pipeline takes a limited number of keys and bytes. The next pipeline starts after this one.
     //   values         The batch reads only MaxValueBytes ahead of the replies. A value above 64 KB is streamed.
     //   other replies  A write cannot be repeated if its reply is too large, so only one may return a stored value.
+    //   large commands A command with more keys, or one that copies large values, waits for CommandMemory.
     //
     // A full-sized pipeline reserves memory in the buffer budget that all connections share. If the budget is scarce,
     // the pipeline stays small instead, which is slower but never fails.
@@ -81,7 +82,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     /// <param name="isMissing">Whether the command is a GET that has already missed.</param>
     public void Add(DataCommand command, CommandArguments arguments, long startedAt, bool isMissing)
     {
-        StoredCommand stored = arguments.Store();
+        StoredCommand stored = session.Store(arguments);
         ForwardedCommand forwarded = command.Route switch
         {
             DataRoute.Get => new ForwardedGet(command, stored, isMissing),
@@ -97,11 +98,6 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         _keyCount += command.CountKeys(arguments);
         _commandBytes += arguments.Encoded.Length;
         _hasUnboundedReply |= HasUnboundedReply(command, arguments);
-
-        // The connection has already received a large command, so its copy is counted even if it exceeds the budget.
-        if (arguments.Encoded.Length <= MaxCommandBytes) return;
-        session.Server.Buffers.Reserve(arguments.Encoded.Length);
-        _reservedBytes += arguments.Encoded.Length;
     }
 
     /// <summary>Delays all commands of the pipeline until <paramref name="task"/> has completed.</summary>
@@ -111,6 +107,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     public async ValueTask RunAsync(RespWriter output)
     {
         if (_prerequisites is not null) await Task.WhenAll(_prerequisites);
+        if (_keyCount > MaxKeys && !await TryReserveKeysAsync(output)) return;
         if (StampedeGuard.GetTimeout(group) is { } timeout)
         {
             StampedeDeadline = Deadline.After(timeout, session.Server.Time);
@@ -154,7 +151,8 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     public async ValueTask<ItemOutcome> GetOutcomeAsync(int index, PeerOperation operation, PeerItem item)
     {
         await RunUntilAsync(index);
-        return Batch[index] is { Error: null, Result.OmittedLength: > 0 } && !operation.IsWrite()
+        return Batch[index] is { Error: null, Result: { OmittedLength: > 0, Status: not PeerStatus.NeedsMemory } }
+            && !operation.IsWrite()
             ? await Batch.ReadAloneAsync(operation, item, session.Closed)
             : Batch[index];
     }
@@ -174,6 +172,21 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         if (!command.ReturnsValue || command.GetKind(arguments) is not TransactionKind.Update) return false;
         return command.Route is not DataRoute.Set
             || (SetOptions.TryParseSet(arguments, arguments.Count, out SetOptions options) && options.ReturnsOldValue);
+    }
+
+    // Reserves memory for a command with so many keys that it is alone in the pipeline, or writes its error.
+    private async ValueTask<bool> TryReserveKeysAsync(RespWriter output)
+    {
+        try
+        {
+            await session.Memory.ReserveKeysAsync(_keyCount);
+            return true;
+        }
+        catch (CacheException exception)
+        {
+            output.WriteError(FailureErrors.ToError(exception));
+            return false;
+        }
     }
 
     private bool TryGrowToFullSize()

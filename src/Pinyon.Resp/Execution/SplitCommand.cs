@@ -15,6 +15,9 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
     /// <summary>The number of keys in one step, unless all keys of the command are in one slot.</summary>
     public const int MaxKeysPerStep = 1024;
 
+    /// <summary>The space that a writer needs beyond its contents in order to write a length.</summary>
+    private const int MaxHeaderBytes = 32;
+
     private int _nextKey;
     private bool? _hasOneSlot;
 
@@ -34,7 +37,8 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
         // Every key of an MGET is loaded separately in a group with a loader, because a transaction does not load.
         bool joinsKeys = KeyCount > 1 && !(Row.Route is DataRoute.MultiGet && group.Options.HasLoader);
         bool isOneLargePart = joinsKeys && KeyCount > MaxKeysPerStep && (_hasOneSlot ??= HasOneSlot(group));
-        int end = Math.Min(KeyCount, _nextKey + (isOneLargePart ? PeerTransaction.MaxKeys : MaxKeysPerStep));
+        int stepKeys = isOneLargePart ? pipeline.Session.Server.Options.MaxTransactionKeys : MaxKeysPerStep;
+        int end = Math.Min(KeyCount, _nextKey + stepKeys);
         Dictionary<int, Part>? partsBySlot = joinsKeys ? [] : null;
         Parts.Clear();
         Keys.Clear();
@@ -104,6 +108,7 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
 
         int step = Row.Keys.Step;
         using var command = new RespWriter();
+        command.Buffer.ExpectedLength = Stored.Encoded.Length + MaxHeaderBytes;
         command.WriteArrayHeader(1 + (part.KeyNumbers.Count * step));
         command.WriteBulkString(Stored[0].Span);
         var keys = new CacheKey[part.KeyNumbers.Count];
@@ -114,7 +119,7 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
             for (int j = 0; j < step; j++) command.WriteBulkString(Stored[GetPosition(keyNumber) + j].Span);
         }
 
-        part.Item = RespProcedure.CreateItem(command.WrittenSpan, keys, pipeline.Session.Protocol);
+        part.Item = RespProcedure.CreateItem(command.Detach(), keys, pipeline.Session.Protocol);
         part.Operation = Row.GetKind(Stored.Arguments).ToOperation();
     }
 

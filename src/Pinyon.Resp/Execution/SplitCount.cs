@@ -42,7 +42,7 @@ internal sealed class SplitCount(DataCommand row, StoredCommand stored) : SplitC
             else if (part.IsTransaction)
             {
                 ReadOnlyMemory<byte> reply = await pipeline.Procedure.GetRepliesAsync(
-                    pipeline.Group, kind, part.Item, outcome.Result, CancellationToken.None);
+                    pipeline.Session, pipeline.Group, kind, part.Item, outcome.Result);
                 AddReply(reply.Span);
             }
             else if (outcome.Result.Status is PeerStatus.Found)

@@ -60,7 +60,7 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
         {
             if (part.IsTransaction && await TakeValueAsync(pipeline, part) is { IsEmpty: false } value)
             {
-                await ValueReplies.CopyAsync(pipeline, value, output);
+                await ValueReplies.CopyReplyAsync(pipeline.Session, value, output);
                 return;
             }
 
@@ -104,16 +104,17 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
             if (length > maxLength || !pipeline.Session.Server.Buffers.TryReserve(maxLength)) return default;
 
             _reservedBytes += maxLength;
-            PeerTransaction limited = part.Item.Transaction! with { MaxResultLength = maxLength };
+            PeerTransaction limited =
+                part.Item.Transaction! with { MaxResultLength = maxLength, MaxCopiedBytes = maxLength };
             PeerItem item = part.Item with { Transaction = limited };
             outcome = await pipeline.Batch.ReadAloneAsync(part.Operation, item, pipeline.Session.Closed);
         }
 
         if (outcome.Error is { } error) throw error;
-        if (outcome.Result.Status is PeerStatus.ResultTooLarge) return default;
+        if (outcome.Result.Status is PeerStatus.ResultTooLarge or PeerStatus.NeedsMemory) return default;
 
         ReadOnlyMemory<byte> reply = await pipeline.Procedure.GetRepliesAsync(
-            pipeline.Group, TransactionKind.ReadOnly, part.Item, outcome.Result, pipeline.Session.Closed);
+            pipeline.Session, pipeline.Group, TransactionKind.ReadOnly, part.Item, outcome.Result);
         bool isArray = reply.Span is [(byte)'*', ..] && reply.Length <= MaxAtomicBytes;
         return isArray ? reply[(reply.Span.IndexOf((byte)'\n') + 1)..] : default;
     }

@@ -1,6 +1,7 @@
 using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.Execution;
@@ -8,7 +9,10 @@ namespace Pinyon.Resp.Execution;
 /// <summary>Writes the outcomes of reads as replies. Large values are sent in chunks as the client reads.</summary>
 internal static class ValueReplies
 {
-    private const int ChunkBytes = 32 << 10;
+    /// <summary>The length to which a chunk fills the output. It leaves space for a line end and a header.</summary>
+    private const int ChunkBytes = ByteBuffer.MaxUncountedBytes - 64;
+
+    private const int MinChunkBytes = ChunkBytes - RespConnection.FlushBytes;
 
     /// <summary>Writes a value, nil or an error, and disposes the outcome's stream.</summary>
     /// <param name="pipeline">The pipeline of the command.</param>
@@ -33,7 +37,7 @@ internal static class ValueReplies
             if (isOtherTypeAnError) output.WriteError(RespErrors.WrongType);
             else output.WriteNull();
         }
-        else if (result.Stream is null && result.Value.Length <= ChunkBytes)
+        else if (result.Stream is null && result.Value.Length <= MinChunkBytes)
         {
             output.WriteBulkString(result.Value.Span);
         }
@@ -45,25 +49,41 @@ internal static class ValueReplies
         return default;
     }
 
-    /// <summary>Copies bytes to the output without letting its buffer grow.</summary>
-    public static async ValueTask CopyAsync(Pipeline pipeline, ReadOnlyMemory<byte> bytes, RespWriter output)
+    /// <summary>Copies one encoded reply to the output without letting its buffer grow.</summary>
+    public static ValueTask CopyReplyAsync(RespSession session, ReadOnlyMemory<byte> reply, RespWriter output)
     {
-        for (int offset = 0; offset < bytes.Length; offset += ChunkBytes)
+        if (reply.Span is [(byte)'-', ..]) output.CountError();
+        if (reply.Length > MinChunkBytes) return CopyAsync(session, reply, output);
+        output.WriteRaw(reply.Span);
+        return default;
+    }
+
+    private static async ValueTask CopyAsync(RespSession session, ReadOnlyMemory<byte> bytes, RespWriter output)
+    {
+        while (!bytes.IsEmpty)
         {
-            await pipeline.FlushIfFullAsync(output);
-            output.WriteRaw(bytes.Span.Slice(offset, Math.Min(ChunkBytes, bytes.Length - offset)));
+            int length = Math.Min(await MakeRoomAsync(session, output), bytes.Length);
+            output.WriteRaw(bytes.Span[..length]);
+            bytes = bytes[length..];
         }
+    }
+
+    // Returns the length of the next chunk, with which the output normally needs no memory of the buffer budget.
+    private static async ValueTask<int> MakeRoomAsync(RespSession session, RespWriter output)
+    {
+        if (output.Length >= RespConnection.FlushBytes) await session.FlushAsync();
+        return Math.Max(ChunkBytes - output.Length, MinChunkBytes);
     }
 
     private static async ValueTask WriteLargeValueAsync(Pipeline pipeline, PeerResult result, RespWriter output)
     {
         await using ValueStream? stream = result.Stream;
         output.WriteBulkHeader(result.Length);
-        await CopyAsync(pipeline, result.Value, output);
+        await CopyAsync(pipeline.Session, result.Value, output);
         while (stream is not null && stream.Position < stream.Length)
         {
-            await pipeline.FlushIfFullAsync(output);
-            output.Advance(await ReadChunkAsync(pipeline, stream, output.GetMemory(ChunkBytes)[..ChunkBytes]));
+            int length = await MakeRoomAsync(pipeline.Session, output);
+            output.Advance(await ReadChunkAsync(pipeline, stream, output.GetMemory(length)[..length]));
         }
 
         output.WriteLineEnd();

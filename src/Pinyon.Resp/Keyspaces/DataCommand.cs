@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Transactions;
@@ -43,6 +42,12 @@ internal sealed class DataCommand : Command
     public Func<CommandArguments, bool>? ReadsOldValue { get; init; }
 
     /// <summary>
+    /// Returns the most bytes that a call copies to the heap for a value of the given length. Null if the call copies
+    /// only the whole values that it returns.
+    /// </summary>
+    public Func<CommandArguments, long, long>? CopiedLength { get; init; }
+
+    /// <summary>
     /// Returns the handler for a call that needs more than the keys of the session's database, or null for any other
     /// call.
     /// </summary>
@@ -64,11 +69,22 @@ internal sealed class DataCommand : Command
     /// <summary>Returns the number of key arguments of a call, including repeated keys.</summary>
     public int CountKeys(CommandArguments arguments) => ((Keys.GetLast(arguments.Count) - Keys.First) / Keys.Step) + 1;
 
+    /// <summary>Returns the number of a call's leading keys whose values it can use, which omits a target.</summary>
+    public int CountSourceKeys(CommandArguments arguments) => Keys == KeyPositions.Two ? 1 : CountKeys(arguments);
+
+    /// <summary>Returns whether the memory that a call needs depends on more than its own size.</summary>
+    public bool CopiesValues(CommandArguments arguments) =>
+        ReadsOldValue?.Invoke(arguments) ?? (CopiedLength is not null || ReturnsValue);
+
     /// <summary>Returns the error for a call with too many keys or a key that is too long, or null.</summary>
-    public string? FindKeyError(CommandArguments arguments)
+    public string? FindKeyError(CommandArguments arguments, RespOptions options)
     {
         int count = CountKeys(arguments);
-        if (count > PeerTransaction.MaxKeys && !CanSplit(arguments)) return KeyspaceErrors.TooManyKeys;
+        if (count > options.MaxTransactionKeys && !CanSplit(arguments))
+        {
+            return KeyspaceErrors.TooManyKeys(options.MaxTransactionKeys);
+        }
+
         if (arguments.Encoded.Length <= CacheKey.MaxLength) return null;
         for (int i = 0; i < count; i++)
         {

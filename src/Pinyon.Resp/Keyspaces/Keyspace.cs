@@ -50,21 +50,18 @@ internal readonly struct Keyspace(
     /// <exception cref="CacheException">The reply would become too large.</exception>
     public StringLookup CopyString(ReadOnlySpan<byte> key, RespWriter reply, long offset = 0, int length = int.MaxValue)
     {
-        // Reading one byte more than fits shows whether the range is too long, without copying all of it.
-        int room = (int)Math.Clamp(maxReplyLength - reply.Length, 0, view.MaxResultLength - 1);
-        bool exists = view.TryRead(
-            key, out TransactionEntry entry, out ReadOnlySpan<byte> value, offset, Math.Min(length, room + 1));
-        if (value.Length > room)
+        while (view.TryTouch(key, out TransactionEntry entry))
         {
-            throw new CacheException(
-                CacheFailure.TooLarge,
-                $"The values in one reply can have at most {view.MaxResultLength} bytes. Read each with GET.");
+            StringLookup lookup = Classify(exists: true, entry);
+            int count = (int)Math.Clamp(entry.Length - offset, 0, length);
+            if (lookup is StringLookup.Found && !TryWriteRange(key, entry.Version, offset, count, reply)) continue;
+
+            view.CountRead(isHit: true);
+            return lookup;
         }
 
-        view.CountRead(exists);
-        StringLookup lookup = Classify(exists, entry);
-        if (lookup is StringLookup.Found) reply.WriteBulkString(value);
-        return lookup;
+        view.CountRead(isHit: false);
+        return StringLookup.Missing;
     }
 
     /// <summary>Returns the Unix time at which an entry's time to live ends, or null if it has none.</summary>
@@ -150,5 +147,28 @@ internal readonly struct Keyspace(
     {
         if (!exists) return StringLookup.Missing;
         return entry.Attributes.Type is EntryType.String ? StringLookup.Found : StringLookup.WrongType;
+    }
+
+    // Writes nothing and returns false if the entry has been evicted since it was looked up.
+    private bool TryWriteRange(ReadOnlySpan<byte> key, ulong version, long offset, int count, RespWriter reply)
+    {
+        int start = reply.Length;
+        if (count > maxReplyLength - start)
+        {
+            throw new CacheException(
+                CacheFailure.TooLarge,
+                $"The values in one reply can have at most {view.MaxResultLength} bytes. Read each with GET.");
+        }
+
+        reply.WriteBulkHeader(count);
+        if (!view.TryCopy(key, version, offset, reply.GetSpan(count + "\r\n"u8.Length)[..count]))
+        {
+            reply.Truncate(start);
+            return false;
+        }
+
+        reply.Advance(count);
+        reply.WriteLineEnd();
+        return true;
     }
 }

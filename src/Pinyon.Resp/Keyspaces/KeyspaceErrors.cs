@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Store;
 
 namespace Pinyon.Resp.Keyspaces;
@@ -16,8 +15,8 @@ internal static class KeyspaceErrors
 
     public static readonly string KeyTooLong = $"ERR a key can have at most {CacheKey.MaxLength} bytes";
 
-    public static readonly string TooManyKeys =
-        $"ERR a command can have at most {PeerTransaction.MaxKeys} keys. Split it into several commands.";
+    public static string TooManyKeys(int maxKeys) =>
+        $"ERR a command can have at most {maxKeys} keys. Split it into several commands.";
 
     public static string InvalidExpireTime(string commandName) => $"ERR invalid expire time in '{commandName}' command";
 

@@ -1,20 +1,16 @@
-using Pinyon.Messages;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 
 namespace Pinyon.Resp.Keyspaces;
 
 /// <summary>
-/// A session's watched keys, and the commands that it has queued since <c>MULTI</c>. Their memory counts against the
-/// server's buffer budget until the state is disposed.
+/// A session's watched keys, and the commands that it has queued since <c>MULTI</c>. Unless they are small, their
+/// memory counts against the server's buffer budget until the state is disposed.
 /// </summary>
-internal sealed class MultiState(RespServer server) : IDisposable
+internal sealed class MultiState(RespSession session) : IDisposable
 {
-    /// <summary>The maximum number of keys that a session can watch.</summary>
+    /// <summary>The maximum number of keys that a session can watch, unless a transaction may have fewer.</summary>
     public const int MaxWatchedKeys = 10_000;
-
-    /// <summary>The maximum number of queued commands.</summary>
-    public const int MaxCommands = 50_000;
 
     /// <summary>The estimated memory for a queued command or watched key, in addition to its bytes.</summary>
     private const int BytesPerItem = 128;
@@ -22,8 +18,11 @@ internal sealed class MultiState(RespServer server) : IDisposable
     /// <summary>The memory for the position of one argument of a queued command.</summary>
     private const int BytesPerArgument = 8;
 
-    private long _reservedBytes;
-    private int _queuedKeys;
+    private readonly RespOptions _options = session.Server.Options;
+    private long _bytes;
+
+    /// <summary>The number of keys in the queued commands, including repeated keys.</summary>
+    public int QueuedKeys { get; private set; }
 
     /// <summary>Whether commands are being queued.</summary>
     public bool IsOpen { get; set; }
@@ -52,7 +51,9 @@ internal sealed class MultiState(RespServer server) : IDisposable
 
     public void MarkDirty() => IsDirty = true;
 
-    /// <summary>Queues a command and writes the reply. A command that is refused makes <c>EXEC</c> fail.</summary>
+    /// <summary>
+    /// Queues a command whose keys are valid, and writes the reply. A command that is refused makes <c>EXEC</c> fail.
+    /// </summary>
     public void Queue(Command command, CommandArguments arguments, RespWriter reply)
     {
         if (TryQueue(command, arguments) is { } error)
@@ -67,49 +68,62 @@ internal sealed class MultiState(RespServer server) : IDisposable
     }
 
     /// <summary>Reserves memory for more watched keys. Returns an error text if a limit is reached.</summary>
-    public string? TryReserveWatches(IReadOnlyCollection<CacheKey> keys) => Watches.Count + keys.Count > MaxWatchedKeys
-        ? $"ERR a connection can watch at most {MaxWatchedKeys} keys"
-        : TryReserve(keys.Sum(static key => (long)BytesPerItem + key.Bytes.Length));
+    public string? TryReserveWatches(IReadOnlyCollection<CacheKey> keys)
+    {
+        int maxKeys = Math.Min(MaxWatchedKeys, _options.MaxTransactionKeys);
+        return Watches.Count + keys.Count > maxKeys
+            ? $"ERR a connection can watch at most {maxKeys} keys"
+            : TryReserve(keys.Sum(static key => (long)BytesPerItem + key.Bytes.Length));
+    }
 
-    public void Dispose() => server.Buffers.Release(Interlocked.Exchange(ref _reservedBytes, 0));
+    public void Dispose()
+    {
+        if (session.ReservedQueueBytes > 0) session.Server.Buffers.Release(session.ReservedQueueBytes);
+        session.ReservedQueueBytes = 0;
+    }
 
     private string? TryQueue(Command command, CommandArguments arguments)
     {
         if (command.Has(CommandFlags.NoMulti)) return "ERR Command not allowed inside a transaction";
         if (IsDirty) return null;
-        if (command is DataCommand data)
-        {
-            if (data.FindKeyError(arguments) is { } keyError) return keyError;
-            _queuedKeys += data.CountKeys(arguments);
-        }
+        if (command is DataCommand data) QueuedKeys += data.CountKeys(arguments);
 
-        if (Commands.Count == MaxCommands || _queuedKeys + Watches.Count > PeerTransaction.MaxKeys)
+        int maxKeys = _options.MaxTransactionKeys;
+        if (Commands.Count == maxKeys || QueuedKeys + Watches.Count > maxKeys)
         {
-            return $"ERR a transaction can have at most {MaxCommands} commands and {PeerTransaction.MaxKeys} keys. "
+            return $"ERR a transaction can have at most {maxKeys} commands and {maxKeys} keys. "
                 + "Split it, or use a pipeline without MULTI.";
         }
 
         long bytes = BytesPerItem + ((long)BytesPerArgument * arguments.Count) + arguments.Encoded.Length;
         if (TryReserve(bytes) is { } error) return error;
 
-        Commands.Add(new QueuedCommand(command, arguments.Store()));
+        Commands.Add(new QueuedCommand(command, session.Store(arguments)));
         return null;
     }
 
     private string? TryReserve(long bytes)
     {
-        if (_reservedBytes + bytes > server.Options.MaxCommandBytes)
+        long total = _bytes + bytes;
+        if (total > _options.MaxCommandBytes)
         {
-            return $"ERR a transaction and its watched keys can use at most {server.Options.MaxCommandBytes} bytes. "
+            return $"ERR a transaction and its watched keys can use at most {_options.MaxCommandBytes} bytes. "
                 + "Split it, or use a pipeline without MULTI.";
         }
 
-        if (!server.Buffers.TryReserve(bytes))
+        if (total > ByteBuffer.MaxUncountedBytes)
         {
-            return "OOM the memory for queued commands is in use. Retry later, or send a smaller transaction.";
+            // The input buffer releases its reservation when its commands have been queued.
+            long addedBytes = total - session.ReservedQueueBytes;
+            if (!session.Server.Buffers.TryReserve(addedBytes, replacedBytes: session.ReservedInputBytes))
+            {
+                return "OOM the memory for queued commands is in use. Retry later, or send a smaller transaction.";
+            }
+
+            session.ReservedQueueBytes = total;
         }
 
-        _reservedBytes += bytes;
+        _bytes = total;
         return null;
     }
 }

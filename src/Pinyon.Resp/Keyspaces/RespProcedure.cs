@@ -1,4 +1,6 @@
+using System.Diagnostics.CodeAnalysis;
 using Pinyon.Messages;
+using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Timing;
@@ -11,20 +13,28 @@ namespace Pinyon.Resp.Keyspaces;
 /// received the commands in a transaction, and on a snapshot.
 /// </summary>
 /// <remarks>
-/// A transaction's argument is one byte with the client's protocol version, followed by the commands as the client sent
-/// them. The result is their replies, ready to be copied to the client.
+/// <para>
+/// A transaction's argument is the commands as the client sent them. The result is their replies, ready to be copied to
+/// the client. The procedure's name selects the protocol version of the replies.
+/// </para>
+/// <para>
+/// The client's node cannot know how large the stored values are. A transaction that would copy more than
+/// <see cref="CommandMemory.UnreservedBytes"/> therefore only reports their length, and is sent again when the node has
+/// reserved that much <see cref="CommandMemory"/>.
+/// </para>
 /// </remarks>
 /// <param name="commands">The table in which received commands are looked up.</param>
 /// <param name="clock">The node's conversion between expiration times and Unix times.</param>
 internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
 {
-    /// <summary>The procedure's name in the <see cref="ProcedureTable"/>.</summary>
-    public const string Name = "resp";
+    /// <summary>The name in the <see cref="ProcedureTable"/> of the procedure that replies in RESP2.</summary>
+    public const string Resp2Name = "resp2";
 
-    /// <summary>
-    /// The size up to which a read-only command copies values directly into a connection's output, in bytes.
-    /// </summary>
-    private const int MaxLocalReadLength = 256 << 10;
+    /// <summary>The name in the <see cref="ProcedureTable"/> of the procedure that replies in RESP3.</summary>
+    public const string Resp3Name = "resp3";
+
+    /// <summary>The estimated length of a transaction's replies apart from the stored values in them.</summary>
+    private const int FramingBytes = 192 << 10;
 
     [ThreadStatic]
     private static CommandParser? _parser;
@@ -35,79 +45,96 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
     public IKeyspaceObserver? Observer { get; set; }
 
     /// <summary>Creates the transaction that runs one or more concatenated commands at their keys' owner.</summary>
-    public static PeerItem CreateItem(ReadOnlySpan<byte> encodedCommands, CacheKey[] keys, RespProtocol protocol)
+    public static PeerItem CreateItem(ReadOnlyMemory<byte> encodedCommands, CacheKey[] keys, RespProtocol protocol)
     {
-        byte[] argument = [(byte)protocol, .. encodedCommands];
-        return new PeerTransaction(Name, keys).ToItem(argument);
+        string name = protocol is RespProtocol.Resp3 ? Resp3Name : Resp2Name;
+        var transaction = new PeerTransaction(name, keys) { MaxCopiedBytes = CommandMemory.UnreservedBytes };
+        return transaction.ToItem(encodedCommands);
+    }
+
+    /// <summary>Lets a node run the transactions that <see cref="CreateItem"/> creates.</summary>
+    public void Register(ProcedureTable procedures)
+    {
+        procedures.Register(Resp2Name, (view, argument) => Run(view, argument.Span, RespProtocol.Resp2, Observer));
+        procedures.Register(Resp3Name, (view, argument) => Run(view, argument.Span, RespProtocol.Resp3, Observer));
     }
 
     /// <summary>Runs a command at once, if this node owns its keys and nothing has to be awaited.</summary>
     /// <returns>False if nothing was changed or written, and the command must be routed.</returns>
     public bool TryRunLocally(CacheGroup group, DataCommand command, CommandArguments arguments, RespWriter reply)
     {
-        TransactionKind kind = command.GetKind(arguments);
-        using Transaction transaction = group.CreateTransaction(kind);
+        using Transaction transaction = group.CreateTransaction(command.GetKind(arguments));
         int keyCount = command.CountKeys(arguments);
         for (int i = 0; i < keyCount; i++) transaction.Declare(command.GetKey(arguments, i));
         if (!transaction.TryBegin()) return false;
 
+        var copies = new CopyEstimate(transaction);
+        if (command.CopiesValues(arguments)) copies.Add(command, arguments, isLast: true);
+        if (copies.Bytes > CommandMemory.UnreservedBytes) return false;
+
         int start = reply.Length;
-        long room = kind is TransactionKind.ReadOnly ? MaxLocalReadLength : transaction.MaxResultLength;
+        var keyspace = new Keyspace(transaction, clock, Observer, (long)start + transaction.MaxResultLength);
         try
         {
-            command.Handler(arguments, new Keyspace(transaction, clock, Observer, start + room), reply);
+            command.Handler(arguments, keyspace, reply);
         }
         catch (CacheException exception)
         {
             reply.Truncate(start);
-            if (kind is TransactionKind.ReadOnly) return false;
             reply.WriteError(FailureErrors.ToError(exception));
         }
 
         return true;
     }
 
-    /// <summary>Runs the commands of a transaction that a member sent. This is the registered procedure.</summary>
-    /// <exception cref="InvalidDataException">The argument is malformed.</exception>
-    public ReadOnlyMemory<byte> Run(ITransactionView view, ReadOnlyMemory<byte> argument) =>
-        Run(view, argument.Span, Observer);
-
     /// <summary>
-    /// Returns the replies to a routed transaction. If the transaction could not run at one owner, runs it on a
-    /// snapshot.
+    /// Returns the replies to a routed transaction. If the transaction needs memory, reserves it and sends the
+    /// transaction again. If it could not run at one owner, runs it on a snapshot.
     /// </summary>
     /// <exception cref="CacheException">The transaction failed.</exception>
     public ValueTask<ReadOnlyMemory<byte>> GetRepliesAsync(
-        CacheGroup group,
-        TransactionKind kind,
-        PeerItem item,
-        PeerResult result,
-        CancellationToken cancellationToken) =>
-        result.Status is PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure
-            ? RunOnSnapshotAsync(group, kind, item, cancellationToken)
-            : new(TransactionResults.GetValue(result));
-
-    /// <summary>Runs a transaction's commands on a snapshot of their keys, and returns the replies.</summary>
-    /// <exception cref="CacheException">The keys could not be read or written.</exception>
-    public ValueTask<ReadOnlyMemory<byte>> RunOnSnapshotAsync(
-        CacheGroup group, TransactionKind kind, PeerItem item, CancellationToken cancellationToken) =>
-        _snapshots.RunAsync(
-            group,
-            kind,
-            item.Transaction!.Keys,
-            AccessesValues(item.Value.Span[1..]),
-            (view, events) => Run(view, item.Value.Span, events),
-            Observer,
-            cancellationToken);
-
-    private byte[] Run(ITransactionView view, ReadOnlySpan<byte> argument, IKeyspaceObserver? observer)
-    {
-        if (argument is not [(byte)RespProtocol.Resp2 or (byte)RespProtocol.Resp3, .. ReadOnlySpan<byte> rest])
+        RespSession session, CacheGroup group, TransactionKind kind, in PeerItem item, in PeerResult result) =>
+        result.Status switch
         {
-            throw new InvalidDataException("The transaction names no supported version of RESP.");
-        }
+            PeerStatus.NeedsMemory => RunWithMemoryAsync(session, group, kind, item, result),
+            PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure => RunOnSnapshotAsync(session, group, kind, item),
+            _ => new(TransactionResults.GetValue(result)),
+        };
 
-        using var replies = new RespWriter((RespProtocol)argument[0]);
+    private async ValueTask<ReadOnlyMemory<byte>> RunWithMemoryAsync(
+        RespSession session, CacheGroup group, TransactionKind kind, PeerItem item, PeerResult refusal)
+    {
+        PeerTransaction transaction = item.Transaction!;
+        int bytes = TransactionResults.GetNeededBytes(group, refusal.OmittedLength, transaction.MaxCopiedBytes);
+        await session.Memory.ReserveValuesAsync(bytes);
+        item = item with { Transaction = transaction with { MaxCopiedBytes = bytes } };
+        ItemOutcome outcome = (await group.TransactAsync(kind, [item], CancellationToken.None))[0];
+        if (outcome.Error is { } error) throw error;
+        return await GetRepliesAsync(session, group, kind, item, outcome.Result);
+    }
+
+    private ValueTask<ReadOnlyMemory<byte>> RunOnSnapshotAsync(
+        RespSession session, CacheGroup group, TransactionKind kind, PeerItem item)
+    {
+        RespProtocol protocol = item.Transaction!.Procedure is Resp3Name ? RespProtocol.Resp3 : RespProtocol.Resp2;
+        return _snapshots.RunAsync(
+            new SnapshotClient(group, session),
+            kind,
+            item.Transaction.Keys,
+            GetAccessedKeys(item.Value.Span),
+            view => Run(view, item.Value.Span, protocol, view),
+            Observer);
+    }
+
+    /// <exception cref="InvalidDataException">A command is malformed.</exception>
+    private ReadOnlyMemory<byte> Run(
+        ITransactionView view, ReadOnlySpan<byte> rest, RespProtocol protocol, IKeyspaceObserver? observer)
+    {
+        long copiedBytes = CopiesValues(rest) ? EstimateCopiedBytes(view, rest) : 0;
+        if (!view.MayCopy(copiedBytes)) return default;
+
+        using var replies = new RespWriter(protocol);
+        replies.Buffer.ExpectedLength = (int)Math.Min(copiedBytes, view.MaxResultLength) + FramingBytes;
         var keyspace = new Keyspace(view, clock, observer, view.MaxResultLength);
         while (!rest.IsEmpty)
         {
@@ -115,7 +142,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
             rest = rest[consumed..];
             if (WatchProtocol.IsStep(arguments))
             {
-                if (!WatchProtocol.Execute(arguments, keyspace, replies)) return [];
+                if (!WatchProtocol.Execute(arguments, keyspace, replies)) return default;
                 continue;
             }
 
@@ -126,7 +153,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
             replies.WriteError(error ?? KeyspaceErrors.RepliesTooLarge);
         }
 
-        return replies.ToArray();
+        return replies.Detach();
     }
 
     // Returns an error text if the command is invalid or fails. The sender may run another version of Pinyon, so an
@@ -149,16 +176,55 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
         }
     }
 
-    private bool AccessesValues(ReadOnlySpan<byte> encodedCommands)
+    private bool CopiesValues(ReadOnlySpan<byte> rest)
     {
-        while (!encodedCommands.IsEmpty)
+        while (TryTake(ref rest, out DataCommand? command, out CommandArguments arguments))
         {
-            CommandArguments arguments = Parse(encodedCommands, out int consumed);
-            if (commands.Resolve(arguments, out _) is DataCommand { AccessesValue: true }) return true;
-            encodedCommands = encodedCommands[consumed..];
+            if (command.CopiesValues(arguments)) return true;
         }
 
         return false;
+    }
+
+    private long EstimateCopiedBytes(ITransactionView view, ReadOnlySpan<byte> rest)
+    {
+        var copies = new CopyEstimate(view);
+        while (TryTake(ref rest, out DataCommand? command, out CommandArguments arguments))
+        {
+            copies.Add(command, arguments, isLast: rest.IsEmpty);
+        }
+
+        return copies.Bytes;
+    }
+
+    // Returns the keys whose values a snapshot for the commands needs.
+    private HashSet<CacheKey> GetAccessedKeys(ReadOnlySpan<byte> rest)
+    {
+        HashSet<CacheKey> keys = [];
+        while (TryTake(ref rest, out DataCommand? command, out CommandArguments arguments))
+        {
+            if (command.AccessesValue) keys.UnionWith(command.GetKeys(arguments)[..command.CountSourceKeys(arguments)]);
+        }
+
+        return keys;
+    }
+
+    // Removes commands from the start of a transaction's argument, up to and including the next valid data command.
+    private bool TryTake(
+        scoped ref ReadOnlySpan<byte> rest,
+        [NotNullWhen(true)] out DataCommand? command,
+        out CommandArguments arguments)
+    {
+        command = null;
+        arguments = default;
+        while (command is null && !rest.IsEmpty)
+        {
+            arguments = Parse(rest, out int consumed);
+            rest = rest[consumed..];
+            command = commands.Resolve(arguments, out _) as DataCommand;
+        }
+
+        return command is not null;
     }
 
     // Parses the first command. Its arguments are valid until this thread parses the next one.

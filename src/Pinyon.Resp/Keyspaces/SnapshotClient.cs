@@ -1,5 +1,6 @@
 using Pinyon.Messages;
 using Pinyon.Requests;
+using Pinyon.Resp.Connections;
 using Pinyon.Store;
 using Pinyon.Timing;
 using Pinyon.Transactions;
@@ -11,17 +12,44 @@ namespace Pinyon.Resp.Keyspaces;
 /// Reads snapshots of keys from their owners, and writes changed snapshots back, with one call of
 /// <see cref="SnapshotProcedures"/> per slot.
 /// </summary>
-internal sealed class SnapshotClient(CacheGroup group, UnixClock clock)
+/// <remarks>Its requests are not cancelled when the connection closes, which would leave a command half done.</remarks>
+internal sealed class SnapshotClient(CacheGroup group, RespSession session)
 {
-    /// <summary>Returns one snapshot for each distinct key.</summary>
+    /// <summary>How often a value is in memory: as it was read, and as it is written back or returned.</summary>
+    public const int CopiesPerValue = 2;
+
+    private readonly UnixClock _clock = session.Server.Node.UnixClock;
+
+    /// <summary>The total length of the values that may be read from one slot.</summary>
+    private int _maxCopiedBytes = CommandMemory.UnreservedBytes / CopiesPerValue;
+
+    public CacheGroup Group => group;
+
+    public CommandMemory Memory => session.Memory;
+
+    /// <summary>Returns one snapshot for each distinct key. Reserves memory for large values first.</summary>
+    /// <param name="keys">The keys to read.</param>
+    /// <param name="valueKeys">The keys whose values are needed, and not only their metadata.</param>
     /// <exception cref="CacheException">A key could not be read.</exception>
-    public async Task<KeySnapshot[]> ReadAsync(
-        IEnumerable<CacheKey> keys, bool readsValues, CancellationToken cancellationToken)
+    public async Task<KeySnapshot[]> ReadAsync(IEnumerable<CacheKey> keys, ICollection<CacheKey> valueKeys)
     {
         KeySnapshot[][] slots = GroupBySlot(keys.Distinct().Select(static key => new KeySnapshot(key)));
-        string procedure = readsValues ? SnapshotProcedures.ReadValues : SnapshotProcedures.ReadMetadata;
-        ReadOnlyMemory<byte>[] results = await CallAsync(procedure, TransactionKind.ReadOnly, slots, cancellationToken);
-        return [.. slots.Zip(results, Decode).SelectMany(static snapshots => snapshots)];
+        while (true)
+        {
+            PeerResult[] results = await CallAsync(GetProcedure, TransactionKind.ReadOnly, slots);
+            if (!Array.Exists(results, static result => result.Status is PeerStatus.NeedsMemory))
+            {
+                return [.. slots.Zip(results, Decode).SelectMany(static snapshots => snapshots)];
+            }
+
+            long bytes = results.Sum(static result => (long)result.OmittedLength);
+            _maxCopiedBytes = TransactionResults.GetNeededBytes(group, bytes, _maxCopiedBytes);
+            await Memory.ReserveValuesAsync((long)CopiesPerValue * _maxCopiedBytes);
+        }
+
+        string GetProcedure(KeySnapshot[] slot) => Array.Exists(slot, snapshot => valueKeys.Contains(snapshot.Key))
+            ? SnapshotProcedures.ReadValues
+            : SnapshotProcedures.ReadMetadata;
     }
 
     /// <summary>Writes the changes in <paramref name="snapshots"/> to the keys' owners.</summary>
@@ -33,19 +61,18 @@ internal sealed class SnapshotClient(CacheGroup group, UnixClock clock)
     /// </remarks>
     /// <returns>False if a key has changed since it was read, and nothing was written.</returns>
     /// <exception cref="CacheException">A write failed. Other slots may have been written.</exception>
-    public async Task<bool> TryWriteAsync(
-        TransactionKind kind, KeySnapshot[] snapshots, CancellationToken cancellationToken)
+    public async Task<bool> TryWriteAsync(TransactionKind kind, KeySnapshot[] snapshots)
     {
         foreach (KeySnapshot snapshot in snapshots) snapshot.MustBeUnchanged &= kind is TransactionKind.Update;
         KeySnapshot[][] slots = [.. GroupBySlot(snapshots).Where(HasChange).OrderByDescending(HasNewValue)];
         if (slots.Length == 0) return true;
-        if (!await TryWriteAsync(SnapshotProcedures.WriteAll, kind, slots[..1], cancellationToken)) return false;
+        if (!await TryWriteAsync(SnapshotProcedures.WriteAll, kind, slots[..1])) return false;
 
         try
         {
             foreach (IGrouping<bool, KeySnapshot[]> phase in slots.Skip(1).GroupBy(HasNewValue))
             {
-                await TryWriteAsync(SnapshotProcedures.WriteUnchanged, kind, [.. phase], cancellationToken);
+                await TryWriteAsync(SnapshotProcedures.WriteUnchanged, kind, [.. phase]);
             }
         }
         catch (CacheException exception)
@@ -72,12 +99,11 @@ internal sealed class SnapshotClient(CacheGroup group, UnixClock clock)
             .Select(static slot => slot.ToArray()),
     ];
 
-    private async Task<bool> TryWriteAsync(
-        string procedure, TransactionKind kind, KeySnapshot[][] slots, CancellationToken cancellationToken)
+    private async Task<bool> TryWriteAsync(string procedure, TransactionKind kind, KeySnapshot[][] slots)
     {
-        foreach (ReadOnlyMemory<byte> result in await CallAsync(procedure, kind, slots, cancellationToken))
+        foreach (PeerResult result in await CallAsync(_ => procedure, kind, slots))
         {
-            switch (result.Span)
+            switch (TransactionResults.GetValue(result).Span)
             {
                 case [(byte)WriteStatus.Stored]:
                     break;
@@ -93,22 +119,22 @@ internal sealed class SnapshotClient(CacheGroup group, UnixClock clock)
         return true;
     }
 
-    private async Task<ReadOnlyMemory<byte>[]> CallAsync(
-        string procedure, TransactionKind kind, KeySnapshot[][] slots, CancellationToken cancellationToken)
+    private async Task<PeerResult[]> CallAsync(
+        Func<KeySnapshot[], string> getProcedure, TransactionKind kind, KeySnapshot[][] slots)
     {
         PeerItem[] items = Array.ConvertAll(slots, slot =>
         {
-            var transaction = new PeerTransaction(procedure, Array.ConvertAll(slot, static snapshot => snapshot.Key));
-            return transaction.ToItem(SnapshotCodec.Encode(slot, clock, valuesOfChangesOnly: true));
+            CacheKey[] keys = Array.ConvertAll(slot, static snapshot => snapshot.Key);
+            int maxCopiedBytes = kind is TransactionKind.ReadOnly ? _maxCopiedBytes : 0;
+            var transaction = new PeerTransaction(getProcedure(slot), keys) { MaxCopiedBytes = maxCopiedBytes };
+            return transaction.ToItem(SnapshotCodec.Encode(slot, _clock, valuesOfChangesOnly: true));
         });
-        ItemOutcome[] outcomes = await group.TransactAsync(kind, items, cancellationToken);
-        return Array.ConvertAll(
-            outcomes,
-            static outcome => outcome.Error is { } error ? throw error : TransactionResults.GetValue(outcome.Result));
+        ItemOutcome[] outcomes = await group.TransactAsync(kind, items, CancellationToken.None);
+        return Array.ConvertAll(outcomes, static outcome => outcome.Error is { } error ? throw error : outcome.Result);
     }
 
-    private KeySnapshot[] Decode(KeySnapshot[] requested, ReadOnlyMemory<byte> result) =>
-        SnapshotCodec.TryDecode(result, clock, out KeySnapshot[]? snapshots)
+    private KeySnapshot[] Decode(KeySnapshot[] requested, PeerResult result) =>
+        SnapshotCodec.TryDecode(TransactionResults.GetValue(result), _clock, out KeySnapshot[]? snapshots)
         && snapshots.Select(static each => each.Key).SequenceEqual(requested.Select(static each => each.Key))
             ? snapshots
             : throw new CacheException(CacheFailure.InvalidReply, "The key's owner sent an invalid snapshot.");

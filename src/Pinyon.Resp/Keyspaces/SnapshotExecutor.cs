@@ -28,48 +28,51 @@ internal sealed class SnapshotExecutor(UnixClock clock)
         [.. Enumerable.Range(0, RetryLockCount).Select(static _ => new SemaphoreSlim(1))];
 
     /// <summary>Runs commands on a snapshot until their changes are written back, and returns the replies.</summary>
-    /// <param name="group">The group of the keys.</param>
+    /// <param name="client">Reads and writes the keys.</param>
     /// <param name="kind">The kind of the transaction. A plain write is not checked for conflicts.</param>
     /// <param name="keys">The keys of the commands. A key may be repeated.</param>
-    /// <param name="readsValues">Whether the snapshot needs the values, and not only the metadata.</param>
-    /// <param name="run">Runs the commands on a view, reports their events, and returns their replies.</param>
+    /// <param name="valueKeys">The keys whose values the commands need, and not only their metadata.</param>
+    /// <param name="run">Runs the commands on a view, reports their events to it, and returns their replies.</param>
     /// <param name="observer">Receives the events of the successful attempt, or null.</param>
-    /// <param name="cancellationToken">Cancels waiting.</param>
     /// <exception cref="CacheException">A key could not be read or written, or all attempts conflicted.</exception>
     public async ValueTask<ReadOnlyMemory<byte>> RunAsync(
-        CacheGroup group,
+        SnapshotClient client,
         TransactionKind kind,
         CacheKey[] keys,
-        bool readsValues,
-        Func<ITransactionView, IKeyspaceObserver, byte[]> run,
-        IKeyspaceObserver? observer,
-        CancellationToken cancellationToken)
+        ICollection<CacheKey> valueKeys,
+        Func<SnapshotView, ReadOnlyMemory<byte>> run,
+        IKeyspaceObserver? observer)
     {
-        var client = new SnapshotClient(group, clock);
+        CacheGroup group = client.Group;
+        long neededBytes = 0;
         if (await TryRunAsync() is { } firstReplies) return firstReplies;
 
-        SemaphoreSlim retryLock = _retryLocks[keys[0].Slot % RetryLockCount];
-        await retryLock.WaitAsync(cancellationToken);
+        // The holder of a retry lock can wait for memory, so the holder of that memory must not wait for the lock.
+        SemaphoreSlim? retryLock = client.Memory.HoldsValues ? null : _retryLocks[keys[0].Slot % RetryLockCount];
+        if (retryLock is not null) await retryLock.WaitAsync(CancellationToken.None);
         try
         {
             for (int attempt = 1; attempt < MaxAttempts; attempt++)
             {
+                await client.Memory.ReserveValuesAsync(neededBytes);
                 if (await TryRunAsync() is { } replies) return replies;
             }
         }
         finally
         {
-            retryLock.Release();
+            retryLock?.Release();
         }
 
         throw new CacheException(CacheFailure.Busy, "Other clients kept changing the keys. Nothing was written.");
 
-        async Task<byte[]?> TryRunAsync()
+        async Task<ReadOnlyMemory<byte>?> TryRunAsync()
         {
-            KeySnapshot[] snapshots = await client.ReadAsync(keys, readsValues, cancellationToken);
-            var view = new SnapshotView(group, snapshots, clock.EntryTime);
-            byte[] replies = run(view, view);
-            if (!await client.TryWriteAsync(kind, snapshots, cancellationToken)) return null;
+            KeySnapshot[] snapshots = await client.ReadAsync(keys, valueKeys);
+            long maxCopiedBytes = client.Memory.ValueBytes / SnapshotClient.CopiesPerValue;
+            var view = new SnapshotView(group, snapshots, clock.EntryTime, maxCopiedBytes);
+            ReadOnlyMemory<byte> replies = run(view);
+            neededBytes = SnapshotClient.CopiesPerValue * view.RefusedBytes;
+            if (neededBytes > 0 || !await client.TryWriteAsync(kind, snapshots)) return null;
 
             foreach ((KeyspaceEvent change, byte[] key) in view.Events) observer?.OnEvent(group.Name, change, key);
             return replies;

@@ -12,10 +12,15 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
 {
     private readonly Dictionary<CacheKey, KeySnapshot> _keys;
     private readonly EntryAttributes _defaults;
+    private readonly long _maxCopiedBytes;
+
+    /// <summary>The range that <see cref="TryRead"/> has returned last, which is stored without a copy.</summary>
+    private ReadOnlyMemory<byte> _lastRead;
 
     /// <summary>Creates a view of <paramref name="keys"/> with the limits and defaults of the local group.</summary>
-    public SnapshotView(CacheGroup group, IEnumerable<KeySnapshot> keys, long now)
+    public SnapshotView(CacheGroup group, IEnumerable<KeySnapshot> keys, long now, long maxCopiedBytes)
     {
+        _maxCopiedBytes = maxCopiedBytes;
         _keys = keys.ToDictionary(static snapshot => snapshot.Key);
         ITransactionHost host = group.TransactionHost;
         GroupName = group.Name;
@@ -35,6 +40,16 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
 
     public List<(KeyspaceEvent Event, byte[] Key)> Events { get; } = [];
 
+    /// <inheritdoc cref="Transaction.RefusedBytes"/>
+    public long RefusedBytes { get; private set; }
+
+    public bool MayCopy(long bytes)
+    {
+        long neededBytes = Math.Min(bytes, MaxResultLength);
+        RefusedBytes = neededBytes > _maxCopiedBytes ? neededBytes : 0;
+        return RefusedBytes == 0;
+    }
+
     public bool TryPeek(ReadOnlySpan<byte> key, out TransactionEntry entry)
     {
         TransactionEntry? found = Read(key).Entry;
@@ -51,10 +66,21 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
         long offset = 0,
         int maxLength = int.MaxValue)
     {
-        value = Read(key).Value.Span;
-        value = value[(int)Math.Min(offset, value.Length)..];
-        value = value[..Math.Min(maxLength, value.Length)];
+        _lastRead = GetRange(key, offset, maxLength);
+        value = _lastRead.Span;
         return TryPeek(key, out entry);
+    }
+
+    public bool TryCopy(ReadOnlySpan<byte> key, ulong version, long offset, Span<byte> destination)
+    {
+        ReadOnlySpan<byte> range = GetRange(key, offset, destination.Length).Span;
+        if (range.Length < destination.Length)
+        {
+            throw new CacheException(CacheFailure.InvalidReply, "The key's owner sent an incomplete value.");
+        }
+
+        range.CopyTo(destination);
+        return true;
     }
 
     // Hits and misses are statistics of a key's owner, and this node is not the owner.
@@ -65,7 +91,7 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
     public EntryAttributes CreateAttributes() => _defaults;
 
     public WriteStatus Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in EntryAttributes attributes) =>
-        Store(Find(key), value.ToArray(), attributes);
+        Store(Find(key), value == _lastRead.Span ? _lastRead : value.ToArray(), attributes);
 
     public WriteStatus WriteRange(ReadOnlySpan<byte> key, long offset, ReadOnlySpan<byte> bytes)
     {
@@ -105,13 +131,20 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
     public void OnEvent(string group, KeyspaceEvent keyspaceEvent, ReadOnlySpan<byte> key) =>
         Events.Add((keyspaceEvent, key.ToArray()));
 
-    private WriteStatus Store(KeySnapshot snapshot, byte[] value, in EntryAttributes attributes)
+    private WriteStatus Store(KeySnapshot snapshot, ReadOnlyMemory<byte> value, in EntryAttributes attributes)
     {
         if (value.Length > MaxValueLength) return WriteStatus.TooLarge;
         snapshot.Entry = new TransactionEntry(value.Length, Version: 0, attributes);
         snapshot.Value = value;
         snapshot.Change = SnapshotChange.Set;
         return WriteStatus.Stored;
+    }
+
+    private ReadOnlyMemory<byte> GetRange(ReadOnlySpan<byte> key, long offset, int maxLength)
+    {
+        ReadOnlyMemory<byte> value = Read(key).Value;
+        value = value[(int)Math.Min(offset, value.Length)..];
+        return value[..Math.Min(maxLength, value.Length)];
     }
 
     private KeySnapshot Read(ReadOnlySpan<byte> key)

@@ -131,13 +131,13 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
     {
         CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
         TransactionKind kind = command.GetKind(call.Arguments);
-        PeerItem item = RespProcedure.CreateItem(call.Encoded.Span, command.GetKeys(call.Arguments), session.Protocol);
+        PeerItem item = RespProcedure.CreateItem(call.Encoded, command.GetKeys(call.Arguments), session.Protocol);
         item = item with { ExpectedVersion = Origin };
         ItemOutcome outcome = (await group.TransactAsync(kind, [item], CancellationToken.None))[0];
         if (outcome.Error is { } error) throw error;
 
         ReadOnlyMemory<byte> replies = await session.Server.Features.GetRequired<RespProcedure>()
-            .GetRepliesAsync(group, kind, item, outcome.Result, CancellationToken.None);
-        reply.WriteRaw(replies.Span);
+            .GetRepliesAsync(session, group, kind, item, outcome.Result);
+        await ValueReplies.CopyReplyAsync(session, replies, reply);
     }
 }

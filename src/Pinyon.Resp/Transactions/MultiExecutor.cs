@@ -46,6 +46,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     /// </exception>
     public async ValueTask RunAsync()
     {
+        await session.Memory.ReserveKeysAsync(Math.Max(_queue.Count, state.QueuedKeys) + _watches.Length);
         using var executor = new CommandExecutor(session);
         int next = 0;
         do
@@ -62,7 +63,9 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
             if (next == 0) reply.WriteArrayHeader(_queue.Count);
             for (; next <= barrier && next < _queue.Count; next++)
             {
-                if (!_replies.TryWrite(next, reply)) await RunAloneAsync(executor, _queue[next]);
+                bool hasRun = _replies.Contains(next);
+                await WriteAsync(_replies.Take(next));
+                if (!hasRun) await RunAloneAsync(executor, _queue[next]);
             }
         }
         while (next < _queue.Count);
@@ -84,6 +87,9 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
             await PrepareAsync(start, segmentEnd);
             if (await TryRunTogetherAsync(GetPending(start, segmentEnd))) return segmentEnd;
             _splitSegmentEnd = segmentEnd;
+
+            // The replies of one slot are held while the next slot runs.
+            session.Memory.MinValueBytes = (long)SnapshotClient.CopiesPerValue * Group.TransactionHost.MaxResultLength;
         }
 
         int end = start;
@@ -176,6 +182,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     {
         try
         {
+            await session.Memory.ReserveValuesAsync(_replies.Bytes);
             PeerItem[] items = Array.ConvertAll(parts, static part => part.Item);
             return await Group.TransactAsync(parts[0].Kind, items, CancellationToken.None);
         }
@@ -194,7 +201,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         {
             ReadOnlyMemory<byte> result = outcome.Error is { } error
                 ? throw error
-                : await _procedure.GetRepliesAsync(Group, part.Kind, part.Item, outcome.Result, CancellationToken.None);
+                : await _procedure.GetRepliesAsync(session, Group, part.Kind, part.Item, outcome.Result);
             _hasWatchedKeyChanged = checksWatches && result.IsEmpty;
             if (_hasWatchedKeyChanged) return;
             _replies.Set(part.Indexes, result);
@@ -212,6 +219,20 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         }
     }
 
+    // Writes a reply as fast as the client reads. If the client has gone, the remaining commands still run.
+    private async ValueTask WriteAsync(ReadOnlyMemory<byte> encoded)
+    {
+        try
+        {
+            if (reply.Length >= RespConnection.FlushBytes) await session.FlushAsync();
+            await ValueReplies.CopyReplyAsync(session, encoded, reply);
+        }
+        catch (OperationCanceledException)
+        {
+            reply.Clear();
+        }
+    }
+
     private ValueTask RunAloneAsync(CommandExecutor executor, QueuedCommand queued)
     {
         if (session.FindAccessError(queued.Row, queued.Call.Arguments) is { } error)
@@ -220,7 +241,17 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
             return default;
         }
 
-        executor.TryExecute(queued.Row, queued.Call.Arguments, reply);
+        int start = reply.Length;
+        try
+        {
+            executor.TryExecute(queued.Row, queued.Call.Arguments, reply);
+        }
+        catch (BufferLimitException exception)
+        {
+            reply.Truncate(start);
+            reply.WriteError(exception.Message);
+        }
+
         return executor.HasPending ? executor.CompleteAsync(reply) : default;
     }
 

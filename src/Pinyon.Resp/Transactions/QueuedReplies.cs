@@ -9,7 +9,9 @@ namespace Pinyon.Resp.Transactions;
 internal sealed class QueuedReplies(int count, long maxBytes)
 {
     private readonly ReadOnlyMemory<byte>[] _replies = new ReadOnlyMemory<byte>[count];
-    private long _bytes;
+
+    /// <summary>The total size of the replies that have not been taken.</summary>
+    public long Bytes { get; private set; }
 
     public bool Contains(int index) => !_replies[index].IsEmpty;
 
@@ -19,18 +21,17 @@ internal sealed class QueuedReplies(int count, long maxBytes)
     /// <exception cref="CacheException">The result does not have one reply per command.</exception>
     public void Set(int[] indexes, ReadOnlyMemory<byte> result)
     {
-        if (_bytes > 0 && _bytes + result.Length > maxBytes)
+        if (Bytes > 0 && Bytes + result.Length > maxBytes)
         {
             SetError(indexes, KeyspaceErrors.RepliesTooLarge);
             return;
         }
 
-        _bytes += result.Length;
         foreach (int index in indexes)
         {
             int length = ReplyFrames.GetLength(result.Span);
             if (length < 0) throw new CacheException(CacheFailure.InvalidReply, "The owner sent a malformed reply.");
-            _replies[index] = result[..length];
+            Replace(index, result[..length]);
             result = result[length..];
         }
     }
@@ -41,22 +42,20 @@ internal sealed class QueuedReplies(int count, long maxBytes)
         using var writer = new RespWriter();
         writer.WriteError(error);
         byte[] reply = writer.ToArray();
-        foreach (int index in indexes) _replies[index] = reply;
+        foreach (int index in indexes) Replace(index, reply);
     }
 
-    /// <summary>Writes a command's reply. Returns false if the command has not run yet.</summary>
-    public bool TryWrite(int index, RespWriter output)
+    /// <summary>Removes and returns a command's reply, which is empty if the command has not run yet.</summary>
+    public ReadOnlyMemory<byte> Take(int index)
     {
-        if (!Contains(index)) return false;
-        try
-        {
-            output.WriteRaw(_replies[index].Span);
-        }
-        catch (BufferLimitException exception)
-        {
-            output.WriteError(exception.Message);
-        }
+        ReadOnlyMemory<byte> reply = _replies[index];
+        Replace(index, default);
+        return reply;
+    }
 
-        return true;
+    private void Replace(int index, ReadOnlyMemory<byte> reply)
+    {
+        Bytes += reply.Length - _replies[index].Length;
+        _replies[index] = reply;
     }
 }

@@ -23,7 +23,7 @@ internal static class StampReader
         {
             if (outcomes[i].Error is { } error) throw error;
             ReadOnlyMemory<byte> result =
-                await procedure.GetRepliesAsync(group, Kind, items[i], outcomes[i].Result, CancellationToken.None);
+                await procedure.GetRepliesAsync(session, group, Kind, items[i], outcomes[i].Result);
             stamps[i] = WatchProtocol.ReadStamp(result.Span);
         }
 
@@ -34,6 +34,6 @@ internal static class StampReader
     {
         using var query = new RespWriter();
         WatchProtocol.WriteQuery(query, key);
-        return RespProcedure.CreateItem(query.WrittenSpan, [key], RespProtocol.Resp2);
+        return RespProcedure.CreateItem(query.Detach(), [key], RespProtocol.Resp2);
     }
 }

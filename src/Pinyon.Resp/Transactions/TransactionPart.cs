@@ -25,6 +25,7 @@ internal sealed class TransactionPart
             keys.Add(watched.Key);
         }
 
+        commands.Buffer.ExpectedLength = commands.Length + indexes.Sum(index => queue[index].Call.Encoded.Length);
         bool hasWrite = false;
         bool isPlain = watches.Length == 0;
         foreach (int index in indexes)
@@ -42,7 +43,7 @@ internal sealed class TransactionPart
         // A read among plain writes makes an update, because the read would see those writes if the part were resent.
         Kind = hasWrite ? TransactionKind.Update : TransactionKind.ReadOnly;
         if (isPlain) Kind = TransactionKind.PlainWrite;
-        Item = RespProcedure.CreateItem(commands.WrittenSpan, [.. keys], protocol);
+        Item = RespProcedure.CreateItem(commands.Detach(), [.. keys], protocol);
     }
 
     /// <summary>The positions of the part's commands in the queue.</summary>

@@ -17,7 +17,7 @@ internal static class PeerOperations
     private static readonly PeerStatus[] NoSpace = [TooLarge, OutOfMemory, Busy];
 
     private static readonly PeerStatus[] TransactionStatuses =
-        [Executed, SeveralOwners, NoSuchProcedure, ResultTooLarge, ProcedureFailed, NotSent, Busy];
+        [Executed, SeveralOwners, NoSuchProcedure, ResultTooLarge, ProcedureFailed, NeedsMemory, NotSent, Busy];
 
     /// <summary>One row for each operation, in the order of their numbers.</summary>
     private static readonly OperationDefinition[] Table =

@@ -116,4 +116,10 @@ internal enum PeerStatus : byte
     /// procedure's earlier writes stay.
     /// </summary>
     ProcedureFailed,
+
+    /// <summary>
+    /// The transaction did not run, because it would copy more than <see cref="PeerTransaction.MaxCopiedBytes"/>.
+    /// <see cref="PeerResult.OmittedLength"/> is the number of bytes that it would copy.
+    /// </summary>
+    NeedsMemory,
 }

@@ -14,6 +14,12 @@ internal sealed record PeerTransaction(string Procedure, CacheKey[] Keys) : Peer
     /// <summary>The length in bytes of the longest result that the caller accepts.</summary>
     public int MaxResultLength { get; init; } = int.MaxValue;
 
+    /// <summary>
+    /// The total length of the stored values that the procedure may copy to the heap, for which the caller has reserved
+    /// memory. A procedure that needs more changes nothing, and the status is <see cref="PeerStatus.NeedsMemory"/>.
+    /// </summary>
+    public int MaxCopiedBytes { get; init; } = int.MaxValue;
+
     /// <summary>The encoded size in bytes of the keys after the first, which is the item's own key.</summary>
     public long FurtherKeyBytes
     {

@@ -3,6 +3,7 @@ using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Messages;
+using Pinyon.Messages.Budget;
 using Pinyon.NearCaching;
 using Pinyon.Timing;
 using Pinyon.Transactions;
@@ -80,9 +81,13 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
     /// <summary>Returns the length that a transaction's result would have if it contained all of its values.</summary>
     public long EstimateResultBytes(PeerTransaction transaction)
     {
+        // A caller that has reserved memory knows the length, which can include values that the transaction creates.
+        int limit = Math.Min(GetResultLimit(transaction), transaction.MaxCopiedBytes);
+        if (transaction.MaxCopiedBytes is > MessageBudget.MaxUncountedBytes and < int.MaxValue) return limit;
+
         long bytes = 0;
         foreach (CacheKey key in transaction.Keys) bytes += entries.Reader.GetLength(key);
-        return Math.Min(bytes, GetResultLimit(transaction));
+        return Math.Min(bytes, limit);
     }
 
     /// <inheritdoc/>
@@ -257,6 +262,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
 
         using var transaction = Transaction.Create(this, isReadOnly: !request.Operation.IsWrite());
         foreach (CacheKey key in description.Keys) transaction.Declare(key);
+        transaction.MaxCopiedBytes = description.MaxCopiedBytes;
         ulong version = LockKeys(transaction);
         try
         {
@@ -284,6 +290,11 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
         try
         {
             ReadOnlyMemory<byte> result = procedure(transaction, argument);
+            if (transaction.RefusedBytes is > 0 and int neededBytes)
+            {
+                return new PeerResult(PeerStatus.NeedsMemory) { Metadata = new PeerEntryMetadata(neededBytes) };
+            }
+
             return result.Length <= maxResultLength
                 ? new PeerResult(PeerStatus.Executed, result)
                 : new PeerResult(PeerStatus.ResultTooLarge) { Metadata = new PeerEntryMetadata(result.Length) };

@@ -330,7 +330,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
 
         bool isHeld = entry.Outcome.Result.Status switch
         {
-            PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure => true,
+            PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure or PeerStatus.NeedsMemory => true,
             PeerStatus.NotFound => HoldsMisses && !entry.Operation.IsWrite(),
             _ => entry.IsHeld,
         };

@@ -14,6 +14,9 @@ namespace Pinyon.Transactions;
 internal sealed class EntryEditor(
     EntryReader reader, LargeValueStore largeValues, EntryWriter writer, ExpirationPolicy times, MonotonicTime time)
 {
+    /// <summary>Lets one large value at a time be changed on the heap, which would not fit one per thread.</summary>
+    private static readonly Lock LargeBufferLock = new();
+
     public EntryReader Reader => reader;
 
     /// <inheritdoc cref="EntryWriter.MissingKeys"/>
@@ -65,6 +68,7 @@ internal sealed class EntryEditor(
     /// <param name="bytes">The bytes to write.</param>
     /// <param name="attributes">The attributes of the changed entry.</param>
     /// <param name="options">The new version and the condition.</param>
+    /// <param name="maxBufferLength">The length of the longest value that may be changed outside the store.</param>
     public WriteStatus WriteRange(
         in CacheKey key,
         ulong oldVersion,
@@ -72,7 +76,8 @@ internal sealed class EntryEditor(
         long offset,
         ReadOnlySpan<byte> bytes,
         in EntryAttributes attributes,
-        in WriteOptions options)
+        in WriteOptions options,
+        int maxBufferLength = int.MaxValue)
     {
         if (offset > MaxValueLength - bytes.Length) return WriteStatus.TooLarge;
         int oldLength = oldVersion == 0 ? 0 : (int)old.Length;
@@ -83,6 +88,13 @@ internal sealed class EntryEditor(
             return status;
         }
 
+        if (length > maxBufferLength)
+        {
+            bool hasChanged = reader.Peek(key, out _).VisibleVersion != oldVersion;
+            return hasChanged ? WriteStatus.ConditionFailed : WriteStatus.TooLarge;
+        }
+
+        using Lock.Scope scope = isLarge ? LargeBufferLock.EnterScope() : default;
         byte[] buffer = isLarge ? GC.AllocateUninitializedArray<byte>(length) : ArrayPool<byte>.Shared.Rent(length);
         try
         {

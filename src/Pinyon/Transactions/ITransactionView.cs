@@ -24,6 +24,13 @@ internal interface ITransactionView
     /// <summary>The maximum length of a procedure's result, and of the bytes that one read returns.</summary>
     int MaxResultLength { get; }
 
+    /// <summary>
+    /// Returns whether the caller has reserved memory for copies of stored values with the given total length. Call
+    /// this method before the first write. If it returns false, return at once: the caller then reserves the memory and
+    /// repeats the transaction.
+    /// </summary>
+    bool MayCopy(long bytes);
+
     /// <summary>Reads an entry's metadata without counting as an access. Returns false if the key is missing.</summary>
     bool TryPeek(ReadOnlySpan<byte> key, out TransactionEntry entry);
 
@@ -44,6 +51,14 @@ internal interface ITransactionView
         out ReadOnlySpan<byte> value,
         long offset = 0,
         int maxLength = int.MaxValue);
+
+    /// <summary>Copies a range of a value without counting as an access.</summary>
+    /// <param name="key">The key to read.</param>
+    /// <param name="version">The version of the entry, within whose value the range must lie.</param>
+    /// <param name="offset">The position of the range's first byte.</param>
+    /// <param name="destination">Receives the range, and determines its length.</param>
+    /// <returns>False if the key no longer has that version, for example because the entry was evicted.</returns>
+    bool TryCopy(ReadOnlySpan<byte> key, ulong version, long offset, Span<byte> destination);
 
     /// <summary>Counts a client's read in the group's statistics of gets and hits.</summary>
     void CountRead(bool isHit);

@@ -43,6 +43,12 @@ internal sealed class Transaction : ITransactionView, IDisposable
 
     public bool IsReadOnly { get; private set; }
 
+    /// <inheritdoc cref="PeerTransaction.MaxCopiedBytes"/>
+    public int MaxCopiedBytes { get; set; }
+
+    /// <summary>The length that <see cref="MayCopy"/> has refused, or 0.</summary>
+    public int RefusedBytes { get; private set; }
+
     /// <summary>The declared keys, each with the transaction's last write to it.</summary>
     public Span<DeclaredKey> Keys => _keys.All;
 
@@ -69,6 +75,8 @@ internal sealed class Transaction : ITransactionView, IDisposable
         _unused = null;
         transaction._host = host;
         transaction.IsReadOnly = isReadOnly;
+        transaction.MaxCopiedBytes = int.MaxValue;
+        transaction.RefusedBytes = 0;
         return transaction;
     }
 
@@ -103,6 +111,14 @@ internal sealed class Transaction : ITransactionView, IDisposable
     }
 
     /// <inheritdoc/>
+    public bool MayCopy(long bytes)
+    {
+        int neededBytes = (int)Math.Min(bytes, MaxResultLength);
+        RefusedBytes = neededBytes > MaxCopiedBytes ? neededBytes : 0;
+        return RefusedBytes == 0;
+    }
+
+    /// <inheritdoc/>
     public bool TryPeek(ReadOnlySpan<byte> key, out TransactionEntry entry) =>
         TryConvert(Entries.Reader.Peek(GetKey(key).Key, out EntryMetadata metadata), metadata, out entry);
 
@@ -131,6 +147,15 @@ internal sealed class Transaction : ITransactionView, IDisposable
         }
 
         return false;
+    }
+
+    /// <inheritdoc/>
+    public bool TryCopy(ReadOnlySpan<byte> key, ulong version, long offset, Span<byte> destination)
+    {
+        if (destination.IsEmpty) return true;
+        CacheKey declared = GetKey(key).Key;
+        return Entries.Reader.Peek(declared, out EntryMetadata metadata).VisibleVersion == version
+            && Entries.Reader.TryReadRange(declared, version, metadata.PrefixLength + offset, destination);
     }
 
     /// <inheritdoc/>
@@ -167,8 +192,8 @@ internal sealed class Transaction : ITransactionView, IDisposable
             WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out EntryMetadata metadata);
             EntryAttributes attributes =
                 lookup.VisibleVersion == 0 ? CreateAttributes() : EntryAttributes.Of(lookup, metadata);
-            WriteStatus status =
-                Entries.WriteRange(declared.Key, lookup.VisibleVersion, metadata, offset, bytes, attributes, options);
+            WriteStatus status = Entries.WriteRange(
+                declared.Key, lookup.VisibleVersion, metadata, offset, bytes, attributes, options, MaxResultLength);
             if (status is not WriteStatus.ConditionFailed) return Record(ref declared, status, options);
         }
     }

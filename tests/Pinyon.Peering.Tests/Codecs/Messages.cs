@@ -135,6 +135,7 @@ internal static class Messages
         CacheKey[] keys = [first, .. AnyByteStrings(random, random.Next(5)).Select(bytes => new CacheKey(bytes))];
         return new PeerTransaction(AnyText(random, 1, PeerTransaction.MaxProcedureLength), keys)
         {
+            MaxCopiedBytes = random.Next(),
             MaxResultLength = random.Next(),
         };
     }

@@ -152,7 +152,7 @@ public sealed class TransactionCommandTests
         async cluster =>
         {
             TestClient client = cluster.Connect();
-            object[] keys = [.. Enumerable.Range(0, 30_000).Select(number => $"k{number}")];
+            object[] keys = [.. Enumerable.Range(0, 3_000).Select(number => $"k{number}")];
             await client.CallAsync("MULTI");
             (await client.CallAsync(["DEL", .. keys])).ShouldBe("QUEUED");
             (await client.CallAsync(["DEL", .. keys])).ShouldStartWith("-ERR a transaction can have at most");

@@ -10,11 +10,9 @@ namespace Pinyon.Resp.Tests.Keyspaces;
 public sealed class RespProcedureTests
 {
     [Theory]
-    [InlineData(RespProcedure.Name, "")]
-    [InlineData(RespProcedure.Name, "\u0004*1\r\n$4\r\nPING\r\n")]
-    [InlineData(RespProcedure.Name, "\u0002*2\r\n$3\r\nGET\r\n$99\r\n")]
-    [InlineData(RespProcedure.Name, "\u0002*0\r\n")]
-    [InlineData(RespProcedure.Name, "\u0002*2\r\n$4\r\nINCR\r\n$10\r\nundeclared\r\n")]
+    [InlineData(RespProcedure.Resp2Name, "*2\r\n$3\r\nGET\r\n$99\r\n")]
+    [InlineData(RespProcedure.Resp2Name, "*0\r\n")]
+    [InlineData(RespProcedure.Resp2Name, "*2\r\n$4\r\nINCR\r\n$10\r\nundeclared\r\n")]
     [InlineData(SnapshotProcedures.WriteAll, "\u0001\0\0\0k")]
     [InlineData(SnapshotProcedures.ReadValues, "\u00FF\u00FF\u00FF\u00FF")]
     public void Transaction_WithAMalformedArgument_FailsAndChangesNothing(string procedure, string argument) =>
@@ -31,7 +29,7 @@ public sealed class RespProcedureTests
     public void Transaction_WithAnInvalidCommand_RepliesWithAnError(string command, string expected) =>
         RespCluster.Run(2, async cluster =>
         {
-            PeerResult result = await SendAsync(cluster, RespProcedure.Name, $"\u0002{command}");
+            PeerResult result = await SendAsync(cluster, RespProcedure.Resp2Name, command);
             Encoding.ASCII.GetString(result.Value.Span).ShouldStartWith(expected);
         });
 

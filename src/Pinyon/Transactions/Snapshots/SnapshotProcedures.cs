@@ -37,27 +37,36 @@ internal static class SnapshotProcedures
         ITransactionView view, ReadOnlyMemory<byte> argument, UnixClock clock, bool readsValues)
     {
         KeySnapshot[] snapshots = Decode(argument, clock);
-        long valueBytes = 0;
+        long bytes = 0;
         foreach (KeySnapshot snapshot in snapshots)
         {
-            ReadOnlySpan<byte> key = snapshot.Key.Bytes.Span;
-            snapshot.Stamp = view.GetChangeStamp(key);
-            if (!view.TryPeek(key, out TransactionEntry entry)) continue;
-
-            ReadOnlySpan<byte> value = default;
-            valueBytes += entry.Attributes.Tags.Length + (readsValues ? entry.Length : 0);
-            if (valueBytes > view.MaxResultLength)
-            {
-                throw new CacheException(
-                    CacheFailure.TooLarge, $"The command can copy at most {view.MaxResultLength} bytes of values.");
-            }
-
-            if (readsValues && !view.TryRead(key, out entry, out value)) continue;
-            snapshot.Entry = entry;
-            snapshot.Value = value.ToArray();
+            if (!view.TryPeek(snapshot.Key.Bytes.Span, out TransactionEntry entry)) continue;
+            bytes += entry.Attributes.Tags.Length + (readsValues ? entry.Length : 0);
         }
 
+        if (bytes > view.MaxResultLength)
+        {
+            throw new CacheException(
+                CacheFailure.TooLarge, $"The command can copy at most {view.MaxResultLength} bytes of values.");
+        }
+
+        if (!view.MayCopy(bytes)) return default;
+        foreach (KeySnapshot snapshot in snapshots) Fill(view, snapshot, readsValues);
         return SnapshotCodec.Encode(snapshots, clock, valuesOfChangesOnly: false);
+    }
+
+    private static void Fill(ITransactionView view, KeySnapshot snapshot, bool readsValue)
+    {
+        ReadOnlySpan<byte> key = snapshot.Key.Bytes.Span;
+        snapshot.Stamp = view.GetChangeStamp(key);
+        while (readsValue ? view.TryTouch(key, out TransactionEntry entry) : view.TryPeek(key, out entry))
+        {
+            byte[] value = readsValue ? GC.AllocateUninitializedArray<byte>((int)entry.Length) : [];
+            if (!view.TryCopy(key, entry.Version, offset: 0, value)) continue;
+            snapshot.Entry = entry;
+            snapshot.Value = value;
+            return;
+        }
     }
 
     private static byte[] Write(
