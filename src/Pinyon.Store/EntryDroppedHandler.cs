@@ -1,8 +1,8 @@
 namespace Pinyon.Store;
 
 /// <summary>
-/// Receives the key of an entry that the store drops by itself. It is called while a shard's lock is held, and must not
-/// block, throw or call the store.
+/// Receives the key of an entry that the store has dropped by itself, and that no read finds any longer. It is called
+/// while a shard's lock is held, and must not block, throw or call the store.
 /// </summary>
 /// <param name="key">The entry's key.</param>
 /// <param name="hasExpired">True if the entry has expired; false if it is evicted.</param>

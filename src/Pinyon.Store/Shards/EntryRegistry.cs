@@ -250,12 +250,9 @@ internal sealed unsafe class EntryRegistry : IDisposable
         bool isTombstone = Memory.IsTombstone(entry);
         if (isTombstone) Tombstones.Remove(entry);
         else Policy.Remove(entry, hash);
-        if (!isTombstone && reason is RemovalReason.Expired or RemovalReason.Evicted)
-        {
-            ReportDropped(entry, hasExpired: reason is RemovalReason.Expired);
-        }
-
-        UnlinkAndFree(entry, hash);
+        bool isDropped = !isTombstone && reason is RemovalReason.Expired or RemovalReason.Evicted;
+        if (isDropped) Drop(entry, hash, hasExpired: reason is RemovalReason.Expired);
+        else UnlinkAndFree(entry, hash);
         if (!isTombstone) CountRemoval(reason);
     }
 
@@ -270,8 +267,7 @@ internal sealed unsafe class EntryRegistry : IDisposable
         uint victim = Policy.Evict(now);
         if (victim == 0) return false;
         bool isExpired = Memory.GetExpirationOrNever(victim) <= now;
-        ReportDropped(victim, isExpired);
-        UnlinkAndFree(victim, _charge.GetVictimHash(victim));
+        Drop(victim, _charge.GetVictimHash(victim), isExpired);
         CountRemoval(isExpired ? RemovalReason.Expired : RemovalReason.Evicted);
         return true;
     }
@@ -408,13 +404,21 @@ internal sealed unsafe class EntryRegistry : IDisposable
         _sequence.EndWrite();
     }
 
-    private void ReportDropped(uint entry, bool hasExpired)
+    // Unlinks an expired or evicted entry, and then reports it. In the opposite order, a lock-free reader could still
+    // get the value after the report, and cache it without ever being told to forget it.
+    private void Drop(uint entry, ulong hash, bool hasExpired)
     {
-        if (_shared.EntryDropped is not { } handler) return;
+        if (_shared.EntryDropped is not { } handler)
+        {
+            UnlinkAndFree(entry, hash);
+            return;
+        }
+
         EntryShape shape = Memory.ReadShape(entry);
         byte[] buffer = ArrayPool<byte>.Shared.Rent(shape.KeyLength);
         Span<byte> key = buffer.AsSpan(0, shape.KeyLength);
         _ = new PayloadReader(Memory, entry, in shape).TryCopyTo(key);
+        UnlinkAndFree(entry, hash);
         handler(key, hasExpired);
         ArrayPool<byte>.Shared.Return(buffer);
     }

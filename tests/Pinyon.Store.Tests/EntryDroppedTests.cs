@@ -1,0 +1,20 @@
+using System.Text;
+using Pinyon.Store.Tests.Kit;
+
+namespace Pinyon.Store.Tests;
+
+public sealed class EntryDroppedTests
+{
+    [Fact]
+    public void Handler_OfAnEvictedEntry_RunsWhenNoReadFindsTheEntry()
+    {
+        using var store = new EntryStore(new StoreOptions { BudgetBytes = 8 << 20, MaxEntries = 1 }, shardCount: 1);
+        List<string?> valuesSeen = [];
+        store.EntryDropped = (key, _) => valuesSeen.Add(store.Get(Encoding.UTF8.GetString(key)));
+
+        store.Put("first", "value");
+        store.Put("second", "value");
+
+        valuesSeen.ShouldHaveSingleItem().ShouldBeNull();
+    }
+}
