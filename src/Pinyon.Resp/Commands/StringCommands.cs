@@ -137,6 +137,7 @@ internal static class StringCommands
 
         keyspace.Notify(KeyspaceEvent.Set, key);
         if (expiresAt is not null) keyspace.Notify(KeyspaceEvent.Expire, key);
+        if (expiresAt <= keyspace.Now) keyspace.Notify(KeyspaceEvent.Expired, key);
         if (!options.ReturnsOldValue) reply.WriteOk();
     }
 

@@ -12,16 +12,13 @@ internal static class TrackingCommands
 {
     private const CommandFlags Common = CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale;
 
-    /// <summary>EXEC tracks its reads before it runs other commands, so a queued change would come too late.</summary>
-    private const CommandFlags Changing = Common | CommandFlags.NoMulti;
-
     public static Command[] Rows { get; } =
     [
-        new AsyncSessionCommand("client|tracking", -3, Changing, "Turns invalidations on or off.", TrackingAsync)
+        new AsyncSessionCommand("client|tracking", -3, Common, "Turns invalidations on or off.", TrackingAsync)
         {
             Permissions = RespPermissions.Read,
         },
-        new SessionCommand("client|caching", 3, Changing, "Says whether to track the next command's keys.", Caching),
+        new SessionCommand("client|caching", 3, Common, "Says whether to track the next command's keys.", Caching),
         new SessionCommand("client|getredir", 2, Common, "Returns the receiver of the invalidations.", GetRedirect),
         new SessionCommand("client|trackinginfo", 2, Common, "Returns the tracking options.", TrackingInfo),
     ];
@@ -102,7 +99,9 @@ internal static class TrackingCommands
         if (!RespNumbers.TryParseInt64(argument, out long id)) return RespErrors.NotInteger;
         if (session.Server.FindSession(id)?.Grant?.AllowsGroup(session.GroupName, RespPermissions.Read) is not true)
         {
-            return "ERR The client ID you want redirect to does not exist";
+            const string Error = "ERR The client ID you want redirect to does not exist";
+            bool isAlone = session.Server.Node.View.Links.IsEmpty;
+            return isAlone ? Error : $"{Error} on this node. Open both connections to the same node";
         }
 
         options = options with { RedirectId = id };
@@ -124,7 +123,7 @@ internal static class TrackingCommands
             return "ERR OPTIN and OPTOUT are not compatible with BCAST";
         }
 
-        if (next.IsOptIn && next.IsOptOut) return "ERR You can't use both OPTIN and OPTOUT";
+        if (next.IsOptIn && next.IsOptOut) return "ERR You can't specify both OPTIN mode and OPTOUT mode";
         bool switchesOption = (current, next) is ({ IsOptIn: true }, { IsOptOut: true })
             or ({ IsOptOut: true }, { IsOptIn: true });
         return switchesOption

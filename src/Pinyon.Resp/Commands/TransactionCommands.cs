@@ -43,6 +43,7 @@ internal static class TransactionCommands
         }
 
         state.IsOpen = false;
+        state.IsExecuting = true;
         try
         {
             if (state.IsDirty) reply.WriteError("EXECABORT Transaction discarded because of previous errors.");

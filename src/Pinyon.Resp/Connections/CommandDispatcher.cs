@@ -90,7 +90,7 @@ internal sealed class CommandDispatcher(RespSession session, ICommandExecutor ex
 
         if (isMuted && !RepliesWithPushes(command)) _mutedFrom = output.Length;
         session.LastCommand = command;
-        if (error is not null) executor.Reject(command, error, output);
+        if (error is not null) executor.Reject(command ?? session.Server.Commands.Find(arguments[0]), error, output);
         else if (!TryExecute(command!, arguments)) return DispatchResult.Blocked;
 
         if (isMuted && !executor.HasPending) EndCommand();

@@ -40,6 +40,12 @@ internal sealed record RespOptions
         init;
     }
 
+    /// <summary>
+    /// The ID of the first connection. Nodes should have distant numbers, so that an ID from another node, or from
+    /// before a restart, cannot name the wrong connection in CLIENT TRACKING or CLIENT KILL.
+    /// </summary>
+    public long FirstSessionId { get; init; } = 1;
+
     /// <summary>Checks the tokens of clients, or null if clients need none.</summary>
     public IRespAuthenticator? Authenticator { get; init; }
 

@@ -31,6 +31,7 @@ internal sealed class RespServer : IAsyncDisposable
 
     /// <summary>The server's own counters, and the sums of the connections that have closed.</summary>
     private RespStatistics _totals = new();
+    private long _nextSessionId;
     private long _limitDisconnections;
     private long _lastRefusals;
     private bool _isCheckingTimeouts;
@@ -53,6 +54,7 @@ internal sealed class RespServer : IAsyncDisposable
         Buffers = new BufferBudget(options.BufferBytes, options.MaxCommandBytes + SpareMarginBytes);
         KeyMemory = new MessageBudget(options.BufferBytes / 4, time);
         ValueMemory = new MessageBudget(options.BufferBytes / 2, time);
+        _nextSessionId = options.FirstSessionId;
         _startedAt = time.GetTimestamp();
         TimeSpan interval = ConnectionWatchdog.Interval;
         _watchdogTimer = time.CreateTimer(_ => CheckTimeouts(), state: null, interval, interval);
@@ -119,10 +121,14 @@ internal sealed class RespServer : IAsyncDisposable
         {
             if (TryAdmit(ref permit))
             {
-                long id = _totals.ConnectionsReceived + 1;
+                long id = _nextSessionId++;
                 connection = new RespConnection(this, transport, id, isClusterMode);
                 _connections[id] = connection;
-                _totals = _totals with { ConnectionsReceived = id, ConnectedClients = _totals.ConnectedClients + 1 };
+                _totals = _totals with
+                {
+                    ConnectionsReceived = _totals.ConnectionsReceived + 1,
+                    ConnectedClients = _totals.ConnectedClients + 1,
+                };
             }
             else
             {

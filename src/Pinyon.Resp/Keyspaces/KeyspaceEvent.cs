@@ -7,6 +7,7 @@ internal sealed record KeyspaceEvent(string Name, char Class)
 {
     private const char StringClass = '$';
     private const char GenericClass = 'g';
+    private const char ExpiredClass = 'x';
 
     public static KeyspaceEvent Set { get; } = new("set", StringClass);
 
@@ -21,6 +22,8 @@ internal sealed record KeyspaceEvent(string Name, char Class)
     public static KeyspaceEvent Del { get; } = new("del", GenericClass);
 
     public static KeyspaceEvent Expire { get; } = new("expire", GenericClass);
+
+    public static KeyspaceEvent Expired { get; } = new("expired", ExpiredClass);
 
     public static KeyspaceEvent Persist { get; } = new("persist", GenericClass);
 

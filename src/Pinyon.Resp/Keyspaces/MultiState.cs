@@ -27,6 +27,9 @@ internal sealed class MultiState(RespSession session) : IDisposable
     /// <summary>Whether commands are being queued.</summary>
     public bool IsOpen { get; set; }
 
+    /// <summary>Whether <c>EXEC</c> is running the queued commands.</summary>
+    public bool IsExecuting { get; set; }
+
     /// <summary>Whether a command was refused since <c>MULTI</c>, so that <c>EXEC</c> must fail.</summary>
     public bool IsDirty { get; private set; }
 

@@ -162,7 +162,7 @@ internal sealed class ClientTracker : IWatchListener
         client.Session.Grant?.AllowsGroup(group, RespPermissions.Read) is true;
 
     private static bool IsOwnWrite(TrackingClient client, ulong origin) =>
-        client.Options.IsNoLoop && client.Origin == origin;
+        client.Options.IsNoLoop && client.IsWriting(origin);
 
     private bool IsDatabase(string group) => _node.Databases.FindNumber(group) is not null;
 

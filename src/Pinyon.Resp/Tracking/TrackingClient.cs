@@ -16,6 +16,12 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
 {
     private bool _hasCachingException;
 
+    /// <summary>
+    /// The number that marks the client's current or next write in the cluster. The first is a hash with a seed that differs
+    /// between processes. All are odd, and therefore never 0.
+    /// </summary>
+    private ulong _origin = new CacheKey($"{session.Server.Node.Self.Name} {session.Id}").Hash | 1;
+
     /// <summary>The transaction to whose commands CLIENT CACHING applies, or null.</summary>
     private MultiState? _cachingTransaction;
 
@@ -29,12 +35,6 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
     /// guards the set.
     /// </summary>
     public HashSet<string> CachedGroups { get; } = new(StringComparer.Ordinal) { session.GroupName };
-
-    /// <summary>
-    /// The number that marks this client's writes in the cluster. It is a hash with a seed that differs between
-    /// processes, and never 0.
-    /// </summary>
-    public ulong Origin { get; } = new CacheKey($"{session.Server.Node.Self.Name} {session.Id}").Hash | 1;
 
     /// <summary>Whether the connection that should receive the invalidations was found to be closed.</summary>
     public bool IsRedirectBroken { get; set; }
@@ -51,7 +51,11 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
         set
         {
             _hasCachingException = value;
-            _cachingTransaction = null;
+
+            // Inside a transaction, CLIENT CACHING applies to all remaining commands of the transaction.
+            _cachingTransaction = value && session.Features.Get<MultiState>() is { IsExecuting: true } running
+                ? running
+                : null;
         }
     }
 
@@ -76,6 +80,9 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
         bool isSmall = command.CountKeys(arguments) == 1 && arguments.Encoded.Length <= Pipeline.MaxCommandBytes;
         return isSmall ? (_, call, reply) => WriteWithOriginAsync(command, call, reply) : null;
     }
+
+    /// <summary>Returns whether a change comes from the write that this client is waiting for.</summary>
+    public bool IsWriting(ulong origin) => origin == Volatile.Read(ref _origin);
 
     /// <summary>Tells the client that keys have changed, or with null that any key may have changed.</summary>
     public void Invalidate(IReadOnlyList<CacheKey>? keys)
@@ -132,8 +139,19 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
         CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
         TransactionKind kind = command.GetKind(call.Arguments);
         PeerItem item = RespProcedure.CreateItem(call.Encoded, command.GetKeys(call.Arguments), session.Protocol);
-        item = item with { ExpectedVersion = Origin };
-        ItemOutcome outcome = (await group.TransactAsync(kind, [item], CancellationToken.None))[0];
+        item = item with { ExpectedVersion = _origin };
+        ItemOutcome outcome;
+        try
+        {
+            outcome = (await group.TransactAsync(kind, [item], CancellationToken.None))[0];
+        }
+        finally
+        {
+            // Do not hide a report that arrives after the reply. It ends the tracking of a key that the client may
+            // have read again by then.
+            Interlocked.Add(ref _origin, 2);
+        }
+
         if (outcome.Error is { } error) throw error;
 
         ReadOnlyMemory<byte> replies = await session.Server.Features.GetRequired<RespProcedure>()

@@ -75,8 +75,9 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         ? data.FindSessionHandler(queued.Call.Arguments) is not null
         : queued.Row.Has(CommandFlags.ReadOnly | CommandFlags.Write) || ChangesSession(queued.Row);
 
-    // Returns whether a command changes the database, the protocol or the permissions of the commands after it.
-    private static bool ChangesSession(Command command) => command.Name is "select" or "hello" or "auth";
+    // Returns whether a command changes the database, protocol, permissions or tracking of the commands after it.
+    private static bool ChangesSession(Command command) =>
+        command.Name is "select" or "hello" or "auth" or "client|tracking" or "client|caching";
 
     // Runs the data commands from the given position to the next barrier, and returns the barrier's position.
     private async ValueTask<int> RunDataCommandsAsync(int start)

@@ -1,4 +1,5 @@
 using System.Diagnostics.Metrics;
+using System.Security.Cryptography;
 using Pinyon.Blocking;
 using Pinyon.Resp;
 using Pinyon.Resp.Cluster;
@@ -21,6 +22,14 @@ internal sealed class RespHost : IHostedService, IAsyncDisposable, IDisposable
     /// never evicted for being idle, and must not lock out health probes.
     /// </summary>
     public const int ExtraConnections = 16;
+
+    /// <summary>
+    /// The number of ranges of connection IDs, of which each process takes a random one. All IDs stay below 2^53, so
+    /// that JavaScript and Lua can represent them.
+    /// </summary>
+    private const int SessionIdRanges = 1_000_000;
+
+    private const long SessionIdsPerRange = 1_000_000_000;
 
     private readonly ServerOptions _options;
     private readonly HttpsCertificateProvider? _certificate;
@@ -76,6 +85,7 @@ internal sealed class RespHost : IHostedService, IAsyncDisposable, IDisposable
             MaxConnections = options.MaxConnections,
             BufferBytes = options.Node.MemoryPlan.RespBufferBytes,
             MaxCommandBytes = (int)options.MaxBodyBytes,
+            FirstSessionId = RandomNumberGenerator.GetInt32(1, SessionIdRanges) * SessionIdsPerRange,
             Authenticator = tokens.IsEnabled ? new RespAuthenticator(tokens) : null,
             AcquirePermit = () => connections.TryAcquireActive(),
         };

@@ -48,8 +48,12 @@ internal sealed class DatabaseTable
     /// <summary>Returns the name of the group of a database, from 0 to 15. The group is not created.</summary>
     public string GetGroupName(int database) => _names[database];
 
-    /// <summary>Returns the number of the database that a group is, or null if the group is no database.</summary>
-    public int? FindNumber(string group) => Array.IndexOf(_names, group) is >= 0 and var number ? number : null;
+    /// <summary>
+    /// Returns the number of the database that a group is, or null if the group is no database. For a group that only
+    /// other members declare, it is the number that they have given the group.
+    /// </summary>
+    public int? FindNumber(string group) =>
+        Array.IndexOf(_names, group) is >= 0 and var number ? number : _groups.Find(group)?.Options.RedisDatabase;
 
     /// <summary>
     /// Asks the reachable members for their groups, and then returns <see cref="InUse"/>. The result includes every

@@ -143,7 +143,14 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
             long now = node.Time.Now;
             foreach ((MemberLink link, Lease lease) in _leases)
             {
-                if (link.IsClosed || !isActive)
+                if (!isActive)
+                {
+                    // Nobody relies on the lease. Its last request must not reach the owner after a successor's first.
+                    if (lease.Requests.Completion.IsCompleted) _leases.Remove(link);
+                    continue;
+                }
+
+                if (link.IsClosed)
                 {
                     _leases.Remove(link);
                     hasLostWatches |= lease.Number != 0;

@@ -456,6 +456,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         DisabledReason = reason;
         _watermarks.RaiseGroup(_node.Clock.Next());
         NearCache?.Cache.InvalidateAll();
+        Observer?.OnInvalidated();
     }
 
     /// <exception cref="CacheException"><see cref="Disable"/> has been called.</exception>

@@ -325,7 +325,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
             {
                 if (key.Version == 0) continue;
                 group.KeyWriter.OnWritten(key.Key);
-                if (group.Observer is not null) (written ??= []).Add(key.Key);
+                if (key.HasChanged && group.Observer is not null) (written ??= []).Add(key.Key);
             }
 
             if (written is not null) group.Observer?.OnCommitted([.. written], origin);

@@ -16,4 +16,7 @@ internal struct DeclaredKey(CacheKey key)
 
     /// <summary>Whether the last write removed the key.</summary>
     public bool IsRemoved { get; set; }
+
+    /// <summary>Whether a write has done more than remove a key that was already missing.</summary>
+    public bool HasChanged { get; set; }
 }

@@ -223,6 +223,7 @@ internal sealed class Transaction : ITransactionView, IDisposable
             WriteStatus expected = lookup.Version == 0 ? WriteStatus.NotFound : WriteStatus.Removed;
             if (Entries.Remove(declared.Key, options) != expected) continue;
             Record(ref declared, WriteStatus.Removed, options);
+            declared.HasChanged |= lookup.State is not EntryState.Absent;
             return lookup.VisibleVersion != 0;
         }
     }
@@ -261,6 +262,7 @@ internal sealed class Transaction : ITransactionView, IDisposable
         if (status is not (WriteStatus.Stored or WriteStatus.Removed)) return status;
         key.Version = options.Version;
         key.IsRemoved = status is WriteStatus.Removed;
+        key.HasChanged |= status is WriteStatus.Stored;
         return status;
     }
 

@@ -44,6 +44,9 @@ public sealed class TransactionCommandTests
         SET a 1 => QUEUED
         DISCARD => OK
         GET a => (nil)
+        MULTI => OK
+        EXEC now => -EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command
+        EXEC => -ERR EXEC without MULTI
         """));
 
     [Theory]

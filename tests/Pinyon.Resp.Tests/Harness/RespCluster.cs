@@ -54,9 +54,9 @@ internal sealed class RespCluster
         Connect(_members.FindIndex(member => member.Node == node), isClusterMode);
 
     /// <summary>Adds a node, waits until its slots have migrated, and then starts its server.</summary>
-    public async Task<VirtualNode> AddAsync()
+    public async Task<VirtualNode> AddAsync(Action<PinyonBuilder>? configure = null)
     {
-        VirtualNode node = await Virtual.AddAsync();
+        VirtualNode node = await Virtual.AddAsync(configure);
         StartServer(node);
         return node;
     }

@@ -1,5 +1,6 @@
 using Pinyon.KeyEvents;
 using Pinyon.Resp.Tests.Execution;
+using Pinyon.Testing;
 
 namespace Pinyon.Resp.Tests.Messaging;
 
@@ -37,6 +38,54 @@ public sealed class KeyspaceNotificationTests
                 ["new", "set", "expire", "incrby", "persist", "append", "del", "new", "set", "expire", "expired"];
             foreach (string name in expected) (await subscriber.ReadReplyAsync()).Items[2].Text.ShouldBe(name);
             (await subscriber.IsSilentAsync(TimeSpan.FromSeconds(5))).ShouldBeTrue();
+        });
+
+    [Fact]
+    public void Set_WithAPastTime_IsFollowedByExpired() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient subscriber = cluster.Connect();
+        await ConfigureAsync(cluster, "KA");
+        await subscriber.CallAsync("SUBSCRIBE __keyspace@0__:key");
+
+        await cluster.Connect().CallAsync("SET key 1 EXAT 1");
+
+        string[] expected = ["set", "expire", "expired"];
+        foreach (string name in expected) (await subscriber.ReadReplyAsync()).Items[2].Text.ShouldBe(name);
+    });
+
+    [Fact]
+    public void Owner_ThatDoesNotDeclareTheDatabase_ReportsItsKeys() => RespCluster.Run(1, async cluster =>
+    {
+        VirtualNode declarer = await cluster.AddAsync(
+            node => node.Configure(options => options.AddGroup("pages", group => group.RedisDatabase = 3)));
+        string key = cluster.KeyOwnedBy(0);
+        TestClient subscriber = cluster.Connect(declarer);
+        TestClient tracker = cluster.Connect(declarer);
+        await ConfigureAsync(cluster, "E$");
+        await subscriber.CallAsync("PSUBSCRIBE *");
+        await tracker.PipelineAsync("HELLO 3", "CLIENT TRACKING ON BCAST");
+
+        await cluster.Connect(declarer).PipelineAsync("SELECT 3", $"SET {key} 1");
+
+        (await subscriber.ReadAsync()).ShouldBe($"[pmessage, *, __keyevent@3__:set, {key}]");
+        (await tracker.ReadAsync()).ShouldBe($">[invalidate, [{key}]]");
+    });
+
+    [Fact]
+    public void Eviction_OfATrackedKey_IsPublishedAndInvalidates() => ExecutionCluster.Run(
+        group => (group.MaxEntries, group.Eviction) = (1, EvictionPolicyKind.Lru),
+        async cluster =>
+        {
+            TestClient client = cluster.Connect(0);
+            string key = cluster.KeyOwnedBy(1);
+            await ConfigureAsync(cluster, "Ee");
+            await client.PipelineAsync("HELLO 3", "PSUBSCRIBE *", $"SET {key} 1", "CLIENT TRACKING ON", $"GET {key}");
+
+            await cluster.Connect(1).CallAsync($"SET {cluster.KeyOwnedBy(1, "other")} 1");
+
+            string[] pushes = [await client.ReadAsync(), await client.ReadAsync()];
+            pushes.ShouldBe(
+                [$">[pmessage, *, __keyevent@0__:evicted, {key}]", $">[invalidate, [{key}]]"], ignoreOrder: true);
         });
 
     [Fact]

@@ -28,6 +28,21 @@ public sealed class PubSubTests
         (await local.CallAsync("PUBLISH news c")).ShouldBe(":0");
     });
 
+    [Theory]
+    [InlineData("SUBSCRIBE", "UNSUBSCRIBE")]
+    [InlineData("PSUBSCRIBE", "PUNSUBSCRIBE")]
+    public void Unsubscribe_WithoutNames_EndsAllSubscriptions(string subscribe, string unsubscribe) =>
+        RespCluster.Run(2, async cluster =>
+        {
+            TestClient subscriber = cluster.Connect(1);
+            await subscriber.PipelineAsync($"{subscribe} a", $"{subscribe} b");
+
+            (await subscriber.CallAsync(unsubscribe)).ShouldEndWith(":1]");
+            (await subscriber.ReadAsync()).ShouldEndWith(":0]");
+
+            (await cluster.Connect(0).PipelineAsync("PUBLISH a 1", "PUBLISH b 1")).ShouldBe([":0", ":0"]);
+        });
+
     [Fact]
     public void Publishes_InAPipeline_StayInOrderAndShareRequests() => RespCluster.Run(2, async cluster =>
     {

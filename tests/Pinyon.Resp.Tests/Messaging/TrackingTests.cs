@@ -103,6 +103,42 @@ public sealed class TrackingTests
     });
 
     [Fact]
+    public void NoLoop_WhenTheReportOfAnOwnWriteIsLate_MissesNoLaterWrite() => RespCluster.Run(2, async cluster =>
+    {
+        string key = cluster.KeyOwnedBy(1);
+        string other = cluster.KeyOwnedBy(1, "other");
+        TestClient client = await ConnectAsync(cluster, " NOLOOP");
+        TestClient neighbor = await ConnectAsync(cluster);
+        TestClient writer = cluster.Connect(1);
+        await client.CallAsync($"GET {key}");
+        await neighbor.CallAsync($"GET {other}");
+        cluster.Virtual.Delay(cluster.Virtual.Nodes[1], TimeSpan.FromMilliseconds(200));
+
+        // The report of the client's write waits behind that of the other key, so the write's reply overtakes it.
+        client.Send($"SET {key} 1");
+        await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(190));
+        await writer.CallAsync($"SET {other} 1");
+        (await client.ReadAsync()).ShouldBe("OK");
+        (await client.CallAsync($"GET {key}")).ShouldBe("1");
+        await writer.CallAsync($"SET {key} 2");
+
+        (await client.ReadAsync()).ShouldBe(Invalidation(key));
+    });
+
+    [Fact]
+    public void Removal_OfAMissingKey_InvalidatesNothing() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient writer = cluster.Connect();
+        await writer.CallAsync("SET b 1");
+        TestClient client = await ConnectAsync(cluster, " BCAST");
+
+        await writer.PipelineAsync("DEL a", "GETDEL a", "DEL a b");
+
+        (await client.ReadAsync()).ShouldBe(Invalidation("b"));
+        (await client.IsSilentAsync()).ShouldBeTrue();
+    });
+
+    [Fact]
     public void OptIn_TracksOnlyTheNextCommandOrTransaction() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = await ConnectAsync(cluster, " OPTIN");
@@ -134,6 +170,35 @@ public sealed class TrackingTests
         (await client.ReadAsync()).ShouldBe($">[tracking-redir-broken, :{id}]");
         (await client.CallAsync("CLIENT TRACKINGINFO"))
             .ShouldBe($"{{flags: [on, broken_redirect], redirect: :{id}, prefixes: []}}");
+    });
+
+    [Fact]
+    public void Redirect_ToAnUnknownIdInACluster_SaysWhatToDo() => RespCluster.Run(2, async cluster =>
+        (await cluster.Connect().CallAsync("CLIENT TRACKING ON REDIRECT 99")).ShouldEndWith("to the same node"));
+
+    [Fact]
+    public void TrackingAndCaching_InATransaction_ApplyToItsLaterCommands() => RespCluster.Run(2, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        await client.PipelineAsync("HELLO 3", "MULTI", "GET a", "CLIENT TRACKING ON OPTIN", "GET b");
+        await client.PipelineAsync("CLIENT CACHING yes", "GET c", "PING", "FLUSHDB now", "GET d", "EXEC", "GET e");
+
+        foreach (char key in "abcde") await cluster.Connect().CallAsync($"SET {key} 1");
+
+        (await client.ReadAsync()).ShouldBe(Invalidation("c"));
+        (await client.ReadAsync()).ShouldBe(Invalidation("d"));
+        (await client.IsSilentAsync()).ShouldBeTrue();
+    });
+
+    [Fact]
+    public void Group_ThatIsDisabled_InvalidatesEverything() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient client = await ConnectAsync(cluster);
+        await client.PipelineAsync("SET a 1", "GET a");
+
+        cluster.Servers[0].Node.GetLocalGroup("default").Disable("another member has other hash tags");
+
+        (await client.ReadAsync()).ShouldBe(Everything);
     });
 
     [Fact]

@@ -96,6 +96,35 @@ public sealed class RespPortTests : IDisposable
         (await ReadLineAsync(client)).ShouldBeNull();
     }
 
+    [Fact]
+    public async Task Redirect_ToAnIdOfAnEarlierProcess_IsRefused()
+    {
+        string id;
+        await using (WebApplication earlier = await StartAsync())
+        {
+            await using Stream target = await ConnectAsync();
+            id = (await CallAsync(target, "CLIENT ID")).ShouldNotBeNull().TrimStart(':');
+            await earlier.StopAsync(_timeout.Token);
+        }
+
+        await using WebApplication app = await StartAsync();
+        await using Stream client = await ConnectAsync();
+
+        (await CallAsync(client, $"CLIENT TRACKING ON REDIRECT {id}")).ShouldEndWith("does not exist");
+    }
+
+    [Fact]
+    public async Task KeyspaceEventsFlag_WithoutConfigSet_TurnsNotificationsOn()
+    {
+        await using WebApplication app = await StartAsync("--notify-keyspace-events", "E$");
+        await using Stream client = await ConnectAsync();
+        using var reader = new StreamReader(client);
+
+        await client.WriteAsync("HELLO 3\r\nPSUBSCRIBE *\r\nSET k 1\r\nQUIT\r\n"u8.ToArray(), _timeout.Token);
+
+        (await reader.ReadToEndAsync(_timeout.Token)).ShouldContain("__keyevent@0__:set\r\n$1\r\nk\r\n");
+    }
+
     public void Dispose()
     {
         _machine.Dispose();
