@@ -11,8 +11,8 @@ Usage: tests/setup.sh [integration | all]
 
   integration  etcd, Redis, PostgreSQL, MariaDB, SQLite and clients (the default)
   all          also Chromium, Podman, a C compiler, promtool, Helm, Compose,
-               grpcurl and the Kubernetes API server; the last four need
-               micromamba
+               grpcurl and the Kubernetes API server, of which the last four
+               need micromamba; and the test suite of Redis
 
 Missing Debian packages are installed as root, with sudo if necessary. Other
 programs are unpacked into artifacts/test-tools, where ./test.sh finds them.
@@ -64,6 +64,30 @@ unpack_promtool() {
     ln -sf "$tools/prometheus/usr/bin/promtool" "$tools/bin/"
 }
 
+# The test suite of Redis is only in its source package. The system's package sources are copied as "deb-src" entries
+# into a private folder, so the system's own configuration of apt stays unchanged.
+unpack_redis_suite() {
+    local version=7.0.15 suite=$tools/redis-suite apt=$tools/redis-source file
+    [[ ! -f $suite/tests/test_helper.tcl ]] || return 0
+    rm -rf "$apt"
+    mkdir -p "$apt/sources" "$apt/lists/partial" "$suite"
+    for file in /etc/apt/sources.list /etc/apt/sources.list.d/*.{list,sources}; do
+        [[ -f $file ]] || continue
+        sed -E '/^deb-src\s/d; s/^deb\s/deb-src /; s/^Types:.*/Types: deb-src/' "$file" >"$apt/sources/${file##*/}"
+    done
+
+    local options=(-qq -o Dir::Etc::SourceList=/dev/null -o "Dir::Etc::SourceParts=$apt/sources"
+        -o "Dir::State::Lists=$apt/lists" -o "Dir::Cache=$apt")
+    apt-get "${options[@]}" update || true # a third-party repository may be unreachable, or have no source packages
+    (cd "$apt" && apt-get "${options[@]}" source --download-only redis)
+    if [[ -f $apt/redis_$version.orig.tar.gz ]]; then
+        tar -xzf "$apt/redis_$version.orig.tar.gz" -C "$suite" --strip-components=1 "redis-$version/tests"
+    else
+        echo "This system has another version of Redis. Unpack the source of Redis $version into $suite." >&2
+    fi
+    rm -rf "$apt"
+}
+
 # Usage: install_from_conda PROGRAM PACKAGE...
 # Installs the packages from conda-forge into the tools folder, unless the folder already has the program.
 install_from_conda() {
@@ -90,8 +114,9 @@ case ${1-integration} in
     integration) install_packages "${packages[@]}" ;;
     all)
         install_packages "${packages[@]}" chromium gcc libc6-dev zlib1g-dev podman runc netavark aardvark-dns \
-            iptables systemd
+            iptables systemd tcl
         unpack_promtool
+        unpack_redis_suite
         install_deployment_tools
         ;;
     -h | --help) usage ;;

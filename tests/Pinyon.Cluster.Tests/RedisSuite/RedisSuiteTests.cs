@@ -1,0 +1,93 @@
+using Pinyon.TestKit;
+
+namespace Pinyon.Cluster.Tests.RedisSuite;
+
+/// <summary>
+/// Runs units of Redis's own test suite, which is written in Tcl, against server processes. The suite is unchanged, and
+/// connects to the first node. It uses database 9, so keys with the same hash tag have one owner.
+/// </summary>
+[Trait("Tier", "full")]
+[Trait("Program", "native")]
+public sealed class RedisSuiteTests
+{
+    /// <summary>The folder into which tests/setup.sh unpacks the suite.</summary>
+    private static readonly string Suite = Path.Combine(RunScript.Root, "artifacts", "test-tools", "redis-suite");
+
+    /// <summary>The units, each with the number of its tests that are not in the <see cref="SkipList"/>.</summary>
+    private static readonly Dictionary<string, int> TestCounts = new(StringComparer.Ordinal)
+    {
+        ["type/string"] = 56,
+        ["type/incr"] = 21,
+        ["expire"] = 57,
+        ["keyspace"] = 38,
+        ["scan"] = 5,
+        ["multi"] = 22,
+        ["pubsub"] = 21,
+        ["tracking"] = 46,
+        ["protocol"] = 15,
+    };
+
+    public static MatrixTheoryData<string, int> UnitsAndNodes => new(TestCounts.Keys, [1, 3]);
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Theory]
+    [MemberData(nameof(UnitsAndNodes))]
+    public async Task Unit_ExceptTheListedTests_Passes(string unit, int nodes)
+    {
+        string tcl = Tier.RequireProgram("tclsh");
+        string sourceFile = Path.Combine(Suite, "tests", "unit", $"{unit}.tcl");
+        Tier.Require(File.Exists(sourceFile), "the test suite of Redis is not installed");
+        string[] listed = SkipList.Read(unit);
+        int port = Ports.Next();
+        await using var cluster = LocalCluster.WithFreePorts(nodes);
+        await StartAsync(cluster, port);
+
+        string output = await RunUnitAsync(tcl, unit, port, listed);
+
+        // The suite names every test that it skips, unless it leaves out a whole block, such as one for two servers.
+        string source = await File.ReadAllTextAsync(sourceFile, Cancellation);
+        listed.Except(GetResults(output, "skip"), StringComparer.Ordinal)
+            .Where(name => !source.Contains($"test {{{name}}}", StringComparison.Ordinal))
+            .ShouldBeEmpty("these listed tests do not exist");
+        GetResults(output, "ignore").Where(result => result is not "Not supported on external server")
+            .ShouldBeEmpty("the suite has skipped these tests by itself; list them with a reason");
+        GetResults(output, "ok").Count().ShouldBe(TestCounts[unit], output);
+        await cluster.ShouldAnswerAsync();
+    }
+
+    private static async Task StartAsync(LocalCluster cluster, int respPort)
+    {
+        // Some tests close a connection, and soon expect its subscriptions to be gone. With two processors, one thread
+        // receives the events of all connections, so the order does not depend on the size of the machine.
+        ServerNode first = cluster.Nodes[0];
+        first.Variables = ["DOTNET_PROCESSOR_COUNT=2"];
+        await Task.WhenAll(cluster.Nodes.Select(
+            node => node.StartAsync(cluster.Nodes, "--resp", $"{(node == first ? respPort : Ports.Next())}")));
+        await cluster.ConnectedAsync();
+    }
+
+    private static async Task<string> RunUnitAsync(string tcl, string unit, int port, string[] skipped)
+    {
+        string[] arguments =
+        [
+            "--chdir", Suite, "TERM=dumb", tcl, "tests/test_helper.tcl", "--single", $"unit/{unit}",
+            "--host", "127.0.0.1", "--port", $"{port}", "--baseport", $"{Ports.Next()}",
+            "--ignore-encoding", "--durable", "--timeout", "60",
+            .. skipped.SelectMany(name => new[] { "--skiptest", name }),
+        ];
+        await using var suite = RunningProcess.Start("env", arguments);
+        suite.WaitTimeout = TimeSpan.FromMinutes(5);
+        (await suite.ExitAsync(Cancellation)).ShouldBe(0, suite.Output);
+        return suite.Output;
+    }
+
+    // The suite prints a line such as "[skip]: name of the test" for each result.
+    private static IEnumerable<string> GetResults(string output, string status)
+    {
+        string prefix = $"[{status}]: ";
+        return output.Split('\n')
+            .Where(line => line.StartsWith(prefix, StringComparison.Ordinal))
+            .Select(line => line[prefix.Length..]);
+    }
+}
