@@ -46,12 +46,12 @@ internal static class RespServerFactory
         server.Features.Set(new SubscriptionBudget(options));
         server.Features.Set(new ClientTracker(node));
 
-        server.Features.Set<ICommandObserver>(server.Features.Set(new CommandMonitor(Commands, time)));
+        server.Features.Set(new CommandMonitor(Commands, time));
         server.Features.Set(new InfoCounters(server));
 
         ClientAddressDirectory addresses = server.Features.Set(new ClientAddressDirectory(node, time));
         node.Reporter.AddSource(addresses);
-        server.Features.Set<IClusterRedirector>(new ClusterRedirector(node, addresses));
+        server.Features.Set(new ClusterRedirector(node, addresses));
         return server;
     }
 

@@ -1,7 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
-using Pinyon.Resp.Execution;
 using Pinyon.Routing;
 
 namespace Pinyon.Resp.Cluster;
@@ -12,9 +11,11 @@ namespace Pinyon.Resp.Cluster;
 /// leaving node has migrated the slot. If clients cannot use that member, this node executes the command itself, by
 /// forwarding or failing over. Members that disagree about who is down therefore cannot send a client in a circle.
 /// </remarks>
-internal sealed class ClusterRedirector(PinyonNode node, ClientAddressDirectory addresses) : IClusterRedirector
+internal sealed class ClusterRedirector(PinyonNode node, ClientAddressDirectory addresses)
 {
-    public string? FindRedirect(RespSession session, Command command, CommandArguments arguments)
+    /// <summary>Checks a command with keys before it is executed or queued in a transaction.</summary>
+    /// <returns>An error such as MOVED or CROSSSLOT, or null if this node is to execute the command.</returns>
+    public string? FindRedirect(Command command, CommandArguments arguments)
     {
         KeyPositions keys = command.Keys;
         int slot = KeySlot.Of(arguments[keys.First], useHashTags: true);

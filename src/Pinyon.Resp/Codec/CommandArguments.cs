@@ -4,7 +4,7 @@ namespace Pinyon.Resp.Codec;
 
 /// <summary>
 /// The arguments of one command, of which the first is the command's name. The bytes are borrowed from a connection's
-/// input buffer; <see cref="Store()"/> copies them.
+/// input buffer; <see cref="Store"/> copies them.
 /// </summary>
 internal readonly ref struct CommandArguments
 {
@@ -42,9 +42,6 @@ internal readonly ref struct CommandArguments
         return Encoding.UTF8.GetString(argument[..Math.Min(argument.Length, MaxQuotedBytes)]);
     }
 
-    /// <summary>Copies the command to the heap, so that it can be run later.</summary>
-    public StoredCommand Store() => new(Encoded.ToArray(), _ranges.ToArray());
-
-    /// <summary>Works like <see cref="Store()"/>, but shares a large command with the buffer that holds it.</summary>
+    /// <summary>Returns a form that can be run later. A large command is shared with its buffer, not copied.</summary>
     public StoredCommand Store(ByteBuffer input) => new(input.Share(Encoded), _ranges.ToArray());
 }

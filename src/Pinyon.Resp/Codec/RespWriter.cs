@@ -1,4 +1,3 @@
-using System.Buffers;
 using System.Globalization;
 using System.Text;
 
@@ -6,13 +5,12 @@ namespace Pinyon.Resp.Codec;
 
 /// <summary>
 /// Encodes replies into a pooled buffer. In RESP2, each type that only RESP3 has is written as Redis writes it: maps,
-/// sets and pushes as arrays, Booleans as integers, and doubles and verbatim strings as bulk strings.
+/// sets and pushes as arrays, and verbatim strings as bulk strings.
 /// </summary>
 /// <remarks>Every write can throw <see cref="BufferLimitException"/> if the writer has a budget.</remarks>
 /// <param name="protocol">The initial value of <see cref="Protocol"/>.</param>
 /// <param name="budget">The budget for a large buffer, or null for no limit.</param>
-internal sealed class RespWriter(RespProtocol protocol = RespProtocol.Resp2, BufferBudget? budget = null)
-    : IBufferWriter<byte>, IDisposable
+internal sealed class RespWriter(RespProtocol protocol = RespProtocol.Resp2, BufferBudget? budget = null) : IDisposable
 {
     /// <summary>The size up to which a writer grows even if its budget is used up.</summary>
     public const int GuaranteedBytes = 128 << 10;
@@ -28,8 +26,6 @@ internal sealed class RespWriter(RespProtocol protocol = RespProtocol.Resp2, Buf
     public int Length => Buffer.Length;
 
     public ReadOnlySpan<byte> WrittenSpan => Buffer.Span;
-
-    public ReadOnlyMemory<byte> WrittenMemory => Buffer.Memory;
 
     /// <summary>The total number of error replies.</summary>
     public long ErrorCount { get; private set; }
@@ -110,24 +106,6 @@ internal sealed class RespWriter(RespProtocol protocol = RespProtocol.Resp2, Buf
     public void WriteNull() => WriteRaw(IsResp3 ? "_\r\n"u8 : "$-1\r\n"u8);
 
     public void WriteNullArray() => WriteRaw(IsResp3 ? "_\r\n"u8 : "*-1\r\n"u8);
-
-    public void WriteDouble(double value)
-    {
-        string text = value switch
-        {
-            double.PositiveInfinity => "inf",
-            double.NegativeInfinity => "-inf",
-            _ => value.ToString(CultureInfo.InvariantCulture).ToLowerInvariant(),
-        };
-        if (IsResp3) WriteLine(","u8, text);
-        else WriteBulkString(text);
-    }
-
-    public void WriteBoolean(bool value)
-    {
-        if (IsResp3) WriteRaw(value ? "#t\r\n"u8 : "#f\r\n"u8);
-        else WriteInteger(value ? 1 : 0);
-    }
 
     /// <summary>Writes plain text that clients show without escaping, such as the reply of INFO.</summary>
     public void WriteVerbatimString(string text)

@@ -12,21 +12,4 @@ internal sealed class StoredCommand(ReadOnlyMemory<byte> encoded, ArgumentRange[
     public int Count => ranges.Length;
 
     public ReadOnlyMemory<byte> this[int index] => encoded.Slice(ranges[index].Start, ranges[index].Length);
-
-    /// <summary>Encodes a command from its name and its other arguments.</summary>
-    public static StoredCommand Create(params ReadOnlySpan<ReadOnlyMemory<byte>> arguments)
-    {
-        using var writer = new RespWriter();
-        var positions = new ArgumentRange[arguments.Length];
-        writer.WriteArrayHeader(arguments.Length);
-        for (int i = 0; i < arguments.Length; i++)
-        {
-            writer.WriteBulkHeader(arguments[i].Length);
-            positions[i] = new ArgumentRange(writer.Length, arguments[i].Length);
-            writer.WriteRaw(arguments[i].Span);
-            writer.WriteLineEnd();
-        }
-
-        return new StoredCommand(writer.ToArray(), positions);
-    }
 }

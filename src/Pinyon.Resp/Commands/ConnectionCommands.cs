@@ -134,18 +134,12 @@ internal static class ConnectionCommands
     private static void WriteServerProperties(RespSession session, RespWriter reply)
     {
         reply.WriteMapHeader(7);
-        reply.WriteBulkString("server"u8);
-        reply.WriteBulkString("redis"u8);
-        reply.WriteBulkString("version"u8);
-        reply.WriteBulkString(RespServer.RedisVersion);
-        reply.WriteBulkString("proto"u8);
-        reply.WriteInteger((long)session.Protocol);
-        reply.WriteBulkString("id"u8);
-        reply.WriteInteger(session.Id);
-        reply.WriteBulkString("mode"u8);
-        reply.WriteBulkString(session.IsClusterMode ? "cluster"u8 : "standalone"u8);
-        reply.WriteBulkString("role"u8);
-        reply.WriteBulkString("master"u8);
+        reply.WritePair("server", "redis");
+        reply.WritePair("version", RespServer.RedisVersion);
+        reply.WritePair("proto", (long)session.Protocol);
+        reply.WritePair("id", session.Id);
+        reply.WritePair("mode", session.IsClusterMode ? "cluster" : "standalone");
+        reply.WritePair("role", "master");
         reply.WriteBulkString("modules"u8);
         reply.WriteArrayHeader(0);
     }

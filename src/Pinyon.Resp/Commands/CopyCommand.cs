@@ -1,4 +1,3 @@
-using Pinyon.Groups;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
@@ -16,7 +15,6 @@ internal static class CopyCommand
 {
     private const int FirstOption = 3;
     private const string SameKeyError = "ERR source and destination objects are the same";
-    private const string OutOfRangeError = "ERR value is out of range, value must between -2147483648 and 2147483647";
 
     public static DataCommand Row { get; } =
         new("copy", -3, CommandFlags.Write | CommandFlags.DenyOom, "Copies a key, also to another database.", Copy)
@@ -112,10 +110,8 @@ internal static class CopyCommand
             }
 
             if (!arguments.Is(i, "DB"u8) || ++i == arguments.Count) return RespErrors.Syntax;
-            if (!arguments.TryGetInt64(i, out long database)) return RespErrors.NotInteger;
-            if (database is < int.MinValue or > int.MaxValue) return OutOfRangeError;
-            if (database is < 0 or >= DatabaseTable.Count) return "ERR DB index is out of range";
-            targetGroup = session.Server.Node.Databases.GetGroupName((int)database);
+            if (DatabaseCommands.ParseNumber(arguments, i, out int database) is { } error) return error;
+            targetGroup = session.Server.Node.Databases.GetGroupName(database);
         }
 
         if (targetGroup == session.GroupName) return null;

@@ -2,7 +2,6 @@ using Pinyon.KeyEvents;
 using Pinyon.Messages;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
-using Pinyon.Resp.Execution;
 using Pinyon.Resp.Tracking;
 
 namespace Pinyon.Resp.Commands;
@@ -28,7 +27,6 @@ internal static class TrackingCommands
         string? error = Parse(session, call.Arguments, out TrackingOptions options);
         if (error is null && call.Arguments.Is(2, "off"u8))
         {
-            session.Features.Remove<IKeyReadObserver>();
             session.Features.Remove<TrackingClient>();
         }
         else
@@ -57,7 +55,6 @@ internal static class TrackingCommands
 
         client.HasCachingException = false;
         session.Features.Set(client);
-        session.Features.Set<IKeyReadObserver>(client);
         await enabled;
         return null;
     }

@@ -80,10 +80,6 @@ internal sealed class RespSession
 
     public long CommandCount { get; set; }
 
-    public long BytesReceived => _connection.BytesReceived;
-
-    public long BytesSent => _connection.BytesSent;
-
     /// <summary>The size of the received commands that have not run yet.</summary>
     public int InputBytes => Math.Max(_connection.Input.Length, 0);
 

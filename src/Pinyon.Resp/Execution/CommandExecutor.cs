@@ -1,7 +1,9 @@
+using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.PubSub;
+using Pinyon.Resp.Tracking;
 
 namespace Pinyon.Resp.Execution;
 
@@ -15,8 +17,8 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 
     private readonly RespProcedure _procedure = session.Server.Features.GetRequired<RespProcedure>();
     private readonly CommandRecorder _recorder = new(session);
-    private readonly IClusterRedirector? _redirector =
-        session.IsClusterMode ? session.Server.Features.Get<IClusterRedirector>() : null;
+    private readonly ClusterRedirector? _redirector =
+        session.IsClusterMode ? session.Server.Features.GetRequired<ClusterRedirector>() : null;
     private CacheGroup? _group;
     private Pipeline? _pipeline;
     private PublishPipeline? _publishes;
@@ -50,7 +52,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         if (command is PublishCommand publish) (_publishes ??= new(session, _recorder)).Add(publish, arguments);
         else if (command is not DataCommand data) ExecuteSessionCommand(command, arguments, output);
         else if (!TryExecuteDataCommand(data, arguments, output)) return false;
-        session.Features.Get<IKeyReadObserver>()?.OnCommandCompleted(command);
+        session.Features.Get<TrackingClient>()?.OnCommandCompleted(command);
         return true;
     }
 
@@ -69,7 +71,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
             }
         }
 
-        _recorder.RecordRejection(command, error);
+        if (command is not null) _recorder.RecordRejection(command);
         output.WriteError(error);
     }
 
@@ -88,11 +90,15 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 
     public void Dispose() => _pipeline?.Dispose();
 
+    private static AsyncSessionHandler CreateHiddenWrite(TrackingClient tracker, DataCommand command) =>
+        async (caller, call, reply) =>
+            await ValueReplies.CopyReplyAsync(caller, await tracker.WriteWithOriginAsync(command, call), reply);
+
     private string? FindError(Command command, CommandArguments arguments)
     {
         if (command is PublishCommand) return PublishCommand.FindError(session, arguments);
         if ((command as DataCommand)?.FindKeyError(arguments, session.Server.Options) is { } error) return error;
-        return command.Keys.First > 0 ? _redirector?.FindRedirect(session, command, arguments) : null;
+        return command.Keys.First > 0 ? _redirector?.FindRedirect(command, arguments) : null;
     }
 
     private void ExecuteSessionCommand(Command command, CommandArguments arguments, RespWriter output)
@@ -111,8 +117,10 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 
     private bool TryExecuteDataCommand(DataCommand command, CommandArguments arguments, RespWriter output)
     {
-        IKeyReadObserver? tracker = session.Features.Get<IKeyReadObserver>();
-        if ((command.FindSessionHandler(arguments) ?? tracker?.FindWriteHandler(command, arguments)) is { } handler)
+        TrackingClient? tracker = session.Features.Get<TrackingClient>();
+        AsyncSessionHandler? handler = command.FindSessionHandler(arguments);
+        if (tracker?.HidesWrite(command, arguments) is true) handler ??= CreateHiddenWrite(tracker, command);
+        if (handler is not null)
         {
             if (HasPending) return false;
             _barrier = new Barrier(command, handler, session.Store(arguments));
@@ -123,7 +131,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 
         long startedAt = _recorder.GetTimestamp();
         ValueTask tracking = command.Has(CommandFlags.ReadOnly)
-            ? tracker?.OnReadingAsync(session, command, arguments) ?? default
+            ? tracker?.OnReadingAsync(command, arguments) ?? default
             : default;
         bool isMissing = false;
         if (tracking.IsCompletedSuccessfully && _pipeline is null)

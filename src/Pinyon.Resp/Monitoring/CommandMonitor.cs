@@ -1,11 +1,10 @@
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
-using Pinyon.Resp.Execution;
 
 namespace Pinyon.Resp.Monitoring;
 
 /// <summary>Records every command in the statistics, and slow commands in the slow log and latency history.</summary>
-internal sealed class CommandMonitor(CommandTable commands, TimeProvider time) : ICommandObserver
+internal sealed class CommandMonitor(CommandTable commands, TimeProvider time)
 {
     private readonly double _nanosecondsPerTimestamp = 1e9 / time.TimestampFrequency;
 
@@ -16,7 +15,11 @@ internal sealed class CommandMonitor(CommandTable commands, TimeProvider time) :
 
     public LatencyHistory Latency { get; } = new(time);
 
-    public void OnExecuted(
+    /// <summary>
+    /// Records a command whose reply has been written. Its duration has the unit of
+    /// <see cref="TimeProvider.GetTimestamp"/>, and includes any wait for other members.
+    /// </summary>
+    public void Record(
         RespSession session, Command command, CommandArguments arguments, long elapsedTimestamp, bool isError)
     {
         long nanoseconds = (long)(elapsedTimestamp * _nanosecondsPerTimestamp);
@@ -26,10 +29,8 @@ internal sealed class CommandMonitor(CommandTable commands, TimeProvider time) :
         Latency.Record(command, microseconds / 1000);
     }
 
-    public void OnRejected(Command? command, string error)
-    {
-        if (command is not null) GetCounters(command).RecordRejection();
-    }
+    /// <summary>Records a command that was refused without being executed.</summary>
+    public void RecordRejection(Command command) => GetCounters(command).RecordRejection();
 
     /// <summary>Returns the statistics of the commands that clients have sent, ordered by name.</summary>
     public IEnumerable<(Command Command, CommandTotals Totals)> ReadTotals()

@@ -2,7 +2,6 @@ using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
-using Pinyon.Resp.Execution;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Transactions;
 
@@ -12,13 +11,16 @@ namespace Pinyon.Resp.Tracking;
 /// A connection with CLIENT TRACKING on: reports its reads to the <see cref="ClientTracker"/>, and sends it
 /// invalidations. Disposing it turns tracking off.
 /// </summary>
-internal sealed class TrackingClient(RespSession session, ClientTracker tracker) : IKeyReadObserver, IDisposable
+internal sealed class TrackingClient(RespSession session, ClientTracker tracker) : IDisposable
 {
+    /// <summary>The size of the largest command that NOLOOP hides from its own client, in bytes.</summary>
+    private const int MaxHiddenWriteBytes = 64 << 10;
+
     private bool _hasCachingException;
 
     /// <summary>
-    /// The number that marks the client's current or next write in the cluster. The first is a hash with a seed that differs
-    /// between processes. All are odd, and therefore never 0.
+    /// The number that marks the client's current or next write in the cluster. The first is a hash with a seed that
+    /// differs between processes. All are odd, and therefore never 0.
     /// </summary>
     private ulong _origin = new CacheKey($"{session.Server.Node.Self.Name} {session.Id}").Hash | 1;
 
@@ -59,12 +61,14 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
         }
     }
 
-    public ValueTask OnReadingAsync(RespSession session, Command command, CommandArguments arguments)
+    /// <summary>Tracks the keys of a read-only command. Execute the command only after the task has completed.</summary>
+    public ValueTask OnReadingAsync(DataCommand command, CommandArguments arguments)
     {
         bool isTracked = !Options.IsBroadcast && Options.IsOptIn == HasCachingException;
-        return isTracked && command is DataCommand read ? tracker.TrackAsync(this, read.GetKeys(arguments)) : default;
+        return isTracked ? tracker.TrackAsync(this, command.GetKeys(arguments)) : default;
     }
 
+    /// <summary>Ends the effect of CLIENT CACHING if a command that has just started has used it.</summary>
     public void OnCommandCompleted(Command command)
     {
         if (!HasCachingException) return;
@@ -73,12 +77,39 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
         if (!isKept) HasCachingException = false;
     }
 
-    // A write that is not marked is reported to its own client too, which is safe.
-    public AsyncSessionHandler? FindWriteHandler(DataCommand command, CommandArguments arguments)
+    /// <summary>
+    /// Returns whether a command must run through <see cref="WriteWithOriginAsync"/> because of NOLOOP. Any other write
+    /// is reported to its own client too, which is safe.
+    /// </summary>
+    public bool HidesWrite(DataCommand command, CommandArguments arguments)
     {
-        if (!Options.IsNoLoop || !command.Has(CommandFlags.Write)) return null;
-        bool isSmall = command.CountKeys(arguments) == 1 && arguments.Encoded.Length <= Pipeline.MaxCommandBytes;
-        return isSmall ? (_, call, reply) => WriteWithOriginAsync(command, call, reply) : null;
+        if (!Options.IsNoLoop || !command.Has(CommandFlags.Write)) return false;
+        return command.CountKeys(arguments) == 1 && arguments.Encoded.Length <= MaxHiddenWriteBytes;
+    }
+
+    /// <summary>Runs a write as a transaction, which carries its origin to the owner, and returns the reply.</summary>
+    public async ValueTask<ReadOnlyMemory<byte>> WriteWithOriginAsync(DataCommand command, StoredCommand call)
+    {
+        CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
+        TransactionKind kind = command.GetKind(call.Arguments);
+        PeerItem item = RespProcedure.CreateItem(call.Encoded, command.GetKeys(call.Arguments), session.Protocol);
+        item = item with { ExpectedVersion = _origin };
+        ItemOutcome outcome;
+        try
+        {
+            outcome = (await group.TransactAsync(kind, [item], CancellationToken.None))[0];
+        }
+        finally
+        {
+            // Do not hide a report that arrives after the reply. It ends the tracking of a key that the client may
+            // have read again by then.
+            Interlocked.Add(ref _origin, 2);
+        }
+
+        if (outcome.Error is { } error) throw error;
+
+        return await session.Server.Features.GetRequired<RespProcedure>()
+            .GetRepliesAsync(session, group, kind, item, outcome.Result);
     }
 
     /// <summary>Returns whether a change comes from the write that this client is waiting for.</summary>
@@ -131,31 +162,5 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
         push.WriteBulkString("tracking-redir-broken"u8);
         push.WriteInteger(redirectId);
         session.TryPush(push.WrittenSpan);
-    }
-
-    // Runs a write as a transaction, because only a transaction carries its origin to the key's owner.
-    private async ValueTask WriteWithOriginAsync(DataCommand command, StoredCommand call, RespWriter reply)
-    {
-        CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
-        TransactionKind kind = command.GetKind(call.Arguments);
-        PeerItem item = RespProcedure.CreateItem(call.Encoded, command.GetKeys(call.Arguments), session.Protocol);
-        item = item with { ExpectedVersion = _origin };
-        ItemOutcome outcome;
-        try
-        {
-            outcome = (await group.TransactAsync(kind, [item], CancellationToken.None))[0];
-        }
-        finally
-        {
-            // Do not hide a report that arrives after the reply. It ends the tracking of a key that the client may
-            // have read again by then.
-            Interlocked.Add(ref _origin, 2);
-        }
-
-        if (outcome.Error is { } error) throw error;
-
-        ReadOnlyMemory<byte> replies = await session.Server.Features.GetRequired<RespProcedure>()
-            .GetRepliesAsync(session, group, kind, item, outcome.Result);
-        await ValueReplies.CopyReplyAsync(session, replies, reply);
     }
 }

@@ -4,6 +4,7 @@ using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Execution;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Resp.Tracking;
 
 namespace Pinyon.Resp.Transactions;
 
@@ -103,7 +104,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     // permissions are checked again because a queued SELECT or AUTH can have changed them.
     private async ValueTask PrepareAsync(int start, int end)
     {
-        IKeyReadObserver? reads = session.Features.Get<IKeyReadObserver>();
+        TrackingClient? tracker = session.Features.Get<TrackingClient>();
         foreach (int index in GetPending(start, end))
         {
             (Command row, StoredCommand call) = _queue[index];
@@ -111,9 +112,9 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
             {
                 _replies.SetError([index], error);
             }
-            else if (reads is not null && row.Has(CommandFlags.ReadOnly))
+            else if (tracker is not null && row.Has(CommandFlags.ReadOnly))
             {
-                await reads.OnReadingAsync(session, row, call.Arguments);
+                await tracker.OnReadingAsync((DataCommand)row, call.Arguments);
             }
         }
     }

@@ -6,8 +6,8 @@ namespace Pinyon.Resp.Tests.Codec;
 public sealed class RespWriterTests
 {
     [Theory]
-    [InlineData(2, "*4 *1 *1 $-1 *-1 $3 1.5 :1 $2 é $3 -42 -ERR a_b ")]
-    [InlineData(3, "%2 ~1 >1 _ _ ,1.5 #t =6 txt:é $3 -42 -ERR a_b ")]
+    [InlineData(2, "*4 *1 *1 $-1 *-1 $2 é $3 -42 -ERR a_b ")]
+    [InlineData(3, "%2 ~1 >1 _ _ =6 txt:é $3 -42 -ERR a_b ")]
     public void Write_EachType_UsesTheEncodingOfTheProtocolVersion(int version, string expected)
     {
         using var writer = new RespWriter((RespProtocol)version);
@@ -17,8 +17,6 @@ public sealed class RespWriterTests
         writer.WritePushHeader(1);
         writer.WriteNull();
         writer.WriteNullArray();
-        writer.WriteDouble(1.5);
-        writer.WriteBoolean(true);
         writer.WriteVerbatimString("é");
         writer.WriteBulkString(-42);
         writer.WriteError("ERR a\nb");

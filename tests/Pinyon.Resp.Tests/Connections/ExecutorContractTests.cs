@@ -104,7 +104,7 @@ public sealed class ExecutorContractTests
         public bool TryExecute(Command command, CommandArguments arguments, RespWriter output)
         {
             if (HasPending) return false;
-            StoredCommand stored = arguments.Store();
+            StoredCommand stored = session.Store(arguments);
             if (command is AsyncSessionCommand row) _pending = reply => row.Handler(session, stored, reply);
             else ((SessionCommand)command).Handler(session, arguments, output);
             return true;

@@ -38,10 +38,15 @@ internal sealed class TestClient : IDisposable
 
     public static byte[] Encode(params object[] command)
     {
-        IEnumerable<object> arguments = command is [string line] ? line.Split(' ') : command;
-        ReadOnlyMemory<byte>[] encoded =
-            [.. arguments.Select(argument => argument as byte[] ?? Encoding.UTF8.GetBytes($"{argument}"))];
-        return StoredCommand.Create(encoded).Encoded.ToArray();
+        object[] arguments = command is [string line] ? [.. line.Split(' ')] : command;
+        using var writer = new RespWriter();
+        writer.WriteArrayHeader(arguments.Length);
+        foreach (object argument in arguments)
+        {
+            writer.WriteBulkString(argument as byte[] ?? Encoding.UTF8.GetBytes($"{argument}"));
+        }
+
+        return writer.ToArray();
     }
 
     /// <summary>Sends a command, and returns the next reply as <see cref="RespReply.ToString"/> formats it.</summary>
