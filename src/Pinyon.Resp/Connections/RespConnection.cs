@@ -114,6 +114,9 @@ internal sealed class RespConnection : IDisposable
                     IsExecuting = false;
                     Memory.Release();
                     _dispatcher.EndCommand();
+
+                    // More commands may have been received while a long reply waited for the client to read.
+                    needsInput = Input.Length == 0;
                 }
 
                 // 2. Send their replies together.

@@ -40,6 +40,25 @@ public sealed class ExecutorContractTests
         (await client.ReadReplyAsync()).Bytes.Length.ShouldBe(ChunkCount * ChunkBytes);
     });
 
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Command_ThatArrivesWhileAReplyIsStreamed_IsAnswered(bool endsInput) => Run(async (connect, _) =>
+    {
+        TestClient client = connect();
+        client.IsReading = false;
+        client.Send("STREAM");
+        (await client.IsSilentAsync()).ShouldBeFalse();
+        client.Send("PING");
+        if (endsInput) client.Transport.EndClient(isGone: false);
+        (await client.IsSilentAsync()).ShouldBeFalse();
+
+        client.IsReading = true;
+
+        await client.ReadReplyAsync();
+        (await client.ReadAsync()).ShouldBe("PONG");
+    });
+
     [Fact]
     public void Command_ThatThrows_GetsAnErrorInsteadOfItsPartialReply() => Run(async (connect, log) =>
     {
