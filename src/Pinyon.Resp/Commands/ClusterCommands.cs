@@ -51,18 +51,7 @@ internal static class ClusterCommands
     private static AsyncSessionCommand MapRow(string name, string summary, Action<SlotMap, RespWriter> write) =>
         new(name, 2, Query, summary, async (session, _, reply) =>
         {
-            if (!IsAllowed(session, reply)) return;
-            SlotMap map = await GetMapAsync(session);
-            int start = reply.Length;
-            try
-            {
-                write(map, reply);
-            }
-            catch (BufferLimitException exception)
-            {
-                reply.Truncate(start);
-                reply.WriteError(exception.Message);
-            }
+            if (IsAllowed(session, reply)) write(await GetMapAsync(session), reply);
         });
 
     private static bool IsAllowed(RespSession session, RespWriter reply)

@@ -29,21 +29,8 @@ internal static class ScanCommands
         Row("randomkey", 1, "Returns a random key.", RandomKeyAsync),
     ];
 
-    // A reply that does not fit the buffer budget is replaced by an error, which keeps the connection open.
     private static AsyncSessionCommand Row(string name, int arity, string summary, AsyncSessionHandler handler) =>
-        new(name, arity, CommandFlags.ReadOnly, summary, async (session, command, reply) =>
-        {
-            int start = reply.Length;
-            try
-            {
-                await handler(session, command, reply);
-            }
-            catch (BufferLimitException exception)
-            {
-                reply.Truncate(start);
-                reply.WriteError(exception.Message);
-            }
-        });
+        new(name, arity, CommandFlags.ReadOnly, summary, handler);
 
     private static KeyLister GetLister(RespSession session) => session.Server.Node.GetGroup(session.GroupName).Lister;
 

@@ -73,6 +73,9 @@ internal sealed class RespConnection : IDisposable
 
     public long BytesSent { get; private set; }
 
+    /// <inheritdoc cref="RespSession.FlushCount"/>
+    public long FlushCount { get; private set; }
+
     /// <summary>The timestamp at which bytes last arrived.</summary>
     public long LastReceivedAt { get; private set; }
 
@@ -148,6 +151,7 @@ internal sealed class RespConnection : IDisposable
     /// <inheritdoc cref="RespSession.FlushAsync"/>
     public async ValueTask FlushAsync()
     {
+        FlushCount++;
         bool isMuted = _dispatcher.DropMutedReply();
         while (!isMuted && !IsClosed)
         {

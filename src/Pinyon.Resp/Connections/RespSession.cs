@@ -80,6 +80,9 @@ internal sealed class RespSession
 
     public long CommandCount { get; set; }
 
+    /// <summary>The number of calls of <see cref="FlushAsync"/>. A reply cannot be undone after such a call.</summary>
+    public long FlushCount => _connection.FlushCount;
+
     /// <summary>The size of the received commands that have not run yet.</summary>
     public int InputBytes => Math.Max(_connection.Input.Length, 0);
 

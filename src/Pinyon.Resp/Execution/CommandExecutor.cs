@@ -176,13 +176,18 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
     {
         long startedAt = _recorder.GetTimestamp();
         long errorCount = output.ErrorCount;
+        long flushCount = session.FlushCount;
+        int replyStart = output.Length;
         try
         {
             await barrier.Handler(session, barrier.Stored, output);
         }
-        catch (CacheException exception)
+        catch (Exception failure) when (failure is CacheException or BufferLimitException)
         {
-            output.WriteError(FailureErrors.ToError(exception));
+            // Part of the reply may have been sent. Closing the connection is then the only way to report the failure.
+            if (session.FlushCount != flushCount) throw;
+            output.Truncate(replyStart);
+            output.WriteError(failure is CacheException cache ? FailureErrors.ToError(cache) : failure.Message);
         }
 
         _recorder.Record(barrier.Command, barrier.Stored.Arguments, startedAt, output.ErrorCount != errorCount);

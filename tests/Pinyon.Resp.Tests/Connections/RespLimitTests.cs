@@ -144,6 +144,21 @@ public sealed class RespLimitTests
     }, options: Small);
 
     [Fact]
+    public void Reply_OfAWaitingCommandBeyondTheBudget_BecomesAnError() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        object[] channels = [.. Enumerable.Repeat(new string('c', 4_000), 100)];
+        object[] count = ["PUBSUB", "NUMSUB", .. channels];
+        (await client.RequestAsync(count)).Items.Count.ShouldBe(200);
+
+        // The command can still use the budget's spare, but its reply cannot.
+        cluster.Servers[0].Buffers.Reserve(Small.BufferBytes);
+
+        (await client.CallAsync(count)).ShouldStartWith("-OOM the reply does not fit");
+        (await client.CallAsync("PING")).ShouldBe("PONG");
+    }, options: Small);
+
+    [Fact]
     public void Subscriber_ThatDoesNotRead_IsClosedAtItsLimit() => RespCluster.Run(1, async cluster =>
     {
         TestClient slow = cluster.Connect();
