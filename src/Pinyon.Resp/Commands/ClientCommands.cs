@@ -10,6 +10,9 @@ internal static class ClientCommands
     private const CommandFlags Own = CommandFlags.NoScript | CommandFlags.Loading | CommandFlags.Stale;
     private const CommandFlags Others = Own | CommandFlags.Admin;
 
+    /// <summary>CLIENT REPLY can have no reply, which would leave the reply of EXEC incomplete.</summary>
+    private const CommandFlags Muting = Own | CommandFlags.NoMulti;
+
     public static Command[] Rows { get; } =
     [
         new SessionCommand("client|getname", 2, Own, "Returns the name of the connection.", GetName),
@@ -18,7 +21,7 @@ internal static class ClientCommands
         new SessionCommand("client|kill", -3, Others, "Closes connections to this node.", Kill),
         new SessionCommand("client|list", -2, Others, "Describes the connections to this node.", DescribeAll),
         new SessionCommand("client|no-evict", 3, Own, "Does nothing: limits apply to every connection.", SetNoEvict),
-        new SessionCommand("client|reply", 3, Own, "Turns replies on or off, or skips the next one.", SetReplyMode),
+        new SessionCommand("client|reply", 3, Muting, "Turns replies on or off, or skips the next one.", SetReplyMode),
         new SessionCommand("client|setinfo", 4, Own, "Sets the name or version of the client library.", SetInfo),
         new SessionCommand("client|setname", 3, Own, "Names the connection.", SetName),
     ];

@@ -66,7 +66,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
             {
                 bool hasRun = _replies.Contains(next);
                 await WriteAsync(_replies.Take(next));
-                if (!hasRun) await RunAloneAsync(executor, _queue[next]);
+                if (!hasRun && StartAlone(executor, _queue[next])) await CompleteAloneAsync(executor);
             }
         }
         while (next < _queue.Count);
@@ -235,12 +235,13 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         }
     }
 
-    private ValueTask RunAloneAsync(CommandExecutor executor, QueuedCommand queued)
+    // Starts a command that is not part of a transaction, and returns whether it is still pending.
+    private bool StartAlone(CommandExecutor executor, QueuedCommand queued)
     {
         if (session.FindAccessError(queued.Row, queued.Call.Arguments) is { } error)
         {
             reply.WriteError(error);
-            return default;
+            return false;
         }
 
         int start = reply.Length;
@@ -254,7 +255,21 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
             reply.WriteError(exception.Message);
         }
 
-        return executor.HasPending ? executor.CompleteAsync(reply) : default;
+        return executor.HasPending;
+    }
+
+    // A closed connection cancels a read such as DBSIZE. The commands after that read must still run.
+    private async ValueTask CompleteAloneAsync(CommandExecutor executor)
+    {
+        try
+        {
+            await executor.CompleteAsync(reply);
+        }
+        catch (OperationCanceledException)
+        {
+            session.Close();
+            reply.Clear();
+        }
     }
 
     private int[] GetPending(int start, int end) => [.. Enumerable.Range(start, end - start).Where(IsPending)];

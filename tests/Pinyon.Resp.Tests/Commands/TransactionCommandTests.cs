@@ -150,6 +150,30 @@ public sealed class TransactionCommandTests
         });
 
     [Fact]
+    public void ClientReply_InATransaction_IsRefusedBecauseExecNeedsEveryReply() =>
+        RespCluster.Run(1, cluster => cluster.Connect().ExpectAsync($"""
+            MULTI => OK
+            CLIENT REPLY SKIP => -ERR Command not allowed inside a transaction
+            EXEC => {Aborted}
+            """));
+
+    [Fact]
+    public void Exec_WhoseConnectionIsClosedMeanwhile_RunsAllItsWrites() => RespCluster.Run(2, async cluster =>
+    {
+        string key = cluster.KeyOwnedBy(1);
+        TestClient client = cluster.Connect();
+        await client.PipelineAsync("MULTI", $"INCR {key}", "DBSIZE", $"INCR {key}");
+        cluster.Virtual.Delay(cluster.Virtual.Nodes[1], TimeSpan.FromMilliseconds(10));
+        client.Send("EXEC");
+        await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(5));
+
+        client.Session.Close();
+
+        await client.WaitForCloseAsync();
+        (await cluster.Connect().CallAsync("GET", key)).ShouldBe("2");
+    });
+
+    [Fact]
     public void Multi_BeyondItsLimits_IsAbortedAndFreesItsMemory() => RespCluster.Run(
         1,
         async cluster =>
