@@ -12,7 +12,7 @@ namespace Pinyon.Resp.Commands;
 /// <summary>The reply to one INFO command. It describes this node, not the cluster.</summary>
 /// <remarks>
 /// Client libraries send INFO in their handshake, so every token may use it. The fields that show what other clients
-/// do need the permission to read the whole node, as the node's other statistics do.
+/// do need the admin permission for the whole node, as the node's other statistics do.
 /// </remarks>
 internal sealed class InfoReport
 {
@@ -45,7 +45,7 @@ internal sealed class InfoReport
     {
         _session = session;
         _server = session.Server;
-        _maySeeActivity = session.Grant?.AllowsNode(RespPermissions.Read) is true;
+        _maySeeActivity = session.Grant?.AllowsNode(RespPermissions.Admin) is true;
     }
 
     private MemberReport Report => _report ??= _server.Node.Reports.CreateLocalReport();
@@ -191,7 +191,7 @@ internal sealed class InfoReport
         foreach (int database in node.Databases.InUse)
         {
             string group = node.Databases.GetGroupName(database);
-            if (_session.Grant?.AllowsGroup(group, RespPermissions.Read) is not true) continue;
+            if (!_maySeeActivity && _session.Grant?.AllowsGroup(group, RespPermissions.Read) is not true) continue;
             if (node.FindGroup(group)?.Statistics is not { Entries: > 0 } statistics) continue;
             _text.Add(
                 $"db{database}", $"keys={statistics.Entries},expires={statistics.Store.ExpiringEntries},avg_ttl=0");
@@ -203,7 +203,7 @@ internal sealed class InfoReport
         /// <summary>Whether INFO without arguments includes the section.</summary>
         public bool IsDefault { get; init; } = true;
 
-        /// <summary>Whether the section needs the permission to read the whole node.</summary>
+        /// <summary>Whether the section needs the admin permission for the whole node.</summary>
         public bool ShowsActivity { get; init; }
     }
 }

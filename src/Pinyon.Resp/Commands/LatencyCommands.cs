@@ -10,21 +10,24 @@ internal static class LatencyCommands
     private const int DefaultSlowLogCount = 10;
     private const CommandFlags Administrative = CommandFlags.Admin | CommandFlags.Loading | CommandFlags.Stale;
 
-    // SLOWLOG GET shows keys and values of all groups, so it needs more than the statistics do.
     public static Command[] Rows { get; } =
     [
-        new SessionCommand("slowlog|get", -2, Administrative, "Returns the latest slow commands.", GetSlowLog),
-        Statistic("slowlog|len", 2, "Counts the entries of the slow log.", CountSlowLog),
-        new SessionCommand("slowlog|reset", 2, Administrative, "Empties the slow log.", ResetSlowLog),
-        Statistic("latency|doctor", 2, "Summarizes the recorded delays as text.", Diagnose),
-        Statistic("latency|histogram", -2, "Returns the distribution of each command's durations.", GetHistograms),
-        Statistic("latency|history", 3, "Returns the recorded delays of an event.", GetHistory),
-        Statistic("latency|latest", 2, "Returns the latest and the longest delay of each event.", GetLatest),
-        new SessionCommand("latency|reset", -2, Administrative, "Removes the recorded delays.", ResetLatency),
+        new SessionCommand("slowlog|get", -2, Administrative, "Returns the latest slow commands.", GetSlowLog)
+        {
+            // The entries contain keys and values of all groups, and the admin permission does not include reading.
+            Permissions = RespPermissions.Admin | RespPermissions.Read,
+        },
+        Row("slowlog|len", 2, "Counts the entries of the slow log.", CountSlowLog),
+        Row("slowlog|reset", 2, "Empties the slow log.", ResetSlowLog),
+        Row("latency|doctor", 2, "Summarizes the recorded delays as text.", Diagnose),
+        Row("latency|histogram", -2, "Returns the distribution of each command's durations.", GetHistograms),
+        Row("latency|history", 3, "Returns the recorded delays of an event.", GetHistory),
+        Row("latency|latest", 2, "Returns the latest and the longest delay of each event.", GetLatest),
+        Row("latency|reset", -2, "Removes the recorded delays.", ResetLatency),
     ];
 
-    private static SessionCommand Statistic(string name, int arity, string summary, SessionHandler handler) =>
-        new(name, arity, Administrative, summary, handler) { Permissions = RespPermissions.Read };
+    private static SessionCommand Row(string name, int arity, string summary, SessionHandler handler) =>
+        new(name, arity, Administrative, summary, handler);
 
     private static CommandMonitor GetMonitor(RespSession session) =>
         session.Server.Features.GetRequired<CommandMonitor>();

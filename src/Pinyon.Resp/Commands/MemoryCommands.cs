@@ -36,7 +36,7 @@ internal static class MemoryCommands
     ];
 
     private static SessionCommand NodeRow(string name, string summary, SessionHandler handler) =>
-        new(name, 2, CommandFlags.None, summary, handler) { Permissions = RespPermissions.Read, IsNodeWide = true };
+        new(name, 2, CommandFlags.None, summary, handler) { Permissions = RespPermissions.Admin, IsNodeWide = true };
 
     private static DataCommand ObjectRow(string name, string summary, Action<RespWriter> writeForEntry)
     {

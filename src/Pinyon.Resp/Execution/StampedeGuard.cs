@@ -41,6 +41,9 @@ internal sealed class StampedeGuard
     public async ValueTask<bool> WaitForValueAsync(
         RespSession session, CacheGroup group, CacheKey key, Deadline deadline)
     {
+        // A client that may not write the key would only make the others wait until its lease expires.
+        if (session.Grant?.AllowsGroup(group.Name, RespPermissions.Write) is not true) return false;
+
         TimeProvider time = session.Server.Time;
         TimeSpan duration = group.Options.StampedeTimeout!.Value;
         PeerStatus status = await group.Leases.AcquireOrWaitAsync(key, duration, TimeSpan.Zero, session.Closed);

@@ -212,7 +212,8 @@ internal sealed class ClientTracker : IWatchListener
         foreach (long id in tracked.ClientIds)
         {
             TrackingClient? client = _clients.GetValueOrDefault(id);
-            if (client is { Options.IsBroadcast: false } && !IsOwnWrite(client, origin)) client.Invalidate([key]);
+            if (client is not { Options.IsBroadcast: false } || IsOwnWrite(client, origin)) continue;
+            client.Invalidate((group, [key]));
         }
     }
 
@@ -230,7 +231,7 @@ internal sealed class ClientTracker : IWatchListener
             if (matches is null) continue;
             foreach (TrackingClient client in clients)
             {
-                if (MayRead(client, group) && !IsOwnWrite(client, origin)) client.Invalidate(matches);
+                if (MayRead(client, group) && !IsOwnWrite(client, origin)) client.Invalidate((group, matches));
             }
         }
     }
@@ -241,7 +242,7 @@ internal sealed class ClientTracker : IWatchListener
         foreach (TrackingClient client in _clients.Values.Where(isAffected))
         {
             client.CachedGroups.Clear();
-            client.Invalidate(keys: null);
+            client.Invalidate(change: null);
         }
     }
 

@@ -115,8 +115,8 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
     /// <summary>Returns whether a change comes from the write that this client is waiting for.</summary>
     public bool IsWriting(ulong origin) => origin == Volatile.Read(ref _origin);
 
-    /// <summary>Tells the client that keys have changed, or with null that any key may have changed.</summary>
-    public void Invalidate(IReadOnlyList<CacheKey>? keys)
+    /// <summary>Tells the client that keys of a group have changed, or with null that any key may have.</summary>
+    public void Invalidate((string Group, IReadOnlyList<CacheKey> Keys)? change)
     {
         long redirectId = Options.RedirectId;
         RespSession? receiver = redirectId == 0 ? session : session.Server.FindSession(redirectId);
@@ -142,6 +142,13 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
         else
         {
             return;
+        }
+
+        // The receiver of a redirect can have another token, which must not learn the keys of other groups.
+        IReadOnlyList<CacheKey>? keys = null;
+        if (change is { } known && receiver.Grant?.AllowsGroup(known.Group, RespPermissions.Read) is true)
+        {
+            keys = known.Keys;
         }
 
         if (keys is null) push.WriteNull();
