@@ -9,7 +9,7 @@ namespace Pinyon.Resp.Commands;
 /// <summary>The commands that list the keys of the selected database in the whole cluster.</summary>
 internal static class ScanCommands
 {
-    /// <summary>The reply to <c>KEYS</c> may use this fraction of the buffer budget: one quarter.</summary>
+    /// <summary>The reply to <c>KEYS</c> may use the buffer budget divided by this number.</summary>
     public const int KeysBudgetDivisor = 4;
 
     private const int DefaultScanCount = 10;

@@ -51,7 +51,7 @@ internal sealed class CommandDispatcher(RespSession session, ICommandExecutor ex
     /// <summary>Applies the session's <see cref="ReplyMode"/> to a command that has completed.</summary>
     public void EndCommand()
     {
-        if (!DropMutedReply()) return;
+        DropMutedReply();
         _mutedFrom = NotMuted;
         bool isSkipUsed = session.ReplyMode is ReplyMode.Skip && session.LastCommand?.Name is not "client|reply";
         if (isSkipUsed) session.ReplyMode = ReplyMode.On;

@@ -3,6 +3,7 @@ namespace Pinyon.Resp.Connections;
 /// <summary>
 /// Holds the state that command families attach to a session or a server, with one object per type. Reads take no lock.
 /// </summary>
+/// <remarks>It keeps connections independent of the folders that define that state, which depend on them.</remarks>
 internal sealed class FeatureSet
 {
     private readonly Lock _lock = new();

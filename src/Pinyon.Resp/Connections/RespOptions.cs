@@ -8,10 +8,10 @@ internal sealed record RespOptions
     /// <summary>The highest default of <see cref="MaxPushBytes"/>.</summary>
     public const int MaxDefaultPushBytes = 32 << 20;
 
-    /// <summary>The part of <see cref="MaxCommandBytes"/> that allows one more argument.</summary>
+    /// <summary>A command may have one argument per this many bytes of <see cref="MaxCommandBytes"/>.</summary>
     public const int BytesPerArgument = 64;
 
-    /// <summary>The part of <see cref="MaxCommandBytes"/> that allows one more key in a transaction.</summary>
+    /// <summary>A transaction may have one key per this many bytes of <see cref="MaxCommandBytes"/>.</summary>
     public const int BytesPerTransactionKey = 1024;
 
     /// <summary>The lowest value of <see cref="MaxTransactionKeys"/>.</summary>

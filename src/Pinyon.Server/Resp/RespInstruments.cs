@@ -11,8 +11,8 @@ internal static class RespInstruments
     {
         Meter meter = meters.Create(NodeMeter.Name);
         KeyValuePair<string, object?> node = new("pinyon.node", server.Node.Self.Name);
-        Level("connections", "{connection}", "Open connections of Redis clients.", each => each.ConnectedClients);
-        Level("buffers.size", "By", "Memory for large commands and unsent replies.", each => each.BufferBytes);
+        UpDown("connections", "{connection}", "Open connections of Redis clients.", each => each.ConnectedClients);
+        UpDown("buffers.size", "By", "Memory for large commands and unsent replies.", each => each.BufferBytes);
         Count("commands", "{command}", "Commands from Redis clients.", each => each.Commands);
         Count("errors", "{reply}", "Error replies to Redis clients.", each => each.ErrorReplies);
         Count("connections.rejected", "{connection}", "Redis clients that were refused at the connection limit.",
@@ -20,7 +20,7 @@ internal static class RespInstruments
         Count("connections.dropped", "{connection}", "Redis clients that were closed for exceeding a limit.",
             each => each.LimitDisconnections);
 
-        void Level(string name, string unit, string description, Func<RespStatistics, long> read) =>
+        void UpDown(string name, string unit, string description, Func<RespStatistics, long> read) =>
             meter.CreateObservableUpDownCounter($"pinyon.resp.{name}", () => Measure(read), unit, description);
 
         void Count(string name, string unit, string description, Func<RespStatistics, long> read) =>

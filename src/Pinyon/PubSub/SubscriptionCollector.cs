@@ -35,6 +35,9 @@ internal sealed class SubscriptionCollector(
         SubscriptionKind kind, CacheKey filter, CancellationToken cancellationToken)
     {
         PeerResult[][] replies = await AskAsync(PeerOperation.ListSubscriptions, kind, [filter], cancellationToken);
+
+        // Leave the thread that serves other connections, because the filter is compared with every name.
+        await Task.Yield();
         return [.. table.List(kind, filter), .. replies.SelectMany(results => NameList.Decode(results[0].Value))];
     }
 

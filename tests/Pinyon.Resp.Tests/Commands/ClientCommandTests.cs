@@ -76,4 +76,13 @@ public sealed class ClientCommandTests
         (await client.ReadAsync()).ShouldBe("OK");
         (await client.ReadAsync()).ShouldBe(":5");
     });
+
+    [Fact]
+    public void ReplySkip_BeforeASubscriptionCommand_DropsNoLaterReply() => RespCluster.Run(nodes: 1, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        client.Send("CLIENT REPLY SKIP");
+
+        (await client.PipelineAsync("UNSUBSCRIBE", "PING")).ShouldBe(["[unsubscribe, (nil), :0]", "PONG"]);
+    });
 }
