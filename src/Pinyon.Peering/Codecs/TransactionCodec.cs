@@ -46,7 +46,8 @@ internal static class TransactionCodec
 
         var transaction = new PeerTransaction(procedure, keys)
         {
-            MaxResultLength = maxResultLength, MaxCopiedBytes = maxCopiedBytes,
+            MaxResultLength = maxResultLength,
+            MaxCopiedBytes = maxCopiedBytes,
         };
         item = item with { Transaction = transaction };
         return ProtocolError.None;
