@@ -22,14 +22,14 @@ internal sealed class PushQueue(BufferBudget budget, int maxBytes)
     /// <summary>Appends a message. After a message that does not fit, all later ones are refused too.</summary>
     /// <param name="message">The encoded message.</param>
     /// <param name="wasEmpty">Whether the connection has to be woken.</param>
-    public bool TryEnqueue(ReadOnlySpan<byte> message, out bool wasEmpty)
+    public bool TryEnqueue(PushMessage message, out bool wasEmpty)
     {
         lock (_lock)
         {
             wasEmpty = _length == 0;
             if (_isClosed) return false;
             bool isWithinLimit = wasEmpty || (long)_length + message.Length <= maxBytes;
-            _isClosed = !isWithinLimit || !_messages.TryAppend(message);
+            _isClosed = !isWithinLimit || !message.TryAppendTo(_messages);
             _length = _messages.Length;
             return !_isClosed;
         }

@@ -165,7 +165,7 @@ internal sealed class RespConnection : IDisposable
     }
 
     /// <inheritdoc cref="RespSession.TryPush"/>
-    public bool TryPush(ReadOnlySpan<byte> message)
+    public bool TryPush(PushMessage message)
     {
         if (!IsOpen) return false;
         if (!Pushes.TryEnqueue(message, out bool wasEmpty))

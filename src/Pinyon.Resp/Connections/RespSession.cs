@@ -154,7 +154,7 @@ internal sealed class RespSession
     /// the reply of a command that is in progress. The caller may hold locks.
     /// </summary>
     /// <returns>False if the connection is closed, or is closed now because its client reads too slowly.</returns>
-    public bool TryPush(ReadOnlySpan<byte> message) => _connection.TryPush(message);
+    public bool TryPush(PushMessage message) => _connection.TryPush(message);
 
     /// <summary>Writes the queued push messages now, so that they precede the running command's reply.</summary>
     public void WritePushes(RespWriter reply) => _connection.MovePushesTo(reply);

@@ -75,8 +75,8 @@ internal sealed class Subscriber(RespSession session) : IChannelSubscriber, IDis
         }
 
         push.WriteBulkString(message.Channel.Bytes.Span);
-        push.WriteBulkString(message.Payload.Span);
-        return session.TryPush(push.WrittenSpan);
+        push.WriteBulkHeader(message.Payload.Length);
+        return session.TryPush(new PushMessage(push.WrittenSpan, message.Payload.Span, "\r\n"u8));
     }
 
     public void Dispose()

@@ -1,6 +1,8 @@
 using Pinyon.KeyEvents;
 using Pinyon.Operations;
+using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
+using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.Tracking;
 
@@ -109,13 +111,15 @@ internal sealed class ClientTracker : IWatchListener
     }
 
     /// <summary>Records that a client is about to read keys. Read them only after the task has completed.</summary>
-    public ValueTask TrackAsync(TrackingClient client, CacheKey[] keys)
+    public ValueTask TrackAsync(TrackingClient client, DataCommand command, CommandArguments arguments)
     {
         // Getting the group creates the storage of a database at its first use.
         LocalGroup group = _node.GetLocalGroup(_node.GetGroup(client.Session.GroupName).Name);
-        List<Task>? watches = null;
-        foreach (CacheKey key in keys)
+        HashSet<Task>? watches = null;
+        for (int i = 0; i < command.CountKeys(arguments); i++)
         {
+            // Copy one key at a time. Only the table and the queues of watch requests, which are bounded, retain keys.
+            var key = new CacheKey(command.GetKey(arguments, i).ToArray());
             Task watch;
             lock (_lock) watch = TrackLocked(client, group, key);
             if (!watch.IsCompleted) (watches ??= []).Add(watch);

@@ -65,7 +65,7 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
     public ValueTask OnReadingAsync(DataCommand command, CommandArguments arguments)
     {
         bool isTracked = !Options.IsBroadcast && Options.IsOptIn == HasCachingException;
-        return isTracked ? tracker.TrackAsync(this, command.GetKeys(arguments)) : default;
+        return isTracked ? tracker.TrackAsync(this, command, arguments) : default;
     }
 
     /// <summary>Ends the effect of CLIENT CACHING if a command that has just started has used it.</summary>

@@ -86,6 +86,21 @@ public sealed class PubSubTests
     });
 
     [Fact]
+    public void Publish_ToManySubscribers_CopiesTheMessageOnlyWithinTheBudget() => RespCluster.Run(
+        1,
+        async cluster =>
+        {
+            for (int i = 0; i < 50; i++) await cluster.Connect().CallAsync("SUBSCRIBE news");
+            var message = new ChannelMessage(SubscriptionKind.Channel, "default", new("news"), new byte[2 << 20]);
+            long allocatedBefore = GC.GetAllocatedBytesForCurrentThread();
+
+            cluster.Servers[0].Node.Channels.Subscriptions.Deliver(message).ShouldBeInRange(1, 10);
+
+            (GC.GetAllocatedBytesForCurrentThread() - allocatedBefore).ShouldBeLessThan(50 << 20);
+        },
+        options: new RespOptions { BufferBytes = 8 << 20 });
+
+    [Fact]
     public void PubSub_DescribesTheWholeCluster() => RespCluster.Run(3, async cluster =>
     {
         await cluster.Connect(1).PipelineAsync("SUBSCRIBE news", "PSUBSCRIBE a*", "PSUBSCRIBE b*");
