@@ -97,7 +97,7 @@ internal static class TrackingCommands
         if (session.Server.FindSession(id)?.Grant?.AllowsGroup(session.GroupName, RespPermissions.Read) is not true)
         {
             const string Error = "ERR The client ID you want redirect to does not exist";
-            bool isAlone = session.Server.Node.View.Links.IsEmpty;
+            bool isAlone = session.Server.Node.Members.Length == 1;
             return isAlone ? Error : $"{Error} on this node. Open both connections to the same node";
         }
 

@@ -164,7 +164,7 @@ public sealed class FolderAllowListTests
 
         // The Redis front end, from the codec up to the command families.
         new(RespCodec),
-        new(RespConnections, Root, RespCodec),
+        new(RespConnections, Root, RespCodec, $"{Messages}.Budget", $"{Messages}.PeerTransaction"),
         new("Pinyon.Resp.Transport", RespConnections, "Pinyon.Messages.WriteCoalescer"),
         new(RespKeyspaces,
             Root, Store, Entries, Messages, Requests, Timing, Transactions, Snapshots, RespCodec, RespConnections),
