@@ -8,8 +8,8 @@ namespace Pinyon.Resp.Codec;
 /// array counts against a <see cref="BufferBudget"/>. The class is not thread-safe.
 /// </summary>
 /// <param name="budget">The budget for large arrays, or null for no limit.</param>
-/// <param name="guaranteedBytes">The capacity up to which the buffer grows even if the budget is used up.</param>
-internal sealed class ByteBuffer(BufferBudget? budget, int guaranteedBytes = 0)
+/// <param name="maxOverdraftBytes">The capacity up to which the buffer may overdraw the budget.</param>
+internal sealed class ByteBuffer(BufferBudget? budget, int maxOverdraftBytes = 0)
 {
     /// <summary>The largest capacity that is not counted. The connection limit bounds these buffers.</summary>
     public const int MaxUncountedBytes = 32 << 10;
@@ -185,8 +185,11 @@ internal sealed class ByteBuffer(BufferBudget? budget, int guaranteedBytes = 0)
         int countedBytes = capacity > MaxUncountedBytes ? capacity : 0;
         int addedBytes = countedBytes - _reservedBytes;
         if (addedBytes < 0) budget.Release(-addedBytes);
-        else if (addedBytes > 0 && capacity <= guaranteedBytes) budget.Reserve(addedBytes);
-        else if (addedBytes > 0 && !budget.TryReserve(addedBytes)) return TryUseSpare(budget, capacity);
+        if (addedBytes > 0)
+        {
+            bool fits = capacity <= maxOverdraftBytes ? budget.TryOverdraw(addedBytes) : budget.TryReserve(addedBytes);
+            if (!fits) return TryUseSpare(budget, capacity);
+        }
 
         _reservedBytes = countedBytes;
         if (_hasSpare) budget.ReturnSpare();

@@ -11,6 +11,9 @@ internal sealed class CommandParser
     /// <summary>The maximum length of an inline command.</summary>
     public const int MaxInlineBytes = 64 << 10;
 
+    /// <summary>The maximum number of words of an inline command. A short word grows eightfold when parsed.</summary>
+    public const int MaxInlineArguments = 4096;
+
     /// <summary>The longest bulk string that Redis accepts. A longer one gets exactly the error of Redis.</summary>
     private const int MaxBulkBytes = 512 << 20;
 
@@ -180,7 +183,8 @@ internal sealed class CommandParser
         _inline.Truncate(0);
         if (!InlineCommand.TryEncode(input[..length], _inline)) return Fail("unbalanced quotes in request");
         consumed = length + 1;
-        return Parse(_inline.WrittenSpan, out arguments, out _);
+        ParseStatus status = Parse(_inline.WrittenSpan, out arguments, out _);
+        return arguments.Count > MaxInlineArguments ? Fail("too big inline request") : status;
     }
 
     private ParseStatus Fail(string reason)

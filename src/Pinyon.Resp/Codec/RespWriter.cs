@@ -12,8 +12,8 @@ namespace Pinyon.Resp.Codec;
 /// <param name="budget">The budget for a large buffer, or null for no limit.</param>
 internal sealed class RespWriter(RespProtocol protocol = RespProtocol.Resp2, BufferBudget? budget = null) : IDisposable
 {
-    /// <summary>The size up to which a writer grows even if its budget is used up.</summary>
-    public const int GuaranteedBytes = 128 << 10;
+    /// <summary>The size up to which a writer may overdraw its budget.</summary>
+    public const int MaxOverdraftBytes = 128 << 10;
 
     /// <summary>The length of a type prefix, a 64-bit integer with its sign, and a line end.</summary>
     private const int MaxHeaderBytes = 23;
@@ -21,7 +21,7 @@ internal sealed class RespWriter(RespProtocol protocol = RespProtocol.Resp2, Buf
     public RespProtocol Protocol { get; set; } = protocol;
 
     /// <summary>The buffer of the written bytes, from which a connection consumes those that it has sent.</summary>
-    public ByteBuffer Buffer { get; } = new(budget, GuaranteedBytes);
+    public ByteBuffer Buffer { get; } = new(budget, MaxOverdraftBytes);
 
     public int Length => Buffer.Length;
 

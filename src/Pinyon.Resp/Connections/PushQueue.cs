@@ -11,13 +11,16 @@ namespace Pinyon.Resp.Connections;
 internal sealed class PushQueue(BufferBudget budget, int maxBytes)
 {
     private readonly Lock _lock = new();
-    private readonly ByteBuffer _messages = new(budget, RespWriter.GuaranteedBytes);
+    private readonly ByteBuffer _messages = new(budget, RespWriter.MaxOverdraftBytes);
     private volatile int _length;
     private bool _isClosed;
 
     public int Length => _length;
 
     public bool IsCounted => _messages.IsCounted;
+
+    /// <inheritdoc cref="ByteBuffer.ReservedBytes"/>
+    public int ReservedBytes => _messages.ReservedBytes;
 
     /// <summary>Appends a message. After a message that does not fit, all later ones are refused too.</summary>
     /// <param name="message">The encoded message.</param>

@@ -28,6 +28,8 @@ internal sealed class RespConnection : IDisposable
     /// <summary>The rounds after which a connection that never has to wait leaves its thread to others.</summary>
     private const int MaxConsecutiveRounds = 8;
 
+    private const long NotStalled = long.MaxValue;
+
     private readonly RespServer _server;
     private readonly CommandDispatcher _dispatcher;
     private readonly ConnectionSignal _signal = new();
@@ -37,6 +39,9 @@ internal sealed class RespConnection : IDisposable
     private bool _isClosed;
     private bool _hasInputEnded;
     private int _rounds;
+
+    /// <summary>The reservation for the values that running commands hold while they wait for the client.</summary>
+    private int _heldValueBytes;
 
     public RespConnection(RespServer server, IConnectionTransport transport, long id, bool isClusterMode)
     {
@@ -94,7 +99,17 @@ internal sealed class RespConnection : IDisposable
     /// <summary>Whether the last reply has been sent, and the connection only waits for the client to close.</summary>
     public bool IsLingering { get; private set; }
 
-    public bool HoldsBudget => Input.IsCounted || Output.Buffer.IsCounted || Pushes.IsCounted;
+    /// <summary>Whether the connection has waited with unsent replies, and has sent no bytes since.</summary>
+    public bool IsStalled => StalledAt != NotStalled;
+
+    /// <summary>The timestamp since which <see cref="IsStalled"/> has been true.</summary>
+    public long StalledAt { get; private set; } = NotStalled;
+
+    public bool HoldsBudget => ReservedBytes > 0 || Input.IsCounted || Output.Buffer.IsCounted || Pushes.IsCounted;
+
+    /// <summary>The memory of the buffer budget, without its spare, that closing the connection would free.</summary>
+    public long ReservedBytes =>
+        (long)Input.ReservedBytes + Output.Buffer.ReservedBytes + Pushes.ReservedBytes + _heldValueBytes;
 
     private bool IsClosed => Volatile.Read(ref _isClosed);
 
@@ -113,6 +128,7 @@ internal sealed class RespConnection : IDisposable
                     IsTransferring = false;
                     IsExecuting = true;
                     _dispatcher.Parser.Trim();
+                    if (Output.Buffer.IsCounted) Output.Buffer.Trim();
                     await _dispatcher.CompleteAsync();
                     IsExecuting = false;
                     Memory.Release();
@@ -157,7 +173,7 @@ internal sealed class RespConnection : IDisposable
         {
             Send();
             if (CanWriteMore()) break;
-            if (!Receive()) await WaitAsync();
+            if (!Receive()) await WaitWithValuesAsync();
         }
 
         IsTransferring = false;
@@ -174,7 +190,8 @@ internal sealed class RespConnection : IDisposable
             return false;
         }
 
-        if (wasEmpty) Wake();
+        // A stalled connection must look at the budget again when its queue grows.
+        if (wasEmpty || (Pushes.IsCounted && _server.Buffers.IsOverdrawn)) Wake();
         return true;
     }
 
@@ -271,8 +288,12 @@ internal sealed class RespConnection : IDisposable
     }
 
     /// <summary>Returns whether more replies may be produced before the client has read the earlier ones.</summary>
-    private bool CanWriteMore() =>
-        Output.Length < FlushBytes || (Output.Length < Input.Length && Output.Buffer.TryEnsureFree(2 * FlushBytes));
+    private bool CanWriteMore()
+    {
+        if (Output.Length < FlushBytes) return true;
+        bool savesMemory = Input.IsCounted && Output.Length < Input.Length;
+        return savesMemory && Output.Buffer.TryEnsureFree(2 * FlushBytes);
+    }
 
     private void Send()
     {
@@ -282,6 +303,7 @@ internal sealed class RespConnection : IDisposable
             if (sent == IConnectionTransport.Ended) Close();
             if (sent <= 0) return;
             BytesSent += sent;
+            StalledAt = NotStalled;
             Output.Buffer.Consume(sent);
         }
     }
@@ -327,6 +349,16 @@ internal sealed class RespConnection : IDisposable
         static async ValueTask YieldAsync() => await Task.Yield();
     }
 
+    /// <summary>Waits for the client to read, and meanwhile counts the values that commands have read ahead.</summary>
+    private async ValueTask WaitWithValuesAsync()
+    {
+        _heldValueBytes = CommandMemory.UnreservedBytes;
+        _server.Buffers.Reserve(_heldValueBytes);
+        await WaitAsync();
+        _server.Buffers.Release(_heldValueBytes);
+        _heldValueBytes = 0;
+    }
+
     /// <summary>Releases the memory that the connection does not need while it waits, and waits for work.</summary>
     private ValueTask WaitAsync()
     {
@@ -335,10 +367,8 @@ internal sealed class RespConnection : IDisposable
         Output.Buffer.Trim();
         _dispatcher.Parser.Trim();
         IsTransferring = Input.Length > 0 || Output.Length > 0;
-        if (Output.Length > 0 && HoldsBudget && _server.Buffers.IsOverdrawn)
-        {
-            CloseForLimit("ERR", "it did not read its replies while the buffer memory was used up");
-        }
+        if (Output.Length > 0 && !IsStalled) StalledAt = _server.Time.GetTimestamp();
+        if (IsStalled && ReservedBytes > 0) _server.CloseStalledReadersIfOverdrawn();
 
         ValueTask wait = _signal.WaitAsync();
         if (wait.IsCompleted)

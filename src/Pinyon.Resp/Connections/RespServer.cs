@@ -151,6 +151,26 @@ internal sealed class RespServer : IAsyncDisposable
     }
 
     /// <summary>
+    /// Frees the <see cref="BufferBudget.ExcessBytes"/> by closing the clients that have not read for the longest time.
+    /// </summary>
+    public void CloseStalledReadersIfOverdrawn()
+    {
+        long excessBytes = Buffers.ExcessBytes;
+        if (excessBytes <= 0) return;
+
+        // Connections that are already closed are included, because they are about to release their memory.
+        IEnumerable<RespConnection> stalled = Connections
+            .Where(connection => connection is { IsStalled: true, ReservedBytes: > 0 })
+            .OrderBy(connection => connection.StalledAt);
+        foreach (RespConnection connection in stalled)
+        {
+            excessBytes -= connection.ReservedBytes;
+            connection.CloseForLimit("ERR", "it did not read its replies while the buffer memory was used up");
+            if (excessBytes <= 0) return;
+        }
+    }
+
+    /// <summary>
     /// Refuses new connections, and closes each open one when it has answered the commands in progress.
     /// </summary>
     /// <param name="cancellationToken">Ends the wait for the connections, without an exception.</param>

@@ -156,6 +156,9 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
     {
         CacheGroup group = Group;
         isMissing = false;
+
+        // A pipeline sends a value in chunks, for which the output needs no memory of the budget.
+        if (command.ReturnsValue && session.Server.Buffers.IsOverdrawn) return false;
         switch (command.Route)
         {
             case DataRoute.Get:

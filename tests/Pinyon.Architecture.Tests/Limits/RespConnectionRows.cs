@@ -29,7 +29,8 @@ internal static class RespConnectionRows
         {
             Resource = "Size of a Redis command",
             Bound = "{--max-body}, and one argument for each {RespOptions.BytesPerArgument} bytes of that limit; "
-                + "{CommandParser.MaxInlineBytes:bytes} for an inline command; no nested arrays",
+                + "{CommandParser.MaxInlineBytes:bytes} and {CommandParser.MaxInlineArguments} arguments for an inline "
+                + "command; no nested arrays",
             WhenFull = "The client gets a protocol error, and the connection is closed",
             Test = "RespLimitTests.Input_MalformedOrTooLarge_GetsAnErrorAndIsClosed",
         },
@@ -46,11 +47,12 @@ internal static class RespConnectionRows
         {
             Resource = "Buffers of Redis clients above {ByteBuffer.MaxUncountedBytes:bytes}",
             Bound = "A quarter of the [working memory](memory.md), at most {MemoryPlan.MaxRespBufferBytes:bytes}, plus "
-                + "one command of the largest size",
+                + "one command of the largest size, plus as much again for buffers of at most "
+                + "{RespWriter.MaxOverdraftBytes:bytes}",
             Time = "While memory is short, {ConnectionWatchdog.ContendedTimeout} for each "
                 + "{ConnectionWatchdog.MinContendedBytes:bytes} that the client transfers",
-            WhenFull = "Large commands wait, replies above {RespWriter.GuaranteedBytes:bytes} can fail with `OOM`, and "
-                + "slow clients that hold memory are closed",
+            WhenFull = "Large commands wait, large replies can fail with `OOM`, and slow clients that hold memory are "
+                + "closed, starting with the one that has not read for the longest time",
             Shown = ["resp.bufferBytes"],
             Test = "RespLimitTests.SlowSenders_ThatHoldTheBudget_LoseItToAWaitingCommand",
         },

@@ -144,6 +144,68 @@ public sealed class RespLimitTests
     }, options: Small);
 
     [Fact]
+    public void InlineCommand_WithTooManyWords_GetsAnError() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+
+        client.SendRaw($"DEL{string.Concat(Enumerable.Repeat(" a", 30_000))}\r\n");
+
+        (await client.ReadAsync()).ShouldBe("-ERR Protocol error: too big inline request");
+    }, options: Small);
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void Readers_ThatOverdrawTheBudget_AreClosedOldestFirst(int owner) => RespCluster.Run(2, async cluster =>
+    {
+        string key = cluster.KeyOwnedBy(owner);
+        await cluster.Connect().CallAsync("SET", key, new byte[60_000]);
+        TestClient[] clients = [.. Enumerable.Range(0, 190).Select(_ => cluster.Connect())];
+
+        foreach (TestClient client in clients)
+        {
+            client.IsReading = false;
+            for (int i = 0; i < 3; i++) client.Send("GET", key);
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(10));
+        }
+
+        clients[0].IsClosed.ShouldBeTrue();
+        cluster.Servers[0].Buffers.IsOverdrawn.ShouldBeFalse();
+        clients[^1].IsReading = true;
+        for (int i = 0; i < 3; i++) (await clients[^1].ReadReplyAsync()).Bytes.Length.ShouldBe(60_000);
+    }, options: Small);
+
+    [Fact]
+    public void Messages_ForManySubscribersAtOnce_UseAtMostTwiceTheBudget() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient reader = cluster.Connect();
+        await reader.CallAsync("SET", "key", new byte[60_000]);
+        TestClient[] subscribers = [.. Enumerable.Range(0, 190).Select(_ => cluster.Connect())];
+        var message = new byte[100_000];
+
+        reader.Send("GET key");
+        foreach (TestClient subscriber in subscribers) subscriber.Session.TryPush(new PushMessage(message));
+
+        cluster.Servers[0].Buffers.UsedBytes.ShouldBeLessThanOrEqualTo(2 * Small.BufferBytes);
+        (await reader.ReadReplyAsync()).Bytes.Length.ShouldBe(60_000);
+    }, options: Small);
+
+    [Fact]
+    public void Command_ThatWaitsAfterALargeReply_DoesNotHoldItsBuffer() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        await client.CallAsync("SET", "key", new byte[60_000]);
+        await cluster.Connect().Session.Memory.ReserveKeysAsync(Small.MaxTransactionKeys);
+
+        client.Send("GET key");
+        client.Send("KEYS *");
+
+        await client.ReadReplyAsync();
+        (await client.IsSilentAsync()).ShouldBeTrue();
+        cluster.Servers[0].Buffers.UsedBytes.ShouldBe(0);
+    }, options: Small);
+
+    [Fact]
     public void Reply_OfAWaitingCommandBeyondTheBudget_BecomesAnError() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();
