@@ -8,15 +8,16 @@ internal static class RespCommandRows
         new()
         {
             Resource = "Commands and keys of one `MULTI`",
-            Bound = "{MultiState.MaxCommands} commands and {PeerTransaction.MaxKeys} keys, "
-                + "and together the size of one command",
+            Bound = "One of each for every {RespOptions.BytesPerTransactionKey:bytes} of {--max-body}, but at least "
+                + "{RespOptions.MinTransactionKeys} and at most {PeerTransaction.MaxKeys}; together the size of one "
+                + "command",
             WhenFull = "The command gets an error, and `EXEC` answers `EXECABORT`",
             Test = "TransactionCommandTests.Multi_BeyondItsLimits_IsAbortedAndFreesItsMemory",
         },
         new()
         {
             Resource = "Keys that one connection watches",
-            Bound = "{MultiState.MaxWatchedKeys}",
+            Bound = "As many as one `MULTI` can have, and at most {MultiState.MaxWatchedKeys}",
             WhenFull = "`WATCH` gets an error, and the next `EXEC` runs nothing",
             Test = "TransactionCommandTests.Watch_BeyondTheLimit_FailsAndAbortsTheNextExec",
         },
