@@ -18,6 +18,8 @@ import failover
 import memory
 import page
 import paired
+import resp
+import resp_servers
 import speed
 from builds import ARTIFACTS, ROOT
 from rounds import Plan, progress
@@ -28,6 +30,7 @@ SECTIONS = {
     "command": (command.measure_get, ["curl"]),
     "dump": (command.measure_dump, ["time"]),
     "peers": (speed.measure_peers, ["go"]),
+    "resp": (resp.measure, ["redis-server", "redis-benchmark", "taskset"]),
     "redis": (speed.measure_redis, ["redis-server"]),
     "memory": (memory.measure, ["redis-server"]),
     "hybrid": (speed.measure_hybrid, []),
@@ -49,6 +52,9 @@ def parse_arguments():
     parser.add_argument("--traces", type=Path, metavar="DIR",
                         default=os.environ.get("PINYON_TRACES") or ROOT.parent / "shared" / "traces",
                         help="the request traces and their reference.csv (default: PINYON_TRACES or ../shared/traces)")
+    parser.add_argument("--resp-servers", metavar="PROGRAM:...", default=os.environ.get("PINYON_RESP_SERVERS"),
+                        help="the Redis, Valkey and Garnet programs of the resp and memory sections (default: "
+                             f"PINYON_RESP_SERVERS, or {', '.join(resp_servers.DEFAULT_PROGRAMS)} if they are on PATH)")
     parser.add_argument("--baseline", type=Path, metavar="DIR",
                         help="instead of writing the page, compare this checkout with another one, built in Release")
     arguments = parser.parse_args()
@@ -57,6 +63,10 @@ def parse_arguments():
         parser.error(f"unknown section '{name}'")
     if arguments.baseline and (arguments.sections or arguments.render):
         parser.error("--baseline cannot be combined with sections or --render")
+    try:
+        arguments.resp_servers = resp_servers.find_programs(arguments.resp_servers)
+    except ValueError as error:
+        parser.error(str(error))
     return arguments
 
 
@@ -98,7 +108,7 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))  # Unwinds the stack, which stops the child processes.
     _, max_open_files = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (max_open_files, max_open_files))
-    plan = Plan(arguments.quick, arguments.traces.resolve())
+    plan = Plan(arguments.quick, arguments.traces.resolve(), arguments.resp_servers)
     output = ARTIFACTS / "quick" if arguments.quick else ARTIFACTS
 
     if arguments.baseline:

@@ -1,53 +1,61 @@
-"""The memory section: the resident memory of an empty server, and its growth per entry."""
+"""The memory section: the resident memory of an empty server, and its growth per entry and with idle connections."""
 
-import socket
 import time
+from contextlib import ExitStack
 
-from builds import CURRENT
-from processes import KEY_FORMAT, TIMEOUT_SECONDS, VALUE, Processes, fill_over_http, read_statistics, resident_bytes
+from processes import KEY_FORMAT, VALUE, Processes, resident_bytes
+from resp_servers import GARNET, fill, read_name, start_other, start_pinyon
 from rounds import progress
+
+TIME_TO_LIVE_SECONDS = 3600
 
 
 def measure(plan):
-    count = 20_000 if plan.quick else 3_000_000
+    entries, connections = (20_000, 200) if plan.quick else (4_000_000, 10_000)
+    key_format, value = KEY_FORMAT.encode(), VALUE.encode()
+    payload = len(key_format % 0) + len(value)
+    results = {}
+
+    for field, options in (("overhead", ()), ("overhead_with_ttl", (b"EX", b"%d" % TIME_TO_LIVE_SECONDS))):
+        progress(f"  Writing {entries:,} entries {'with' if options else 'without'} a time to live")
+        with Processes() as processes:
+            servers = start_servers(processes, plan)
+            empty = read_resident_bytes(servers)
+            fill(servers, entries, key_format, value, *options)
+            for name, full in read_resident_bytes(servers).items():
+                results.setdefault(name, {"empty": empty[name]})[field] = (full - empty[name]) / entries - payload
+
+    progress(f"  Opening {connections:,} connections")
     with Processes() as processes:
-        [node], [node_port] = processes.start_cluster(CURRENT, 1)
-        redis, redis_port = processes.start_redis()
-        return {
-            "entries": count,
-            "servers": {
-                "Pinyon": measure_server("Pinyon", node, lambda: fill_pinyon(node_port, count), count),
-                "Redis": measure_server("Redis", redis, lambda: fill_redis(redis_port, count), count),
-            },
-        }
+        servers = start_servers(processes, plan)
+        empty = read_resident_bytes(servers)
+        for server in servers:
+            with ExitStack() as stack:
+                for _ in range(connections):
+                    send_one_get(stack.enter_context(server.connect()))
+                time.sleep(plan.seconds(3))  # Redis shrinks the buffers of a connection after two idle seconds.
+                results[server.name]["connections"] = resident_bytes(server.processes[0]) - empty[server.name]
+
+    for name, result in results.items():
+        progress(f"    {name}: {result['overhead']:.1f} B and {result['overhead_with_ttl']:.1f} B per entry, "
+                 f"{result['connections'] / 2**20:.1f} MB for the connections")
+    return {"entries": entries, "connections": connections, "servers": results}
 
 
-def measure_server(name, process, fill, count):
-    progress(f"  {name}: writing {count:,} entries")
-    empty = resident_bytes(process)
-    stored = fill()
-    if stored != count:
-        raise RuntimeError(f"{name} stored {stored} of {count} entries.")
-    time.sleep(1)  # Lets an incremental resize of the hash table finish.
-    full = resident_bytes(process)
-    payload = len(KEY_FORMAT % 0) + len(VALUE)
-    return {"empty": empty, "full": full, "overhead": (full - empty) / count - payload}
+def start_servers(processes, plan):
+    # Garnet is left out because it sizes its index in advance, so its growth would omit the index.
+    # To save time, only the last listed version of each other product is measured.
+    by_product = {read_name(program).split()[0]: program for program in plan.resp_servers}
+    programs = [program for product, program in by_product.items() if product != GARNET]
+    return [start_pinyon(processes, 1), *(start_other(processes, program) for program in programs)]
 
 
-def fill_pinyon(port, count):
-    fill_over_http(port, count)
-    return read_statistics(port)["groups"]["default"]["store"]["entries"]
+def read_resident_bytes(servers):
+    time.sleep(1)  # Lets an incremental resize of a hash table finish.
+    return {server.name: resident_bytes(server.processes[0]) for server in servers}
 
 
-def fill_redis(port, count):
-    with socket.create_connection(("127.0.0.1", port), TIMEOUT_SECONDS) as connection:
-        replies = connection.makefile("rb")
-
-        def send(*words):
-            arguments = "".join(f"${len(word)}\r\n{word}\r\n" for word in words)
-            connection.sendall(f"*{len(words)}\r\n{arguments}".encode())
-            return replies.readline()
-
-        for first in range(0, count, 500):
-            send("MSET", *(word for number in range(first, first + 500) for word in (KEY_FORMAT % number, VALUE)))
-        return int(send("DBSIZE")[1:])
+def send_one_get(connection):
+    connection.sendall(b"*2\r\n$3\r\nGET\r\n$3\r\nkey\r\n")
+    if (reply := connection.recv(1000)) != b"$-1\r\n":
+        raise RuntimeError(f"The server refused a connection: {reply}")

@@ -7,10 +7,12 @@ import textwrap
 import charts
 import command
 import failover
+import resp
 import speed
 from eviction import DEFAULT_POLICY, LRU, OPTIMUM
 from markup import duration, percent, rate, size, table
 from processes import KEY_COUNT, KEY_FORMAT, VALUE
+from resp_servers import GARNET, PINYON
 from rounds import median
 
 TIE_FACTOR = 1.1
@@ -54,6 +56,10 @@ class Page:
         limit = f"≤ {at_most:.2f}" if at_most else f"≥ {at_least:.2f}"
         self.aims.append([label, limit, f"{ratio:.2f}", f"{min(ratios):.2f} to {max(ratios):.2f}",
                           "met" if is_met else "**missed**"])
+
+    def size_aim(self, label, count, at_most):
+        """Adds a number of bytes that was measured once to the table of aims."""
+        self.aims.append([label, f"≤ {size(at_most)}", size(count), "", "met" if count <= at_most else "**missed**"])
 
 
 def medians(subjects, field):
@@ -169,18 +175,57 @@ def render_redis(page, data):
     render_remote(page, data, "redis", "IDistributedCache")
 
 
+def render_resp(page, data):
+    page.prose(f"""
+        `redis-benchmark -c {resp.CONNECTIONS} -d {resp.VALUE_BYTES} -r {resp.KEY_COUNT}` runs on one core, and the
+        server is pinned to another. Every GET is a hit, and every SET overwrites a key. The servers have their default
+        settings, without persistence. One client core cannot always saturate a server, so compare CPU time rather than
+        throughput.
+
+        The three nodes share the server's core, and their CPU time is added up. All connections go to one node, which
+        forwards about two thirds of the commands. Its near cache served {percent(data["near_cache_share"])} of the
+        GETs. The aims refer to the Redis or Valkey with the lowest CPU time in each case; the summary includes
+        Garnet.""")
+    cases = data["cases"]
+    cpu = {case: medians(subjects, "cpu") for case, subjects in cases.items()}
+    page.chart("resp", charts.bar_chart, "Server CPU time per request (lower is better)", cpu, duration)
+    page.table(["Case", "Server", "Requests", "Spread", "p99 latency", "CPU per request"], [
+        [case, name, rate(median(samples, "rate")), spread(samples), duration(median(samples, "p99")),
+         duration(cpu[case][name])]
+        for case, subjects in cases.items() for name, samples in subjects.items()], text_columns=2)
+    for case, subjects in cases.items():
+        others = without_pinyon(cpu[case])
+        page.compare(f"Redis protocol, {case}: CPU", cpu[case][PINYON], others, duration)
+        best = min((name for name in others if not name.startswith(GARNET)), key=others.get)
+        is_pipelined = resp.THREE_NODES in subjects
+        page.aim(f"CPU of {case} ÷ {best}", subjects[PINYON], subjects[best], "cpu", 0.65 if is_pipelined else 1.05)
+        if is_pipelined:
+            page.compare(f"Redis protocol, {case}, three nodes: CPU", cpu[case][resp.THREE_NODES], others, duration)
+            page.aim(f"CPU of {case}, on three nodes ÷ {best}", subjects[resp.THREE_NODES], subjects[best], "cpu", 2)
+
+
 def render_memory(page, data):
     servers = data["servers"]
     page.prose(f"""
-        Each server receives {data["entries"]:,} entries without expiration; Redis stores them as plain strings.
-        The overhead is the growth of the resident memory per entry, minus the key and the value. It includes the
-        growth of the .NET runtime for Pinyon. For both servers, it varies with the size and the number of entries,
-        because of allocation size classes and the load of the hash table. This section has one round.""")
-    page.table(["Server", "Empty", "Filled", "Overhead per entry"], [
-        [name, size(server["empty"]), size(server["full"]), size(server["overhead"])]
-        for name, server in servers.items()])
-    for label, field in (("Memory of an empty server", "empty"), ("Memory overhead per entry", "overhead")):
-        page.compare(label, servers["Pinyon"][field], {"Redis": servers["Redis"][field]}, size)
+        A new server receives {data["entries"]:,} entries as `SET` commands, and another one receives them with a time
+        to live. The overhead is the growth of the resident memory per entry, minus the key and the value. For all
+        servers, it varies with the size and the number of entries, because of allocation size classes and the load of
+        the hash table. A third server accepts {data["connections"]:,} connections, each of which sends one `GET` and
+        then stays idle. The kernel's memory for the sockets is not counted. Pinyon's figures include the growth of the
+        .NET runtime. This section has one round.""")
+    columns = {
+        "empty": ("Memory of an empty server", None),
+        "overhead": ("Memory overhead per entry", 32),
+        "overhead_with_ttl": ("Memory overhead per entry with a time to live", 48),
+        "connections": (f"Memory of {data['connections']:,} idle connections", 40 * 2**20),
+    }
+    page.table(["Server", "Empty", "Overhead per entry", "With a time to live", "Idle connections"], [
+        [name, *(size(server[field]) for field in columns)] for name, server in servers.items()])
+    for field, (label, limit) in columns.items():
+        values = {name: server[field] for name, server in servers.items()}
+        page.compare(label, values[PINYON], without_pinyon(values), size)
+        if limit:
+            page.size_aim(label, values[PINYON], limit)
 
 
 def render_in_process(page, data, chart_name):
@@ -220,6 +265,9 @@ def render_local(page, data):
     page.compare("Local overwrite, store alone", overwrites["Pinyon store alone"], without_pinyon(overwrites), duration)
     if gets := times.get("get on two threads, nearly full"):
         page.compare("Get on two threads, store alone", gets["Pinyon store alone"], without_pinyon(gets), duration)
+        store, dictionary = data["get on two threads, nearly full"].values()
+        page.aim("Time of a get on two threads, nearly full store ÷ dictionary with a copy",
+                 store, dictionary, "time", at_most=1.25)
 
 
 def gap_closed(ratios, policy):
@@ -308,6 +356,7 @@ SECTIONS = {
     "command": ("The pinyon command and curl", render_command),
     "dump": ("Dump, load and slot migration", render_dump),
     "peers": ("Peer gets and groupcache", render_peers),
+    "resp": ("The Redis protocol", render_resp),
     "redis": ("IDistributedCache and Redis", render_redis),
     "memory": ("Memory", render_memory),
     "hybrid": ("HybridCache and FusionCache", render_hybrid),
@@ -348,9 +397,9 @@ def render_summary(page, comparisons):
 
 def render_aims(page, aims):
     page.blocks.append("### Aims")
-    page.prose("These are the project's aims for its APIs and its command. Each round gives one ratio, and the median "
-               "of these ratios decides whether an aim is met.")
-    page.table(["Ratio", "Aim", "Median", "Range of the rounds", "Result"], aims)
+    page.prose("These are the project's aims for its APIs, its command and its memory. Where an aim is a ratio, each "
+               "round gives one ratio, and the median of these ratios decides whether the aim is met.")
+    page.table(["Measurement", "Aim", "Median", "Range of the rounds", "Result"], aims)
 
 
 def render_deviations(page, own, setup):

@@ -24,8 +24,9 @@ HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 class Processes:
     """A scope for child processes, which kills them on exit. If the scope fails, it prints their last output."""
 
-    def __init__(self, variables=None):
-        """`variables` are additional environment variables for the child processes."""
+    def __init__(self, variables=None, core=None):
+        """`variables` are additional environment variables for the child processes. `core` pins them to one core."""
+        self.launcher = () if core is None else ("taskset", "-c", core)
         self.environment = child_environment() | (variables or {})
 
     def __enter__(self):
@@ -50,8 +51,8 @@ class Processes:
 
     def start(self, *command, piped=False):
         child = subprocess.Popen(
-            [str(word) for word in command], cwd=self.directory.name, env=self.environment, text=True,
-            stdin=subprocess.PIPE, stdout=subprocess.PIPE if piped else self.log, stderr=self.log)
+            [str(word) for word in (*self.launcher, *command)], cwd=self.directory.name, env=self.environment,
+            text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE if piped else self.log, stderr=self.log)
         self.children.append(child)
         return child
 
@@ -75,16 +76,17 @@ class Processes:
         return self.start("dotnet", build.server, "--name", name, "--http", http_port, "--peer-listen", peer_port,
                           "--memory", "1GB", *flags)
 
-    def start_cluster(self, build, count, *flags, grpc_ports=()):
+    def start_cluster(self, build, count, *flags, grpc_ports=(), resp_ports=()):
         """Starts pinyon-server processes with a static member list, and returns them and their HTTP ports."""
-        ports = [port for port in free_ports(3 * count) if port not in grpc_ports]
+        ports = [port for port in free_ports(4 * count) if port not in (*grpc_ports, *resp_ports)]
         http_ports, peer_ports = ports[:count], ports[count:2 * count]
         members = ",".join(f"node{i}=127.0.0.1:{port}" for i, port in enumerate(peer_ports))
         nodes = []
         for i in range(count):
             grpc = ("--grpc", grpc_ports[i]) if grpc_ports else ()
-            node = self.start_node(build, f"node{i}", http_ports[i], peer_ports[i], "--static", members, *grpc, *flags)
-            nodes.append(node)
+            resp = ("--resp", resp_ports[i]) if resp_ports else ()
+            nodes.append(self.start_node(
+                build, f"node{i}", http_ports[i], peer_ports[i], "--static", members, *grpc, *resp, *flags))
         for node, port in zip(nodes, http_ports):
             wait_until_ready(node, lambda: http_request(port, "/healthz"))
         if count > 1:

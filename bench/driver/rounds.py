@@ -15,6 +15,7 @@ class Plan:
 
     quick: bool
     traces: Path
+    resp_servers: tuple
 
     @property
     def rounds(self):
