@@ -11,8 +11,11 @@ namespace Pinyon.Resp.Connections;
 /// </summary>
 internal sealed class RespServer : IAsyncDisposable
 {
-    /// <summary>The version of Redis whose replies the server imitates, and which it reports to clients.</summary>
-    public const string RedisVersion = "7.0.15";
+    /// <summary>
+    /// The version of Redis that the server reports to clients. The replies are those of Redis 7.0, but redis-py
+    /// refuses client-side caching with a version below 7.4.
+    /// </summary>
+    public const string RedisVersion = "7.4.0";
 
     /// <summary>The number of evicted connections that may still be closing while their successors are open.</summary>
     private const int MaxEvictionsInProgress = 8;

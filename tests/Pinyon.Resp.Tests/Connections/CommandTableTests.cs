@@ -23,6 +23,7 @@ public sealed class CommandTableTests
     [InlineData("client|id", "ERR unknown command 'client|id', with args beginning with: ")]
     [InlineData("gut a b", "ERR unknown command 'gut', with args beginning with: 'a' 'b' ")]
     [InlineData("BLPOP a 0", $"ERR unknown command 'BLPOP': {Unsupported}")]
+    [InlineData("HTTL a", $"ERR unknown command 'HTTL': {Unsupported}")]
     [InlineData("client foo", "ERR unknown subcommand 'foo'. Try CLIENT HELP.")]
     [InlineData("client pause", $"ERR unknown subcommand 'pause': {Unsupported}. Try CLIENT HELP.")]
     public void Resolve_Command_ReturnsItsRowOrAnError(string command, string expected)
