@@ -11,8 +11,8 @@ Usage: tests/setup.sh [integration | all]
 
   integration  etcd, Redis, PostgreSQL, MariaDB, SQLite and clients (the default)
   all          also Chromium, Podman, a C compiler, promtool, Helm, Compose,
-               grpcurl and the Kubernetes API server, of which the last four
-               need micromamba; and the test suite of Redis
+               grpcurl, the Kubernetes API server, the test suite of Redis
+               and more Redis clients; needs micromamba
 
 Missing Debian packages are installed as root, with sudo if necessary. Other
 programs are unpacked into artifacts/test-tools, where ./test.sh finds them.
@@ -43,7 +43,7 @@ install_packages() {
     as_root apt-get update -qq
     as_root env DEBIAN_FRONTEND=noninteractive apt-get install -qq --no-install-recommends "${missing[@]}" </dev/null
     for package in "${missing[@]}"; do
-        if [[ $package =~ ^(etcd-server|redis-server|postgresql)$ && -d /run/systemd/system ]]; then
+        if [[ $package =~ ^(etcd-server|redis-server|postgresql|.*-exporter)$ && -d /run/systemd/system ]]; then
             as_root systemctl disable "${package/etcd-server/etcd}"
         fi
     done
@@ -108,16 +108,28 @@ install_deployment_tools() {
     install_from_conda grpcurl grpcurl=1.9.3
 }
 
+# Debian's redis-py has no RESP3, and its Django has no Redis backend. Both get their own environment, which is not in
+# the PATH of the tests, so that its Python and Node.js do not hide those of the system.
+install_redis_clients() {
+    local prefix=$tools/redis-clients
+    [[ ! -d $prefix/node_modules/ioredis ]] || return 0
+    rm -rf "$prefix"
+    micromamba create --yes --quiet --prefix "$prefix" --channel conda-forge python=3.13 redis-py=7.4.0 django=6.0.3 \
+        nodejs=22 </dev/null
+    PATH=$prefix/bin:$PATH npm install --prefix "$prefix" --no-save --ignore-scripts --no-audit --no-fund ioredis@6.2.0
+}
+
 packages=(curl iproute2 openssl tmux python3 python3-grpcio python3-grpc-tools etcd-server etcd-client redis-server
     sqlite3 postgresql mariadb-server-core mariadb-client-core)
 case ${1-integration} in
     integration) install_packages "${packages[@]}" ;;
     all)
         install_packages "${packages[@]}" chromium gcc libc6-dev zlib1g-dev podman runc netavark aardvark-dns \
-            iptables systemd tcl
+            iptables systemd tcl ruby ruby-activesupport ruby-redis prometheus-redis-exporter
         unpack_promtool
         unpack_redis_suite
         install_deployment_tools
+        install_redis_clients
         ;;
     -h | --help) usage ;;
     *) usage >&2 && exit 2 ;;

@@ -29,7 +29,7 @@ public sealed partial class NameTests
         "FullyQualifiedName", "Unit_Condition_Outcome", "Allow", "KiB",
 
         // Redis and its clients
-        "Errorstats", "avg_ttl", "execute_command",
+        "Errorstats", "avg_ttl", "execute_command", "set_many",
 
         // gRPC
         "Google.Protobuf", "Grpc.AspNetCore", "Grpc.Net.Client", "Grpc.Tools", "doc/PROTOCOL-HTTP2.md",
