@@ -118,7 +118,7 @@ public readonly struct KeyPattern
     }
 
     // Matches one byte against a set such as [a-z]. As in Redis, a set without a closing bracket extends to the end of
-    // the pattern.
+    // the pattern, an escaped byte does not start a range, and any byte can end a range, even a closing bracket.
     private static bool MatchesSet(ReadOnlySpan<byte> pattern, ref int position, byte value)
     {
         bool isNegated = position < pattern.Length && pattern[position] == Negation;
@@ -126,10 +126,11 @@ public readonly struct KeyPattern
         bool isIn = false;
         while (position < pattern.Length && pattern[position] != SetEnd)
         {
-            if (pattern[position] == Escape && position + 1 < pattern.Length) position++;
+            bool isEscaped = pattern[position] == Escape && position + 1 < pattern.Length;
+            if (isEscaped) position++;
             byte low = pattern[position++];
             byte high = low;
-            if (position + 1 < pattern.Length && pattern[position] == RangeDash && pattern[position + 1] != SetEnd)
+            if (!isEscaped && pattern[position..] is [RangeDash, _, ..])
             {
                 high = pattern[position + 1];
                 position += 2;

@@ -52,7 +52,7 @@ internal static class ExpirationCommands
         return keyspace.GetExpiresAt(entry) is { } time ? unit.FromUnixTime(time, keyspace.Now) : NoTimeToLive;
     }
 
-    // Returns an error text if the arguments are invalid.
+    // Returns an error text if the arguments are invalid or the change is refused.
     private static string? SetTime(
         string name, ExpirationOption unit, CommandArguments arguments, Keyspace keyspace, out bool isSet)
     {
@@ -63,8 +63,7 @@ internal static class ExpirationCommands
         if (!keyspace.TryPeek(arguments[1], out TransactionEntry entry)) return null;
 
         isSet = GetMetConditions(keyspace.GetExpiresAt(entry), time).HasFlag(conditions);
-        if (isSet) keyspace.Expire(arguments[1], entry, time);
-        return null;
+        return isSet ? keyspace.Expire(arguments[1], entry, time) : null;
     }
 
     // A key without a time to live counts as expiring later than any time.
@@ -100,7 +99,8 @@ internal static class ExpirationCommands
     private static void RemoveTime(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
         ReadOnlySpan<byte> key = arguments[1];
-        bool hadTimeToLive = keyspace.TryPeek(key, out TransactionEntry entry) && keyspace.Persist(key, entry);
-        reply.WriteInteger(hadTimeToLive ? 1 : 0);
+        bool hadTimeToLive = keyspace.TryPeek(key, out TransactionEntry entry) && entry.Attributes.ExpiresAt != 0;
+        if (hadTimeToLive && keyspace.Persist(key, entry) is { } error) reply.WriteError(error);
+        else reply.WriteInteger(hadTimeToLive ? 1 : 0);
     }
 }

@@ -41,7 +41,7 @@ internal static class PubSubCommands
         DefineQuery("numpat", 2, "Counts the distinct subscribed patterns in the cluster.", CountPatternsAsync),
     ];
 
-    private static CacheKey AnyName => new("*");
+    private static CacheKey AnyName => new(ReadOnlyMemory<byte>.Empty);
 
     private static SessionCommand DefineSubscribe(string name, SubscriptionKind kind, string summary) =>
         new(name, -2, Subscribing, summary, (session, call, reply) => Subscribe(name, kind, session, call, reply))
@@ -128,6 +128,9 @@ internal static class PubSubCommands
 
         CacheKey filter = call.Count == 3 ? new CacheKey(call[2]) : AnyName;
         HashSet<CacheKey> names = await session.Server.Node.Channels.Collector.ListAsync(kind, filter, session.Closed);
+
+        // The collector takes an empty pattern for none, but in Redis it matches only the empty name.
+        if (call.Count == 3 && filter.IsEmpty) names.RemoveWhere(static name => !name.IsEmpty);
         reply.WriteArrayHeader(names.Count);
         foreach (CacheKey channel in names)
         {

@@ -175,9 +175,14 @@ internal static class StringCommands
             return;
         }
 
+        int start = reply.Length;
         if (WriteValue(key, keyspace, reply) is not StringLookup.Found) return;
-        if (expiresAt is { } time) keyspace.Expire(key, entry, time);
-        if (options.Expiration is ExpirationOption.Persist) keyspace.Persist(key, entry);
+        if (options.Expiration is ExpirationOption.None) return;
+
+        string? refusal = expiresAt is { } time ? keyspace.Expire(key, entry, time) : keyspace.Persist(key, entry);
+        if (refusal is null) return;
+        reply.Truncate(start);
+        reply.WriteError(refusal);
     }
 
     private static void GetRange(CommandArguments arguments, Keyspace keyspace, RespWriter reply)

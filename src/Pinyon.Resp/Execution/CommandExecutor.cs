@@ -58,17 +58,15 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 
     public void Reject(Command? command, string error, RespWriter output)
     {
-        if (session.Features.Get<MultiState>() is { IsOpen: true } multi)
+        // As in Redis, a refused EXEC also ends WATCH and reports an abort if no transaction is open.
+        if (command?.Name == "exec")
         {
-            if (command?.Name == "exec")
-            {
-                session.Features.Remove<MultiState>();
-                error = MultiState.ToAbortError(error);
-            }
-            else
-            {
-                multi.MarkDirty();
-            }
+            session.Features.Remove<MultiState>();
+            error = MultiState.ToAbortError(error);
+        }
+        else if (session.Features.Get<MultiState>() is { IsOpen: true } multi)
+        {
+            multi.MarkDirty();
         }
 
         if (command is not null) _recorder.RecordRejection(command);

@@ -1,5 +1,6 @@
 using Pinyon.Entries;
 using Pinyon.Resp.Codec;
+using Pinyon.Store;
 using Pinyon.Timing;
 using Pinyon.Transactions;
 
@@ -116,26 +117,21 @@ internal readonly struct Keyspace(
 
     /// <summary>
     /// Lets an existing entry expire at a Unix time, or deletes it if that time has passed, and reports the event.
+    /// Returns an error text if the change was refused.
     /// </summary>
-    public void Expire(ReadOnlySpan<byte> key, in TransactionEntry entry, long expiresAt)
+    public string? Expire(ReadOnlySpan<byte> key, in TransactionEntry entry, long expiresAt)
     {
-        if (expiresAt <= Now)
-        {
-            Delete(key);
-        }
-        else if (view.SetExpiration(key, expiresAt - _unixOffset, entry.Attributes.TimeToIdle))
-        {
-            Notify(KeyspaceEvent.Expire, key);
-        }
+        if (expiresAt > Now) return SetExpiration(key, entry, expiresAt - _unixOffset, KeyspaceEvent.Expire);
+        Delete(key);
+        return null;
     }
 
-    /// <summary>Removes an existing entry's time to live, reports the event, and returns whether it had one.</summary>
-    public bool Persist(ReadOnlySpan<byte> key, in TransactionEntry entry)
-    {
-        if (entry.Attributes.ExpiresAt == 0 || !view.SetExpiration(key, 0, entry.Attributes.TimeToIdle)) return false;
-        Notify(KeyspaceEvent.Persist, key);
-        return true;
-    }
+    /// <summary>
+    /// Removes an existing entry's time to live, if it has one, and reports the event. Returns an error text if the
+    /// change was refused.
+    /// </summary>
+    public string? Persist(ReadOnlySpan<byte> key, in TransactionEntry entry) =>
+        entry.Attributes.ExpiresAt == 0 ? null : SetExpiration(key, entry, expiresAt: 0, KeyspaceEvent.Persist);
 
     /// <inheritdoc cref="ITransactionView.GetChangeStamp"/>
     public ulong GetChangeStamp(ReadOnlySpan<byte> key) => view.GetChangeStamp(key);
@@ -147,6 +143,15 @@ internal readonly struct Keyspace(
     {
         if (!exists) return StringLookup.Missing;
         return entry.Attributes.Type is EntryType.String ? StringLookup.Found : StringLookup.WrongType;
+    }
+
+    // An entry that has been evicted since it was looked up counts as evicted after the change.
+    private string? SetExpiration(
+        ReadOnlySpan<byte> key, in TransactionEntry entry, long expiresAt, KeyspaceEvent keyspaceEvent)
+    {
+        WriteStatus status = view.SetExpiration(key, expiresAt, entry.Attributes.TimeToIdle);
+        if (status is WriteStatus.Stored) Notify(keyspaceEvent, key);
+        return status is WriteStatus.NotFound ? null : KeyspaceErrors.ForStatus(status);
     }
 
     // Writes nothing and returns false if the entry has been evicted since it was looked up.

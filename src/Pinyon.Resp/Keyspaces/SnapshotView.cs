@@ -105,15 +105,15 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
         return Store(snapshot, value, snapshot.Entry?.Attributes ?? _defaults);
     }
 
-    public bool SetExpiration(ReadOnlySpan<byte> key, long expiresAt, long timeToIdle)
+    public WriteStatus SetExpiration(ReadOnlySpan<byte> key, long expiresAt, long timeToIdle)
     {
         KeySnapshot snapshot = Read(key);
-        if (snapshot.Entry is not { } entry) return false;
+        if (snapshot.Entry is not { } entry) return WriteStatus.NotFound;
 
         EntryAttributes attributes = entry.Attributes with { ExpiresAt = expiresAt, TimeToIdle = timeToIdle };
         snapshot.Entry = entry with { Attributes = attributes };
         if (snapshot.Change is SnapshotChange.None) snapshot.Change = SnapshotChange.Expiration;
-        return true;
+        return WriteStatus.Stored;
     }
 
     public bool Remove(ReadOnlySpan<byte> key)

@@ -29,7 +29,7 @@ internal sealed class SubscriptionCollector(
         return counts;
     }
 
-    /// <summary>Returns the distinct channels or patterns that have subscribers and match a glob.</summary>
+    /// <summary>Returns the distinct subscribed names that match a glob, or all for the empty glob.</summary>
     /// <exception cref="CacheException">A member is too busy to answer, or has too many matching names.</exception>
     public async Task<HashSet<CacheKey>> ListAsync(
         SubscriptionKind kind, CacheKey filter, CancellationToken cancellationToken)

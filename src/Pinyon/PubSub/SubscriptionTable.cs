@@ -16,9 +16,11 @@ internal sealed class SubscriptionTable
     private readonly Dictionary<CacheKey, IChannelSubscriber[]> _shardChannels = [];
     private int _patternBytes;
 
-    /// <summary>Returns whether a channel matches a glob. As in Redis, the empty glob matches only itself.</summary>
+    /// <summary>
+    /// Returns whether a channel matches a glob. As in Redis, the empty glob and the empty name match only each other.
+    /// </summary>
     public static bool Matches(in CacheKey pattern, in CacheKey channel) =>
-        pattern.IsEmpty ? channel.IsEmpty : new KeyPattern(pattern.Bytes).Matches(channel.Bytes.Span);
+        pattern.IsEmpty == channel.IsEmpty && new KeyPattern(pattern.Bytes).Matches(channel.Bytes.Span);
 
     /// <summary>Adds a subscription that the subscriber does not have yet. The table keeps the name's bytes.</summary>
     /// <returns>False if a new pattern would exceed <see cref="MaxPatternBytes"/>.</returns>
@@ -84,12 +86,12 @@ internal sealed class SubscriptionTable
         lock (_lock) return GetNames(kind).GetValueOrDefault(name)?.Length ?? 0;
     }
 
-    /// <summary>Returns the subscribed channels or patterns whose names match <paramref name="filter"/>.</summary>
+    /// <summary>Returns the subscribed channels or patterns that match a glob, or all for the empty glob.</summary>
     public CacheKey[] List(SubscriptionKind kind, CacheKey filter)
     {
         CacheKey[] names;
         lock (_lock) names = [.. GetNames(kind).Keys];
-        return Array.FindAll(names, name => Matches(filter, name));
+        return Array.FindAll(names, name => filter.IsEmpty || Matches(filter, name));
     }
 
     private static int Deliver(IChannelSubscriber[] subscribers, in ChannelMessage message, CacheKey? pattern)

@@ -78,10 +78,13 @@ internal interface ITransactionView
     WriteStatus WriteRange(ReadOnlySpan<byte> key, long offset, ReadOnlySpan<byte> bytes);
 
     /// <summary>
-    /// Sets an entry's <see cref="EntryAttributes.ExpiresAt"/> and <see cref="EntryAttributes.TimeToIdle"/>. Returns
-    /// false if the key is missing.
+    /// Sets an entry's <see cref="EntryAttributes.ExpiresAt"/> and <see cref="EntryAttributes.TimeToIdle"/>.
     /// </summary>
-    bool SetExpiration(ReadOnlySpan<byte> key, long expiresAt, long timeToIdle);
+    /// <returns>
+    /// <see cref="WriteStatus.Stored"/>; <see cref="WriteStatus.NotFound"/> if the key is missing or has been evicted;
+    /// or <see cref="WriteStatus.OutOfMemory"/> if the entry is unchanged because the change needs more memory.
+    /// </returns>
+    WriteStatus SetExpiration(ReadOnlySpan<byte> key, long expiresAt, long timeToIdle);
 
     /// <summary>Removes an entry, and returns false if the key was missing. Leaves a tombstone either way.</summary>
     bool Remove(ReadOnlySpan<byte> key);

@@ -199,17 +199,16 @@ internal sealed class Transaction : ITransactionView, IDisposable
     }
 
     /// <inheritdoc/>
-    public bool SetExpiration(ReadOnlySpan<byte> key, long expiresAt, long timeToIdle)
+    public WriteStatus SetExpiration(ReadOnlySpan<byte> key, long expiresAt, long timeToIdle)
     {
         ref DeclaredKey declared = ref GetWritableKey(key);
         while (true)
         {
             WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out EntryMetadata metadata);
-            if (lookup.VisibleVersion == 0) return false;
+            if (lookup.VisibleVersion == 0) return WriteStatus.NotFound;
             WriteStatus status = Entries.SetExpiration(
                 declared.Key, lookup, metadata, options with { ExpiresAt = expiresAt, TimeToIdle = timeToIdle });
-            if (status is WriteStatus.ConditionFailed) continue;
-            return Record(ref declared, status, options) is WriteStatus.Stored;
+            if (status is not WriteStatus.ConditionFailed) return Record(ref declared, status, options);
         }
     }
 

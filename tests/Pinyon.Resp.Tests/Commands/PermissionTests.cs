@@ -27,7 +27,8 @@ public sealed class PermissionTests
         {
             string[] name = row.Name.Split('|');
             object[] command = [.. name, .. Enumerable.Repeat("1", Math.Abs(row.Arity) - name.Length)];
-            (await client.CallAsync(command)).ShouldStartWith("-NOAUTH", Case.Sensitive, row.Name);
+            string error = row.Name is "exec" ? "-EXECABORT Transaction discarded because of: NOAUTH" : "-NOAUTH";
+            (await client.CallAsync(command)).ShouldStartWith(error, Case.Sensitive, row.Name);
         }
     });
 

@@ -50,6 +50,13 @@ public sealed class ScanCommandTests
         """);
 
     [Fact]
+    public void Keys_WithUnusualRanges_MatchesAsRedisDoes() => Transcript.ExpectEverywhere("""
+        MSET - 1 ^ 2 b 3 => OK
+        KEYS [a-] => [^]
+        KEYS [\a-c] => [-]
+        """);
+
+    [Fact]
     public void Keys_BeyondTheLimits_AreRefused() => RespCluster.Run(
         3,
         async cluster =>

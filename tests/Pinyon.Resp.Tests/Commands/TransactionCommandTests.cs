@@ -47,6 +47,11 @@ public sealed class TransactionCommandTests
         MULTI => OK
         EXEC now => -EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command
         EXEC => -ERR EXEC without MULTI
+        WATCH a => OK
+        EXEC now => -EXECABORT Transaction discarded because of: wrong number of arguments for 'exec' command
+        SET a 1 => OK
+        MULTI => OK
+        EXEC => []
         """));
 
     [Theory]

@@ -28,6 +28,26 @@ public sealed class PubSubTests
         (await local.CallAsync("PUBLISH news c")).ShouldBe(":0");
     });
 
+    [Fact]
+    public void EmptyChannel_MatchesOnlyTheEmptyPattern() => RespCluster.Run(2, async cluster =>
+    {
+        await cluster.Connect(1).ExpectAsync("""
+            SSUBSCRIBE "" => [ssubscribe, , :1]
+            SSUBSCRIBE a => [ssubscribe, a, :2]
+            PSUBSCRIBE * => [psubscribe, *, :1]
+            PSUBSCRIBE "" => [psubscribe, , :2]
+            """);
+        TestClient client = cluster.Connect(0);
+
+        await client.ExpectAsync("""
+            PUBLISH "" hello => :1
+            PUBSUB NUMPAT => :2
+            PUBSUB SHARDCHANNELS * => [a]
+            """);
+        (await client.RequestAsync("PUBSUB", "SHARDCHANNELS", "")).Items.ShouldHaveSingleItem().Text.ShouldBeEmpty();
+        (await client.RequestAsync("PUBSUB SHARDCHANNELS")).Items.Count.ShouldBe(2);
+    });
+
     [Theory]
     [InlineData("SUBSCRIBE", "UNSUBSCRIBE")]
     [InlineData("PSUBSCRIBE", "PUNSUBSCRIBE")]

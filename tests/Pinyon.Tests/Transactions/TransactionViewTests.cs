@@ -26,7 +26,7 @@ public sealed class TransactionViewTests : IAsyncDisposable
     [InlineData("set a 1; remove a; get a; remove a; set a 0; get a", "Stored True nil False Stored 0")]
     [InlineData("set a xyz; write a 2 ab; get a; range a 1 2; range a 9 2", "Stored Stored xyab ya ")]
     [InlineData("write a 2 ab; write a 5 c; get a", "Stored Stored \0\0ab\0c")]
-    [InlineData("expire a 5; set a 1; expire a 5; get a", "False Stored True 1")]
+    [InlineData("expire a 5; set a 1; expire a 5; get a", "NotFound Stored Stored 1")]
     [InlineData("set a 1; write a 999999999 x; fill a 20000000; get a", "Stored TooLarge TooLarge 1")]
     [InlineData("fill a 3000000; write a 3000000 yz; range a 2999999 9", "Stored Stored xyz")]
     public async Task Script_RunLocallyOrRouted_SeesItsOwnWrites(string script, string expected)
@@ -42,7 +42,7 @@ public sealed class TransactionViewTests : IAsyncDisposable
         var value = new CacheValue("pine"u8.ToArray(), Flags: 7) { Tags = ["tree"], ContentType = "text/plain" };
         await _group.SetAsync("a", value, Cancellation);
 
-        _group.TryRun("expire a 5000; write a 4 cone; range a 2 4").ShouldBe("True Stored neco");
+        _group.TryRun("expire a 5000; write a 4 cone; range a 2 4").ShouldBe("Stored Stored neco");
 
         CacheEntry entry = (await _group.GetAsync("a", Cancellation)).ShouldNotBeNull();
         (entry.Flags, entry.ContentType, entry.TimeToLive).ShouldBe((7u, "text/plain", TimeSpan.FromSeconds(5)));

@@ -96,8 +96,8 @@ internal static class SnapshotProcedures
             case SnapshotChange.Set:
                 return view.Set(key, snapshot.Value.Span, attributes);
             case SnapshotChange.Expiration:
-                view.SetExpiration(key, attributes.ExpiresAt, attributes.TimeToIdle);
-                break;
+                WriteStatus status = view.SetExpiration(key, attributes.ExpiresAt, attributes.TimeToIdle);
+                return status is WriteStatus.NotFound ? WriteStatus.Stored : status;
             case SnapshotChange.Remove:
                 view.Remove(key);
                 break;
