@@ -1,0 +1,53 @@
+using System.Runtime.InteropServices;
+using Pinyon.TestKit;
+
+namespace Pinyon.Cluster.Tests.RedisFuzzer;
+
+/// <summary>
+/// Runs the <see cref="DifferentialFuzzer"/> against server processes and Redis 7.0. <c>PINYON_SEED=n</c> runs one
+/// scenario, and <c>PINYON_SEEDS=n</c> that many.
+/// </summary>
+public sealed class RedisFuzzerTests
+{
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public Task RandomCommands_OnOneNode_GetTheRepliesOfRedis() =>
+        RunAsync(nodes: 1, replicas: 0, scenarios: Tier.Size(usual: 300, full: 2000));
+
+    [Fact]
+    public Task RandomCommands_ThroughThreeNodes_GetTheRepliesOfRedis() =>
+        RunAsync(nodes: 3, replicas: 0, scenarios: Tier.Size(usual: 80, full: 500));
+
+    [Fact]
+    [Trait("Tier", "full")]
+    public Task RandomCommands_WithReplicas_GetTheRepliesOfRedis() => RunAsync(nodes: 3, replicas: 1, scenarios: 300);
+
+    private static async Task RunAsync(int nodes, int replicas, int scenarios)
+    {
+        Assert.SkipUnless(RuntimeInformation.OSArchitecture is Architecture.X64, "INCRBYFLOAT imitates Redis on x86");
+        int redisPort = Ports.Next();
+        await using var redis = RunningProcess.Start(
+            Tier.RequireProgram("redis-server"), "--port", $"{redisPort}", "--bind", "127.0.0.1", "--save", "");
+        await redis.LineAsync("Ready to accept connections", Cancellation);
+        Tier.Require(redis.Output.Contains("version=7.0.", StringComparison.Ordinal), "Redis 7.0 is not installed");
+
+        await using var cluster = LocalCluster.WithFreePorts(nodes);
+        int[] ports = [.. cluster.Nodes.Select(_ => Ports.Next())];
+        await Task.WhenAll(cluster.Nodes.Select((node, index) =>
+            node.StartAsync(cluster.Nodes, "--resp", $"{ports[index]}", "--groups", $"default;replicas={replicas}")));
+        await cluster.ConnectedAsync();
+        using var fuzzer = new DifferentialFuzzer(redisPort, ports);
+
+        string[] reports = await fuzzer.RunAsync(GetSeeds(scenarios), Cancellation);
+
+        TestContext.Current.TestOutputHelper?.WriteLine($"Compared the replies to {fuzzer.CommandCount} commands.");
+        if (reports.Length > 0) Assert.Fail(string.Join("\n\n", reports));
+    }
+
+    private static IEnumerable<int> GetSeeds(int count) =>
+        ReadNumber("PINYON_SEED") is { } seed ? [seed] : Enumerable.Range(1, ReadNumber("PINYON_SEEDS") ?? count);
+
+    private static int? ReadNumber(string variable) =>
+        Environment.GetEnvironmentVariable(variable) is { Length: > 0 } text ? int.Parse(text) : null;
+}

@@ -1,0 +1,119 @@
+using System.Text.RegularExpressions;
+
+namespace Pinyon.Cluster.Tests.RedisFuzzer;
+
+/// <summary>
+/// Generates a scenario: random steps of three connections, which start with empty databases. Two connections use
+/// transactions, and the third subscribes. A scenario depends only on its seed, and not on any reply.
+/// </summary>
+internal sealed class ScenarioGenerator
+{
+    public const int ConnectionCount = 3;
+
+    private const int Subscriber = 2;
+    private const int StepCount = 25;
+    private const int MaxPipelineLength = 12;
+
+    private static readonly Regex TemplateParts = new(@"\[[^\]]*\]|\S+", RegexOptions.NonBacktracking);
+
+    private readonly Random _random;
+    private readonly ArgumentGenerator _arguments;
+
+    /// <summary>For each connection, whether a transaction may be open.</summary>
+    private readonly bool[] _isQueuing = new bool[ConnectionCount];
+
+    public ScenarioGenerator(int seed)
+    {
+        _random = new Random(seed);
+        _arguments = new ArgumentGenerator(_random);
+    }
+
+    public IEnumerable<Step> Generate()
+    {
+        // 1. Choose the database, and each connection's protocol.
+        string database = ArgumentGenerator.Databases[_random.Next(2)];
+        yield return new Step(0, [new(["FLUSHALL"])]);
+        for (int connection = 0; connection < ConnectionCount; connection++)
+        {
+            FuzzCommand hello = new(["HELLO", $"{_random.Next(2, 4)}"], Comparison.ServerProperties);
+            yield return new Step(connection, [hello, new(["SELECT", database])]);
+        }
+
+        // 2. Send single commands and pipelines.
+        for (int i = 0; i < StepCount; i++)
+        {
+            int connection = _random.Next(5) == 0 ? Subscriber : _random.Next(Subscriber);
+            yield return new Step(connection, [.. GeneratePipeline(connection)]);
+        }
+
+        // 3. Read all keys, to find wrong writes that no reply has shown.
+        yield return new Step(0, [new(["RESET"]), .. ArgumentGenerator.Databases.SelectMany(ReadDatabase)]);
+    }
+
+    private IEnumerable<FuzzCommand> ReadDatabase(string database) =>
+    [
+        new(["SELECT", database]),
+        new(["MGET", .. _arguments.Keys]),
+        .. _arguments.Keys.Select(key => new FuzzCommand(["PTTL", key], Comparison.Milliseconds)),
+    ];
+
+    private List<FuzzCommand> GeneratePipeline(int connection)
+    {
+        List<FuzzCommand> commands = [];
+        int length = OneIn(2) ? 1 : _random.Next(2, MaxPipelineLength);
+        while (commands.Count < length) commands.AddRange(GenerateNext(connection));
+        if (!_isQueuing[connection] && OneIn(10)) commands.AddRange(Choose(CommandTemplates.Scans));
+        return commands;
+    }
+
+    private FuzzCommand[] GenerateNext(int connection)
+    {
+        if (connection == Subscriber)
+        {
+            return Choose(OneIn(2) ? CommandTemplates.Subscriptions : CommandTemplates.General);
+        }
+
+        if (_isQueuing[connection] && OneIn(4))
+        {
+            _isQueuing[connection] = false;
+            return [new([OneIn(10) ? "DISCARD" : "EXEC"], Comparison.Transaction)];
+        }
+
+        if (!OneIn(_isQueuing[connection] ? 50 : 12)) return Choose(CommandTemplates.General);
+        _isQueuing[connection] = true;
+        FuzzCommand multi = new(["MULTI"]);
+        return OneIn(2) ? [multi] : [new([.. Expand("WATCH <key> [<key>]")]), multi];
+    }
+
+    private FuzzCommand[] Choose(CommandTemplate[] table)
+    {
+        int remaining = _random.Next(table.Sum(row => row.Weight));
+        CommandTemplate template = table.First(row => (remaining -= row.Weight) < 0);
+        string[][] commands = [.. template.Text.Split(';').Select(text => Expand(text).ToArray())];
+        commands[^1] = SometimesChangeArity(commands[^1]);
+        return [.. commands.Select(arguments => new FuzzCommand(arguments, template.Comparison))];
+    }
+
+    private string[] SometimesChangeArity(string[] arguments) => _random.Next(40) switch
+    {
+        0 => arguments[.._random.Next(1, arguments.Length)],
+        1 => [.. arguments, .. _arguments.Generate("<word>")],
+        _ => arguments,
+    };
+
+    private IEnumerable<string> Expand(string template) =>
+        TemplateParts.Matches(template).SelectMany(part => part.Value[0] switch
+        {
+            '<' => _arguments.Generate(part.Value),
+            '[' => ExpandAlternatives(part.Value[1..^1].Split('|')),
+            _ => [OneIn(5) ? MixCase(part.Value) : part.Value],
+        });
+
+    private IEnumerable<string> ExpandAlternatives(string[] alternatives) =>
+        _random.GetItems(alternatives, OneIn(3) ? _random.Next(2, 4) : _random.Next(2)).SelectMany(Expand);
+
+    private string MixCase(string word) =>
+        string.Concat(word.Select(letter => OneIn(2) ? char.ToLowerInvariant(letter) : letter));
+
+    private bool OneIn(int count) => _random.Next(count) == 0;
+}
