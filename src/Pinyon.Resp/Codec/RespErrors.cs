@@ -8,4 +8,7 @@ internal static class RespErrors
     public const string WrongType = "WRONGTYPE Operation against a key holding the wrong kind of value";
 
     public static string WrongArity(string commandName) => $"ERR wrong number of arguments for '{commandName}' command";
+
+    public static string SubcommandSyntax(string command, string subcommand) =>
+        $"ERR unknown subcommand or wrong number of arguments for '{subcommand}'. Try {command} HELP.";
 }

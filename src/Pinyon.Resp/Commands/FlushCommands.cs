@@ -56,6 +56,7 @@ internal static class FlushCommands
     private static void FlushNone(RespSession session, CommandArguments arguments, RespWriter reply)
     {
         if (HasOnlyFlushMode(arguments, index: 2)) reply.WriteOk();
+        else if (arguments.Count > 3) reply.WriteError(RespErrors.SubcommandSyntax("FUNCTION", arguments.Quote(1)));
         else reply.WriteError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
     }
 

@@ -36,7 +36,7 @@ internal static class LatencyCommands
     {
         if (arguments.Count > 3)
         {
-            reply.WriteError("ERR unknown subcommand or wrong number of arguments for 'get'. Try SLOWLOG HELP.");
+            reply.WriteError(RespErrors.SubcommandSyntax("SLOWLOG", arguments.Quote(1)));
             return;
         }
 

@@ -115,8 +115,7 @@ internal static class PubSubCommands
     {
         if (call.Count > 3)
         {
-            string name = call.Arguments.Quote(1);
-            reply.WriteError($"ERR unknown subcommand or wrong number of arguments for '{name}'. Try PUBSUB HELP.");
+            reply.WriteError(RespErrors.SubcommandSyntax("PUBSUB", call.Arguments.Quote(1)));
             return;
         }
 

@@ -114,7 +114,9 @@ internal static class StringCommands
             return;
         }
 
-        EntryAttributes attributes = keyspace.CreateAttributes(expiresAt) with { Tags = tags };
+        // A value whose time has passed is stored and then removed, so that WATCH notices the write of a missing key.
+        bool hasExpired = expiresAt <= keyspace.Now;
+        EntryAttributes attributes = keyspace.CreateAttributes(hasExpired ? null : expiresAt) with { Tags = tags };
         if (exists && options.Expiration is ExpirationOption.Keep)
         {
             attributes = attributes with
@@ -124,20 +126,17 @@ internal static class StringCommands
             };
         }
 
-        if (expiresAt <= keyspace.Now)
-        {
-            keyspace.Remove(key);
-        }
-        else if (keyspace.Set(key, value, attributes) is { } error)
+        if (keyspace.Set(key, value, attributes) is { } error)
         {
             reply.Truncate(start);
             reply.WriteError(error);
             return;
         }
 
+        if (hasExpired) keyspace.Remove(key);
         keyspace.Notify(KeyspaceEvent.Set, key);
         if (expiresAt is not null) keyspace.Notify(KeyspaceEvent.Expire, key);
-        if (expiresAt <= keyspace.Now) keyspace.Notify(KeyspaceEvent.Expired, key);
+        if (hasExpired) keyspace.Notify(KeyspaceEvent.Expired, key);
         if (!options.ReturnsOldValue) reply.WriteOk();
     }
 

@@ -53,6 +53,7 @@ public sealed class KeyCommandTests
         FLUSHALL NOW => -ERR syntax error
         FLUSHALL => OK
         FUNCTION FLUSH => OK
+        FUNCTION flush SYNC x => -ERR unknown subcommand or wrong number of arguments for 'flush'. Try FUNCTION HELP.
         DBSIZE => :0
         SELECT 3 => OK
         RANDOMKEY => (nil)

@@ -60,6 +60,7 @@ public sealed class TransactionCommandTests
     [InlineData("SET w 1", "FLUSHALL", true)]
     [InlineData("SET w 1 PX 500", "PING", true)]
     [InlineData("PING", "SET w 1;DEL w", true)]
+    [InlineData("PING", "SET w 1 EXAT 1", true)]
     [InlineData("PING", "DEL w;FLUSHALL", false)]
     [InlineData("SET w 1", "GET w;SETNX w 2;SET other 1", false)]
     public void Exec_AfterWatch_RunsOnlyIfTheKeyIsUnchanged(string before, string meanwhile, bool isAborted) =>
