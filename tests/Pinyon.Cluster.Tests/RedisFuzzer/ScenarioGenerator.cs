@@ -82,7 +82,10 @@ internal sealed class ScenarioGenerator
         if (!OneIn(_isQueuing[connection] ? 50 : 12)) return Choose(CommandTemplates.General);
         _isQueuing[connection] = true;
         FuzzCommand multi = new(["MULTI"]);
-        return OneIn(2) ? [multi] : [new([.. Expand("WATCH <key> [<key>]")]), multi];
+        if (OneIn(3)) return [multi];
+
+        FuzzCommand watch = new([.. Expand("WATCH <key> [<key>]")]);
+        return OneIn(2) ? [watch, multi] : [watch, .. Choose(CommandTemplates.General), multi];
     }
 
     private FuzzCommand[] Choose(CommandTemplate[] table)
