@@ -42,6 +42,9 @@ internal sealed record Scenario(string Name)
     /// <summary>The updates that clients send in addition to gets, sets and deletes.</summary>
     public Updates Updates { get; init; }
 
+    /// <summary>Whether clients send only ordered batches and transactions (<see cref="PipelineRequest"/>).</summary>
+    public bool HasPipelines { get; init; }
+
     /// <summary>The longest delay of a message; a later one may overtake it.</summary>
     public TimeSpan MaxMessageDelay { get; init; } = TimeSpan.FromMilliseconds(20);
 

@@ -44,6 +44,15 @@ internal static class ScenarioKinds
         };
     }
 
+    /// <summary>Makes clients send ordered batches of plain operations and transactions.</summary>
+    public static Scenario Pipelining(Scenario scenario) => scenario with
+    {
+        HasPipelines = true,
+        Clients = 4,
+        Operations = 2 * scenario.Operations / 3,
+        Rule = (_, _) => { }, // each round of a batch has its own timeout
+    };
+
     /// <summary>Adds loaders and the near cache.</summary>
     public static Scenario Loading(Scenario scenario, Origin origin) =>
         Group(scenario, hotReads: 0, replicas: 0) with

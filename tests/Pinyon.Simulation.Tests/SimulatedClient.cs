@@ -47,6 +47,12 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
 
             await node.Time.WhenRunningAsync();
             node = world.NodeAfter(node);
+            if (scenario.HasPipelines)
+            {
+                await new PipelineRequest(this, world, history, node, keys).SendAsync();
+                continue;
+            }
+
             string key = keys[world.Random.Next(keys.Count)];
             bool isGet = world.Random.NextDouble() < scenario.MoreGets;
             bool isUpdate = scenario.Updates is not Updates.None && world.Random.NextDouble() < UpdateShare;

@@ -95,7 +95,8 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
         {
             if (process.IsStopped) throw Ended();
             process.Check(request.Operation, timeout);
-            bool isWrite = request.Operation is PeerOperation.Set or PeerOperation.Delete;
+            bool isWrite = request.Operation is PeerOperation.Set or PeerOperation.Delete
+                or PeerOperation.WriteTransaction or PeerOperation.UpdateTransaction;
             if (isWrite) process.Writes.Add((to.Name, request));
             try
             {

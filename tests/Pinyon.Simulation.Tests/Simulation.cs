@@ -25,6 +25,7 @@ internal static class Simulation
             VirtualTimeContext.Run(time, Limit, () => ExecuteAsync(scenario, time, seed, history, events));
             history.Check(scenario.Consistency);
             history.Visit(scenario.Rule);
+            if (scenario.HasPipelines) Twins.Check(history, scenario.Consistency);
         }
         catch (Exception fault)
         {

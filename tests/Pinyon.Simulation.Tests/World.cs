@@ -222,6 +222,7 @@ internal sealed class World : IAsyncDisposable
             WaitForJoin = joins,
         };
         Scenario.Configure(options);
+        foreach (GroupOptions group in options.Groups) group.UseHashTags = Scenario.HasPipelines;
         foreach (GroupOptions group in options.Groups.Where(_ => Scenario.HasMixedSettings))
         {
             group.ReplicaCount = Random.Next(3);
@@ -235,6 +236,7 @@ internal sealed class World : IAsyncDisposable
         }
 
         var node = new PinyonNode(options);
+        node.Procedures.Register(SimulatedProcedure.Name, SimulatedProcedure.Run);
         process.Handler = node.Handler;
         _network.Listen(member, process);
         var started = new SimulatedNode(node, time, source, process);

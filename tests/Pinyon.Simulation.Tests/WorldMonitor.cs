@@ -109,7 +109,7 @@ internal sealed class WorldMonitor(World world, SimulatedNode[] nodes, HistoryRe
     /// <summary>Records a period in which two members may have served the same key.</summary>
     public void RecordChange(string what, Moment start, Moment end, bool mayLose = false)
     {
-        foreach (string key in world.Keys)
+        foreach (string key in world.Scenario.HasPipelines ? world.Keys.SelectMany(Twins.WithTwin) : world.Keys)
         {
             history.Add(key, new Operation
             {

@@ -20,6 +20,9 @@ internal static class Worlds
     /// <summary>From this seed on, members differ in their group settings, as in a rolling deployment.</summary>
     public const int FirstWithMixedSettings = 4_000_000;
 
+    /// <summary>From this seed on, clients send ordered batches and transactions.</summary>
+    public const int FirstWithPipelines = 5_000_000;
+
     private const int Rounds = 6;
 
     private static readonly Origin Origin = new()
@@ -99,6 +102,10 @@ internal static class Worlds
         kind.Name is "copies" or "members" or "members and copies" or "members and a guest"
             or "gossip and a rolling upgrade")];
 
+    private static readonly (string Name, Func<Scenario, Scenario> Make)[] WithPipelines = [.. All.Where(kind =>
+        kind.Name is "registers" or "copies" or "replicas" or "members" or "members and replicas"
+            or "members, replicas and copies" or "gossip" or "gossip and a rolling upgrade" or "counters and a kill")];
+
     /// <summary>The names of the kinds.</summary>
     public static IEnumerable<string> Names => All.Concat(Hybrid).Concat(Storms).Select(kind => kind.Name);
 
@@ -114,7 +121,8 @@ internal static class Worlds
             < FirstStorm => Hybrid,
             < FirstWithZones => Storms,
             < FirstWithMixedSettings => WithZones,
-            _ => WithMixedSettings,
+            < FirstWithPipelines => WithMixedSettings,
+            _ => WithPipelines,
         };
         (string name, Func<Scenario, Scenario> make) =
             kind is null ? kinds[seed / 2 % kinds.Length] : kinds.Single(each => each.Name == kind);
@@ -122,7 +130,7 @@ internal static class Worlds
         var basis = new Scenario(name)
         {
             HasZones = seed is >= FirstWithZones and < FirstWithMixedSettings,
-            HasMixedSettings = seed >= FirstWithMixedSettings,
+            HasMixedSettings = seed is >= FirstWithMixedSettings and < FirstWithPipelines,
             Rounds = Rounds,
             RoundDuration = TimeSpan.FromSeconds(10),
             Operations = 15,
@@ -133,6 +141,7 @@ internal static class Worlds
             Faults = random.Next(2) == 0 ? [Faults.AnyAsync] : [Faults.AnyAsync, Faults.AnyAsync],
         };
         Scenario scenario = make(basis) with { Name = name };
+        if (seed >= FirstWithPipelines) return ScenarioKinds.Pipelining(scenario);
         return scenario.HasMixedSettings ? scenario with { HasOneVersion = false } : scenario;
     }
 }

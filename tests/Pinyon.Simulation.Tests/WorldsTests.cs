@@ -10,6 +10,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
     private static readonly int Storms = Tier.Size(usual: 10, full: 100);
     private static readonly int WithZones = Tier.Size(usual: 8, full: 100);
     private static readonly int WithMixedSettings = Tier.Size(usual: 10, full: 100);
+    private static readonly int WithPipelines = Tier.Size(usual: 18, full: 180);
 
     [Fact]
     public void Worlds_OfManySeeds_SatisfyTheGuarantees()
@@ -22,6 +23,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
                 .. Enumerable.Range(Worlds.FirstStorm, Storms),
                 .. Enumerable.Range(Worlds.FirstWithZones, WithZones),
                 .. Enumerable.Range(Worlds.FirstWithMixedSettings, WithMixedSettings),
+                .. Enumerable.Range(Worlds.FirstWithPipelines, WithPipelines),
             ];
         var run = new SeedRun(seeds, seeds.Length);
 

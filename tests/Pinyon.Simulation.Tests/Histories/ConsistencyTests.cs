@@ -6,6 +6,20 @@ namespace Pinyon.Simulation.Tests.Histories;
 public sealed class ConsistencyTests
 {
     [Theory]
+    [InlineData("set 1 |------|\nget 1  |-----|\nset 2   |----|", true)]
+    [InlineData("set 1 |------|\nget 2  |-----|\nset 2   |----|", false)]
+    [InlineData("set 1 |------|\nget nothing |-|", false)]
+    [InlineData("set 1 |------?\nget nothing |-|", true)]
+    [InlineData("set 1 |----|\nset 2  |---|\nget 1         |--|", false)]
+    public void Allows_OverlappingOperationsOfOnePipeline_RequiresTheirOrder(string text, bool isInOrder)
+    {
+        IReadOnlyList<Operation> concurrent = HistoryText.Parse(text);
+
+        Consistency.Register.Allows(concurrent).ShouldBeTrue();
+        Consistency.Register.Allows([.. concurrent.Select(each => each with { Pipeline = 1 })]).ShouldBe(isInOrder);
+    }
+
+    [Theory]
     [InlineData(
         """
         get nothing |--|

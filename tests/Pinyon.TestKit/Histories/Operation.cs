@@ -43,6 +43,11 @@ internal sealed record Operation
     /// </summary>
     public long DisputedUntil { get; init; }
 
+    /// <summary>
+    /// The number of the pipeline in which the client sent the operation without waiting for the earlier ones, or 0.
+    /// </summary>
+    public long Pipeline { get; init; }
+
     public bool IsWrite => Kind is not OperationKind.Get;
 
     /// <summary>Whether the written value depends on the previous value.</summary>
@@ -71,6 +76,17 @@ internal sealed record Operation
     /// Returns whether this operation can no longer take effect when <paramref name="other"/> starts.
     /// </summary>
     public bool Precedes(Operation other) => Latest < other.Start.Order;
+
+    /// <summary>
+    /// Returns whether this operation must take effect before <paramref name="other"/>, which started later, because
+    /// both are in one pipeline. That does not apply to two gets, or to an operation that may take effect late.
+    /// </summary>
+    public bool PrecedesInPipeline(Operation other)
+    {
+        bool isSamePipeline = Pipeline != 0 && Pipeline == other.Pipeline;
+        bool endsWithItsReply = IsCertain && DisputedUntil == 0;
+        return isSamePipeline && endsWithItsReply && (IsWrite || other.IsWrite);
+    }
 
     /// <summary>
     /// Returns the result of applying this relative operation to a value, ignoring the recorded result.

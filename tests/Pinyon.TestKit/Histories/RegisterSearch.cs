@@ -20,6 +20,7 @@ internal sealed class RegisterSearch
     // * An update is an atomic read and write. The result of an increment or an append depends on its position in the
     //   order, so a write with an unknown outcome is also tried before each one that may follow directly. If entries
     //   may be lost, an update may miss at any time, like a get.
+    // * The operations of a pipeline overlap in time, but take effect in the order of their starts.
     //
     // The search is sound and complete for sets with unique values that take effect at most once. A write that was
     // retried and applied twice is reported if another write was observed in between.
@@ -132,9 +133,19 @@ internal sealed class RegisterSearch
             if (!state.Done.Contains(i))
             {
                 firstEnd = _operations[i].IsCertain ? Math.Min(firstEnd, _operations[i].Latest) : firstEnd;
-                yield return i;
+                if (!WaitsInPipeline(state, i)) yield return i;
             }
         }
+    }
+
+    private bool WaitsInPipeline(RegisterState state, int next)
+    {
+        for (int i = state.First; i < next && _operations[next].Pipeline != 0; i++)
+        {
+            if (!state.Done.Contains(i) && _operations[i].PrecedesInPipeline(_operations[next])) return true;
+        }
+
+        return false;
     }
 
     private IEnumerable<RegisterState> WritesOf(RegisterState state)

@@ -1,0 +1,39 @@
+using System.Text;
+using Pinyon.TestKit.Histories;
+using Pinyon.Transactions;
+
+namespace Pinyon.Simulation.Tests;
+
+/// <summary>The procedure of the simulated clients' transactions, which applies one operation to each key.</summary>
+internal static class SimulatedProcedure
+{
+    public const string Name = "simulation";
+
+    private const string Missing = "-";
+
+    /// <summary>Returns the argument that applies <paramref name="operation"/> to <paramref name="keys"/>.</summary>
+    public static byte[] CreateArgument(Operation operation, string[] keys) =>
+        Encoding.ASCII.GetBytes(string.Join(' ', [$"{operation.Kind}", $"{operation.Value}", .. keys]));
+
+    /// <summary>Returns the value that each key had before the transaction, or null if the key was missing.</summary>
+    public static long?[] ParseResult(ReadOnlySpan<byte> result) => Array.ConvertAll(
+        Encoding.ASCII.GetString(result).Split(' '), text => text is Missing ? (long?)null : long.Parse(text));
+
+    public static ReadOnlyMemory<byte> Run(ITransactionView view, ReadOnlyMemory<byte> argument)
+    {
+        string[] words = Encoding.ASCII.GetString(argument.Span).Split(' ');
+        var kind = Enum.Parse<OperationKind>(words[0]);
+        byte[] value = Encoding.ASCII.GetBytes(words[1]);
+        IEnumerable<string> previous = words[2..].Select(key => Apply(view, kind, Encoding.ASCII.GetBytes(key), value));
+        return Encoding.ASCII.GetBytes(string.Join(' ', previous));
+    }
+
+    private static string Apply(ITransactionView view, OperationKind kind, byte[] key, byte[] value)
+    {
+        bool exists = view.TryRead(key, out _, out ReadOnlySpan<byte> old);
+        string previous = exists ? Encoding.ASCII.GetString(old) : Missing;
+        if (kind is OperationKind.Set or OperationKind.GetAndSet) view.Set(key, value, view.CreateAttributes());
+        if (kind is OperationKind.Delete or OperationKind.GetAndRemove) view.Remove(key);
+        return previous;
+    }
+}
