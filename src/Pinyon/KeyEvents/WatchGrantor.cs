@@ -27,6 +27,9 @@ internal sealed class WatchGrantor(Func<string, bool> isDatabase, ViewPublisher 
     /// <summary>Whether any member watches this node's keys.</summary>
     public bool IsActive => _leases.Length > 0;
 
+    /// <summary>The memory of the keys that all members together watch, in bytes.</summary>
+    public long WatchedBytes => _leases.Sum(static lease => lease.Keys.Bytes);
+
     /// <summary>Answers another member's <see cref="PeerOperation.WatchKeys"/>.</summary>
     public PeerResult[] Handle(PeerRequest request)
     {
@@ -112,7 +115,7 @@ internal sealed class WatchGrantor(Func<string, bool> isDatabase, ViewPublisher 
             && view.IsServing(item.Key.WithHashTags(kind is WatchItemKind.HashTaggedKey).Slot);
         if (!isServed) return new PeerResult(PeerStatus.NotFound, Version: lease.Number);
 
-        while (lease.Keys.Bytes > node.MemoryPlan.WatchedKeyBytes / Math.Max(_leases.Length, 1)) EvictLocked(lease);
+        while (WatchedBytes > node.MemoryPlan.WatchedKeyBytes) EvictLocked(_leases.MaxBy(each => each.Keys.Bytes)!);
         lease.Keys.Add(request.Group, item.Key.Copy(), value: true);
         return new PeerResult(PeerStatus.Found, Version: lease.Number);
     }

@@ -35,6 +35,9 @@ internal sealed class TestCluster : IAsyncDisposable
     /// <summary>The logger factory of the nodes that are started from now on.</summary>
     public ILoggerFactory LoggerFactory { get; init; } = NullLoggerFactory.Instance;
 
+    /// <summary>The memory limits of the nodes that are started from now on.</summary>
+    public MemoryPlan MemoryPlan { get; init; } = MemoryPlan.Embedded;
+
     public PinyonNode this[string name] => _nodes[name];
 
     public static TestCluster Of(params IEnumerable<string> names) => new TestCluster().StartAll(names);
@@ -55,6 +58,7 @@ internal sealed class TestCluster : IAsyncDisposable
             Membership = new StaticMembership(members),
             Transport = Transport,
             MemoryBytes = 16 << 20,
+            MemoryPlan = MemoryPlan,
             TimeProvider = time is null ? Time : new WatchedTimeProvider(time, static () => { }), // as virtual time
             RequestTimeout = RequestTimeout,
             LoggerFactory = LoggerFactory,
