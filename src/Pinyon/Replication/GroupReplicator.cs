@@ -189,9 +189,21 @@ internal sealed class GroupReplicator(
             try
             {
                 PeerResult result = (await calls[i].Reply).Results[0];
-                if (result.Status is PeerStatus.Stored) Sender.Replicated.Add(1);
-                else if (result.Status is not PeerStatus.ConditionFailed) needsResend = true;
-                else conflictingVersion = Math.Max(conflictingVersion, result.Version);
+                switch (result.Status)
+                {
+                    case PeerStatus.Stored:
+                        Sender.Replicated.Add(1);
+                        break;
+                    case PeerStatus.TooLarge or PeerStatus.OutOfMemory:
+                        Sender.Skipped.Add(1);
+                        break;
+                    case PeerStatus.ConditionFailed:
+                        conflictingVersion = Math.Max(conflictingVersion, result.Version);
+                        break;
+                    default:
+                        needsResend = true;
+                        break;
+                }
             }
             catch (PeerException)
             {
