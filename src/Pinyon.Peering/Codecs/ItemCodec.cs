@@ -250,9 +250,7 @@ internal static class ItemCodec
             case Fields.Update:
                 var update = new PeerUpdate((PeerUpdateKind)message.ReadByte(), message.ReadInt64());
                 item = item with { Update = update };
-                return !Enum.IsDefined(update.Kind) || update is { Kind: PeerUpdateKind.SetRange, Amount: < 0 }
-                    ? ProtocolError.BadUpdate
-                    : ProtocolError.None;
+                return update.IsValid ? ProtocolError.None : ProtocolError.BadUpdate;
             case Fields.Scan:
                 PeerScan scan = ReadScan(ref message, out ScanMode mode);
                 item = item with { Scan = scan };

@@ -177,7 +177,7 @@ internal static class PeerOperations
     // Returns whether the write is conditional. Replicate always is, because it applies only if its version is higher
     // than the replica's. Persist is too, because it applies only if the entry has a time to live.
     private static bool HasCondition(PeerOperation operation, in PeerItem item) => operation is PeerOperation.Replicate
-        || item.When is not Condition.Always || item.Update is { Kind: PeerUpdateKind.Persist };
+        || item.When is not Condition.Always || item.Update?.Has(UpdateTraits.RemovesTimeToLive) == true;
 
     private static bool Has(this PeerOperation operation, OperationTraits trait) =>
         operation.GetDefinition().Has(trait);

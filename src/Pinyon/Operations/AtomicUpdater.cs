@@ -113,7 +113,7 @@ internal sealed class AtomicUpdater(
         }
 
         if (!exists && update.NeedsEntry) return new PeerResult(PeerStatus.NotFound);
-        return update.Kind is PeerUpdateKind.Persist && metadata.ExpiresAt == 0
+        return update.Has(UpdateTraits.RemovesTimeToLive) && metadata.ExpiresAt == 0
             ? WriteRules.ConditionFailed(lookup.VisibleVersion)
             : null;
     }
@@ -128,21 +128,21 @@ internal sealed class AtomicUpdater(
     {
         PeerUpdate update = item.Update!;
         length = value.Length;
-        if (update.Kind is PeerUpdateKind.GetAndRemove) return entries.Remove(item.Key, options);
+        if (update.Has(UpdateTraits.Removes)) return entries.Remove(item.Key, options);
         if (update.ChangesExpiration)
         {
             return entries.SetExpiration(item.Key, lookup, metadata, WithExpiration(item, metadata, options));
         }
 
-        bool isNew = lookup.VisibleVersion == 0 || update.Kind is PeerUpdateKind.GetAndSet;
+        bool isNew = lookup.VisibleVersion == 0 || update.ReturnsOldValue;
         EntryAttributes attributes = isNew ? CreateAttributes(item) : EntryAttributes.Of(lookup, metadata);
-        if (update.Kind is PeerUpdateKind.Increment or PeerUpdateKind.GetAndSet)
+        if (update.Kind is PeerUpdateKind.Increment || update.ReturnsOldValue)
         {
             return entries.Write(item.Key, value, attributes, options).Status;
         }
 
         long oldLength = isNew ? 0 : metadata.Length;
-        long offset = update.Kind is PeerUpdateKind.Append ? oldLength : update.Amount;
+        long offset = update.Has(UpdateTraits.HasOffset) ? update.Amount : oldLength;
         length = Math.Max(oldLength, offset + value.Length);
         return entries.WriteRange(item.Key, lookup.VisibleVersion, metadata, offset, value, attributes, options);
     }
@@ -156,19 +156,17 @@ internal sealed class AtomicUpdater(
             Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags),
         };
 
-    private WriteOptions WithExpiration(in PeerItem item, in EntryMetadata metadata, in WriteOptions options) =>
-        options with
+    private WriteOptions WithExpiration(in PeerItem item, in EntryMetadata metadata, in WriteOptions options)
+    {
+        PeerUpdate update = item.Update!;
+        long expiresAt = update.Has(UpdateTraits.RemovesTimeToLive) ? 0 : metadata.ExpiresAt;
+        if (update.Has(UpdateTraits.SetsTimeToLive)) expiresAt = ExpirationPolicy.ToAbsolute(item.TimeToLive, time.Now);
+        return options with
         {
-            ExpiresAt = item.Update!.Kind switch
-            {
-                PeerUpdateKind.Idle => metadata.ExpiresAt,
-                PeerUpdateKind.Persist => 0,
-                _ => ExpirationPolicy.ToAbsolute(item.TimeToLive, time.Now),
-            },
-            TimeToIdle = item.Update.Kind is PeerUpdateKind.Idle or PeerUpdateKind.ExpireAndIdle
-                ? item.TimeToIdle
-                : metadata.TimeToIdle,
+            ExpiresAt = expiresAt,
+            TimeToIdle = update.Has(UpdateTraits.SetsTimeToIdle) ? item.TimeToIdle : metadata.TimeToIdle,
         };
+    }
 
     private static PeerResult CreateResult(
         PeerUpdate update,

@@ -158,16 +158,7 @@ internal sealed class KeyWriter(
         PeerOperation.Replicate when Observer is not null && views.Current.IsServing(write.Item.Key.Slot) =>
             KeyChange.Replicated,
         PeerOperation.Delete when status is PeerStatus.Found => KeyChange.Removed,
-        PeerOperation.Update => write.Item.Update switch
-        {
-            { Kind: PeerUpdateKind.GetAndSet } => KeyChange.Set,
-            { Kind: PeerUpdateKind.GetAndRemove } => KeyChange.Removed,
-            { Kind: PeerUpdateKind.Increment } => KeyChange.Incremented,
-            { Kind: PeerUpdateKind.Append } => KeyChange.Appended,
-            { Kind: PeerUpdateKind.SetRange } => KeyChange.RangeSet,
-            { Kind: PeerUpdateKind.Persist } => KeyChange.Persisted,
-            _ => KeyChange.ExpirationChanged,
-        },
+        PeerOperation.Update => write.Item.Update!.Change,
         _ => null,
     };
 }

@@ -77,7 +77,7 @@ internal sealed class GroupReplicator(
     public static ReplicaWrite ToReplicaWrite(PeerOperation operation, in PeerItem item, ulong version) => new(
         item.Key,
         version,
-        IsRemoval: operation is PeerOperation.Delete || item.Update is { Kind: PeerUpdateKind.GetAndRemove });
+        IsRemoval: operation is PeerOperation.Delete || item.Update?.Has(UpdateTraits.Removes) == true);
 
     /// <summary>
     /// Returns true if the request's writes may have to be sent to other members: the group has replicas, the request

@@ -1,6 +1,6 @@
-namespace Pinyon.Entries;
+namespace Pinyon;
 
-/// <summary>The kind of change that an <see cref="IKeyObserver"/> is told about.</summary>
+/// <summary>The kind of change that keyspace notifications and watches are told about.</summary>
 internal enum KeyChange : byte
 {
     /// <summary>A caller stored a whole value.</summary>
@@ -39,6 +39,6 @@ internal enum KeyChange : byte
     /// <summary>This node, as the key's owner, has received a write that another member had accepted for it.</summary>
     Replicated,
 
-    /// <summary>A write, which is reported too, created the key. See <see cref="CreationDetector"/>.</summary>
+    /// <summary>A write, which is reported too, created the key.</summary>
     Created,
 }
