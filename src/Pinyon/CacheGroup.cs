@@ -563,12 +563,7 @@ public sealed class CacheGroup
         int count,
         KeyPattern pattern = default,
         CancellationToken cancellationToken = default) =>
-        _scanner.ListAsync(cursor, count, pattern, type: null, cancellationToken);
-
-    /// <summary>Returns one page of the keys whose entries have a data type, or any type if it is null.</summary>
-    internal ValueTask<ScanPage> ScanByTypeAsync(
-        ScanCursor cursor, int count, KeyPattern pattern, EntryType? type, CancellationToken cancellationToken) =>
-        _scanner.ListAsync(cursor, count, pattern, type, cancellationToken);
+        _scanner.ListAsync(cursor, count, pattern, cancellationToken);
 
     /// <summary>
     /// Returns one page of the group's entries, with their metadata and their values of up to 64 KB. The page ends

@@ -128,13 +128,14 @@ public sealed class EntryTypeTests
     private static async Task<List<CacheKey>> ScanAsync(CacheGroup group, EntryType? type)
     {
         List<CacheKey> keys = [];
-        ScanPage page = new([], default);
+        ulong cursor = 0;
         do
         {
-            page = await group.ScanByTypeAsync(page.Next, count: 1000, pattern: default, type, CancellationToken.None);
-            keys.AddRange(page.Keys);
+            (List<ReadOnlyMemory<byte>> page, cursor) =
+                await group.Lister.ListAsync(cursor, count: 1000, pattern: default, type, CancellationToken.None);
+            keys.AddRange(page.Select(key => new CacheKey(key)));
         }
-        while (!page.IsLast);
+        while (cursor != 0);
 
         return keys;
     }

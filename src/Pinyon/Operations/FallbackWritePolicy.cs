@@ -56,6 +56,20 @@ internal static class FallbackWritePolicy
     }
 
     /// <summary>
+    /// Returns the refusal or redirect for a write that this node must not accept as a fallback node, or else null.
+    /// </summary>
+    /// <param name="view">The current cluster view.</param>
+    /// <param name="request">The write request.</param>
+    /// <param name="index">The index of the item to check.</param>
+    /// <param name="isLeaving">Whether this node is leaving the cluster.</param>
+    public static PeerResult? FindRefusal(ClusterView view, PeerRequest request, int index, bool isLeaving)
+    {
+        if (IsRefused(view, request, index, out PeerResult refusal)) return refusal;
+        int slot = request.Items[index].Key.Slot;
+        return isLeaving && TryRedirectToNextFallback(view, request, slot, out PeerResult moved) ? moved : null;
+    }
+
+    /// <summary>
     /// Returns whether this node must refuse a write that was sent to it as a fallback node. It refuses conditional
     /// writes and atomic updates, and any write while the owner or an earlier fallback node is not down.
     /// </summary>
@@ -63,7 +77,7 @@ internal static class FallbackWritePolicy
     /// <param name="request">The write request.</param>
     /// <param name="index">The index of the item to check.</param>
     /// <param name="refused">The result to return if the write is refused.</param>
-    public static bool IsRefused(ClusterView view, PeerRequest request, int index, out PeerResult refused)
+    private static bool IsRefused(ClusterView view, PeerRequest request, int index, out PeerResult refused)
     {
         PeerItem item = request.Items[index];
         int slot = item.Key.Slot;
@@ -82,7 +96,7 @@ internal static class FallbackWritePolicy
     /// <param name="request">The write request.</param>
     /// <param name="slot">The slot of the item to redirect.</param>
     /// <param name="moved">The redirect result, if another fallback node is available.</param>
-    public static bool TryRedirectToNextFallback(ClusterView view, PeerRequest request, int slot, out PeerResult moved)
+    private static bool TryRedirectToNextFallback(ClusterView view, PeerRequest request, int slot, out PeerResult moved)
     {
         moved = default;
         int ownRank = request.Header.FallbackRank;

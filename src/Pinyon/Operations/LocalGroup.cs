@@ -168,7 +168,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
 
     public GroupCounters Counters { get; } = new();
 
-    /// <summary>The pipeline through which every write to this group passes.</summary>
+    /// <summary>The pipeline through which every write passes, unless it is part of a transaction.</summary>
     public WritePipeline Writes { get; }
 
     /// <summary>Applies the writes that have passed the first steps of <see cref="Writes"/>.</summary>

@@ -199,7 +199,8 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
         int keyCount = 0;
         for (int i = 0; i < refusals.Length; i++)
         {
-            refusals[i] = FindRedirect(request, i) ?? FindFallbackRefusal(request, i);
+            refusals[i] = FindRedirect(request, i)
+                ?? FallbackWritePolicy.FindRefusal(views.Current, request, i, node.IsLeaving);
             if (refusals[i] is null) keyCount += request.Items[i].Transaction!.Keys.Length;
         }
 
@@ -225,16 +226,6 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
 
         node.Counters.Redirects.Add(1);
         return moved;
-    }
-
-    private PeerResult? FindFallbackRefusal(PeerRequest request, int index)
-    {
-        ClusterView view = views.Current;
-        if (FallbackWritePolicy.IsRefused(view, request, index, out PeerResult refusal)) return refusal;
-        int slot = request.Items[index].Key.Slot;
-        return node.IsLeaving && FallbackWritePolicy.TryRedirectToNextFallback(view, request, slot, out refusal)
-            ? refusal
-            : null;
     }
 
     private async ValueTask<PeerResult[]> RunEachAsync(

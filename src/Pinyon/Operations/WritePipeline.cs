@@ -7,8 +7,9 @@ using Pinyon.Replication;
 namespace Pinyon.Operations;
 
 /// <summary>
-/// Executes all writes to a group on this node, whether they come from local callers, other members or replication. It
+/// Executes the writes to a group on this node, whether they come from local callers, other members or replication. It
 /// checks ownership, invalidates near caches, applies the write, replicates it and then acknowledges it.
+/// <see cref="TransactionRunner"/> takes the same steps for transactions.
 /// </summary>
 /// <param name="keyWriter">Applies each write to the local store.</param>
 /// <param name="valueReceiver">Receives large values into the store.</param>
@@ -210,17 +211,15 @@ internal sealed class WritePipeline(
             // Read the view only after entering the barrier. A concurrent view change is then either visible here, or
             // waits for this write to finish.
             ClusterView view = views.Current;
-            bool isMoved = view.ShouldRedirect(slot, request.Header, out results[i]);
-            bool mayWrite = !isMoved && !FallbackWritePolicy.IsRefused(view, request, i, out results[i]);
-            bool isRedirected = mayWrite
-                && node.IsLeaving
-                && FallbackWritePolicy.TryRedirectToNextFallback(view, request, slot, out results[i]);
-            if (mayWrite && !isRedirected)
+            bool isMoved = view.ShouldRedirect(slot, request.Header, out PeerResult moved);
+            PeerResult? refusal = isMoved ? moved : FallbackWritePolicy.FindRefusal(view, request, i, node.IsLeaving);
+            if (refusal is null)
             {
                 isAnyAdmitted = true;
                 continue;
             }
 
+            results[i] = refusal.Value;
             views.WriteBarrier.Exit(slot, epochs[i]);
             epochs[i] = NotAdmitted;
             if (isMoved) node.Counters.Redirects.Add(1);

@@ -31,10 +31,10 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     /// <summary>Returns the next page of keys from the member that <paramref name="cursor"/> points to.</summary>
     /// <exception cref="CacheException">That member is up, but did not reply.</exception>
     public async ValueTask<ScanPage> ListAsync(
-        ScanCursor cursor, int count, KeyPattern pattern, EntryType? type, CancellationToken cancellationToken)
+        ScanCursor cursor, int count, KeyPattern pattern, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
-        var scan = new PeerScan(Cursor: 0, count, pattern.Bytes) { Type = type };
+        var scan = new PeerScan(Cursor: 0, count, pattern.Bytes);
         (PeerScanPage page, ScanCursor next) = await ScanAsync(cursor, scan, cancellationToken);
         // Omit the empty key of a Redis client, because no method of CacheGroup accepts it.
         return new ScanPage([.. page.Keys.Where(key => !key.IsEmpty).Select(key => new CacheKey(key))], next);
@@ -131,7 +131,7 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
         ScanPage page = new([], default);
         do
         {
-            page = await ListAsync(page.Next, EnumerationPageSize, pattern, type: null, cancellationToken);
+            page = await ListAsync(page.Next, EnumerationPageSize, pattern, cancellationToken);
             foreach (CacheKey key in page.Keys) yield return key;
         }
         while (!page.IsLast);

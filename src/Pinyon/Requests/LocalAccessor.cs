@@ -59,30 +59,19 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
     /// <param name="options">The condition, expiration and metadata. Its key and value are ignored.</param>
     /// <param name="result">The status of the write, which can be a failure, and the entry's version.</param>
     /// <returns>False if the write must be made asynchronously.</returns>
-    public bool TrySet(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in PeerItem options, out PeerResult result) =>
-        TryWrite(PeerOperation.Set, key, value, options, out result);
-
-    /// <summary>Removes a key's entry, if nothing has to be awaited.</summary>
-    /// <returns>False if the removal must be made asynchronously.</returns>
-    public bool TryRemove(ReadOnlySpan<byte> key, out bool wasRemoved)
-    {
-        bool isDone = TryWrite(PeerOperation.Delete, key, value: default, options: default, out PeerResult result);
-        wasRemoved = isDone && result.Status is PeerStatus.Found;
-        return isDone && PeerOperation.Delete.IsApplied(result.Status);
-    }
-
-    /// <summary>Executes a set, delete or update, if nothing has to be awaited.</summary>
-    /// <param name="operation">The operation. Other kinds of operation always return false.</param>
-    /// <param name="item">The key, value and options.</param>
-    /// <param name="result">The status of the write, which can be a failure, and the entry's version.</param>
-    /// <returns>False if the write must be made asynchronously.</returns>
-    public bool TryWrite(PeerOperation operation, in PeerItem item, out PeerResult result)
+    public bool TrySet(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in PeerItem options, out PeerResult result)
     {
         result = default;
-        if (!CanWrite(operation, item)) return false;
+        if (!AcceptsWrites) return false;
 
-        PeerItem slotted = item with { Key = item.Key.WithHashTags(group.UsesHashTags) };
-        return group.Writes.TryWrite(new KeyWrite(operation, slotted, item.Value.Span), out result);
+        // The tables of loads and leases are keyed by CacheKey, which cannot wrap a span. They copy what they retain.
+        byte[] keyBytes = ArrayPool<byte>.Shared.Rent(key.Length);
+        key.CopyTo(keyBytes);
+        var cacheKey = new CacheKey(keyBytes.AsMemory(0, key.Length));
+        PeerItem item = options with { Key = cacheKey.WithHashTags(group.UsesHashTags) };
+        bool isDone = group.Writes.TryWrite(new KeyWrite(PeerOperation.Set, item, value), out result);
+        ArrayPool<byte>.Shared.Return(keyBytes);
+        return isDone;
     }
 
     /// <summary>Starts a set, delete or update that has to await nothing but the key's replicas.</summary>
@@ -102,26 +91,6 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         bool isSupported = operation is PeerOperation.Set or PeerOperation.Delete
             || item.Update is { ReturnsOldValue: false };
         return isSupported && item.Stream is null && AcceptsWrites;
-    }
-
-    private bool TryWrite(
-        PeerOperation operation,
-        ReadOnlySpan<byte> key,
-        ReadOnlySpan<byte> value,
-        in PeerItem options,
-        out PeerResult result)
-    {
-        result = default;
-        if (!AcceptsWrites) return false;
-
-        // The tables of loads and leases are keyed by CacheKey, which cannot wrap a span. They copy what they retain.
-        byte[] keyBytes = ArrayPool<byte>.Shared.Rent(key.Length);
-        key.CopyTo(keyBytes);
-        var cacheKey = new CacheKey(keyBytes.AsMemory(0, key.Length));
-        PeerItem item = options with { Key = cacheKey.WithHashTags(group.UsesHashTags) };
-        bool isDone = group.Writes.TryWrite(new KeyWrite(operation, item, value), out result);
-        ArrayPool<byte>.Shared.Return(keyBytes);
-        return isDone;
     }
 
     private LocalReadStatus ReadStore<TSink>(

@@ -67,7 +67,6 @@ public sealed class LocalAccessTests
             isSynchronous &= owner.SetAsync(key, Nut, token).IsCompletedSuccessfully;
             isSynchronous &= owner.RemoveAsync(key, token).IsCompletedSuccessfully;
 #pragma warning restore CA2012
-            isSynchronous &= owner.Local.TryRemove(key.Bytes.Span, out _);
             allocated = GC.GetAllocatedBytesForCurrentThread() - before;
         }
 
@@ -103,7 +102,6 @@ public sealed class LocalAccessTests
 
         TrySet(cluster.On('a'), cluster.Key, "new").ShouldBeFalse();
         TrySet(cluster.On('b'), cluster.Key, "new").ShouldBeFalse();
-        cluster.On('a').Local.TryRemove(cluster.Key.Bytes.Span, out _).ShouldBeFalse();
 
         (await cluster.GetAsync('a')).ShouldBe("old");
         await cluster.NearCacheAsync('c'); // The refused writes do not block grants.
