@@ -10,7 +10,7 @@ public sealed class RedisToolsTests(SharedClusters clusters)
 {
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Theory(Timeout = SharedClusters.TestTimeout)]
+    [Theory]
     [InlineData(Deployment.ThreeNodes)]
     [InlineData(Deployment.SecureNode)]
     public async Task Cli_AfterPipingCommands_FindsTheKeysThroughAnotherNode(Deployment deployment)
@@ -29,7 +29,7 @@ public sealed class RedisToolsTests(SharedClusters clusters)
         (await CliAsync([.. other, "--bigkeys"])).ShouldContain("1000 strings with 2893 bytes");
     }
 
-    [Fact(Timeout = SharedClusters.TestTimeout)]
+    [Fact]
     public async Task Cli_ClusterCheck_FindsThreeNodesThatCoverAllSlots()
     {
         int port = clusters.ThreeNodes.GetPort(0, clusterMode: true);
@@ -41,7 +41,7 @@ public sealed class RedisToolsTests(SharedClusters clusters)
         report.ShouldContain("All 16384 slots covered");
     }
 
-    [Theory(Timeout = SharedClusters.TestTimeout)]
+    [Theory]
     [InlineData(Deployment.ThreeNodes, false)]
     [InlineData(Deployment.ThreeNodes, true)]
     [InlineData(Deployment.SecureNode, false)]
@@ -59,7 +59,7 @@ public sealed class RedisToolsTests(SharedClusters clusters)
         report.ShouldNotContain("error");
     }
 
-    [Theory(Timeout = SharedClusters.TestTimeout)]
+    [Theory]
     [InlineData(Deployment.ThreeNodes, false)]
     [InlineData(Deployment.ThreeNodes, true)]
     [InlineData(Deployment.SecureNode, false)]

@@ -4,7 +4,7 @@ namespace Pinyon.Cluster.Tests.RedisClients;
 [CollectionDefinition(nameof(SharedClusters))]
 public sealed class SharedClusters : IAsyncLifetime, ICollectionFixture<SharedClusters>
 {
-    /// <summary>The timeout of each test, in milliseconds.</summary>
+    /// <summary>The timeout of tests that wait for a message, in milliseconds.</summary>
     public const int TestTimeout = 60_000;
 
     private readonly RedisCluster _secureNode = new(1);

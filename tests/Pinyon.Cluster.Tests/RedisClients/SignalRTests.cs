@@ -15,13 +15,12 @@ namespace Pinyon.Cluster.Tests.RedisClients;
 [Collection(nameof(SharedClusters))]
 public sealed class SignalRTests(SharedClusters clusters)
 {
-    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
-
     [Theory(Timeout = SharedClusters.TestTimeout)]
     [InlineData(Deployment.ThreeNodes)]
     [InlineData(Deployment.SecureNode)]
     public async Task Messages_FromAnotherApplication_ReachTheClient(Deployment deployment)
     {
+        CancellationToken timeout = TestContext.Current.CancellationToken;
         RedisCluster cluster = clusters[deployment];
         await using WebApplication sender = await StartApplicationAsync(cluster.GetOptions(0));
         await using WebApplication receiver = await StartApplicationAsync(cluster.GetOptions(cluster.LastNode));
@@ -30,29 +29,30 @@ public sealed class SignalRTests(SharedClusters clusters)
         using IDisposable handler = client.On<string>("Show", text => { messages.Writer.TryWrite(text); });
         IHubContext<ChatHub> hub = sender.Services.GetRequiredService<IHubContext<ChatHub>>();
 
-        await hub.Clients.All.SendAsync("Show", "to all", Cancellation);
-        (await messages.Reader.ReadAsync(Cancellation)).ShouldBe("to all");
+        await hub.Clients.All.SendAsync("Show", "to all", timeout);
+        (await messages.Reader.ReadAsync(timeout)).ShouldBe("to all");
 
-        await hub.Clients.Client(client.ConnectionId!).SendAsync("Show", "to the client", Cancellation);
-        (await messages.Reader.ReadAsync(Cancellation)).ShouldBe("to the client");
+        await hub.Clients.Client(client.ConnectionId!).SendAsync("Show", "to the client", timeout);
+        (await messages.Reader.ReadAsync(timeout)).ShouldBe("to the client");
 
-        await hub.Groups.AddToGroupAsync(client.ConnectionId!, "jays", Cancellation);
-        await hub.Clients.Group("jays").SendAsync("Show", "to the group", Cancellation);
-        (await messages.Reader.ReadAsync(Cancellation)).ShouldBe("to the group");
+        await hub.Groups.AddToGroupAsync(client.ConnectionId!, "jays", timeout);
+        await hub.Clients.Group("jays").SendAsync("Show", "to the group", timeout);
+        (await messages.Reader.ReadAsync(timeout)).ShouldBe("to the group");
     }
 
     // The backplane decides from the reply of PUBLISH whether the connection exists.
     [Fact(Timeout = SharedClusters.TestTimeout)]
     public async Task ClientResult_RequestedByAnotherApplication_IsReturnedIfTheClientExists()
     {
+        CancellationToken timeout = TestContext.Current.CancellationToken;
         await using WebApplication sender = await StartApplicationAsync(clusters.ThreeNodes.GetOptions(0));
         await using WebApplication receiver = await StartApplicationAsync(clusters.ThreeNodes.GetOptions(1));
         await using HubConnection client = await ConnectAsync(receiver);
         using IDisposable handler = client.On("Square", (int number) => number * number);
         IHubClients clients = sender.Services.GetRequiredService<IHubContext<ChatHub>>().Clients;
 
-        (await clients.Client(client.ConnectionId!).InvokeAsync<int>("Square", 7, Cancellation)).ShouldBe(49);
-        await Assert.ThrowsAsync<IOException>(() => clients.Client("none").InvokeAsync<int>("Square", 7, Cancellation));
+        (await clients.Client(client.ConnectionId!).InvokeAsync<int>("Square", 7, timeout)).ShouldBe(49);
+        await Assert.ThrowsAsync<IOException>(() => clients.Client("none").InvokeAsync<int>("Square", 7, timeout));
     }
 
     private static async Task<WebApplication> StartApplicationAsync(ConfigurationOptions backplane)
@@ -63,17 +63,17 @@ public sealed class SignalRTests(SharedClusters clusters)
         builder.Services.AddSignalR().AddStackExchangeRedis(options => options.Configuration = backplane);
         WebApplication application = builder.Build();
         application.MapHub<ChatHub>("/chat");
-        await application.StartAsync(Cancellation);
+        await application.StartAsync(TestContext.Current.CancellationToken);
         return application;
     }
 
     private static async Task<HubConnection> ConnectAsync(WebApplication application)
     {
         HubConnection client = new HubConnectionBuilder().WithUrl($"{application.Urls.Single()}/chat").Build();
-        await client.StartAsync(Cancellation);
+        await client.StartAsync(TestContext.Current.CancellationToken);
 
         // A hub method runs only after the backplane has subscribed to the connection's channel.
-        await client.InvokeAsync<string>(nameof(ChatHub.GetConnectionId), Cancellation);
+        await client.InvokeAsync<string>(nameof(ChatHub.GetConnectionId), TestContext.Current.CancellationToken);
         return client;
     }
 

@@ -18,9 +18,7 @@ public sealed class StackExchangeRedisTests(SharedClusters clusters) : IAsyncDis
         { Deployment.SecureNode, RedisProtocol.Resp3, false },
     };
 
-    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
-
-    [Theory(Timeout = SharedClusters.TestTimeout)]
+    [Theory]
     [MemberData(nameof(Setups))]
     public async Task Keys_WrittenConcurrently_AreReadAndListedThroughAnotherNode(
         Deployment deployment, RedisProtocol protocol, bool clusterMode)
@@ -41,7 +39,7 @@ public sealed class StackExchangeRedisTests(SharedClusters clusters) : IAsyncDis
     }
 
     // The library implements these methods with WATCH and MULTI.
-    [Theory(Timeout = SharedClusters.TestTimeout)]
+    [Theory]
     [MemberData(nameof(Setups))]
     public async Task Lock_Taken_IsExtendedAndReleasedOnlyByItsHolder(
         Deployment deployment, RedisProtocol protocol, bool clusterMode)
@@ -75,7 +73,8 @@ public sealed class StackExchangeRedisTests(SharedClusters clusters) : IAsyncDis
         receivers.ShouldAllBe(count => count == 1);
         for (int i = 0; i < receivers.Length; i++)
         {
-            ((int)(await queue.ReadAsync(Cancellation)).Message).ShouldBe(i);
+            ChannelMessage received = await queue.ReadAsync(TestContext.Current.CancellationToken);
+            ((int)received.Message).ShouldBe(i);
         }
     }
 
