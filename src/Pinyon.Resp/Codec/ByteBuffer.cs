@@ -16,7 +16,7 @@ internal sealed class ByteBuffer(BufferBudget? budget, int maxOverdraftBytes = 0
 
     private const int MinCapacity = 4 << 10;
     private const int MaxCapacity = 1 << 30;
-    private const int MaxSharedPoolBytes = 64 << 10;
+    private const int MaxSharedPoolBytes = MaxUncountedBytes;
     private const int MaxPooledBytes = 1 << 20;
 
     /// <summary>The pool for larger arrays, of which the shared pool would retain too many for a small heap.</summary>
@@ -116,7 +116,8 @@ internal sealed class ByteBuffer(BufferBudget? budget, int maxOverdraftBytes = 0
     /// <summary>Discards the contents and releases the array. The buffer remains usable.</summary>
     public void Clear()
     {
-        if (_capacity == 0) return;
+        // A buffer has a reservation without an array if allocating its first array has failed.
+        if (_capacity == 0 && !IsCounted) return;
         GetPool(_capacity)?.Return(_array);
         if (IsCounted) TryReserve(0);
         Forget();

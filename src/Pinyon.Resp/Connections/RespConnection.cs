@@ -40,8 +40,8 @@ internal sealed class RespConnection : IDisposable
     private bool _hasInputEnded;
     private int _rounds;
 
-    /// <summary>The reservation for the values that running commands hold while they wait for the client.</summary>
-    private int _heldValueBytes;
+    /// <summary>The reservation that <see cref="BeginStall"/> has made.</summary>
+    private int _stallBytes;
 
     public RespConnection(RespServer server, IConnectionTransport transport, long id, bool isClusterMode)
     {
@@ -105,11 +105,11 @@ internal sealed class RespConnection : IDisposable
     /// <summary>The timestamp since which <see cref="IsStalled"/> has been true.</summary>
     public long StalledAt { get; private set; } = NotStalled;
 
-    public bool HoldsBudget => ReservedBytes > 0 || Input.IsCounted || Output.Buffer.IsCounted || Pushes.IsCounted;
+    public bool HoldsBudget => IsStalled || Input.IsCounted || Output.Buffer.IsCounted || Pushes.IsCounted;
 
     /// <summary>The memory of the buffer budget, without its spare, that closing the connection would free.</summary>
     public long ReservedBytes =>
-        (long)Input.ReservedBytes + Output.Buffer.ReservedBytes + Pushes.ReservedBytes + _heldValueBytes;
+        (long)Input.ReservedBytes + Output.Buffer.ReservedBytes + Pushes.ReservedBytes + _stallBytes;
 
     private bool IsClosed => Volatile.Read(ref _isClosed);
 
@@ -173,7 +173,7 @@ internal sealed class RespConnection : IDisposable
         {
             Send();
             if (CanWriteMore()) break;
-            if (!Receive()) await WaitWithValuesAsync();
+            if (!Receive()) await WaitAsync();
         }
 
         IsTransferring = false;
@@ -248,6 +248,7 @@ internal sealed class RespConnection : IDisposable
         Pushes.Close();
         Input.Clear();
         Output.Dispose();
+        EndStall();
         Memory.Release();
         Session.Features.Clear();
         _dispatcher.Dispose();
@@ -303,7 +304,7 @@ internal sealed class RespConnection : IDisposable
             if (sent == IConnectionTransport.Ended) Close();
             if (sent <= 0) return;
             BytesSent += sent;
-            StalledAt = NotStalled;
+            EndStall();
             Output.Buffer.Consume(sent);
         }
     }
@@ -349,14 +350,29 @@ internal sealed class RespConnection : IDisposable
         static async ValueTask YieldAsync() => await Task.Yield();
     }
 
-    /// <summary>Waits for the client to read, and meanwhile counts the values that commands have read ahead.</summary>
-    private async ValueTask WaitWithValuesAsync()
+    /// <summary>
+    /// Counts the small buffers, and the values that running commands have read ahead, against the budget. They need no
+    /// reservation while they are in use only briefly, but a client that does not read would keep them.
+    /// </summary>
+    private void BeginStall()
     {
-        _heldValueBytes = CommandMemory.UnreservedBytes;
-        _server.Buffers.Reserve(_heldValueBytes);
-        await WaitAsync();
-        _server.Buffers.Release(_heldValueBytes);
-        _heldValueBytes = 0;
+        if (!IsStalled) StalledAt = _server.Time.GetTimestamp();
+        int bytes = (2 * ByteBuffer.MaxUncountedBytes) + (IsExecuting ? CommandMemory.UnreservedBytes : 0);
+        if (bytes > _stallBytes)
+        {
+            _server.Buffers.Reserve(bytes - _stallBytes);
+            _stallBytes = bytes;
+        }
+
+        _server.CloseStalledReadersIfOverdrawn();
+    }
+
+    private void EndStall()
+    {
+        if (!IsStalled) return;
+        StalledAt = NotStalled;
+        _server.Buffers.Release(_stallBytes);
+        _stallBytes = 0;
     }
 
     /// <summary>Releases the memory that the connection does not need while it waits, and waits for work.</summary>
@@ -367,8 +383,7 @@ internal sealed class RespConnection : IDisposable
         Output.Buffer.Trim();
         _dispatcher.Parser.Trim();
         IsTransferring = Input.Length > 0 || Output.Length > 0;
-        if (Output.Length > 0 && !IsStalled) StalledAt = _server.Time.GetTimestamp();
-        if (IsStalled && ReservedBytes > 0) _server.CloseStalledReadersIfOverdrawn();
+        if (Output.Length > 0) BeginStall();
 
         ValueTask wait = _signal.WaitAsync();
         if (wait.IsCompleted)

@@ -162,9 +162,7 @@ internal sealed class RespServer : IAsyncDisposable
         if (excessBytes <= 0) return;
 
         // Connections that are already closed are included, because they are about to release their memory.
-        IEnumerable<RespConnection> stalled = Connections
-            .Where(connection => connection is { IsStalled: true, ReservedBytes: > 0 })
-            .OrderBy(connection => connection.StalledAt);
+        IEnumerable<RespConnection> stalled = Connections.Where(each => each.IsStalled).OrderBy(each => each.StalledAt);
         foreach (RespConnection connection in stalled)
         {
             excessBytes -= connection.ReservedBytes;

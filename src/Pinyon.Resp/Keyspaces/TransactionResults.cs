@@ -32,7 +32,7 @@ internal static class TransactionResults
     {
         PeerStatus.Executed => result.Value,
         PeerStatus.ResultTooLarge => throw new CacheException(
-            CacheFailure.TooLarge, "The command was executed, but its reply is too large to be sent between nodes."),
+            CacheFailure.TooLarge, "The command was executed, but its reply is too large. Read fewer values at once."),
         PeerStatus.ProcedureFailed => throw new CacheException(
             CacheFailure.InvalidReply,
             $"The command failed at the key's owner: {Encoding.UTF8.GetString(result.Value.Span)}"),

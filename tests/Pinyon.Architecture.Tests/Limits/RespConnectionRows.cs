@@ -45,7 +45,8 @@ internal static class RespConnectionRows
         },
         new()
         {
-            Resource = "Buffers of Redis clients above {ByteBuffer.MaxUncountedBytes:bytes}",
+            Resource = "Buffers of Redis clients above {ByteBuffer.MaxUncountedBytes:bytes}, and all buffers of a "
+                + "client that is not reading",
             Bound = "A quarter of the [working memory](memory.md), at most {MemoryPlan.MaxRespBufferBytes:bytes}, plus "
                 + "one command of the largest size, plus as much again for buffers of at most "
                 + "{RespWriter.MaxOverdraftBytes:bytes}",

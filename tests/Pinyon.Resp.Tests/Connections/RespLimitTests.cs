@@ -191,14 +191,15 @@ public sealed class RespLimitTests
     }, options: Small);
 
     [Fact]
-    public void Command_ThatWaitsAfterALargeReply_DoesNotHoldItsBuffer() => RespCluster.Run(1, async cluster =>
+    public void Command_ThatWaitsAfterALargeReply_DoesNotHoldItsBuffer() => RespCluster.Run(2, async cluster =>
     {
         TestClient client = cluster.Connect();
-        await client.CallAsync("SET", "key", new byte[60_000]);
-        await cluster.Connect().Session.Memory.ReserveKeysAsync(Small.MaxTransactionKeys);
+        string local = cluster.KeyOwnedBy(0);
+        await client.CallAsync("SET", local, new byte[60_000]);
+        cluster.Virtual.Freeze(cluster.Virtual.Nodes[1]);
 
-        client.Send("GET key");
-        client.Send("KEYS *");
+        client.Send("GET", local);
+        client.Send("GET", cluster.KeyOwnedBy(1));
 
         await client.ReadReplyAsync();
         (await client.IsSilentAsync()).ShouldBeTrue();
