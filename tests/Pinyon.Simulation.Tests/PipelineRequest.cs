@@ -77,6 +77,7 @@ internal sealed class PipelineRequest(
             var choice when isGet || choice < 0.5 => client.Begin(node, OperationKind.Get),
             < 0.75 => client.Begin(node, OperationKind.Set, world.NextValue()),
             < 0.85 => client.Begin(node, OperationKind.Delete),
+            _ when world.Scenario.Updates is Updates.None => client.Begin(node, OperationKind.Set, world.NextValue()),
             < 0.95 => client.Begin(node, OperationKind.GetAndSet, world.NextValue()),
             _ => client.Begin(node, OperationKind.GetAndRemove),
         };

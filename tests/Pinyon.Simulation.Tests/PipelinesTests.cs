@@ -16,7 +16,7 @@ public sealed class PipelinesTests
     public void Pipelines_OfTransactionsAndPlainOperations_AreOrderedAndAtomic(string name)
     {
         var nearCache = new NearCacheTotals();
-        Scenario scenario = ScenarioKinds.Pipelining(ScenarioKinds.Replicas(Scenarios.Named(name)));
+        Scenario scenario = ScenarioKinds.Pipelining(ScenarioKinds.Replicas(Scenarios.Named(name)), Updates.Swapping);
         scenario = scenario with { MoreGets = 0.6, Ended = nearCache.Add };
 
         Operation[] operations = [.. Seeds.Fewer.SelectMany(seed => Simulation.Run(scenario, seed))];

@@ -45,8 +45,9 @@ internal static class ScenarioKinds
     }
 
     /// <summary>Makes clients send ordered batches of plain operations and transactions.</summary>
-    public static Scenario Pipelining(Scenario scenario) => scenario with
+    public static Scenario Pipelining(Scenario scenario, Updates updates) => scenario with
     {
+        Updates = updates,
         HasPipelines = true,
         Clients = 4,
         Operations = 2 * scenario.Operations / 3,

@@ -16,4 +16,7 @@ internal enum Updates
 
     /// <summary>Expire, get-and-set.</summary>
     Expiring,
+
+    /// <summary>Get-and-set and get-and-remove as transactions, in a scenario with pipelines.</summary>
+    Swapping,
 }

@@ -102,9 +102,18 @@ internal static class Worlds
         kind.Name is "copies" or "members" or "members and copies" or "members and a guest"
             or "gossip and a rolling upgrade")];
 
-    private static readonly (string Name, Func<Scenario, Scenario> Make)[] WithPipelines = [.. All.Where(kind =>
-        kind.Name is "registers" or "copies" or "replicas" or "members" or "members and replicas"
-            or "members, replicas and copies" or "gossip" or "gossip and a rolling upgrade" or "counters and a kill")];
+    private static readonly (string Name, Func<Scenario, Scenario> Make)[] WithPipelines =
+    [
+        .. AddPipelines(
+            Updates.Swapping,
+            "registers", "copies", "replicas", "members", "members and replicas", "members, replicas and copies",
+            "gossip", "gossip and a rolling upgrade", "counters and a kill"),
+
+        // No request may fail in these kinds, but an update fails while the owner of its keys is down.
+        .. AddPipelines(
+            Updates.None,
+            "gossip and two kills at once", "gossip and a kill during a join", "a frozen member with replicas"),
+    ];
 
     /// <summary>The names of the kinds.</summary>
     public static IEnumerable<string> Names => All.Concat(Hybrid).Concat(Storms).Select(kind => kind.Name);
@@ -141,7 +150,15 @@ internal static class Worlds
             Faults = random.Next(2) == 0 ? [Faults.AnyAsync] : [Faults.AnyAsync, Faults.AnyAsync],
         };
         Scenario scenario = make(basis) with { Name = name };
-        if (seed >= FirstWithPipelines) return ScenarioKinds.Pipelining(scenario);
         return scenario.HasMixedSettings ? scenario with { HasOneVersion = false } : scenario;
+    }
+
+    private static IEnumerable<(string Name, Func<Scenario, Scenario> Make)> AddPipelines(
+        Updates updates, params string[] names)
+    {
+        foreach ((string name, Func<Scenario, Scenario> make) in All.IntersectBy(names, kind => kind.Name))
+        {
+            yield return (name, basis => ScenarioKinds.Pipelining(make(basis), updates));
+        }
     }
 }

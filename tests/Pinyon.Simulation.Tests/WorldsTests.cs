@@ -10,7 +10,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
     private static readonly int Storms = Tier.Size(usual: 10, full: 100);
     private static readonly int WithZones = Tier.Size(usual: 8, full: 100);
     private static readonly int WithMixedSettings = Tier.Size(usual: 10, full: 100);
-    private static readonly int WithPipelines = Tier.Size(usual: 18, full: 180);
+    private static readonly int WithPipelines = Tier.Size(usual: 24, full: 240);
 
     [Fact]
     public void Worlds_OfManySeeds_SatisfyTheGuarantees()
