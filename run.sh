@@ -22,6 +22,9 @@ Builds pinyon-server and starts a cluster on 127.0.0.1.
 HTTP ports start at $HTTP_BASE, Redis ports at $RESP_BASE and peer ports at $PEER_BASE. The nodes
 find each other by gossip, unless you pass --etcd, --static or --members-file.
 
+--resp PORT moves the first Redis port, for example to 6379. --resp-cluster PORT
+adds Redis ports for cluster mode. Each further node uses the next port.
+
 Only warnings and errors are logged. For more, pass --log-level information.
 Set SKIP_BUILD=1 to start the last build without building again.
 EOF
@@ -41,6 +44,21 @@ esac
     fail "N must be a number from 1 to $MAX_NODES, not '$count'"
 count=$((10#$count))
 [[ ${1:-} == -- ]] && shift
+
+# The Redis ports differ for each node, so take them out of the flags that all nodes share.
+resp_base=$RESP_BASE resp_cluster_base= shared_flags=()
+while (($# > 0)); do
+    case $1 in
+        --resp=* | --resp-cluster=*) set -- "${1%%=*}" "${1#*=}" "${@:2}" ;;
+        --resp | --resp-cluster)
+            [[ ${2:-} =~ ^[1-9][0-9]{0,4}$ ]] || fail "$1 takes the port of the first node, not '${2:-}'"
+            if [[ $1 == --resp ]]; then resp_base=$2; else resp_cluster_base=$2; fi
+            shift 2
+            ;;
+        *) shared_flags+=("$1"); shift ;;
+    esac
+done
+set -- ${shared_flags[@]+"${shared_flags[@]}"}
 command -v dotnet >/dev/null ||
     fail "the .NET SDK is missing: install .NET 10 from your distribution or from dotnet.microsoft.com"
 
@@ -100,8 +118,8 @@ fi
 
 node_flags() {
     local offset=$(($1 - 1))
-    echo "--name node$1 --http $((HTTP_BASE + offset)) --resp $((RESP_BASE + offset))" \
-        "--peer-listen $((PEER_BASE + offset))"
+    echo "--name node$1 --http $((HTTP_BASE + offset)) --resp $((resp_base + offset))" \
+        "--peer-listen $((PEER_BASE + offset))${resp_cluster_base:+ --resp-cluster $((resp_cluster_base + offset))}"
 }
 
 start() {
@@ -125,9 +143,15 @@ is_ready() {
     [[ $response == *'"status":"ready"}'* || $response == *'"status":"ready","name":"node'$1'","members":'$2,* ]]
 }
 
+# Checks the processes of all nodes, because node $1 cannot reach $2 members after another node has exited.
 wait_until_ready() {
+    local node
     until is_ready "$1" "$2"; do
-        kill -0 "${pids[$1 - 1]}" 2>/dev/null || { sleep 0.2; fail "node$1 did not start; see the error above"; }
+        for ((node = 1; node <= ${#pids[@]}; node++)); do
+            kill -0 "${pids[node - 1]}" 2>/dev/null && continue
+            sleep 0.2
+            fail "node$node did not start; see the error above"
+        done
         ((SECONDS < deadline)) || fail "node$1 was not ready within $READY_SECONDS s"
         sleep 0.05
     done
@@ -150,7 +174,7 @@ $ready In another terminal, try:
 
   curl -X PUT $scheme://127.0.0.1:$HTTP_BASE/v1/groups/default/keys/pine -d nut
   curl $scheme://127.0.0.1:$((HTTP_BASE + count - 1))/v1/groups/default/keys/pine
-  redis-cli$tls_option -p $RESP_BASE get pine
+  redis-cli$tls_option -p $resp_base get pine
   curl -X DELETE $scheme://127.0.0.1:$((HTTP_BASE + count / 2))/v1/groups/default/keys/pine
   ./pinyon.sh members$node_option
 

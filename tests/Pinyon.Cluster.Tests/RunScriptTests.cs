@@ -114,6 +114,30 @@ public sealed class RunScriptTests
     }
 
     [Fact]
+    public async Task Run_WithRedisPorts_GivesEachNodeTheNextOne()
+    {
+        await using RunScript script = await RunScript.StartAsync(
+            "./run.sh 2 --resp 9737 --groups 'default;hash-tags=on' --resp-cluster=9747 --log-level information");
+
+        await script.ReadyAsync();
+
+        script.Process.Output.ShouldContain("redis-cli -p 9737 get pine");
+        await script.Process.LineAsync("Redis clients at 127.0.0.1:9738", Cancellation);
+        await script.Process.LineAsync("Redis Cluster clients at 127.0.0.1:9748", Cancellation);
+    }
+
+    [Fact]
+    public async Task Run_WhenALaterNodeCannotStart_NamesThatNode()
+    {
+        // The second node's Redis port is the first node's peer port.
+        await using RunScript script = await RunScript.StartAsync("./run.sh 2 --resp 7945");
+
+        (await script.Process.ExitAsync(Cancellation)).ShouldBe(2);
+
+        script.Process.Output.ShouldContain("run.sh: node2 did not start");
+    }
+
+    [Fact]
     public async Task Run_InterruptedDuringTheBuild_ExitsAtOnceAndStartsNothing()
     {
         await using RunScript script = await RunScript.StartAsync("./run.sh", alwaysBuilds: true);
