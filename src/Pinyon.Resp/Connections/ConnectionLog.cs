@@ -24,4 +24,9 @@ internal static partial class ConnectionLog
 
     [LoggerMessage(5, LogLevel.Warning, "The Redis port could not accept a connection: {Reason}")]
     public static partial void AcceptFailed(ILogger logger, string reason);
+
+    [LoggerMessage(6, LogLevel.Warning,
+        "The TLS handshake of the Redis client {Client} failed. Check that the client uses TLS (rediss://), and that "
+            + "it trusts this node's certificate. {Reason}")]
+    public static partial void HandshakeFailed(ILogger logger, EndPoint? client, string reason);
 }

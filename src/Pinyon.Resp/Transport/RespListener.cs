@@ -112,7 +112,11 @@ internal sealed class RespListener : IAsyncDisposable
 
     private IConnectionTransport CreateTransport(Socket client)
     {
-        if (_loops.Length == 0) return new StreamTransport(client, _endpoint.Tls?.Invoke(), _server.Time);
+        if (_loops.Length == 0)
+        {
+            return new StreamTransport(client, _endpoint.Tls?.Invoke(), _server.Time, _server.Logger);
+        }
+
         _nextLoop = (_nextLoop + 1) % _loops.Length;
         return new EpollTransport(client, _loops[_nextLoop]);
     }

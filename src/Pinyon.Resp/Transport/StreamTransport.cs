@@ -2,6 +2,8 @@ using System.Buffers;
 using System.Net;
 using System.Net.Security;
 using System.Net.Sockets;
+using System.Security.Authentication;
+using Microsoft.Extensions.Logging;
 using Pinyon.Resp.Connections;
 
 namespace Pinyon.Resp.Transport;
@@ -21,6 +23,7 @@ internal sealed class StreamTransport : IConnectionTransport
     private readonly Stream _stream;
     private readonly SslServerAuthenticationOptions? _tls;
     private readonly TimeProvider _time;
+    private readonly ILogger _logger;
     private ConnectionSignal? _signal;
     private byte[] _readBuffer = [];
     private int _readOffset;
@@ -37,11 +40,13 @@ internal sealed class StreamTransport : IConnectionTransport
     /// <param name="socket">The client's socket.</param>
     /// <param name="tls">The TLS settings, or null for an unencrypted connection.</param>
     /// <param name="time">The clock for the handshake timeout.</param>
-    public StreamTransport(Socket socket, SslServerAuthenticationOptions? tls, TimeProvider time)
+    /// <param name="logger">Receives a warning if the handshake fails.</param>
+    public StreamTransport(Socket socket, SslServerAuthenticationOptions? tls, TimeProvider time, ILogger logger)
     {
         _socket = socket;
         _tls = tls;
         _time = time;
+        _logger = logger;
         RemoteEndPoint = socket.RemoteEndPoint;
         LocalEndPoint = socket.LocalEndPoint;
         var network = new NetworkStream(socket, ownsSocket: true);
@@ -114,9 +119,14 @@ internal sealed class StreamTransport : IConnectionTransport
             _readBuffer = ArrayPool<byte>.Shared.Rent(BufferBytes);
             received = await _stream.ReadAsync(_readBuffer.AsMemory());
         }
+        catch (AuthenticationException exception)
+        {
+            // A client without TLS sees only a closed connection, so the log has to explain the cause.
+            ConnectionLog.HandshakeFailed(_logger, RemoteEndPoint, exception.GetBaseException().Message);
+        }
         catch (Exception)
         {
-            // A reset, a failed handshake and a disposed stream all end the input.
+            // A reset, a handshake that was abandoned and a disposed stream all end the input.
         }
 
         _readResult = received > 0 ? received : IConnectionTransport.Ended;

@@ -128,6 +128,25 @@ public sealed class TransportTests : IAsyncDisposable
         (await read).ShouldBe(0);
     }
 
+    [Fact]
+    public async Task TlsPort_ClientWithoutTls_IsLoggedUnlikeAPortProbe()
+    {
+        Listen("tls");
+        using var probe = new TcpClient();
+        await probe.ConnectAsync(_listener!.LocalEndPoint, _timeout.Token);
+        NetworkStream probeStream = probe.GetStream();
+        probe.Client.Shutdown(SocketShutdown.Send);
+        (await probeStream.ReadAsync(new byte[1], _timeout.Token)).ShouldBe(0);
+        _log.Messages.ShouldBeEmpty();
+
+        using var client = new TcpClient();
+        await client.ConnectAsync(_listener.LocalEndPoint, _timeout.Token);
+        await client.GetStream().WriteAsync("*1\r\n$4\r\nPING\r\n"u8.ToArray(), _timeout.Token);
+
+        await Wait.UntilAsync(() => !_log.Messages.IsEmpty);
+        _log.Messages.ShouldHaveSingleItem().ShouldContain("Check that the client uses TLS");
+    }
+
     public async ValueTask DisposeAsync()
     {
         await _server.DisposeAsync();
