@@ -101,9 +101,21 @@ internal static class MemoryCommands
         MemberReport report = session.Server.Node.Reports.CreateLocalReport();
         string verdict = report.IsMemoryOvercommitted
             ? "A full cache would leave too little memory for the process. Lower --memory, or raise the limit."
-            : "The limit leaves enough room for a full cache.";
+            : "The process has enough memory for a full cache.";
+        string refusals = string.Concat(report.Groups.Select(group => DescribeRefusedWrites(session, group.Name)));
         reply.WriteVerbatimString(
             $"Entries use {report.UsedBytes / Megabyte} MB of {report.BudgetBytes / Megabyte} MB. The process uses "
-            + $"{report.ProcessBytes / Megabyte} MB of {report.MemoryLimitBytes / Megabyte} MB.\n{verdict}\n");
+            + $"{report.ProcessBytes / Megabyte} MB of {report.MemoryLimitBytes / Megabyte} MB.\n"
+            + $"{verdict}\n{refusals}");
+    }
+
+    /// <summary>Returns the lines that explain a group's OOM errors, or an empty string if it has had none.</summary>
+    private static string DescribeRefusedWrites(RespSession session, string group)
+    {
+        long count = session.Server.Node.FindGroup(group)?.Statistics.OutOfMemoryWrites ?? 0;
+        if (count == 0) return "";
+        return $"Writes to the group '{group}' that failed with OOM since startup: {count}.\n"
+            + "Keys that may not be evicted can use three quarters of their group's share of\n"
+            + "--memory. Delete keys, raise --memory, or change --eviction-scope.\n";
     }
 }

@@ -88,6 +88,17 @@ public sealed class FullDatabaseTests
         });
 
     // Runs a test with a client, and with a hash tag whose keys belong to the given owner.
+    [Fact]
+    public void MemoryDoctor_AfterARefusedWrite_ExplainsTheError() =>
+        Run(Owner.ClientsNode, EvictionScope.None, async (client, tag) =>
+        {
+            (await client.CallAsync("MEMORY", "DOCTOR")).ShouldNotContain("OOM");
+
+            await FillAsync(client, tag, valueLength: 1000);
+
+            (await client.CallAsync("MEMORY", "DOCTOR")).ShouldContain("Writes to the group 'default' that failed");
+        });
+
     private static void Run(Owner owner, EvictionScope scope, Func<TestClient, string, Task> test) => RespCluster.Run(
         owner is Owner.OtherServer ? 2 : 1,
         async cluster =>
