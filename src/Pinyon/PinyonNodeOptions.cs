@@ -150,7 +150,9 @@ public sealed class PinyonNodeOptions
             group $"'{each.Name}'" by number into names
             let distinct = names.Distinct(StringComparer.Ordinal).ToArray()
             where distinct.Length > 1
-            select new OptionError(nameof(Groups), $"gives database {names.Key} to {string.Join(" and ", distinct)}"));
+            select new OptionError(
+                nameof(Groups),
+                $"gives database {names.Key} to {string.Join(" and ", distinct)}; give each group its own number"));
         OptionError[] groupErrors =
             [.. Groups.SelectMany(group => group.FindErrors().Select(error => error with { Group = $"{group.Name}" }))];
         errors.AddRange(groupErrors);

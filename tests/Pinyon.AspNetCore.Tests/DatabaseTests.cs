@@ -83,7 +83,7 @@ public sealed class DatabaseTests
     [InlineData("users", 16, "must be from 1 to 15")]
     [InlineData("default", 1, "always database 0")]
     [InlineData("db2", 1, "always database 2")]
-    [InlineData("users", 3, "gives database 3 to 'db3' and 'users'")]
+    [InlineData("users", 3, "gives database 3 to 'db3' and 'users'; give each group its own number")]
     public void Validate_WrongDatabaseNumber_IsAnError(string name, int number, string message)
     {
         var options = new PinyonNodeOptions

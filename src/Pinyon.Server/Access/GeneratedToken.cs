@@ -35,8 +35,8 @@ internal sealed record GeneratedToken(string Line, string Note)
 
               {token}
 
-            Clients send it in the header 'Authorization: Bearer TOKEN'. The file that
-            --tokens names needs this line:
+            Clients send it in the header 'Authorization: Bearer TOKEN', and Redis clients
+            send it as their password. The file that --tokens names needs this line:
 
 
             """;

@@ -21,6 +21,22 @@ internal static class CommandLine
     /// </summary>
     private static readonly string[] GoFlags = [.. Settings.ImitatedFlags.Select(row => row.Flag), "--name", "--etcd"];
 
+    /// <summary>The common flags of redis-server, each with the advice that its error message gives.</summary>
+    private static readonly Dictionary<string, string> RedisServerFlags = new(StringComparer.Ordinal)
+    {
+        ["--appendonly"] = "Pinyon writes nothing to disk",
+        ["--bind"] = "use --resp ADDR:PORT",
+        ["--cluster-enabled"] = "use --resp-cluster",
+        ["--maxclients"] = "use --max-connections",
+        ["--maxmemory"] = "use --memory",
+        ["--maxmemory-policy"] = "use --eviction and --eviction-scope",
+        ["--requirepass"] = "use --tokens, with a token from --new-token as the password",
+        ["--save"] = "Pinyon writes nothing to disk",
+        ["--tls-cert-file"] = "use --http-cert, which applies to --resp too",
+        ["--tls-key-file"] = "use --http-key, which applies to --resp too",
+        ["--tls-port"] = "use --resp with --http-cert and --http-key",
+    };
+
     /// <summary>
     /// Splits the command line into flags, and returns their values by flag. A flag has one value for each time that it
     /// occurs, and that value is null if none was given.
@@ -77,6 +93,8 @@ internal static class CommandLine
     /// <param name="substitute">The text to show for a flag that resembles no known flag, or null to quote it.</param>
     private static string DescribeUnknownFlag(string flag, string? substitute)
     {
+        if (RedisServerFlags.TryGetValue(flag, out string? advice)) return $"{flag} is a flag of Redis; {advice}.";
+
         string name = SecretRedactor.RedactName(flag);
         return Spelling.FindNearest(name, Flags, known => known) is { } nearest
             ? $"{name} is not a flag; did you mean {nearest}?"

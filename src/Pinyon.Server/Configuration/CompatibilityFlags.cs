@@ -33,6 +33,8 @@ internal sealed class CompatibilityFlags(
 
     private static readonly int[] GeecachePorts = [8001, 8002, 8003];
 
+    private static readonly int[] RedisPorts = [6379, 6380];
+
     private readonly List<string> _implied = [];
     private string _cache = "";
 
@@ -61,6 +63,12 @@ internal sealed class CompatibilityFlags(
         else if (settings.IsGiven("--address")) TranslatePythonCache(port ?? 8080);
         else if (settings.IsGiven("--api") || hasGeecachePort) TranslateGeecache(port ?? 8001);
         else if (settings.IsGiven("--port", "--ip", "--regport")) TranslateLrucache(port ?? 8080);
+
+        // redis-server has a --port flag too, and a user who types its usual port expects the Redis protocol.
+        if (hasOnlyPort && RedisPorts.Contains(given) && !settings.IsGiven("--resp"))
+        {
+            warnings.Add($"--port does not open a port for Redis clients. To serve them, use --resp {given} instead.");
+        }
 
         if (!settings.TryRead("--replicas", WholeNumber, out _)) return;
 

@@ -50,6 +50,14 @@ public sealed class CompatibilityFlagsTests : IDisposable
             .ShouldStartWith(fault);
 
     [Fact]
+    public void Port_OfRedis_WarnsThatItDoesNotServeRedisClients()
+    {
+        _scene.OptionsOf("--port", "6379").Warnings.ShouldHaveSingleItem().ShouldContain("use --resp 6379");
+        _scene.OptionsOf("--port", "6380", "--resp", "6379").Warnings.ShouldBeEmpty();
+        _scene.OptionsOf("--port", "9001").Warnings.ShouldBeEmpty();
+    }
+
+    [Fact]
     public void Springcache_WithoutItsVariable_AsksForIt() =>
         _scene.ErrorsOf("--name", "a", "--peer", "a").ShouldHaveSingleItem()
             .ShouldStartWith("please set env IP_ADDRESS");

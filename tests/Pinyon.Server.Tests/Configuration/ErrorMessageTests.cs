@@ -12,6 +12,9 @@ public sealed class ErrorMessageTests
     [InlineData("--memroy=1GB", "--memroy is not a flag; did you mean --memory?")]
     [InlineData("-memory 1GB", "-memory is not a flag; did you mean --memory?")]
     [InlineData("--consul a:1", "--consul is not a flag; --help-all lists them.")]
+    [InlineData("--maxmemory 1gb", "--maxmemory is a flag of Redis; use --memory.")]
+    [InlineData("--requirepass=pine",
+        "--requirepass is a flag of Redis; use --tokens, with a token from --new-token as the password.")]
     [InlineData("9527", "Argument 1 belongs to no flag; a value follows its flag, as in --memory 256MB.")]
     [InlineData("@file", "Argument 1 belongs to no flag; a value follows its flag, as in --memory 256MB.")]
     [InlineData("-- --name n1", "--name follows a lone --, which ends the flags.")]
