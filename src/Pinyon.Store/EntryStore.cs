@@ -21,6 +21,9 @@ namespace Pinyon.Store;
 /// </example>
 internal sealed class EntryStore : IDisposable
 {
+    /// <summary>A good number of keys for one call of <see cref="Prefetch"/>.</summary>
+    public const int PrefetchCount = 16;
+
     // The number of times that one write is attempted while invalidated entries are being removed to make space for it.
     private const int MaxWriteAttempts = 64;
 
@@ -141,6 +144,19 @@ internal sealed class EntryStore : IDisposable
         ReadStatus status = reader.Read(key.Bytes, key.Hash, now, ref sink);
         GC.KeepAlive(reader); // Stop the GC from unmapping the shard's native memory before the read has finished.
         return status;
+    }
+
+    /// <summary>
+    /// Prefetches the entries of keys that are about to be read or written into the CPU cache, so that their cache
+    /// misses overlap instead of occurring one after another. The call takes no lock and does not count as an access.
+    /// </summary>
+    /// <param name="hashes">The <see cref="EntryKey.Hash"/> of each key.</param>
+    public void Prefetch(scoped ReadOnlySpan<ulong> hashes)
+    {
+        if (_readers is not { } readers) return;
+        foreach (ulong hash in hashes) readers[GetShardIndex(hash)].PrefetchBucket(hash);
+        foreach (ulong hash in hashes) readers[GetShardIndex(hash)].PrefetchEntry(hash);
+        GC.KeepAlive(readers); // Stop the GC from unmapping the shards' native memory before the loops have finished.
     }
 
     /// <summary>

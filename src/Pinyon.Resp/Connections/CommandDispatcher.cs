@@ -13,6 +13,9 @@ internal sealed class CommandDispatcher(RespSession session, ICommandExecutor ex
     /// <summary>The position in the output from which the running command's reply is dropped (CLIENT REPLY).</summary>
     private int _mutedFrom = NotMuted;
 
+    /// <summary>The number of commands at the start of the input whose entries have been prefetched.</summary>
+    private int _prefetchedCommands;
+
     public CommandParser Parser { get; } = new();
 
     /// <summary>Whether <see cref="CompleteAsync"/> has work to do.</summary>
@@ -29,8 +32,14 @@ internal sealed class CommandDispatcher(RespSession session, ICommandExecutor ex
         if (status is ParseStatus.Incomplete) return DispatchResult.NeedsInput;
         if (status is ParseStatus.Invalid) return RefuseConnection(Parser.Error!);
 
+        bool isPipelined = consumed < input.Length;
+        if (isPipelined && _prefetchedCommands == 0) _prefetchedCommands = executor.Prefetch(input.Span);
+
         DispatchResult result = arguments.Count == 0 ? DispatchResult.Dispatched : Dispatch(arguments);
-        if (result is DispatchResult.Dispatched) input.Consume(consumed);
+        if (result is not DispatchResult.Dispatched) return result;
+
+        input.Consume(consumed);
+        if (_prefetchedCommands > 0) _prefetchedCommands--;
         return result;
     }
 

@@ -11,6 +11,10 @@ internal interface ICommandExecutor : IDisposable
     /// <summary>Whether an accepted command has not written its reply yet.</summary>
     bool HasPending { get; }
 
+    /// <summary>Prefetches the entries of the commands at the start of the input into the CPU cache.</summary>
+    /// <returns>The number of commands that were examined.</returns>
+    int Prefetch(ReadOnlySpan<byte> input) => 0;
+
     /// <summary>Runs a command at once, or copies and queues it. This method must not block.</summary>
     /// <returns>
     /// False if the command has to wait for the pending ones. The connection then awaits <see cref="CompleteAsync"/>

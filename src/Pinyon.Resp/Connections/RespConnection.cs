@@ -275,6 +275,7 @@ internal sealed class RespConnection : IDisposable
     private bool DispatchCommands()
     {
         if (!CanWriteMore()) return false;
+        if (Input.Length > 0) Session.NextCommandStartsAt = _server.Time.GetTimestamp();
         int maxOutput = Output.Length < FlushBytes ? FlushBytes : Output.Length + FlushBytes;
         int minInput = Input.Length - MaxRoundBytes;
         do

@@ -80,6 +80,12 @@ internal sealed class RespSession
 
     public long CommandCount { get; set; }
 
+    /// <summary>
+    /// The timestamp from which the next command's duration is measured: the end of the previous command, or the time
+    /// at which the connection resumed dispatching. Pipelined commands thus need one clock reading each, not two.
+    /// </summary>
+    public long NextCommandStartsAt { get; set; }
+
     /// <summary>The number of calls of <see cref="FlushAsync"/>. A reply cannot be undone after such a call.</summary>
     public long FlushCount => _connection.FlushCount;
 

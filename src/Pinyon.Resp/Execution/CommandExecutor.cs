@@ -4,6 +4,7 @@ using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.PubSub;
 using Pinyon.Resp.Tracking;
+using Pinyon.Store;
 
 namespace Pinyon.Resp.Execution;
 
@@ -29,6 +30,19 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
     private CacheGroup Group => _group is { } group && group.Name == session.GroupName
         ? group
         : _group = session.Server.Node.GetGroup(session.GroupName);
+
+    public int Prefetch(ReadOnlySpan<byte> input)
+    {
+        Span<ulong> hashes = stackalloc ulong[EntryStore.PrefetchCount];
+        int count = 0;
+        while (count < hashes.Length && KeyLookahead.TryReadKey(ref input, out ReadOnlySpan<byte> key))
+        {
+            hashes[count++] = new EntryKey(key).Hash;
+        }
+
+        _group?.Local.Prefetch(hashes[..count]);
+        return count;
+    }
 
     public bool TryExecute(Command command, CommandArguments arguments, RespWriter output)
     {
@@ -127,7 +141,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 
         if (_pipeline?.CanAdd(command, arguments) is false) return false;
 
-        long startedAt = _recorder.GetTimestamp();
+        long startedAt = session.NextCommandStartsAt;
         ValueTask tracking = command.Has(CommandFlags.ReadOnly)
             ? tracker?.OnReadingAsync(command, arguments) ?? default
             : default;

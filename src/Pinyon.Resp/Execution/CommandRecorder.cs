@@ -18,7 +18,9 @@ internal readonly struct CommandRecorder(RespSession session)
 
     public void Record(Command command, CommandArguments arguments, long startedAt, bool isError)
     {
-        _monitor.Record(session, command, arguments, GetTimestamp() - startedAt, isError);
+        long now = GetTimestamp();
+        session.NextCommandStartsAt = now;
+        _monitor.Record(session, command, arguments, now - startedAt, isError);
         if (!isError && command.Has(CommandFlags.Write) && command is DataCommand write)
         {
             session.Features.Get<StampedeGuard>()?.OnWritten(session.GroupName, write, arguments);

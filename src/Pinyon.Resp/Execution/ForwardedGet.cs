@@ -23,7 +23,17 @@ internal sealed class ForwardedGet(DataCommand row, StoredCommand stored, bool i
         if (!isMissing) _index = pipeline.Batch.Add(PeerOperation.Load, new PeerItem(_key));
     }
 
-    public override async ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
+    public override ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
+    {
+        // Most GETs have been answered together with the first command of their pipeline.
+        if (isMissing || !pipeline.Batch.IsFinished(_index)) return RunAndWriteReplyAsync(pipeline, output);
+
+        ValueTask write = ValueReplies.WriteAsync(pipeline, pipeline.Batch[_index], isOtherTypeAnError: true, output);
+        pipeline.Batch.Release(_index);
+        return write;
+    }
+
+    private async ValueTask RunAndWriteReplyAsync(Pipeline pipeline, RespWriter output)
     {
         try
         {

@@ -121,11 +121,28 @@ internal sealed unsafe class EntryIndex
     /// </summary>
     public void Prefetch(uint entry, ulong hash)
     {
+        PrefetchBucket(hash);
+        if (Sse.IsSupported && _entries.IsInRange(entry)) Sse.Prefetch0(_entries.GetAddress(entry));
+    }
+
+    /// <summary>Prefetches the home bucket of a hash into the CPU cache. Safe to call without the lock.</summary>
+    public void PrefetchBucket(ulong hash)
+    {
+        if (Sse.IsSupported) GetGroup(hash).Prefetch(hash);
+    }
+
+    /// <summary>
+    /// Prefetches the start of the most likely entry for a hash into the CPU cache. Safe to call without the lock,
+    /// because prefetching an invalid address has no effect.
+    /// </summary>
+    public void PrefetchEntry(ulong hash)
+    {
+        const int CacheLineBytes = 64;
         if (!Sse.IsSupported) return;
-        ulong directoryEntry = _directory[GetDirectoryIndex(hash)];
-        new BucketGroup(_entries.GetAddress((uint)directoryEntry), (byte)(directoryEntry >> BucketsShift))
-            .Prefetch(hash);
-        if (_entries.IsInRange(entry)) Sse.Prefetch0(_entries.GetAddress(entry));
+        byte* start = _entries.GetAddress(GetGroup(hash).FindFirstCandidate(hash));
+        Sse.Prefetch0(start);
+        Sse.Prefetch0(start + CacheLineBytes);
+        Sse.Prefetch0(start + 2 * CacheLineBytes);
     }
 
     /// <summary>

@@ -61,6 +61,12 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
         return ReadSlow(key, now, ref sink, [], in noInfo, hasReserved: false, isAccess: false);
     }
 
+    /// <inheritdoc cref="EntryIndex.PrefetchBucket"/>
+    public void PrefetchBucket(ulong hash) => _index.PrefetchBucket(hash);
+
+    /// <inheritdoc cref="EntryIndex.PrefetchEntry"/>
+    public void PrefetchEntry(ulong hash) => _index.PrefetchEntry(hash);
+
     private bool IsReadValid(uint startSequence) => (startSequence & 1) == 0 && sequence.IsUnchanged(startSequence);
 
     // Trims the buffer that the sink supplied to the length of the value. Throws if the buffer is too short, unless it

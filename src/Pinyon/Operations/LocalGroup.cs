@@ -145,7 +145,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             Locks = KeyLocks,
         };
         var received = new WriteValueReceiver(_largeValues.Writer, replicated, views);
-        Writes = new WritePipeline(KeyWriter, received, NearCache, Replicas, views, node);
+        Writes = new WritePipeline(KeyWriter, Prefetcher, received, NearCache, Replicas, views, node);
         Transactions = new TransactionRunner(this, entries.Editor, views, node);
     }
 
@@ -170,6 +170,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
 
     /// <summary>The pipeline through which every write passes, unless it is part of a transaction.</summary>
     public WritePipeline Writes { get; }
+
+    public BatchPrefetcher Prefetcher => new(_store);
 
     /// <summary>Applies the writes that have passed the first steps of <see cref="Writes"/>.</summary>
     public KeyWriter KeyWriter { get; }
@@ -298,6 +300,9 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         RecordHit(key, lookup);
         return lookup;
     }
+
+    /// <inheritdoc cref="EntryStore.Prefetch"/>
+    public void Prefetch(ReadOnlySpan<ulong> hashes) => _store.Prefetch(hashes);
 
     /// <summary>Looks up a key like <see cref="Lookup"/>, but copies the value into a sink.</summary>
     /// <inheritdoc cref="EntryReader.Read{TSink}" path="/param"/>

@@ -12,6 +12,7 @@ namespace Pinyon.Operations;
 /// <see cref="TransactionRunner"/> takes the same steps for transactions.
 /// </summary>
 /// <param name="keyWriter">Applies each write to the local store.</param>
+/// <param name="prefetcher">Prefetches the entries of a batch.</param>
 /// <param name="valueReceiver">Receives large values into the store.</param>
 /// <param name="nearCache">The group's near cache, or null if near caching is disabled.</param>
 /// <param name="replicas">Sends applied writes to the group's replicas.</param>
@@ -19,6 +20,7 @@ namespace Pinyon.Operations;
 /// <param name="node">The node's shared counters and state.</param>
 internal sealed class WritePipeline(
     KeyWriter keyWriter,
+    BatchPrefetcher prefetcher,
     WriteValueReceiver valueReceiver,
     NearCacheCoordinator? nearCache,
     GroupReplicator replicas,
@@ -139,6 +141,7 @@ internal sealed class WritePipeline(
             bool isCancelled = false;
             for (int i = 0; i < results.Length; i++)
             {
+                prefetcher.Advance(request.Items, i);
                 if (epochs[i] == NotAdmitted) continue;
                 results[i] = isCancelled
                     ? new PeerResult(PeerStatus.DeadlineExceeded)

@@ -27,6 +27,9 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
 
     private bool AcceptsWrites => node.StartGate.IsOpen && group.DisabledReason is null;
 
+    /// <inheritdoc cref="EntryStore.Prefetch"/>
+    public void Prefetch(ReadOnlySpan<ulong> hashes) => group.Prefetch(hashes);
+
     /// <summary>Reads a key from this node's store or, if another member owns it, from the near cache.</summary>
     /// <param name="key">The key to read.</param>
     /// <param name="load">Whether a missing key would have to be loaded, if the group has a loader.</param>

@@ -70,6 +70,9 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     /// <summary>Returns the outcome of an operation that has run.</summary>
     public ref readonly ItemOutcome this[int index] => ref Entries[Entries[index].SentAs].Outcome;
 
+    /// <summary>Returns whether an operation has its final outcome, and blocks no other operation.</summary>
+    public bool IsFinished(int index) => Entries[Entries[index].SentAs].State is State.Finished;
+
     /// <summary>Appends an operation, and returns its index.</summary>
     /// <param name="operation">A get, a load, a set, a delete or a transaction.</param>
     /// <param name="item">The key and the arguments of the operation.</param>
@@ -103,10 +106,10 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     {
         ref Entry entry = ref Entries[index];
         entry.State = State.Finished;
-        if (entry.Operation.IsWrite()) return;
+        if (entry.Operation.IsWrite() || entry.Outcomes is null) return;
 
         _valueBytes -= entry.Outcome.Result.Length;
-        entry.Outcome = default;
+        entry.Outcomes[entry.OutcomeIndex] = default;
     }
 
     /// <summary>
@@ -311,7 +314,8 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         for (int i = 0; i < outcomes.Length; i++)
         {
             ref Entry entry = ref Entries[lane.Indexes[i]];
-            entry.Outcome = outcomes[i];
+            entry.Outcomes = outcomes;
+            entry.OutcomeIndex = i;
             if (isRead)
             {
                 if (entry.State is State.Waiting) _unsentReads--;
@@ -340,11 +344,18 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     [StructLayout(LayoutKind.Auto)]
     private struct Entry
     {
+        private static readonly ItemOutcome NoOutcome;
+
         public PeerOperation Operation;
         public PeerItem Item;
-        public ItemOutcome Outcome;
         public State State;
         public bool IsHeld;
+
+        /// <summary>The outcomes of the request that last sent the operation, or null if none has.</summary>
+        public ItemOutcome[]? Outcomes;
+
+        /// <summary>The position of the operation in <see cref="Outcomes"/>.</summary>
+        public int OutcomeIndex;
 
         /// <summary>The index of the operation that is sent for this one. It differs only for a merged set.</summary>
         public int SentAs;
@@ -354,6 +365,9 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
 
         /// <summary>Whether the round that is being planned must leave this operation for a later round.</summary>
         public bool IsBlocked;
+
+        public readonly ref readonly ItemOutcome Outcome =>
+            ref Outcomes is null ? ref NoOutcome : ref Outcomes[OutcomeIndex];
 
         public readonly bool IsPlainSet => Operation is PeerOperation.Set && Item.When is Condition.Always;
     }

@@ -209,6 +209,7 @@ internal sealed class RequestRouter(
 
         // 1. Serve the keys that are in the near cache, and send all other items to their owners in parallel.
         await SendBatchesAsync(call, PlanFirstAttempt(call), cancellationToken);
+        if (call.IsAnsweredByOwners()) return call.Outcomes;
 
         // 2. Retry the items that were redirected to another member, or whose member was unreachable.
         await ResolveRemainingAsync(call, cancellationToken);

@@ -108,8 +108,25 @@ internal sealed record RoutedRequest(
     public bool IsFound(int index) =>
         Outcomes[index] is { Error: null, Result.Status: PeerStatus.Found or PeerStatus.Unchanged };
 
-    public PeerItem[] GetItems(IReadOnlyList<int> indexes) =>
-        indexes.Count == Items.Length ? Items : [.. indexes.Select(index => Items[index])];
+    /// <summary>Returns true if each item is a hit, a final miss or a stored value at its owner.</summary>
+    public bool IsAnsweredByOwners()
+    {
+        foreach (ref readonly ItemOutcome outcome in Outcomes.AsSpan())
+        {
+            bool isFinal = outcome.Result.Status is PeerStatus.Found or PeerStatus.NotFound or PeerStatus.Stored;
+            if (!isFinal || outcome is not { Error: null, Rank: 0, Result.IsNotLoaded: false }) return false;
+        }
+
+        return true;
+    }
+
+    public PeerItem[] GetItems(IReadOnlyList<int> indexes)
+    {
+        if (indexes.Count == Items.Length) return Items;
+        var items = new PeerItem[indexes.Count];
+        for (int i = 0; i < items.Length; i++) items[i] = Items[indexes[i]];
+        return items;
+    }
 
     /// <summary>
     /// Returns the member to send an item to: the owner of the item's slot, or a fallback node while the owner is down.

@@ -65,6 +65,7 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
             bool mayReserveBudget = request.Items.Length > 1;
             while (reply.NextIndex < reply.Results.Length)
             {
+                group.Prefetcher.Advance(request.Items, reply.NextIndex);
                 PeerResult? result = reply.Bytes > maxReplyBytes
                     ? new PeerResult(PeerStatus.NotSent)
                     : Lookup(group, view, request, readLease, reply.NextIndex, maxValueBytes);
@@ -159,7 +160,7 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
     private PeerResult? Lookup(
         LocalGroup group, ClusterView view, PeerRequest request, GrantedLease? readLease, int index, int maxValueBytes)
     {
-        PeerItem item = request.Items[index];
+        ref readonly PeerItem item = ref request.Items[index];
         CacheKey key = item.Key;
         if (view.ShouldRedirect(key.Slot, request.Header, out PeerResult moved))
         {

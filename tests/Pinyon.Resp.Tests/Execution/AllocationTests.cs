@@ -1,0 +1,43 @@
+using System.Text;
+using Pinyon.Resp.Codec;
+
+namespace Pinyon.Resp.Tests.Execution;
+
+/// <summary>Tests that commands on local keys allocate nothing between the transport's read and its write.</summary>
+public sealed class AllocationTests
+{
+    private const int CommandCount = 300;
+
+    [Theory]
+    [InlineData("GET key", "$5\r\nvalue\r\n")]
+    [InlineData("GET missing", "$-1\r\n")]
+    [InlineData("SET key value", "+OK\r\n")]
+    [InlineData("SET key value EX 60", "+OK\r\n")]
+    public void LocalCommand_AllocatesNothing(string command, string reply) => RespCluster.Run(1, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        await client.CallAsync("SET key value");
+        for (int i = 0; i < 3; i++) await MeasurePipelineAsync(CommandCount);
+
+        // Waking the connection allocates in virtual time, so compare a long pipeline with a single command.
+        long extraBytes = await MeasurePipelineAsync(CommandCount) - await MeasurePipelineAsync(1);
+
+        extraBytes.ShouldBeLessThan(CommandCount);
+
+        async Task<long> MeasurePipelineAsync(int count)
+        {
+            byte[] pipeline = [.. Enumerable.Repeat(TestClient.Encode(command), count).SelectMany(bytes => bytes)];
+            ByteBuffer replies = client.Transport.ToClient;
+            client.Transport.OnChanged = null;
+
+            long before = GC.GetAllocatedBytesForCurrentThread();
+            client.SendRaw(pipeline);
+            while (replies.Length < count * reply.Length) await Task.Yield();
+            long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
+
+            Encoding.ASCII.GetString(replies.Span).ShouldBe(string.Concat(Enumerable.Repeat(reply, count)));
+            replies.Consume(replies.Length);
+            return allocated;
+        }
+    });
+}
