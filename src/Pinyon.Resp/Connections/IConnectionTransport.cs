@@ -29,6 +29,12 @@ internal interface IConnectionTransport : IDisposable
     /// </summary>
     int Send(ReadOnlySpan<byte> bytes);
 
+    /// <summary>
+    /// Returns true if the connection should wait for its signal before it sends, because the transport first runs
+    /// other connections that are ready.
+    /// </summary>
+    bool TryDeferSend() => false;
+
     /// <summary>Tells the client that no more bytes follow. Receiving remains possible.</summary>
     void EndSending();
 }

@@ -140,6 +140,7 @@ internal sealed class RespConnection : IDisposable
 
                 // 2. Send their replies together.
                 Input.Trim();
+                if (Output.Length > 0 && Transport.TryDeferSend()) await _signal.WaitAsync();
                 Send();
                 if (!IsOpen || (needsInput && _hasInputEnded)) break;
 

@@ -2,6 +2,7 @@ using System.Collections.Concurrent;
 using System.ComponentModel;
 using System.Runtime.InteropServices;
 using Pinyon.Messages;
+using Pinyon.Resp.Connections;
 
 namespace Pinyon.Resp.Transport;
 
@@ -23,12 +24,16 @@ internal sealed class EpollLoop : IDisposable
     private readonly ConcurrentDictionary<int, EpollTransport> _transports = new();
     private readonly int _epoll = Check(Libc.EpollCreate(Libc.CloseOnExec));
     private readonly int _stopEvent = Check(Libc.CreateEvent(0, Libc.CloseOnExec));
+    private readonly List<ConnectionSignal> _deferred = [];
+    private readonly Thread _thread;
+    private bool _isDeferring;
     private bool _isDisposed;
 
     public EpollLoop()
     {
         Watch(_stopEvent, Libc.EpollIn);
-        new Thread(Run) { IsBackground = true, Name = "RESP epoll" }.UnsafeStart();
+        _thread = new Thread(Run) { IsBackground = true, Name = "RESP epoll" };
+        _thread.UnsafeStart();
     }
 
     public static bool IsSupported =>
@@ -43,6 +48,20 @@ internal sealed class EpollLoop : IDisposable
 
     /// <summary>Forgets a socket that is about to be closed. Closing it ends the kernel's registration.</summary>
     public void Remove(int socket) => _transports.TryRemove(socket, out _);
+
+    /// <summary>
+    /// Promises to set a signal after the other ready connections have run. Returns false on another thread, or if
+    /// only one connection is ready.
+    /// </summary>
+    /// <remarks>
+    /// Replies that are sent in a burst cost less than scattered ones, because their receiver is woken less often.
+    /// </remarks>
+    public bool TryDefer(ConnectionSignal signal)
+    {
+        if (!_isDeferring || Thread.CurrentThread != _thread) return false;
+        _deferred.Add(signal);
+        return true;
+    }
 
     /// <summary>Tells the thread to end.</summary>
     public void Dispose()
@@ -74,12 +93,21 @@ internal sealed class EpollLoop : IDisposable
 
             // Send the commands that these connections forward to one member in one socket write.
             coalescer.Begin();
+            _isDeferring = count > 1;
             isRunning = RunReadyConnections(events.AsSpan(0, Check(count) * EventWords));
+            RunDeferredConnections();
             coalescer.Flush();
         }
 
         _ = Libc.Close(_stopEvent);
         _ = Libc.Close(_epoll);
+    }
+
+    private void RunDeferredConnections()
+    {
+        _isDeferring = false;
+        foreach (ConnectionSignal signal in _deferred) signal.SetAndRun();
+        _deferred.Clear();
     }
 
     /// <summary>Runs the connections of one batch of events. Returns false if the loop has been told to end.</summary>

@@ -67,6 +67,8 @@ internal sealed class EpollTransport : IConnectionTransport
         return sent < 0 ? GetFailureResult() : sent;
     }
 
+    public bool TryDeferSend() => _loop.TryDefer(_signal!);
+
     public void EndSending()
     {
         try
