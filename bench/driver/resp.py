@@ -42,7 +42,7 @@ def measure(plan):
                 # On one core, the JIT compiler needs several seconds to optimize the hot paths of a process.
                 for name, server in servers.items():
                     if server.is_dotnet:
-                        subjects[name](plan.seconds(4 * len(server.processes)))
+                        subjects[name](plan.seconds(2 + 4 * len(server.processes)))
             cases[case] = interleave(plan, case, subjects, warmup=0.8, seconds=0.5)
         return {"cases": cases, "near_cache_share": near_cache_share(three_nodes)}
 
