@@ -332,6 +332,7 @@ internal sealed class RespConnection : IDisposable
 
         // A client without a token must not take memory from the budget.
         if (Session.Grant is null && Input.Length > CommandLimits.MaxUnauthenticatedBytes + MinReadBytes) return false;
+        if (Input.Length >= _server.Options.MaxWaitingCommandBytes && !CanWriteMore()) return false;
         int expectedBytes = _dispatcher.Parser.ExpectedBytes;
         int maxUsefulCapacity = expectedBytes > Input.Length ? expectedBytes + ReadBytes : int.MaxValue;
         if (Input.TryEnsureFree(MinReadBytes, maxUsefulCapacity)) return true;

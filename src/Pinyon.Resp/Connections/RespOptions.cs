@@ -33,6 +33,12 @@ internal sealed record RespOptions
     public int MaxTransactionKeys =>
         Math.Clamp(MaxCommandBytes / BytesPerTransactionKey, MinTransactionKeys, PeerTransaction.MaxKeys);
 
+    /// <summary>
+    /// The size of the waiting commands at which a connection stops receiving from a client that does not read. It is a
+    /// little more than a quarter of the buffers, which is the documented size of a pipeline.
+    /// </summary>
+    public long MaxWaitingCommandBytes => BufferBytes * 3 / 10;
+
     /// <summary>The maximum size of the push messages that wait for one slow client.</summary>
     public int MaxPushBytes
     {

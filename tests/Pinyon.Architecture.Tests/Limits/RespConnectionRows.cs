@@ -60,7 +60,7 @@ internal static class RespConnectionRows
         new()
         {
             Resource = "A Redis pipeline whose replies the client does not read",
-            Bound = "The buffers of Redis clients",
+            Bound = "About a third of the buffers of Redis clients for its commands, and as much for its replies",
             Time = "{ConnectionWatchdog.StallTimeout} without progress",
             WhenFull = "The node stops reading, and then closes the connection",
             Test = "RespLimitTests.Pipeline_WhoseRepliesAreNeverRead_IsBoundedAndClosed",

@@ -144,6 +144,20 @@ public sealed class RespLimitTests
     }, options: Small);
 
     [Fact]
+    public void Pipeline_WhoseLargeRepliesAreNeverRead_LeavesMemoryForOthers() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        await client.CallAsync("SET", "key", new byte[60_000]);
+        client.IsReading = false;
+        byte[] get = TestClient.Encode("GET key");
+
+        for (int i = 0; i < 1_000_000; i++) client.SendRaw(get);
+        await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(1));
+
+        client.Session.InputBytes.ShouldBeInRange((int)Small.BufferBytes / 4, 2 * Megabyte);
+    }, options: Small);
+
+    [Fact]
     public void InlineCommand_WithTooManyWords_GetsAnError() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();
