@@ -11,7 +11,7 @@ public sealed class WatchGrantorTests
     {
         const int KeyLength = 1_000;
         string[] watchers = ["b", "c", "d"];
-        MemoryPlan plan = MemoryPlan.ForServer(limitBytes: 128 << 20, entryBytes: 16 << 20);
+        var plan = MemoryPlan.ForServer(limitBytes: 128 << 20, entryBytes: 16 << 20);
         await using var cluster = new TestCluster { MemoryPlan = plan };
         Member[] members = [.. watchers.Append("a").Select(TestCluster.MemberNamed)];
         foreach (Member member in members) cluster.Start(member.Name, members);
