@@ -3,7 +3,7 @@ using Pinyon.Load.Hostile;
 
 namespace Pinyon.Hostile.Tests;
 
-/// <summary>Each kind of hostile connection of the benchmark, against a real node, while others use it.</summary>
+/// <summary>Each kind of hostile HTTP and peer connection, against a real node, while others use it.</summary>
 public sealed class HostileKindsTests(ITestOutputHelper output)
 {
     private const int Connections = 1_200; // more than the peer port accepts of any one kind
@@ -21,9 +21,11 @@ public sealed class HostileKindsTests(ITestOutputHelper output)
         ServerNode victim = cluster.Nodes[0];
         await StoreAsync(cluster, HostileKind.LargeValueKey, 8_000_000);
         await StoreAsync(cluster, HostileKind.SmallValueKey, 60_000);
-        foreach (HostileKind kind in HostileKind.All)
+        HostileKind[] kinds = [.. HostileKind.All.Where(kind => kind.Port is not HostilePort.Redis)];
+        foreach (HostileKind kind in kinds)
         {
-            var listener = new IPEndPoint(IPAddress.Loopback, kind.UsesPeerPort ? victim.PeerPort : victim.HttpPort);
+            int port = kind.Port is HostilePort.Peer ? victim.PeerPort : victim.HttpPort;
+            var listener = new IPEndPoint(IPAddress.Loopback, port);
             using (var clients = new HostileClients())
             {
                 await clients.OpenAsync(kind, listener, Connections, perSecond: 2_000, Cancellation);
@@ -36,7 +38,7 @@ public sealed class HostileKindsTests(ITestOutputHelper output)
         }
 
         string[] lines = victim.Process.Output.Split('\n');
-        lines.Length.ShouldBeLessThan(10 * HostileKind.All.Length, victim.Process.Output);
+        lines.Length.ShouldBeLessThan(10 * kinds.Length, victim.Process.Output);
     }
 
     [Fact]

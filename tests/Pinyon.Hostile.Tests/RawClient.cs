@@ -36,6 +36,14 @@ internal sealed class RawClient : IDisposable
         return await reader.ReadLineAsync(Cancellation) ?? "";
     }
 
+    /// <summary>Returns the next bytes as one character each, or fewer if the node closes the connection.</summary>
+    public async Task<string> ReadAsync(int count)
+    {
+        byte[] bytes = new byte[count];
+        int length = await _stream.ReadAtLeastAsync(bytes, count, throwOnEndOfStream: false, Cancellation);
+        return Encoding.Latin1.GetString(bytes, 0, length);
+    }
+
     /// <summary>Returns everything received until the node closes the connection.</summary>
     public async Task<string> ReadToEndAsync()
     {

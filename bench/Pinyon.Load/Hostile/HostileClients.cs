@@ -44,7 +44,7 @@ internal sealed class HostileClients : IDisposable
                 if (IPAddress.IsLoopback(address.Address)) socket.Bind(SourceEndpoint);
                 await socket.ConnectAsync(address, cancellationToken);
                 _sockets.Add(socket);
-                _ = SendAsync(socket, kind.Bytes);
+                _ = SendAsync(socket, kind);
             }
             catch (SocketException)
             {
@@ -55,13 +55,15 @@ internal sealed class HostileClients : IDisposable
 
     public void Dispose() => _sockets.ForEach(static socket => socket.Dispose());
 
-    private static async Task SendAsync(Socket socket, ReadOnlyMemory<byte> bytes)
+    private static async Task SendAsync(Socket socket, HostileKind kind)
     {
         try
         {
-            while (!bytes.IsEmpty) bytes = bytes[await socket.SendAsync(bytes)..];
+            await using var stream = new NetworkStream(socket, ownsSocket: false);
+            await stream.WriteAsync(kind.Bytes);
+            for (int i = 0; i < kind.Repeats; i++) await stream.WriteAsync(kind.RepeatedBytes);
         }
-        catch (Exception exception) when (exception is SocketException or ObjectDisposedException)
+        catch (Exception exception) when (exception is IOException or ObjectDisposedException)
         {
             // The node has closed the connection, or the run is over.
         }

@@ -14,10 +14,12 @@ internal static class HostileCommand
             Description = string.Join("; ", HostileKind.All.Select(each => $"{each.Name}: {each.Description}")),
         };
         kind.AcceptOnlyFromAmong([.. HostileKind.All.Select(each => each.Name)]);
+        IEnumerable<string> httpKinds =
+            HostileKind.All.Where(each => each.Port is HostilePort.Http).Select(each => each.Name);
         var address = new Argument<string>("address")
         {
-            Description = "The node's peer port, or its HTTP port for: " + string.Join(
-                ", ", HostileKind.All.Where(each => !each.UsesPeerPort).Select(each => each.Name)),
+            Description = "The node's peer port; its Redis port for the kinds redis-*; or its HTTP port for: "
+                + string.Join(", ", httpKinds),
             HelpName = "IP:PORT",
         };
         var connections = new Option<int>("--connections")

@@ -4,15 +4,14 @@ namespace Pinyon.Load.Hostile;
 
 /// <summary>One kind of abusive client behavior.</summary>
 /// <param name="Name">The name on the command line.</param>
-/// <param name="UsesPeerPort">
-/// True if the client connects to the peer port, false if it connects to the HTTP port.
-/// </param>
+/// <param name="Port">The port to which the client connects.</param>
 /// <param name="Bytes">The bytes that each connection sends. The connection then stays open and never reads.</param>
 /// <param name="Description">The help text.</param>
-internal sealed record HostileKind(string Name, bool UsesPeerPort, byte[] Bytes, string Description)
+internal sealed record HostileKind(string Name, HostilePort Port, byte[] Bytes, string Description)
 {
     /// <summary>
-    /// The key under which the test must store a value of 8 MB, for the kinds that request a large value.
+    /// The key under which the test must store a value of 8 MB, or as large as the node accepts, for the kinds that
+    /// request a large value.
     /// </summary>
     public const string LargeValueKey = "hostile-long";
 
@@ -59,13 +58,19 @@ internal sealed record HostileKind(string Name, bool UsesPeerPort, byte[] Bytes,
             [.. Http2Bytes.Preface, .. Repeat(i => Http2Bytes.Call((2 * i) + 1))]),
         Member("reset", "starts 100 calls and cancels each immediately",
             [.. Http2Bytes.Preface, .. Repeat(i => CancelledCall((2 * i) + 1))]),
+        .. RedisKinds.All,
     ];
 
+    /// <summary>The bytes that each connection sends <see cref="Repeats"/> times after <see cref="Bytes"/>.</summary>
+    public byte[] RepeatedBytes { get; init; } = [];
+
+    public int Repeats { get; init; }
+
     private static HostileKind Client(string name, string text, string description) =>
-        new(name, UsesPeerPort: false, Encoding.ASCII.GetBytes(text), description);
+        new(name, HostilePort.Http, Encoding.ASCII.GetBytes(text), description);
 
     private static HostileKind Member(string name, string description, params byte[] bytes) =>
-        new(name, UsesPeerPort: true, bytes, description);
+        new(name, HostilePort.Peer, bytes, description);
 
     private static byte[] Repeat(Func<int, byte[]> make) => [.. Enumerable.Range(0, Streams).SelectMany(make)];
 

@@ -1,0 +1,9 @@
+namespace Pinyon.Load.Hostile;
+
+/// <summary>The port of a node that a <see cref="HostileKind"/> attacks.</summary>
+internal enum HostilePort
+{
+    Http,
+    Peer,
+    Redis,
+}
