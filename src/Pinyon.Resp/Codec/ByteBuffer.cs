@@ -133,6 +133,23 @@ internal sealed class ByteBuffer(BufferBudget? budget, int maxOverdraftBytes = 0
         _ => ArrayPool<byte>.Shared,
     };
 
+    private static byte[] Rent(int capacity)
+    {
+        try
+        {
+            return Allocate();
+        }
+        catch (OutOfMemoryException)
+        {
+            // Under a heap limit, a large array can be refused while half of the heap is free, because the collector
+            // keeps unused memory committed. Only an aggressive collection returns all of that memory at once.
+            GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
+            return Allocate();
+        }
+
+        byte[] Allocate() => GetPool(capacity)?.Rent(capacity) ?? GC.AllocateUninitializedArray<byte>(capacity);
+    }
+
     private void Forget()
     {
         _array = [];
@@ -168,7 +185,7 @@ internal sealed class ByteBuffer(BufferBudget? budget, int maxOverdraftBytes = 0
     private bool TryResize(int capacity)
     {
         if (!TryReserve(capacity)) return false;
-        byte[] array = GetPool(capacity)?.Rent(capacity) ?? GC.AllocateUninitializedArray<byte>(capacity);
+        byte[] array = Rent(capacity);
         Span.CopyTo(array);
         GetPool(_capacity)?.Return(_array);
         _array = array;
