@@ -66,11 +66,12 @@ public sealed class ReplicatedWriteAllocationTests
             writes.ShouldAllBe(write => write.IsCompletedSuccessfully);
         }
 
-        // Skip the first half, in which buffers and pools grow.
-        int sent = sending.Skip(sending.Count / 2).Max().ShouldNotBeNull();
-        int received = receiving.Skip(Rounds / 2).Max().ShouldNotBeNull();
+        // Skip the first half, in which buffers and pools grow. Take the average, because a single round can
+        // allocate a few more objects while other tests run in the process.
+        double sent = sending.Skip(sending.Count / 2).Average().ShouldNotBeNull();
+        double received = receiving.Skip(Rounds / 2).Average().ShouldNotBeNull();
         TestContext.Current.TestOutputHelper!.WriteLine($"{sent} + {received} / {writesInFlight} objects");
-        (sent + ((double)received / writesInFlight)).ShouldBeInRange(1, 10);
+        (sent + (received / writesInFlight)).ShouldBeInRange(1, 10);
         group.Statistics.Replicas.Replicated.ShouldBe(Rounds * writesInFlight);
     }
 
