@@ -104,9 +104,12 @@ internal sealed class EntryStore : IDisposable
         {
             var total = new ShardCounters { Misses = Interlocked.Read(ref _missesWhileUnused) };
             foreach (Shard shard in ExistingShards) shard.AddCountersTo(ref total);
-            return total.ToStatistics() with { OutOfMemoryWrites = Interlocked.Read(ref _outOfMemoryWrites) };
+            return total.ToStatistics() with { OutOfMemoryWrites = OutOfMemoryWrites };
         }
     }
+
+    /// <inheritdoc cref="StoreStatistics.OutOfMemoryWrites"/>
+    public long OutOfMemoryWrites => Interlocked.Read(ref _outOfMemoryWrites);
 
     /// <summary>Called for every entry that expires or is evicted, or null.</summary>
     public EntryDroppedHandler? EntryDropped

@@ -246,6 +246,10 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     internal string? UnstoredCopyProblem =>
         _localGroups.All.Select(group => group.UnstoredCopies.Problem).OfType<string>().FirstOrDefault();
 
+    /// <inheritdoc cref="FullGroupMonitor.Problem"/>
+    internal string? FullGroupProblem =>
+        _localGroups.All.Select(group => group.FullGroupMonitor.Problem).OfType<string>().FirstOrDefault();
+
     /// <inheritdoc cref="GroupRegistry.All"/>
     internal IEnumerable<LocalGroup> LocalGroups => _localGroups.All;
 

@@ -32,6 +32,7 @@ public sealed class NoEvictionTests
         CacheGroup group = remaining.GetGroup();
         int count = await FillAsync(group, length);
         var health = new NodeHealthCheck(remaining.Node, lifetime: null);
+        await cluster.AdvanceAsync(TimeSpan.FromMinutes(2));
         health.Problem.ShouldBeNull();
 
         await cluster.StopAsync(cluster.Nodes[1]);
@@ -40,6 +41,19 @@ public sealed class NoEvictionTests
         group.Statistics.Evictions.ShouldBe(0);
         health.Problem.ShouldNotBeNull().ShouldContain("of the group 'default' that may not be evicted");
         await cluster.AdvanceAsync(TimeSpan.FromMinutes(11));
+        health.Problem.ShouldBeNull();
+    });
+
+    [Fact]
+    public void Health_AfterARejectedWrite_IsDegradedForAMinute() => Run(nodes: 1, async cluster =>
+    {
+        var health = new NodeHealthCheck(cluster.Nodes[0].Node, lifetime: null);
+
+        await FillAsync(cluster.Nodes[0].GetGroup(), length: 100_000);
+
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(55));
+        health.Problem.ShouldNotBeNull().ShouldStartWith("Writes to the group 'default' fail");
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
         health.Problem.ShouldBeNull();
     });
 

@@ -67,6 +67,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
 
         if (node.GroupProblem is { } groups) yield return new(HealthProblem.Groups, groups);
         if (node.UnstoredCopyProblem is { } copies) yield return new(HealthProblem.UnstoredCopies, copies);
+        if (node.FullGroupProblem is { } fullGroup) yield return new(HealthProblem.FullGroup, fullGroup);
     }
 
     /// <summary>Returns why the node has the given <see cref="Status"/>, or null if the status is ready.</summary>
@@ -105,7 +106,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         });
 
     private static bool IsAboutMembers(HealthProblem problem) =>
-        problem.Code is not (HealthProblem.Groups or HealthProblem.UnstoredCopies);
+        problem.Code is not (HealthProblem.Groups or HealthProblem.UnstoredCopies or HealthProblem.FullGroup);
 
     private static Task WriteStatusAsync(HttpContext context, string status, bool isHealthy)
     {

@@ -24,6 +24,11 @@ internal static partial class NodeLog
     [LoggerMessage(36, LogLevel.Warning, "This node may be cut off from other members. {Problem}")]
     public static partial void MembersMissing(ILogger logger, string problem);
 
+    [LoggerMessage(45, LogLevel.Warning,
+        "{Count} writes to group {Group} failed, because the group is full of entries that may not be evicted. "
+        + "Delete entries, add memory or nodes, or widen the group's eviction scope.")]
+    public static partial void GroupFull(ILogger logger, long count, string group);
+
     [LoggerMessage(35, LogLevel.Warning,
         "{Description} This node exchanges no data with that node. If it should be a member, give both nodes the same "
         + "cluster name and the same member list, seeds or DNS name. Otherwise an address has been reused; remove it "

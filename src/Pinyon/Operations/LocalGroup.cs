@@ -126,6 +126,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             LoadLeases = LoadLeases,
         };
         node.Watermarks.Add(Invalidator);
+        FullGroupMonitor = new FullGroupMonitor(Name, _store, node);
         UnstoredCopies = new UnstoredCopyCounter(options, node);
         var replicated = new ReplicaStore(_reader, _largeValues.Reader, writer, _watermarks, node.Clock, node.EntryTime)
         {
@@ -216,6 +217,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
 
     /// <summary>Counts the unevictable entries of other members for which this node had no space.</summary>
     public UnstoredCopyCounter UnstoredCopies { get; }
+
+    public FullGroupMonitor FullGroupMonitor { get; }
 
     /// <summary>Streams this group's entries to another member during a slot migration.</summary>
     public SlotStreamer SlotStreamer { get; }
@@ -507,6 +510,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             _readReporter.Tick();
             LoadLeases.Tick();
             _oversizedSlots.Tick(_views.Current);
+            FullGroupMonitor.Tick();
             Invalidator.Tick(_views);
         }
         finally

@@ -22,4 +22,7 @@ internal sealed record HealthProblem(string Code, string Message)
 
     /// <summary>The member had no space for replicated or migrated entries that may not be evicted.</summary>
     public const string UnstoredCopies = "unstored_copies";
+
+    /// <summary>The member rejects writes, because a group is full of entries that may not be evicted.</summary>
+    public const string FullGroup = "full_group";
 }

@@ -47,6 +47,7 @@ internal static class HealthCheck
         "ring_mismatch" => MemberListCheck.Fix,
         "groups" => "Give all members the same group settings, and restart the members that have old ones.",
         "unstored_copies" => "Add members or raise their --memory, and write the lost entries again.",
+        "full_group" => "Delete keys, add members or raise their --memory, or change --eviction-scope.",
         _ => "See the log of the affected members.",
     };
 }
