@@ -227,6 +227,22 @@ public sealed class DashboardTests(Chromium chromium)
     }
 
     [Fact]
+    [Trait("Tier", "full")]
+    public async Task Page_WhenADatabaseAppears_KeepsTheSelectedGroup()
+    {
+        await using var web = new WebNode(_ => { });
+        web.App.MapPinyonDashboard().AllowAnonymous();
+        await web.StartAsync();
+        IPage page = await chromium.OpenAsync($"{web.Client.BaseAddress}ui");
+        await Expect(page.Locator("#group")).ToHaveValueAsync("default");
+
+        await web.App.Services.GetRequiredService<PinyonNode>().GetGroup("db3").SetAsync("pine", Nut, Cancellation);
+
+        await Expect(page.Locator("#group option")).ToHaveCountAsync(2);
+        await Expect(page.Locator("#group")).ToHaveValueAsync("default");
+    }
+
+    [Fact]
     public async Task Traffic_OfAHybridCache_IncludesItsL1AndItsFactories()
     {
         await using var web = new WebNode(pinyon => pinyon.AddHybridCache());

@@ -7,9 +7,17 @@ import { bar, byId, duration, element, named, rate, show, showFacts, visible } f
 let currentQuery = null;
 let node = { restApi: "", groups: [] };
 
+/** Lists the groups to choose from. The selection stays when a group appears, as Redis databases do at first use. */
+function showGroupOptions(names) {
+    const select = byId("group");
+    const selected = select.value || "default";
+    show("group", ...names.map(name => new Option(visible(name), name)));
+    if (select.value !== selected && names.includes(selected)) select.value = selected;
+}
+
 export function showKeys({ restApi, groups, hotKeys }) {
     node = { restApi, groups };
-    show("group", ...groups.map(({ name }) => new Option(visible(name), name)));
+    showGroupOptions(groups.map(({ name }) => name));
 
     // Do not update the list while the user is hovering over it or has focused one of its keys.
     const isPointedAt = matchMedia("(hover: hover)").matches && byId("hot-keys").querySelector("button:hover");
