@@ -17,4 +17,19 @@ public sealed class EntryDroppedTests
 
         valuesSeen.ShouldHaveSingleItem().ShouldBeNull();
     }
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Handler_OfAWriteThatHasAlreadyExpired_RunsOnce(bool replacesAnEntry)
+    {
+        using var store = new EntryStore(new StoreOptions { BudgetBytes = 8 << 20 }, shardCount: 1);
+        if (replacesAnEntry) store.Put("key", "old");
+        List<(string, bool)> reports = [];
+        store.EntryDropped = (key, hasExpired) => reports.Add((Encoding.UTF8.GetString(key), hasExpired));
+
+        store.Put("key", "new", new WriteOptions { ExpiresAt = 5 }, now: 5);
+
+        reports.ShouldBe([("key", true)]);
+    }
 }

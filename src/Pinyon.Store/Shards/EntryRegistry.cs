@@ -161,6 +161,13 @@ internal sealed unsafe class EntryRegistry : IDisposable
         return 0;
     }
 
+    /// <summary>Counts and reports an entry that expired before it could be stored.</summary>
+    public void ReportExpiredWrite(scoped EntryKey key)
+    {
+        _counters.Expired++;
+        _shared.EntryDropped?.Invoke(key.Bytes, hasExpired: true);
+    }
+
     /// <summary>Returns the unexpired entry for a key, or 0 if the key has no entry or only a tombstone.</summary>
     public uint FindLive(scoped EntryKey key, long now)
     {

@@ -190,14 +190,14 @@ internal sealed class ShardWriter(
 
     /// <summary>
     /// Handles a write whose expiration time has already passed: removes the key's current entry, if any, and stores
-    /// nothing. The write is reported as stored and counted as expired.
+    /// nothing. The write is reported as stored, and the entry as expired.
     /// </summary>
     public WriteResult ApplyExpiredWrite(uint replaced, scoped EntryKey key, scoped in WriteOptions options)
     {
         _registry.Counters.Writes++;
         if (replaced == 0)
         {
-            _registry.Counters.Expired++;
+            _registry.ReportExpiredWrite(key);
         }
         else
         {
