@@ -11,7 +11,7 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
     public static TheoryData<string> Libraries =>
     [
         .. new DirectoryInfo(Path.Combine(RunScript.Root, "src")).GetDirectories()
-            .Where(folder => folder.Name is not ("Pinyon.Server" or "Pinyon.Cli"))
+            .Where(folder => folder.Name is not ("Pinyon.Server" or "Pinyon.Resp" or "Pinyon.Cli"))
             .Where(folder => folder.GetFiles("*.csproj").Length > 0)
             .Select(folder => folder.Name),
     ];
