@@ -73,9 +73,9 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Send_Moved_NamesTheOwner()
+    public async Task Send_Moved_NamesTheOwnerAndItsRunId()
     {
-        var owner = new Member("node3", "127.0.0.1:7948", weight: 2);
+        var owner = new Member("node3", "127.0.0.1:7948", weight: 2) { RunId = 4711 };
         _handler.Answer = _ => new PeerReply(1, 2, [new PeerResult(PeerStatus.Moved, Owner: owner)]);
 
         PeerReply reply = await SendAsync(Connect(_host.Address.Port), PeerRequests.Get("k"u8));

@@ -9,7 +9,7 @@ internal static class ResultCodec
     //
     //   value           length u32; the bytes are in the payload
     //   flags           u32
-    //   version         u64
+    //   version         u64; in a redirect, the run ID of the owner
     //   time to live    ms i64
     //   owner           name | address | weight u8                a string is: length u16 | UTF-8
     //   hot             no data
@@ -83,7 +83,7 @@ internal static class ResultCodec
         message.Write((ushort)fields);
         if (fields.HasFlag(Fields.Value)) message.Write((uint)result.Length);
         if (fields.HasFlag(Fields.Flags)) message.Write(result.Flags);
-        if (fields.HasFlag(Fields.Version)) message.Write(result.Version);
+        if (fields.HasFlag(Fields.Version)) message.Write(GetVersionField(result));
         if (fields.HasFlag(Fields.TimeToLive)) message.Write(result.TimeToLive);
         if (result.Owner is { } owner)
         {
@@ -132,6 +132,11 @@ internal static class ResultCodec
             IsHot = fields.HasFlag(Fields.Hot),
             NearCacheMilliseconds = fields.HasFlag(Fields.NearCacheTime) ? message.ReadInt64() : 0,
         };
+        if (result.Owner is { } owner)
+        {
+            result = result with { Version = 0, Owner = owner with { RunId = result.Version } };
+        }
+
         ProtocolError error = ReadDetail(fields, ref message, ref result);
         if (error is ProtocolError.None && fields.HasFlag(Fields.ContentType))
         {
@@ -155,10 +160,14 @@ internal static class ResultCodec
             : ProtocolError.BadOwner;
     }
 
+    // The run ID lets a node that follows a redirect refuse another process at the owner's address. Redirects have no
+    // version, and members that predate this use of the field ignore it.
+    private static ulong GetVersionField(in PeerResult result) => result.Owner?.RunId ?? result.Version;
+
     private static Fields FieldsOf(in PeerResult result) =>
         (result.Length == 0 ? Fields.None : Fields.Value)
         | (result.Flags == 0 ? Fields.None : Fields.Flags)
-        | (result.Version == 0 ? Fields.None : Fields.Version)
+        | (GetVersionField(result) == 0 ? Fields.None : Fields.Version)
         | (result.TimeToLive == 0 ? Fields.None : Fields.TimeToLive)
         | (result.Owner is null ? Fields.None : Fields.Owner)
         | (result.IsHot ? Fields.Hot : Fields.None)

@@ -165,9 +165,9 @@ internal static class Messages
             status,
             IsYes(random) ? default : AnyBytes(random, 0, 300),
             (uint)AnyNumber(random),
-            AnyNumber(random),
+            status is PeerStatus.Moved ? 0 : AnyNumber(random),
             AnyTime(random),
-            status is PeerStatus.Moved ? owner : null)
+            status is PeerStatus.Moved ? owner with { RunId = AnyNumber(random) } : null)
         {
             IsHot = IsYes(random),
             NearCacheMilliseconds = AnyTime(random),
