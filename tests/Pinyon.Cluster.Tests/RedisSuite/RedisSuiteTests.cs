@@ -69,10 +69,12 @@ public sealed class RedisSuiteTests
 
     private static async Task<string> RunUnitAsync(string tcl, string unit, int port, string[] skipped)
     {
+        // The suite's coordinator listens 32 ports below the base port, where another test may be restarting a node.
+        int basePort = Ports.Next() + 32;
         string[] arguments =
         [
             "--chdir", Suite, "TERM=dumb", tcl, "tests/test_helper.tcl", "--single", $"unit/{unit}",
-            "--host", "127.0.0.1", "--port", $"{port}", "--baseport", $"{Ports.Next()}",
+            "--host", "127.0.0.1", "--port", $"{port}", "--baseport", $"{basePort}",
             "--ignore-encoding", "--durable", "--timeout", "60",
             .. skipped.SelectMany(name => new[] { "--skiptest", name }),
         ];
