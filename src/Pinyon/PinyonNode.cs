@@ -176,6 +176,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                 ];
             _views.Start([_localGroups, log, .. migrationObservers, KeyEvents, KeyEvents.Notifier]);
             _components.Add(Ticker.Start(options.TimeProvider, TickInterval, Tick));
+            _components.Add(_node.Tasks);
         }
         catch
         {

@@ -143,6 +143,9 @@ internal static partial class NodeLog
     [LoggerMessage(16, LogLevel.Error, "Periodic maintenance threw an exception. It is retried every 100 ms.")]
     public static partial void MaintenanceFailed(ILogger logger, Exception exception);
 
+    [LoggerMessage(64, LogLevel.Error, "A background task threw an unexpected exception.")]
+    public static partial void BackgroundTaskFailed(ILogger logger, Exception exception);
+
     [LoggerMessage(17, LogLevel.Warning,
         "The membership provider did not stop within {Limit} of being cancelled. This node continues to shut down "
         + "without waiting for the provider.")]
