@@ -16,27 +16,14 @@ internal static class ItemCodec
     //   time to idle      ms i64
     //   tags              count u8 | for each tag: length u8 | tag
     //   hot               no data
-    //   entry state       version u64 | flags u8 | refresh ms i64 | stale-if-error ms i64 | idle ms i64
-    //                     (bits 3 and 4 of the flags are the access frequency)
-    //   update            kind u8 | amount i64
-    //   scan              cursor u64 | count u32 | mode u8 | pattern length u16 | pattern
-    //   read options      start u32 (the highest bit means "from the end") | maximum length u32
-    //   transaction       see TransactionCodec
     //   content type      length u16 | ASCII
-    //   data type         u8; in a scan, the type that entries must have
+    //   data type         u8
+    //   detail            see DetailCodecs
 
     /// <summary>
     /// The encoded size in bytes of an item with no key and no fields, such as the item of a clear request.
     /// </summary>
     public const int MinSize = sizeof(ushort) + sizeof(ushort);
-
-    private const int StateSize = 4 * sizeof(ulong) + 1;
-    private const int FrequencyShift = 3;
-    private const int FrequencyMask = 3;
-    private const int UpdateSize = 1 + sizeof(long);
-    private const int ScanSize = sizeof(ulong) + sizeof(uint) + 1 + sizeof(ushort);
-    private const int ReadOptionsSize = 2 * sizeof(uint);
-    private const uint FromEndBit = 1u << 31;
 
     [Flags]
     private enum Fields : ushort
@@ -50,31 +37,10 @@ internal static class ItemCodec
         TimeToIdle = 1 << 5,
         Tags = 1 << 6,
         Hot = 1 << 7,
-        State = 1 << 8,
-        Update = 1 << 9,
-        Scan = 1 << 10,
-        ReadOptions = 1 << 11,
-        ContentType = 1 << 12,
-        Type = 1 << 13,
-        Transaction = 1 << 14,
-        Details = State | Update | Scan | ReadOptions | Transaction,
-        All = (Transaction << 1) - 1,
-    }
-
-    private enum ScanMode : byte
-    {
-        Keys,
-        Count,
-        Entries,
-    }
-
-    [Flags]
-    private enum StateFlags : byte
-    {
-        None = 0,
-        Removed = 1,
-        Negative = 2,
-        Provisional = 4,
+        ContentType = 1 << 8,
+        Type = 1 << 9,
+        Detail = 1 << 10,
+        All = (Detail << 1) - 1,
     }
 
     /// <summary>Returns the encoded size of an item in bytes, excluding its value.</summary>
@@ -90,15 +56,10 @@ internal static class ItemCodec
         size += fields.HasFlag(Fields.When) ? 1 : 0;
         size += fields.HasFlag(Fields.Expected) ? sizeof(ulong) : 0;
         size += fields.HasFlag(Fields.TimeToIdle) ? sizeof(long) : 0;
-        size += fields.HasFlag(Fields.State) ? StateSize : 0;
-        size += fields.HasFlag(Fields.Update) ? UpdateSize : 0;
-        size += fields.HasFlag(Fields.Scan) ? ScanSize + item.Scan!.Pattern.Length : 0;
         size += fields.HasFlag(Fields.Tags) ? TagsCodec.SizeOf(item.Tags) : 0;
-        size += fields.HasFlag(Fields.ReadOptions) ? ReadOptionsSize : 0;
-        size += fields.HasFlag(Fields.Transaction) ? TransactionCodec.SizeOf(item.Transaction!) : 0;
         size += fields.HasFlag(Fields.ContentType) ? MessageWriter.SizeOf(item.ContentType!) : 0;
         size += fields.HasFlag(Fields.Type) ? 1 : 0;
-        return size;
+        return size + DetailCodecs.SizeOf(item.Detail);
     }
 
     public static void Write(in PeerItem item, ref MessageWriter message)
@@ -116,18 +77,9 @@ internal static class ItemCodec
         if (fields.HasFlag(Fields.Expected)) message.Write(item.ExpectedVersion);
         if (fields.HasFlag(Fields.TimeToIdle)) message.Write(item.TimeToIdle);
         if (fields.HasFlag(Fields.Tags)) TagsCodec.Write(item.Tags, ref message);
-        if (item.State is { } state) Write(state, ref message);
-        if (item.Update is { } update)
-        {
-            message.Write((byte)update.Kind);
-            message.Write(update.Amount);
-        }
-
-        if (item.Scan is { } scan) Write(scan, ref message);
-        if (item.ReadOptions is { } options) Write(options, ref message);
-        if (item.Transaction is { } transaction) TransactionCodec.Write(transaction, ref message);
         if (item.ContentType is { } contentType) message.Write(contentType);
-        if (fields.HasFlag(Fields.Type)) message.Write((byte)(item.Scan?.Type ?? item.Type));
+        if (fields.HasFlag(Fields.Type)) message.Write((byte)item.Type);
+        if (item.Detail is { } detail) DetailCodecs.Write(detail, ref message);
     }
 
     /// <summary>
@@ -167,16 +119,19 @@ internal static class ItemCodec
             TimeToIdle = fields.HasFlag(Fields.TimeToIdle) ? message.ReadInt64() : 0,
             Tags = fields.HasFlag(Fields.Tags) ? TagsCodec.Read(ref message, out error) : default,
             IsHot = fields.HasFlag(Fields.Hot),
+            ContentType = fields.HasFlag(Fields.ContentType) ? message.ReadContentType() : null,
+            Type = fields.HasFlag(Fields.Type) ? (EntryType)message.ReadByte() : EntryType.String,
         };
-        error = error is ProtocolError.None ? ReadDetail(fields, ref message, ref item) : error;
-        if (error is ProtocolError.None && fields.HasFlag(Fields.ContentType))
+        if (error is ProtocolError.None && fields.HasFlag(Fields.Detail))
         {
-            item = item with { ContentType = message.ReadContentType() };
+            error = DetailCodecs.Read(ref message, out PeerDetail? detail);
+            if (detail is PeerTransaction transaction) transaction.Keys[0] = cacheKey;
+            item = item with { Detail = detail };
         }
 
-        if (error is ProtocolError.None && fields.HasFlag(Fields.Type)) error = ReadType(ref message, ref item);
         if (message.IsMalformed) return ProtocolError.Malformed;
         if (error is not ProtocolError.None) return error;
+        if (fields.HasFlag(Fields.Type) && !Enum.IsDefined(item.Type)) return ProtocolError.Unsupported;
         if ((item.TimeToLive | item.TimeToIdle) < 0) return ProtocolError.BadDuration;
         return item.When > Condition.IfVersion ? ProtocolError.UnknownCondition : ValidateDetail(operation, item);
     }
@@ -190,120 +145,13 @@ internal static class ItemCodec
         | (item.TimeToIdle == 0 ? Fields.None : Fields.TimeToIdle)
         | (item.Tags.IsDefaultOrEmpty ? Fields.None : Fields.Tags)
         | (item.IsHot ? Fields.Hot : Fields.None)
-        | (item.State is null ? Fields.None : Fields.State)
-        | (item.Update is null ? Fields.None : Fields.Update)
-        | (item.Scan is null ? Fields.None : Fields.Scan)
-        | (item.ReadOptions is null ? Fields.None : Fields.ReadOptions)
-        | (item.Transaction is null ? Fields.None : Fields.Transaction)
         | (item.ContentType is null ? Fields.None : Fields.ContentType)
-        | (item.Type is EntryType.String && item.Scan?.Type is null ? Fields.None : Fields.Type);
+        | (item.Type is EntryType.String ? Fields.None : Fields.Type)
+        | (item.Detail is null ? Fields.None : Fields.Detail);
 
     private static byte ToWire(Condition condition) => condition <= Condition.IfVersion
         ? (byte)condition
         : throw new ArgumentOutOfRangeException(nameof(condition), condition, "Peers do not accept this condition.");
-
-    private static void Write(PeerEntryState state, ref MessageWriter message)
-    {
-        StateFlags flags = (state.IsRemoved ? StateFlags.Removed : StateFlags.None)
-            | (state.IsNegative ? StateFlags.Negative : StateFlags.None)
-            | (state.IsProvisional ? StateFlags.Provisional : StateFlags.None);
-        message.Write(state.Version);
-        message.Write((byte)((int)flags | ((int)state.Frequency << FrequencyShift)));
-        message.Write(state.RefreshIn);
-        message.Write(state.StaleIfError);
-        message.Write(state.IdleRemaining);
-    }
-
-    private static void Write(PeerScan scan, ref MessageWriter message)
-    {
-        ScanMode mode = scan switch
-        {
-            { CountOnly: true } => ScanMode.Count,
-            { ReturnsEntries: true } => ScanMode.Entries,
-            _ => ScanMode.Keys,
-        };
-        message.Write(scan.Cursor);
-        message.Write((uint)scan.Count);
-        message.Write((byte)mode);
-        message.Write((ushort)scan.Pattern.Length);
-        message.Write(scan.Pattern.Span);
-    }
-
-    private static void Write(PeerReadOptions options, ref MessageWriter message)
-    {
-        message.Write((uint)options.Start.Value | (options.Start.IsFromEnd ? FromEndBit : 0));
-        message.Write((uint)options.MaxLength);
-    }
-
-    private static ProtocolError ReadDetail(Fields fields, ref MessageReader message, ref PeerItem item)
-    {
-        switch (fields & Fields.Details)
-        {
-            case Fields.None:
-                return ProtocolError.None;
-            case Fields.State:
-                PeerEntryState state = ReadState(ref message);
-                item = item with { State = state };
-                if (state.Version == 0) return ProtocolError.NoState;
-                bool hasNegativeDuration = (state.RefreshIn | state.StaleIfError | state.IdleRemaining) < 0;
-                return hasNegativeDuration ? ProtocolError.BadDuration : ProtocolError.None;
-            case Fields.Update:
-                var update = new PeerUpdate((PeerUpdateKind)message.ReadByte(), message.ReadInt64());
-                item = item with { Update = update };
-                return update.IsValid ? ProtocolError.None : ProtocolError.BadUpdate;
-            case Fields.Scan:
-                PeerScan scan = ReadScan(ref message, out ScanMode mode);
-                item = item with { Scan = scan };
-                if (mode > ScanMode.Entries) return ProtocolError.Unsupported;
-                return scan.Count == 0 || scan.Pattern.Length > KeyPattern.MaxLength
-                    ? ProtocolError.BadScan
-                    : ProtocolError.None;
-            case Fields.ReadOptions:
-                uint start = message.ReadUInt32();
-                var index = new Index((int)(start & ~FromEndBit), fromEnd: (start & FromEndBit) != 0);
-                int maxLength = (int)Math.Min(message.ReadUInt32(), int.MaxValue);
-                item = item with { ReadOptions = new PeerReadOptions(index, maxLength) };
-                return ProtocolError.None;
-            case Fields.Transaction:
-                return TransactionCodec.Read(ref message, ref item);
-            default:
-                return ProtocolError.Malformed;
-        }
-    }
-
-    private static ProtocolError ReadType(ref MessageReader message, ref PeerItem item)
-    {
-        var type = (EntryType)message.ReadByte();
-        item = item.Scan is { } scan ? item with { Scan = scan with { Type = type } } : item with { Type = type };
-        return Enum.IsDefined(type) ? ProtocolError.None : ProtocolError.Unsupported;
-    }
-
-    private static PeerEntryState ReadState(ref MessageReader message)
-    {
-        ulong version = message.ReadUInt64();
-        var flags = (StateFlags)message.ReadByte();
-        return new PeerEntryState(version)
-        {
-            IsRemoved = flags.HasFlag(StateFlags.Removed),
-            IsNegative = flags.HasFlag(StateFlags.Negative),
-            IsProvisional = flags.HasFlag(StateFlags.Provisional),
-            RefreshIn = message.ReadInt64(),
-            StaleIfError = message.ReadInt64(),
-            IdleRemaining = message.ReadInt64(),
-            Frequency = (AccessFrequency)(((int)flags >> FrequencyShift) & FrequencyMask),
-        };
-    }
-
-    private static PeerScan ReadScan(ref MessageReader message, out ScanMode mode)
-    {
-        ulong cursor = message.ReadUInt64();
-        int count = (int)Math.Min(message.ReadUInt32(), int.MaxValue);
-        mode = (ScanMode)message.ReadByte();
-        return new PeerScan(cursor, count, message.ReadBytes(message.ReadUInt16()), CountOnly: mode is ScanMode.Count)
-        {
-            ReturnsEntries = mode is ScanMode.Entries,
-        };
-    }
 
     private static ProtocolError ValidateKey(OperationDefinition operation, int length)
     {
@@ -316,13 +164,9 @@ internal static class ItemCodec
     // operation that requires none still accepts an entry state or read options.
     private static ProtocolError ValidateDetail(OperationDefinition operation, in PeerItem item)
     {
-        Type? actual = item.Detail?.GetType();
         bool isOptional = operation.Detail is null && item.Detail is PeerEntryState or PeerReadOptions;
-        if (actual == operation.Detail || isOptional) return ProtocolError.None;
-
-        Type? invalid = operation.Detail ?? actual;
-        if (invalid == typeof(PeerUpdate)) return ProtocolError.BadUpdate;
-        if (invalid == typeof(PeerScan)) return ProtocolError.BadScan;
-        return invalid == typeof(PeerTransaction) ? ProtocolError.BadTransaction : ProtocolError.NoState;
+        return item.Detail?.GetType() == operation.Detail || isOptional
+            ? ProtocolError.None
+            : ProtocolError.WrongDetail;
     }
 }

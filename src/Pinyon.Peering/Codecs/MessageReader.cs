@@ -85,6 +85,8 @@ internal ref struct MessageReader
         return IsMalformed ? (byte)0 : _bytes[start];
     }
 
+    public bool ReadBoolean() => ReadByte() != 0;
+
     public ushort ReadUInt16()
     {
         int start = Advance(sizeof(ushort));
@@ -96,6 +98,9 @@ internal ref struct MessageReader
         int start = Advance(sizeof(uint));
         return IsMalformed ? 0 : BinaryPrimitives.ReadUInt32LittleEndian(_bytes[start..]);
     }
+
+    /// <summary>Reads an unsigned 32-bit integer, and limits it to <see cref="int.MaxValue"/>.</summary>
+    public int ReadClampedInt32() => (int)Math.Min(ReadUInt32(), int.MaxValue);
 
     public ulong ReadUInt64()
     {

@@ -26,6 +26,14 @@ internal ref struct MessageWriter
         Write((ushort)headerLength);
     }
 
+    /// <summary>The number of bytes written so far.</summary>
+    public readonly int Length => _position;
+
+    private readonly bool IsCounter => _writer is null;
+
+    /// <summary>Creates a writer that has no buffer, and only adds up the <see cref="Length"/> of the fields.</summary>
+    public static MessageWriter CreateCounter() => default;
+
     /// <summary>Returns the encoded size of a string in bytes, including its length prefix.</summary>
     public static int SizeOf(string text) =>
         sizeof(ushort) + (text.Length == 0 ? 0 : Encoding.UTF8.GetByteCount(text));
@@ -46,23 +54,29 @@ internal ref struct MessageWriter
         return new ReadOnlySpan<T>(ref single);
     }
 
-    public void Write(byte value) => _bytes[_position++] = value;
+    public void Write(bool value) => Write(value ? (byte)1 : (byte)0);
+
+    public void Write(byte value)
+    {
+        if (!IsCounter) _bytes[_position] = value;
+        _position++;
+    }
 
     public void Write(ushort value)
     {
-        BinaryPrimitives.WriteUInt16LittleEndian(_bytes[_position..], value);
+        if (!IsCounter) BinaryPrimitives.WriteUInt16LittleEndian(_bytes[_position..], value);
         _position += sizeof(ushort);
     }
 
     public void Write(uint value)
     {
-        BinaryPrimitives.WriteUInt32LittleEndian(_bytes[_position..], value);
+        if (!IsCounter) BinaryPrimitives.WriteUInt32LittleEndian(_bytes[_position..], value);
         _position += sizeof(uint);
     }
 
     public void Write(ulong value)
     {
-        BinaryPrimitives.WriteUInt64LittleEndian(_bytes[_position..], value);
+        if (!IsCounter) BinaryPrimitives.WriteUInt64LittleEndian(_bytes[_position..], value);
         _position += sizeof(ulong);
     }
 
@@ -70,14 +84,16 @@ internal ref struct MessageWriter
 
     public void Write(ReadOnlySpan<byte> bytes)
     {
-        bytes.CopyTo(_bytes[_position..]);
+        if (!IsCounter) bytes.CopyTo(_bytes[_position..]);
         _position += bytes.Length;
     }
 
     /// <summary>Writes a string as UTF-8 with a 16-bit length prefix.</summary>
     public void Write(string text)
     {
-        int length = text.Length == 0 ? 0 : Encoding.UTF8.GetBytes(text, _bytes[(_position + sizeof(ushort))..]);
+        int length = IsCounter || text.Length == 0
+            ? SizeOf(text) - sizeof(ushort)
+            : Encoding.UTF8.GetBytes(text, _bytes[(_position + sizeof(ushort))..]);
         Write(checked((ushort)length));
         _position += length;
     }

@@ -21,10 +21,8 @@ internal enum ProtocolError
     /// <summary>The group name is empty or longer than 255 characters.</summary>
     BadGroup,
 
-    /// <summary>
-    /// The name of the sender that requests a read lease, given in the request header, is longer than 255 characters.
-    /// </summary>
-    BadLeaseHolder,
+    /// <summary>The sender's name is longer than 255 characters.</summary>
+    BadSender,
 
     /// <summary>The request has no items, but its operation requires at least one.</summary>
     NoItems,
@@ -50,31 +48,13 @@ internal enum ProtocolError
     /// <summary>A tag is empty or longer than <see cref="PeerItem.MaxTagLength"/> bytes.</summary>
     BadTag,
 
-    /// <summary>
-    /// An item of a replication request lacks its <see cref="PeerEntryState"/>, or a <see cref="PeerEntryState"/> has
-    /// version zero.
-    /// </summary>
-    NoState,
-
     UnknownStatus,
 
-    /// <summary>
-    /// An item's update parameters are invalid. They are missing from a <see cref="PeerOperation.Update"/> request, are
-    /// present in another request, or have an unknown kind or a negative offset.
-    /// </summary>
-    BadUpdate,
+    /// <summary>A field of a <see cref="PeerDetail"/> has an invalid value.</summary>
+    BadDetail,
 
-    /// <summary>
-    /// An item's scan parameters are invalid. They are missing from a <see cref="PeerOperation.Scan"/> request, are
-    /// present in another request, or have a count of zero or a pattern that is too long.
-    /// </summary>
-    BadScan,
-
-    /// <summary>
-    /// An item's transaction is missing from a request that runs transactions, is present in another request, or has an
-    /// invalid procedure name.
-    /// </summary>
-    BadTransaction,
+    /// <summary>An item lacks the <see cref="PeerDetail"/> of its operation, or has one of another type.</summary>
+    WrongDetail,
 
     /// <summary>
     /// A result's owner field is invalid. A redirect (<see cref="PeerStatus.Moved"/>) must name an owner with a valid

@@ -11,7 +11,7 @@ internal static class ProtocolErrorMessages
         ProtocolError.Unsupported => "The message has an operation or a field that this version does not support.",
         ProtocolError.NoHeader => "The request has no header.",
         ProtocolError.BadGroup => "The group's name must have 1 to 255 characters.",
-        ProtocolError.BadLeaseHolder => "The sender's name has more than 255 characters.",
+        ProtocolError.BadSender => "The sender's name has more than 255 characters.",
         ProtocolError.NoItems => "The request has no items.",
         ProtocolError.TooManyItems =>
             $"The message has more items than its operation allows, at most {RequestCodec.MaxItems}.",
@@ -21,14 +21,9 @@ internal static class ProtocolErrorMessages
         ProtocolError.UnknownCondition => "An item has an unknown write condition.",
         ProtocolError.TooManyTags => $"An item has more than {PeerItem.MaxTags} tags.",
         ProtocolError.BadTag => $"A tag must have 1 to {PeerItem.MaxTagLength} bytes.",
-        ProtocolError.NoState => "A replicated item has no entry state, or an entry state has no version.",
         ProtocolError.UnknownStatus => "A result has an unknown status.",
-        ProtocolError.BadUpdate =>
-            "Invalid update: it is missing, has an unknown kind or a negative offset, or belongs to another operation.",
-        ProtocolError.BadScan =>
-            "Invalid scan: it is missing, has a zero count or an overlong pattern, or belongs to another operation.",
-        ProtocolError.BadTransaction =>
-            "Invalid transaction: it is missing, has an invalid procedure name, or belongs to another operation.",
+        ProtocolError.BadDetail => "The operation-specific data of an item or a result has an invalid value.",
+        ProtocolError.WrongDetail => "An item lacks the data of its operation, or has the data of another operation.",
         ProtocolError.BadOwner => "A moved result does not name a valid owner.",
         _ => "The message is valid.",
     };

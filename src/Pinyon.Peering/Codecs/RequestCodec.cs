@@ -15,7 +15,7 @@ internal static class RequestCodec
     // Wire format:
     //   header    operation u8 | flags u8 | ring checksum u64 | clock u64 | not after u64 | wait ms u32
     //             | fallback rank u8 | fields of newer versions …
-    //   metadata  group | lease holder | traceparent | number of items u32 | items …
+    //   metadata  group | sender | traceparent | number of items u32 | items …
     //   payload   the items' values, concatenated
     //
     // A string is its length (u16) followed by UTF-8. Newer versions may append header fields, which older versions
@@ -46,7 +46,8 @@ internal static class RequestCodec
 
         /// <summary>The two bits that hold <see cref="PeerHeader.ReplicaCount"/>.</summary>
         ReplicaCount = ReplicaCountLow | ReplicaCountHigh,
-        All = Final | RequestsLease | ReplicaCount,
+        UsesNearCache = 16,
+        All = Final | RequestsLease | ReplicaCount | UsesNearCache,
     }
 
     /// <summary>
@@ -59,7 +60,7 @@ internal static class RequestCodec
         string trace = header.TraceParent ?? "";
         PeerItem single = default;
         ReadOnlySpan<PeerItem> items = MessageWriter.AsSpan(request.Items, ref single);
-        long metadataLength = MessageWriter.SizeOf(request.Group) + MessageWriter.SizeOf(header.LeaseHolder)
+        long metadataLength = MessageWriter.SizeOf(request.Group) + MessageWriter.SizeOf(header.Sender)
             + MessageWriter.SizeOf(trace) + sizeof(uint);
         long payloadLength = 0;
         foreach (ref readonly PeerItem item in items)
@@ -78,7 +79,7 @@ internal static class RequestCodec
         message.Write((byte)header.FallbackRank);
         message.Write((uint)metadataLength);
         message.Write(request.Group);
-        message.Write(header.LeaseHolder);
+        message.Write(header.Sender);
         message.Write(trace);
         message.Write((uint)items.Length);
         foreach (ref readonly PeerItem item in items) ItemCodec.Write(item, ref message);
@@ -133,10 +134,10 @@ internal static class RequestCodec
 
         string group = reader.ReadName();
         PeerHeader header =
-            ReadHeader(fields) with { LeaseHolder = reader.ReadName(), TraceParent = ReadTrace(ref reader) };
+            ReadHeader(fields) with { Sender = reader.ReadName(), TraceParent = ReadTrace(ref reader) };
         if (reader.IsMalformed) return ProtocolError.Malformed;
         if (group.Length is 0 or > MaxNameLength) return ProtocolError.BadGroup;
-        if (header.LeaseHolder.Length > MaxNameLength) return ProtocolError.BadLeaseHolder;
+        if (header.Sender.Length > MaxNameLength) return ProtocolError.BadSender;
 
         ProtocolError error = ReadItems(operation, ref reader, out PeerItem[] items);
         if (streamedPayload is not null && items.Length != 1) return ProtocolError.Malformed;
@@ -147,6 +148,7 @@ internal static class RequestCodec
     private static HeaderFlags FlagsOf(in PeerHeader header) =>
         (header.IsFinal ? HeaderFlags.Final : HeaderFlags.None)
         | (header.RequestsLease ? HeaderFlags.RequestsLease : HeaderFlags.None)
+        | (header.UsesNearCache ? HeaderFlags.UsesNearCache : HeaderFlags.None)
         | ((HeaderFlags)(header.ReplicaCount << ReplicaCountShift) & HeaderFlags.ReplicaCount);
 
     private static PeerHeader ReadHeader(ReadOnlySpan<byte> fields)
@@ -160,6 +162,7 @@ internal static class RequestCodec
             BinaryPrimitives.ReadUInt32LittleEndian(fields[WaitOffset..]))
         {
             RequestsLease = flags.HasFlag(HeaderFlags.RequestsLease),
+            UsesNearCache = flags.HasFlag(HeaderFlags.UsesNearCache),
             FallbackRank = fields[FallbackRankOffset],
             ReplicaCount = (int)(flags & HeaderFlags.ReplicaCount) >> ReplicaCountShift,
         };

@@ -14,19 +14,14 @@ internal static class ResultCodec
     //   owner           name | address | weight u8                a string is: length u16 | UTF-8
     //   hot             no data
     //   near-cache time ms i64
-    //   entry metadata  length i64 | old version u64 | time to idle ms i64
-    //   scan page       next cursor u64 | count i64 | number of keys u32 | for each key: length u16 | key
-    //                   | number of entries u32 | entries (see ScanEntryCodec)
     //   expired         no data
     //   not loaded      no data
     //   content type    length u16 | ASCII
     //   data type       u8
+    //   detail          see DetailCodecs
 
     /// <summary>The encoded size in bytes of a result that has only a status.</summary>
     public const int MinSize = 1 + sizeof(ushort);
-
-    private const int MetadataSize = 3 * sizeof(ulong);
-    private const int PageSize = 2 * sizeof(ulong) + 2 * sizeof(uint);
 
     [Flags]
     private enum Fields : ushort
@@ -39,14 +34,12 @@ internal static class ResultCodec
         Owner = 1 << 4,
         Hot = 1 << 5,
         NearCacheTime = 1 << 6,
-        Metadata = 1 << 7,
-        Page = 1 << 8,
-        Expired = 1 << 9,
-        NotLoaded = 1 << 10,
-        ContentType = 1 << 11,
-        Type = 1 << 12,
-        Details = Metadata | Page,
-        All = (Type << 1) - 1,
+        Expired = 1 << 7,
+        NotLoaded = 1 << 8,
+        ContentType = 1 << 9,
+        Type = 1 << 10,
+        Detail = 1 << 11,
+        All = (Detail << 1) - 1,
     }
 
     /// <summary>Returns the encoded size of a result in bytes, excluding its value.</summary>
@@ -59,7 +52,6 @@ internal static class ResultCodec
             + (fields.HasFlag(Fields.Version) ? sizeof(ulong) : 0)
             + (fields.HasFlag(Fields.TimeToLive) ? sizeof(long) : 0)
             + (fields.HasFlag(Fields.NearCacheTime) ? sizeof(long) : 0)
-            + (fields.HasFlag(Fields.Metadata) ? MetadataSize : 0)
             + (fields.HasFlag(Fields.ContentType) ? MessageWriter.SizeOf(result.ContentType!) : 0)
             + (fields.HasFlag(Fields.Type) ? 1 : 0);
         if (result.Owner is { } owner)
@@ -67,13 +59,7 @@ internal static class ResultCodec
             size += MessageWriter.SizeOf(owner.Name) + MessageWriter.SizeOf(owner.Address.ToString()) + 1;
         }
 
-        if (result.Page is { } page)
-        {
-            size += PageSize + page.Keys.Sum(static key => sizeof(ushort) + key.Length);
-            size += page.Entries.Sum(ScanEntryCodec.SizeOf);
-        }
-
-        return size;
+        return size + DetailCodecs.SizeOf(result.Detail);
     }
 
     public static void Write(in PeerResult result, ref MessageWriter message)
@@ -93,16 +79,9 @@ internal static class ResultCodec
         }
 
         if (fields.HasFlag(Fields.NearCacheTime)) message.Write(result.NearCacheMilliseconds);
-        if (result.Metadata is { } metadata)
-        {
-            message.Write(metadata.Length);
-            message.Write(metadata.OldVersion);
-            message.Write(metadata.TimeToIdle);
-        }
-
-        if (result.Page is { } page) Write(page, ref message);
         if (result.ContentType is { } contentType) message.Write(contentType);
         if (fields.HasFlag(Fields.Type)) message.Write((byte)result.Type);
+        if (result.Detail is { } detail) DetailCodecs.Write(detail, ref message);
     }
 
     /// <summary>Decodes and validates one result. Returns <see cref="ProtocolError.None"/> on success.</summary>
@@ -131,26 +110,24 @@ internal static class ResultCodec
             IsNotLoaded = fields.HasFlag(Fields.NotLoaded),
             IsHot = fields.HasFlag(Fields.Hot),
             NearCacheMilliseconds = fields.HasFlag(Fields.NearCacheTime) ? message.ReadInt64() : 0,
+            ContentType = fields.HasFlag(Fields.ContentType) ? message.ReadContentType() : null,
+            Type = fields.HasFlag(Fields.Type) ? (EntryType)message.ReadByte() : EntryType.String,
         };
         if (result.Owner is { } owner)
         {
             result = result with { Version = 0, Owner = owner with { RunId = result.Version } };
         }
 
-        ProtocolError error = ReadDetail(fields, ref message, ref result);
-        if (error is ProtocolError.None && fields.HasFlag(Fields.ContentType))
+        ProtocolError error = ProtocolError.None;
+        if (fields.HasFlag(Fields.Detail))
         {
-            result = result with { ContentType = message.ReadContentType() };
-        }
-
-        if (error is ProtocolError.None && fields.HasFlag(Fields.Type))
-        {
-            result = result with { Type = (EntryType)message.ReadByte() };
-            if (!Enum.IsDefined(result.Type)) error = ProtocolError.Unsupported;
+            error = DetailCodecs.Read(ref message, out PeerDetail? detail);
+            result = result with { Detail = detail };
         }
 
         if (message.IsMalformed) return ProtocolError.Malformed;
         if (error is not ProtocolError.None) return error;
+        if (fields.HasFlag(Fields.Type) && !Enum.IsDefined(result.Type)) return ProtocolError.Unsupported;
         if ((result.TimeToLive | result.NearCacheMilliseconds) < 0) return ProtocolError.BadDuration;
 
         bool hasOwner = result.Owner is not null;
@@ -174,25 +151,9 @@ internal static class ResultCodec
         | (result.IsExpired ? Fields.Expired : Fields.None)
         | (result.IsNotLoaded ? Fields.NotLoaded : Fields.None)
         | (result.NearCacheMilliseconds == 0 ? Fields.None : Fields.NearCacheTime)
-        | (result.Metadata is null ? Fields.None : Fields.Metadata)
-        | (result.Page is null ? Fields.None : Fields.Page)
         | (result.ContentType is null ? Fields.None : Fields.ContentType)
-        | (result.Type is EntryType.String ? Fields.None : Fields.Type);
-
-    private static void Write(PeerScanPage page, ref MessageWriter message)
-    {
-        message.Write(page.NextCursor);
-        message.Write(page.Count);
-        message.Write((uint)page.Keys.Count);
-        foreach (ReadOnlyMemory<byte> key in page.Keys)
-        {
-            message.Write((ushort)key.Length);
-            message.Write(key.Span);
-        }
-
-        message.Write((uint)page.Entries.Count);
-        foreach (PeerScanEntry entry in page.Entries) ScanEntryCodec.Write(entry, ref message);
-    }
+        | (result.Type is EntryType.String ? Fields.None : Fields.Type)
+        | (result.Detail is null ? Fields.None : Fields.Detail);
 
     private static Member? ReadOwner(ref MessageReader message)
     {
@@ -203,53 +164,5 @@ internal static class ResultCodec
             && Member.IsValidName(name)
             && HostPort.TryParse(address, out _);
         return isValid ? new Member(name, address, weight) : null;
-    }
-
-    private static ProtocolError ReadDetail(Fields fields, ref MessageReader message, ref PeerResult result)
-    {
-        switch (fields & Fields.Details)
-        {
-            case Fields.None:
-                return ProtocolError.None;
-            case Fields.Metadata:
-                var metadata = new PeerEntryMetadata(message.ReadInt64(), message.ReadUInt64(), message.ReadInt64());
-                result = result with { Metadata = metadata };
-                return (metadata.Length | metadata.TimeToIdle) < 0 ? ProtocolError.BadDuration : ProtocolError.None;
-            case Fields.Page:
-                ProtocolError error = ReadPage(ref message, out PeerScanPage? page);
-                result = result with { Page = page };
-                return error;
-            default:
-                return ProtocolError.Malformed;
-        }
-    }
-
-    private static ProtocolError ReadPage(ref MessageReader message, out PeerScanPage? page)
-    {
-        page = null;
-        ulong nextCursor = message.ReadUInt64();
-        long count = message.ReadInt64();
-        // Reject a negative or huge number of matching keys. Callers add up these numbers from many pages, and the sum
-        // must not overflow.
-        if (count is < 0 or > int.MaxValue) return ProtocolError.TooManyItems;
-
-        ProtocolError error = message.ReadCount(RequestCodec.MaxItems, sizeof(ushort) + 1, out int length);
-        if (error is not ProtocolError.None) return error;
-
-        var keys = length == 0 ? [] : new ReadOnlyMemory<byte>[length];
-        for (int i = 0; i < keys.Length; i++)
-        {
-            keys[i] = message.ReadBytes(message.ReadUInt16());
-        }
-
-        error = message.ReadCount(RequestCodec.MaxItems, ScanEntryCodec.MinSize, out length);
-        var entries = length == 0 ? [] : new PeerScanEntry[length];
-        for (int i = 0; i < entries.Length && error is ProtocolError.None; i++)
-        {
-            error = ScanEntryCodec.Read(ref message, out entries[i]);
-        }
-
-        page = new PeerScanPage(nextCursor, count, keys) { Entries = entries };
-        return error;
     }
 }

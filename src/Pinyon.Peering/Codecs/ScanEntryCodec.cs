@@ -13,10 +13,6 @@ internal static class ScanEntryCodec
 
     private const int FixedSize = sizeof(ushort) + 2 * sizeof(uint) + 3 * sizeof(long);
 
-    /// <summary>Returns the encoded size of an entry in bytes.</summary>
-    public static int SizeOf(PeerScanEntry entry) => FixedSize + entry.Key.Length + entry.Value.Length
-        + MessageWriter.SizeOf(entry.ContentType ?? "") + TagsCodec.SizeOf(entry.Tags);
-
     public static void Write(in PeerScanEntry entry, ref MessageWriter message)
     {
         message.Write((ushort)entry.Key.Length);

@@ -341,8 +341,8 @@ internal sealed class ClusterView
     public GrantedLease? FindReadLease(PeerHeader header)
     {
         bool isRerouted = header.IsFinal || header.FallbackRank > 0;
-        if (header.LeaseHolder.Length == 0 || isRerouted || header.RingChecksum != RingChecksum) return null;
-        return FindLink(header.LeaseHolder)?.GrantedLease;
+        if (!header.UsesNearCache || isRerouted || header.RingChecksum != RingChecksum) return null;
+        return FindLink(header.Sender)?.GrantedLease;
     }
 
     /// <summary>

@@ -125,7 +125,7 @@ internal sealed class LinkQueue(
         ClusterView view = views.Current;
         var header = new PeerHeader(view.RingChecksum, node.Clock.Next(), IsFinal: false, NotAfter: 0)
         {
-            LeaseHolder = view.Self.Name,
+            Sender = view.Self.Name,
         };
         try
         {

@@ -97,7 +97,7 @@ internal sealed class WatchGrantor(Func<string, bool> isDatabase, ViewPublisher 
     private PeerResult HandleLocked(PeerRequest request, in PeerItem item)
     {
         ClusterView view = views.Current;
-        if (view.FindLink(request.Header.LeaseHolder) is not { } link) return new PeerResult(PeerStatus.NotFound);
+        if (view.FindLink(request.Header.Sender) is not { } link) return new PeerResult(PeerStatus.NotFound);
 
         Lease? lease = Array.Find(_leases, each => each.Link == link);
         var kind = (WatchItemKind)item.Flags;

@@ -37,10 +37,14 @@ internal readonly record struct PeerHeader(
     public int ReplicaCount { get; init; }
 
     /// <summary>
-    /// The sender's name if the sender wants to store the results in its near cache, or if the request comes from a
-    /// <c>LinkQueue</c>; otherwise empty.
+    /// The name of the member that sent the request. Empty if the receiver does not need the name.
     /// </summary>
-    public string LeaseHolder { get; init; } = "";
+    public string Sender { get; init; } = "";
+
+    /// <summary>
+    /// Whether the <see cref="Sender"/> wants to store the results in its near cache, under its read lease.
+    /// </summary>
+    public bool UsesNearCache { get; init; }
 
     /// <summary>
     /// Whether the sender asks for a new read lease, or for a renewal of its current one. A read lease permits the

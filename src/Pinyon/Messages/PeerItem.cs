@@ -41,8 +41,6 @@ internal readonly record struct PeerItem(
     /// <summary>The maximum length of the key prefix in <see cref="PeerOperation.RemovePrefix"/>, in bytes.</summary>
     public const int MaxPrefixLength = 255;
 
-    private readonly PeerDetail? _detail;
-
     /// <summary>
     /// How many milliseconds the entry lives after its last access. Zero selects the group's default, which may be no
     /// limit.
@@ -67,15 +65,15 @@ internal readonly record struct PeerItem(
     /// </summary>
     public PeerEntryState? State
     {
-        get => _detail as PeerEntryState;
-        init => _detail = value;
+        get => Detail as PeerEntryState;
+        init => Detail = value;
     }
 
     /// <summary>The change to apply, if the operation is <see cref="PeerOperation.Update"/>; otherwise null.</summary>
     public PeerUpdate? Update
     {
-        get => _detail as PeerUpdate;
-        init => _detail = value;
+        get => Detail as PeerUpdate;
+        init => Detail = value;
     }
 
     /// <summary>
@@ -83,26 +81,26 @@ internal readonly record struct PeerItem(
     /// </summary>
     public PeerScan? Scan
     {
-        get => _detail as PeerScan;
-        init => _detail = value;
+        get => Detail as PeerScan;
+        init => Detail = value;
     }
 
     /// <summary>In a get or a load, the part of the value that the sender needs, or null for all of it.</summary>
     public PeerReadOptions? ReadOptions
     {
-        get => _detail as PeerReadOptions;
-        init => _detail = value;
+        get => Detail as PeerReadOptions;
+        init => Detail = value;
     }
 
     /// <summary>The procedure and its keys, if the operation runs transactions; otherwise null.</summary>
     public PeerTransaction? Transaction
     {
-        get => _detail as PeerTransaction;
-        init => _detail = value;
+        get => Detail as PeerTransaction;
+        init => Detail = value;
     }
 
     /// <summary>The operation-specific data of any type, or null if the item has none.</summary>
-    public PeerDetail? Detail => _detail;
+    public PeerDetail? Detail { get; init; }
 
     /// <summary>The number of keys in the item. Only a transaction has more than one.</summary>
     public int KeyCount => Transaction?.Keys.Length ?? 1;

@@ -39,8 +39,6 @@ internal readonly record struct PeerResult(
     /// </summary>
     public const int MaxInlineValueLength = 64 << 10;
 
-    private readonly PeerDetail? _detail;
-
     /// <summary>The data type of the entry that a read found. The caller must check it.</summary>
     public EntryType Type { get; init; }
 
@@ -80,14 +78,17 @@ internal readonly record struct PeerResult(
     /// <summary>The length of the value in bytes, whether the value is in memory or streamed.</summary>
     public long Length => Stream?.Length ?? Value.Length;
 
+    /// <summary>The operation-specific data of any type, or null if the result has none.</summary>
+    public PeerDetail? Detail { get; init; }
+
     /// <summary>
     /// Additional entry metadata in results of <see cref="PeerOperation.Touch"/> and
     /// <see cref="PeerOperation.Update"/>, and of a read that returns only part of the value; otherwise null.
     /// </summary>
     public PeerEntryMetadata? Metadata
     {
-        get => _detail as PeerEntryMetadata;
-        init => _detail = value;
+        get => Detail as PeerEntryMetadata;
+        init => Detail = value;
     }
 
     /// <summary>
@@ -99,8 +100,8 @@ internal readonly record struct PeerResult(
     /// <summary>The page of keys in a result of <see cref="PeerOperation.Scan"/>; otherwise null.</summary>
     public PeerScanPage? Page
     {
-        get => _detail as PeerScanPage;
-        init => _detail = value;
+        get => Detail as PeerScanPage;
+        init => Detail = value;
     }
 
     /// <summary>

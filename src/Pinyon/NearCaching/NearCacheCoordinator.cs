@@ -121,7 +121,8 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         long now = _node.Time.Now;
         header = header with
         {
-            LeaseHolder = view.Self.Name,
+            Sender = view.Self.Name,
+            UsesNearCache = true,
             RequestsLease = owner.HeldLeases.ShouldRequestLease(header.RingChecksum, now),
         };
         return new NearCacheRequest(now, _node.GetEntryTime(now), Cache.LastInvalidation);

@@ -48,7 +48,8 @@ internal sealed class ReadLeaseRenewer(ViewPublisher views, NodeContext node) : 
         long sentAt = node.Time.Now;
         var header = new PeerHeader(view.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0)
         {
-            LeaseHolder = view.Self.Name,
+            Sender = view.Self.Name,
+            UsesNearCache = true,
             RequestsLease = true,
         };
         try

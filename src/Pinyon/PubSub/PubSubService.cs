@@ -209,7 +209,7 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
 
     private bool IsLateLocked(in PeerHeader header)
     {
-        MemberLink? sender = views.Current.FindLink(header.LeaseHolder);
+        MemberLink? sender = views.Current.FindLink(header.Sender);
         if (sender is null || !node.Clock.IsPlausible(header.Clock)) return false;
 
         StrongBox<ulong> lastClock = _lastClocks.GetValue(sender, static _ => new StrongBox<ulong>());

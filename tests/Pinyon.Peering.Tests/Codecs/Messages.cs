@@ -30,7 +30,8 @@ internal static class Messages
         var header = new PeerHeader(
             AnyNumber(random), AnyNumber(random), IsYes(random), AnyNumber(random), random.NextInt64(1L << 32))
         {
-            LeaseHolder = AnyText(random, 0, 255),
+            Sender = AnyText(random, 0, 255),
+            UsesNearCache = IsYes(random),
             RequestsLease = IsYes(random),
             TraceParent = IsYes(random) ? null : AnyText(random, 1, 100),
         };

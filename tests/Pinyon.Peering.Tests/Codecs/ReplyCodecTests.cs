@@ -77,9 +77,9 @@ public sealed class ReplyCodecTests
         Validate(found with { ContentType = "a\r\nb" }).ShouldBe(ProtocolError.Malformed);
         Validate(found with { TimeToLive = -1 }).ShouldBe(ProtocolError.BadDuration);
         Validate(found with { NearCacheMilliseconds = -1 }).ShouldBe(ProtocolError.BadDuration);
-        Validate(found with { Metadata = new PeerEntryMetadata(-1) }).ShouldBe(ProtocolError.BadDuration);
+        Validate(found with { Metadata = new PeerEntryMetadata(-1) }).ShouldBe(ProtocolError.BadDetail);
         Validate(found with { Metadata = new PeerEntryMetadata(1, TimeToIdle: -1) })
-            .ShouldBe(ProtocolError.BadDuration);
+            .ShouldBe(ProtocolError.BadDetail);
         Validate(found with { Status = PeerStatus.Moved }).ShouldBe(ProtocolError.BadOwner);
         Validate(found with { Owner = new Member("node2", "node2:1") }).ShouldBe(ProtocolError.BadOwner);
         byte[] bytes = Messages.BytesOf(new PeerReply(1, 2, [found]));
@@ -108,11 +108,11 @@ public sealed class ReplyCodecTests
         ReadOnlyMemory<byte> key = new byte[] { 97 };
 
         JudgePage(int.MaxValue).ShouldBe(ProtocolError.None);
-        JudgePage(1L + int.MaxValue).ShouldBe(ProtocolError.TooManyItems);
-        JudgePage(-1).ShouldBe(ProtocolError.TooManyItems);
+        JudgePage(1L + int.MaxValue).ShouldBe(ProtocolError.BadDetail);
+        JudgePage(-1).ShouldBe(ProtocolError.BadDetail);
         JudgePage(2, new byte[9], default).ShouldBe(ProtocolError.None);
         JudgePage(1, [.. Enumerable.Repeat(key, 100_000)]).ShouldBe(ProtocolError.None);
-        JudgePage(1, [.. Enumerable.Repeat(key, 100_001)]).ShouldBe(ProtocolError.TooManyItems);
+        JudgePage(1, [.. Enumerable.Repeat(key, 100_001)]).ShouldBe(ProtocolError.BadDetail);
 
         static ProtocolError JudgePage(long count, params ReadOnlyMemory<byte>[] keys) =>
             Validate(Messages.BytesOf(new PeerReply(

@@ -34,14 +34,14 @@ public sealed class RequestCodecTests
     {
         var header = new PeerHeader(0x0807060504030201, 0x11, IsFinal: true, NotAfter: 0x22, WaitMilliseconds: 0x33)
         {
-            LeaseHolder = "n1",
+            Sender = "n1",
         };
         var request = new PeerRequest(PeerOperation.Get, "grp", header, [new PeerItem("key")]);
         string expected = string.Concat(
             "1F00",                                                      // length of the header
             "00", "01", "0102030405060708", "1100000000000000", "2200000000000000", "33000000", "00",
             "16000000",                                                  // length of the meta part
-            "0300677270", "02006E31", "0000", "01000000", // group, lease holder, trace, number of items
+            "0300677270", "02006E31", "0000", "01000000", // group, sender, trace, number of items
             "0000", "03006B6579");                                       // fields and key of the item
 
         Convert.ToHexString(Messages.BytesOf(request)).ShouldBe(expected);
@@ -98,7 +98,7 @@ public sealed class RequestCodecTests
         {
             RequestCodec.Read(Damage.WithHeader(bytes, length), out PeerRequest? read).ShouldBe(ProtocolError.None);
 
-            read!.Header.ShouldBe(expected with { LeaseHolder = "" });
+            read!.Header.ShouldBe(expected with { Sender = "" });
             read.Operation.ShouldBe(PeerOperation.Set);
         }
 
@@ -143,10 +143,10 @@ public sealed class RequestCodecTests
         Validate(request with { Group = "" }).ShouldBe(ProtocolError.BadGroup);
         Validate(request with { Group = new string('键', 255) }).ShouldBe(ProtocolError.None);
         Validate(request with { Group = new string('g', 256) }).ShouldBe(ProtocolError.BadGroup);
-        Validate(request with { Header = Header with { LeaseHolder = new string('ß', 255) } })
+        Validate(request with { Header = Header with { Sender = new string('ß', 255) } })
             .ShouldBe(ProtocolError.None);
-        Validate(request with { Header = Header with { LeaseHolder = new string('h', 256) } })
-            .ShouldBe(ProtocolError.BadLeaseHolder);
+        Validate(request with { Header = Header with { Sender = new string('h', 256) } })
+            .ShouldBe(ProtocolError.BadSender);
         byte[] bytes = Messages.BytesOf(request);
         RequestCodec.Read(Damage.Put(bytes, 38, 0xFF), out _)
             .ShouldBe(ProtocolError.Malformed, "the group is not UTF-8");
@@ -211,8 +211,8 @@ public sealed class RequestCodecTests
         JudgeSet(item with { Type = EntryType.List }).ShouldBe(ProtocolError.None);
         JudgeSet(item with { Type = EntryType.List + 1 }).ShouldBe(ProtocolError.Unsupported);
         JudgeSet(item with { ContentType = "a\r\nb" }).ShouldBe(ProtocolError.Malformed);
-        JudgeSet(item with { Update = new PeerUpdate(PeerUpdateKind.Append) }).ShouldBe(ProtocolError.BadUpdate);
-        JudgeSet(item with { Scan = new PeerScan(0, 1) }).ShouldBe(ProtocolError.BadScan);
+        JudgeSet(item with { Update = new PeerUpdate(PeerUpdateKind.Append) }).ShouldBe(ProtocolError.WrongDetail);
+        JudgeSet(item with { Scan = new PeerScan(0, 1) }).ShouldBe(ProtocolError.WrongDetail);
 
         byte[] conditional = Messages.BytesOf(Of(PeerOperation.Set, item with { When = Condition.IfVersion }));
         RequestCodec.Read(conditional, out _).ShouldBe(ProtocolError.None);
@@ -226,12 +226,12 @@ public sealed class RequestCodecTests
     public void Read_StateThatIsInvalid_ReturnsItsError()
     {
         JudgeState(new PeerEntryState(1)).ShouldBe(ProtocolError.None);
-        JudgeState(null).ShouldBe(ProtocolError.NoState);
-        JudgeState(new PeerEntryState(0)).ShouldBe(ProtocolError.NoState);
-        JudgeState(new PeerEntryState(1) { RefreshIn = -1 }).ShouldBe(ProtocolError.BadDuration);
-        JudgeState(new PeerEntryState(1) { StaleIfError = -1 }).ShouldBe(ProtocolError.BadDuration);
-        JudgeState(new PeerEntryState(1) { IdleRemaining = -1 }).ShouldBe(ProtocolError.BadDuration);
-        Validate(Of(PeerOperation.ReportReads, new PeerItem("k"))).ShouldBe(ProtocolError.NoState);
+        JudgeState(null).ShouldBe(ProtocolError.WrongDetail);
+        JudgeState(new PeerEntryState(0)).ShouldBe(ProtocolError.BadDetail);
+        JudgeState(new PeerEntryState(1) { RefreshIn = -1 }).ShouldBe(ProtocolError.BadDetail);
+        JudgeState(new PeerEntryState(1) { StaleIfError = -1 }).ShouldBe(ProtocolError.BadDetail);
+        JudgeState(new PeerEntryState(1) { IdleRemaining = -1 }).ShouldBe(ProtocolError.BadDetail);
+        Validate(Of(PeerOperation.ReportReads, new PeerItem("k"))).ShouldBe(ProtocolError.WrongDetail);
 
         static ProtocolError JudgeState(PeerEntryState? state) =>
             Validate(Of(PeerOperation.Replicate, new PeerItem("k") { State = state }));
@@ -251,9 +251,9 @@ public sealed class RequestCodecTests
     public void Read_UpdateThatIsInvalid_ReturnsItsError()
     {
         JudgeUpdate(new PeerUpdate(PeerUpdateKind.Increment, -1)).ShouldBe(ProtocolError.None);
-        JudgeUpdate(null).ShouldBe(ProtocolError.BadUpdate);
-        JudgeUpdate(new PeerUpdate((PeerUpdateKind)99)).ShouldBe(ProtocolError.BadUpdate);
-        JudgeUpdate(new PeerUpdate(PeerUpdateKind.SetRange, -1)).ShouldBe(ProtocolError.BadUpdate);
+        JudgeUpdate(null).ShouldBe(ProtocolError.WrongDetail);
+        JudgeUpdate(new PeerUpdate((PeerUpdateKind)99)).ShouldBe(ProtocolError.BadDetail);
+        JudgeUpdate(new PeerUpdate(PeerUpdateKind.SetRange, -1)).ShouldBe(ProtocolError.BadDetail);
 
         static ProtocolError JudgeUpdate(PeerUpdate? update) =>
             Validate(Of(PeerOperation.Update, new PeerItem("k") { Update = update }));
@@ -263,9 +263,9 @@ public sealed class RequestCodecTests
     public void Read_ScanThatIsInvalid_ReturnsItsError()
     {
         JudgeScan(new PeerScan(0, 1, new byte[512])).ShouldBe(ProtocolError.None);
-        JudgeScan(null).ShouldBe(ProtocolError.BadScan);
-        JudgeScan(new PeerScan(0, 0)).ShouldBe(ProtocolError.BadScan);
-        JudgeScan(new PeerScan(0, 1, new byte[513])).ShouldBe(ProtocolError.BadScan);
+        JudgeScan(null).ShouldBe(ProtocolError.WrongDetail);
+        JudgeScan(new PeerScan(0, 0)).ShouldBe(ProtocolError.BadDetail);
+        JudgeScan(new PeerScan(0, 1, new byte[513])).ShouldBe(ProtocolError.BadDetail);
 
         static ProtocolError JudgeScan(PeerScan? scan) =>
             Validate(Of(PeerOperation.Scan, new PeerItem { Scan = scan }));
@@ -281,11 +281,11 @@ public sealed class RequestCodecTests
         Judge(small, largest).ShouldBe(ProtocolError.None);
         Judge(largest, largest).ShouldBe(ProtocolError.None);
         Judge(largest, largest, small).ShouldBe(ProtocolError.TooManyItems);
-        Judge(largest with { Keys = [.. most, "k"] }).ShouldBe(ProtocolError.TooManyItems);
-        Judge(small with { Procedure = "" }).ShouldBe(ProtocolError.BadTransaction);
-        Judge(small with { Procedure = small.Procedure + "p" }).ShouldBe(ProtocolError.BadTransaction);
-        Validate(Of(PeerOperation.ReadTransaction, new PeerItem("k"))).ShouldBe(ProtocolError.BadTransaction);
-        Validate(Of(PeerOperation.Set, small.ToItem(default))).ShouldBe(ProtocolError.BadTransaction);
+        Judge(largest with { Keys = [.. most, "k"] }).ShouldBe(ProtocolError.BadDetail);
+        Judge(small with { Procedure = "" }).ShouldBe(ProtocolError.BadDetail);
+        Judge(small with { Procedure = small.Procedure + "p" }).ShouldBe(ProtocolError.BadDetail);
+        Validate(Of(PeerOperation.ReadTransaction, new PeerItem("k"))).ShouldBe(ProtocolError.WrongDetail);
+        Validate(Of(PeerOperation.Set, small.ToItem(default))).ShouldBe(ProtocolError.WrongDetail);
 
         static ProtocolError Judge(params PeerTransaction[] transactions) => Validate(Of(
             PeerOperation.UpdateTransaction,

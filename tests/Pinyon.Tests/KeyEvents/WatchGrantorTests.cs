@@ -27,7 +27,7 @@ public sealed class WatchGrantorTests
             PeerItem[] own = items[..(items.Length / (index + 1))];
             var header = new PeerHeader(owner.RingChecksum, Clock: 0, IsFinal: false, NotAfter: 0)
             {
-                LeaseHolder = watcher,
+                Sender = watcher,
             };
             var renewal = new PeerItem(Key: default, Flags: (uint)WatchItemKind.Renewal);
             owner.KeyEvents.HandleWatches(

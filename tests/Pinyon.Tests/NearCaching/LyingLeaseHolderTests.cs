@@ -110,7 +110,8 @@ public sealed class LyingLeaseHolderTests : IAsyncDisposable
         PinyonNodeOptions.DefaultGroup,
         new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, NotAfter: 0)
         {
-            LeaseHolder = holder,
+            Sender = holder,
+            UsesNearCache = true,
             RequestsLease = true,
         },
         [new PeerItem(_cluster.Key)]);

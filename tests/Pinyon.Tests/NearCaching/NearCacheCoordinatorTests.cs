@@ -101,7 +101,7 @@ public sealed class NearCacheCoordinatorTests : IAsyncDisposable
 
         Coordinator.PrepareRequest(View, Owner, ref header).ShouldBe(default);
 
-        (header.LeaseHolder, header.RequestsLease).ShouldBe(("", false));
+        (header.Sender, header.RequestsLease).ShouldBe(("", false));
     }
 
     private NearCacheCoordinator Coordinator => _cluster['b'].GetLocalGroup(PinyonNodeOptions.DefaultGroup).NearCache!;

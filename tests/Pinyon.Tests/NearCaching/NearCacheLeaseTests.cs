@@ -148,7 +148,8 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
         ReadLeaseGrantor granted = _cluster['a'].Views.ReadLeases;
         var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, 0)
         {
-            LeaseHolder = "b",
+            Sender = "b",
+            UsesNearCache = true,
             RequestsLease = true,
         };
         var request = new PeerRequest(
@@ -209,7 +210,8 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
         cluster.Advance(1000);
         var header = new PeerHeader(cluster['a'].RingChecksum, 0, IsFinal: false, 0)
         {
-            LeaseHolder = "b",
+            Sender = "b",
+            UsesNearCache = true,
             RequestsLease = true,
         };
         PeerItem[] items = [new(cluster.Key)];
@@ -259,7 +261,9 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
         await _cluster.SetAsync('a', "one");
 
         PeerReply reply = await CallOwnerAsync(
-            PeerOperation.Get, new PeerItem(_cluster.Key), header => header with { LeaseHolder = "nobody" });
+            PeerOperation.Get,
+            new PeerItem(_cluster.Key),
+            header => header with { Sender = "nobody", UsesNearCache = true });
 
         (reply.LeaseId, reply.Results[0].NearCacheMilliseconds).ShouldBe((0ul, 0));
     }
@@ -296,7 +300,8 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     {
         var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, 0)
         {
-            LeaseHolder = "b",
+            Sender = "b",
+            UsesNearCache = true,
             RequestsLease = true,
         };
         return await _cluster['a'].Handler.HandleAsync(

@@ -350,7 +350,8 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
         PinyonNodeOptions.DefaultGroup,
         new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, NotAfter: 0)
         {
-            LeaseHolder = "b",
+            Sender = "b",
+            UsesNearCache = true,
             RequestsLease = true,
         },
         [new PeerItem(key)]);

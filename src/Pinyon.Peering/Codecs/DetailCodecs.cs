@@ -1,0 +1,53 @@
+using System.Collections.Frozen;
+using Pinyon.Messages;
+
+namespace Pinyon.Peering.Codecs;
+
+/// <summary>The table of the codecs for the <see cref="PeerDetail"/> of an item or a result.</summary>
+internal static class DetailCodecs
+{
+    // Wire format of a detail: code u8 | the fields that its codec writes
+
+    /// <summary>The codec for each code. The codes are part of the wire format.</summary>
+    public static readonly FrozenDictionary<byte, DetailCodec> Table = new Dictionary<byte, DetailCodec>
+    {
+        // Details of items.
+        [1] = new EntryStateCodec(),
+        [2] = new UpdateCodec(),
+        [3] = new ScanCodec(),
+        [4] = new ReadOptionsCodec(),
+        [5] = new TransactionCodec(),
+
+        // Details of results.
+        [64] = new EntryMetadataCodec(),
+        [65] = new ScanPageCodec(),
+    }.ToFrozenDictionary();
+
+    private static readonly FrozenDictionary<Type, KeyValuePair<byte, DetailCodec>> RowsByType =
+        Table.ToFrozenDictionary(static row => row.Value.DetailType);
+
+    /// <summary>Returns the encoded size of a detail in bytes, or zero for null.</summary>
+    public static int SizeOf(PeerDetail? detail)
+    {
+        if (detail is null) return 0;
+        MessageWriter counter = MessageWriter.CreateCounter();
+        Write(detail, ref counter);
+        return counter.Length;
+    }
+
+    public static void Write(PeerDetail detail, ref MessageWriter message)
+    {
+        (byte code, DetailCodec codec) = RowsByType[detail.GetType()];
+        message.Write(code);
+        codec.WriteDetail(detail, ref message);
+    }
+
+    /// <summary>Decodes and validates a detail. Returns <see cref="ProtocolError.None"/> on success.</summary>
+    public static ProtocolError Read(ref MessageReader message, out PeerDetail? detail)
+    {
+        detail = null;
+        if (!Table.TryGetValue(message.ReadByte(), out DetailCodec? codec)) return ProtocolError.Unsupported;
+        detail = codec.Read(ref message);
+        return detail is null ? ProtocolError.BadDetail : ProtocolError.None;
+    }
+}
