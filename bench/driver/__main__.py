@@ -15,6 +15,7 @@ import command
 import environment
 import eviction
 import failover
+import idle
 import memory
 import page
 import paired
@@ -33,6 +34,7 @@ SECTIONS = {
     "resp": (resp.measure, ["redis-server", "redis-benchmark", "taskset"]),
     "redis": (speed.measure_redis, ["redis-server"]),
     "memory": (memory.measure, ["redis-server"]),
+    "idle": (idle.measure, []),
     "hybrid": (speed.measure_hybrid, []),
     "local": (speed.measure_local, ["go"]),
     "eviction": (eviction.measure, []),

@@ -19,6 +19,7 @@ TIE_FACTOR = 1.1
 MAX_BACKGROUND_LOAD = 0.2
 MIN_GAP = 0.02
 MAX_MEMORY_GROWTH = 1.1
+MAX_IDLE_CPU = 0.005
 
 
 class Page:
@@ -56,6 +57,12 @@ class Page:
         limit = f"≤ {at_most:.2f}" if at_most else f"≥ {at_least:.2f}"
         self.aims.append([label, limit, f"{ratio:.2f}", f"{min(ratios):.2f} to {max(ratios):.2f}",
                           "met" if is_met else "**missed**"])
+
+    def share_aim(self, label, shares, at_most):
+        """Adds a share that was measured in each round to the table of aims."""
+        share = statistics.median(shares)
+        self.aims.append([label, f"≤ {at_most:.2%}", f"{share:.2%}", f"{min(shares):.2%} to {max(shares):.2%}",
+                          "met" if share <= at_most else "**missed**"])
 
     def size_aim(self, label, count, at_most):
         """Adds a number of bytes that was measured once to the table of aims."""
@@ -228,6 +235,18 @@ def render_memory(page, data):
             page.size_aim(label, values[PINYON], limit)
 
 
+def render_idle(page, data):
+    nodes, samples = data["nodes"], data["samples"]
+    page.prose(f"""
+        {nodes} empty nodes find each other by gossip, and receive no requests. The rounds begin
+        {data["settle_seconds"]:.0f} seconds after every node has connected to all others. The figures are means over
+        the nodes. Gossip probes one member per second, which briefly gives a few connections a thread.""")
+    page.table(["Nodes", "Peer connections per node", "Threads of these connections", "All threads", "CPU of one core"],
+               [[f"{nodes}", f"{2 * (nodes - 1)}", f"{median(samples, 'connection_threads'):.1f}",
+                 f"{median(samples, 'threads'):.0f}", f"{median(samples, 'cpu'):.2%}"]], text_columns=0)
+    page.share_aim(f"CPU of an idle node among {nodes}", [sample["cpu"] for sample in samples], MAX_IDLE_CPU)
+
+
 def render_in_process(page, data, chart_name):
     times = {case: medians(subjects, "time") for case, subjects in data.items()}
     compared = {case: values for case, values in times.items() if len(values) > 1}
@@ -359,6 +378,7 @@ SECTIONS = {
     "resp": ("The Redis protocol", render_resp),
     "redis": ("IDistributedCache and Redis", render_redis),
     "memory": ("Memory", render_memory),
+    "idle": ("An idle cluster", render_idle),
     "hybrid": ("HybridCache and FusionCache", render_hybrid),
     "local": ("Local operations", render_local),
     "eviction": ("Eviction policies", render_eviction),

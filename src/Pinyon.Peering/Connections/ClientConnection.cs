@@ -123,6 +123,7 @@ internal sealed class ClientConnection
                 $"{PendingRequests.MaxCount} requests, or {MaxQueuedBytes >> 20} MB, are already queued"));
         }
 
+        _keepAlive.OnRequestAdded();
         pending.CallerToken = cancellationToken;
         bool isBlocking = pending.IsBlocking = SynchronizationContext.Current is BlockingCall;
         ValueTask<PeerReply> replyTask = pending.ReplyTask;
@@ -155,6 +156,7 @@ internal sealed class ClientConnection
     {
         var created = new TaskCompletionSource<PeerException?>();
         var check = Interlocked.CompareExchange(ref _poolCheck, created, null) ?? created;
+        _keepAlive.OnRequestAdded();
         if (Volatile.Read(ref _closeException) is { } closed) CompletePoolCheck(closed);
         else Writer.Add(0, FrameType.PoolCheck);
         return check.Task;

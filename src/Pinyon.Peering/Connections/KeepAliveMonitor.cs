@@ -6,7 +6,7 @@ namespace Pinyon.Peering.Connections;
 /// <remarks>
 /// If requests are pending and nothing has been received for half of
 /// <see cref="PeerConnectionOptions.KeepAliveTimeout"/>, a ping is sent. If nothing is then received within the full
-/// timeout, the connection is closed.
+/// timeout, the connection is closed. The timer is stopped while the connection is idle.
 /// </remarks>
 internal sealed class KeepAliveMonitor(ClientConnection connection, PeerConnectionOptions options)
 {
@@ -22,7 +22,10 @@ internal sealed class KeepAliveMonitor(ClientConnection connection, PeerConnecti
     private long _timerSetAt;
     private TimeSpan _timerDelay;
     private int _state;
+    private bool _isIdle;
     private volatile bool _isStopped;
+
+    private TimeSpan IdleTime => _time.GetElapsedTime(Volatile.Read(ref _lastReceived));
 
     /// <summary>Starts the keep-alive timer. Does nothing if the keep-alive timeout is infinite.</summary>
     public void Start()
@@ -45,6 +48,12 @@ internal sealed class KeepAliveMonitor(ClientConnection connection, PeerConnecti
         Volatile.Write(ref _state, AwaitingNothing);
     }
 
+    /// <summary>Restarts the timer of an idle connection. Call this after adding a pending request.</summary>
+    public void OnRequestAdded()
+    {
+        if (Volatile.Read(ref _isIdle) && Interlocked.Exchange(ref _isIdle, false)) CheckWhenPingIsDue(IdleTime);
+    }
+
     public void Stop()
     {
         _isStopped = true;
@@ -58,28 +67,39 @@ internal sealed class KeepAliveMonitor(ClientConnection connection, PeerConnecti
         _timer!.Change(delay, Timeout.InfiniteTimeSpan);
     }
 
+    // A ping is due at each multiple of the ping delay since the last received data. A millisecond is added, because
+    // the timer may round the delay down and fire too early.
+    private void CheckWhenPingIsDue(TimeSpan idleTime)
+    {
+        var sinceLastDue = TimeSpan.FromTicks(idleTime.Ticks % _pingDelay.Ticks);
+        CheckAfter(_pingDelay - sinceLastDue + TimeSpan.FromMilliseconds(1));
+    }
+
     private void Check()
     {
         // Detect a pause of this process, which makes the timer fire much too late. After a pause the connection is not
         // closed, because the member's response may have arrived without having been read yet.
         bool wasPaused = _time.GetElapsedTime(_timerSetAt) - _timerDelay > _responseTimeout / 2;
         int state = Volatile.Read(ref _state);
-        TimeSpan idleTime = _time.GetElapsedTime(Volatile.Read(ref _lastReceived));
+        TimeSpan idleTime = IdleTime;
         if (state == AwaitingNothing && idleTime < _pingDelay)
         {
-            // Check again when the ping is due. Add a millisecond, because the timer may round the delay down and fire
-            // too early.
-            CheckAfter(_pingDelay - idleTime + TimeSpan.FromMilliseconds(1));
+            CheckWhenPingIsDue(idleTime);
             return;
         }
 
-        int next = AwaitingNothing;
-        if (connection.HasPendingRequests)
+        if (!connection.HasPendingRequests)
         {
-            next = connection.Version == 0 ? AwaitingHello : AwaitingPong;
+            Volatile.Write(ref _state, AwaitingNothing);
+            Interlocked.Exchange(ref _isIdle, true);
+
+            // A request that was added just before the flag was set has not restarted the timer.
+            if (connection.HasPendingRequests) OnRequestAdded();
+            return;
         }
 
-        if (next != AwaitingNothing && next == state && !wasPaused)
+        int next = connection.Version == 0 ? AwaitingHello : AwaitingPong;
+        if (next == state && !wasPaused)
         {
             string expected = next == AwaitingHello ? "the hello" : "a ping";
             string reason = $"it did not answer {expected} within {_responseTimeout.TotalSeconds:0.###} s";
@@ -89,6 +109,6 @@ internal sealed class KeepAliveMonitor(ClientConnection connection, PeerConnecti
 
         Volatile.Write(ref _state, next);
         if (next == AwaitingPong) connection.Writer.Add(0, FrameType.Ping);
-        CheckAfter(next == AwaitingNothing ? _pingDelay : _responseTimeout);
+        CheckAfter(_responseTimeout);
     }
 }

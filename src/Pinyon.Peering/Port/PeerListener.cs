@@ -233,9 +233,10 @@ internal sealed class PeerListener : IConnectionListener
 
     private void OpenPeerConnection(PendingConnection pending)
     {
-        var connection = new ServerConnectionDriver(_context, pending.Stream, pending.InitialBytes)
+        var connection = new ServerConnectionDriver(_context, pending.CreateReader(), pending.InitialBytes)
         {
             RemoteEndPoint = pending.RemoteEndPoint,
+            StartThread = StartThread,
         };
         if (_peerConnections.Admit(connection) is { } evicted) Close(evicted);
         _ = connection.Completion.ContinueWith(
@@ -256,7 +257,7 @@ internal sealed class PeerListener : IConnectionListener
         {
             try
             {
-                connection.Start(StartThread);
+                connection.Start();
                 return;
             }
             catch

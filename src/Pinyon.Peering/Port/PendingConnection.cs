@@ -73,6 +73,9 @@ internal sealed class PendingConnection : IDisposable
     public DetectedProtocol ContinueHandshake() =>
         _identity is null ? ContinuePlaintextHandshake() : ContinueTlsHandshake(_identity);
 
+    /// <summary>Creates the reader for a connection that has been detected as a peer connection.</summary>
+    public ConnectionReader CreateReader() => new(_stream, Stream);
+
     /// <summary>Closes the connection and aborts its handshake.</summary>
     public void Dispose()
     {

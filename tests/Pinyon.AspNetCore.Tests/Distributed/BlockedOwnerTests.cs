@@ -47,9 +47,10 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task LargeValue_OfABlockedOwner_FailsOverUntilThePoolRuns(bool startsWithRead)
+    [InlineData(true, false)]
+    [InlineData(false, false)]
+    [InlineData(true, true)]
+    public async Task LargeValue_OfABlockedOwner_FailsOverUntilThePoolRuns(bool startsWithRead, bool isParked)
     {
         string[] keys = [.. Instances.KeysOf(_app, 1).Take(2)];
         byte[] newValue = Segments.Bytes(LargeValueBytes + 1);
@@ -58,6 +59,7 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
 
         await File.WriteAllTextAsync(_signalFile, "", Token);
         await _owner.LineAsync("blocked", Token);
+        if (isParked) await Wait.UntilAsync(() => !RunningProcess.HasConnectionThread(_owner.Id));
         (await Cache.GetAsync(keys[1], Token)).ShouldNotBeNull("the owner still serves small values");
         if (startsWithRead) (await Cache.GetAsync(keys[0], Token)).ShouldBe(Segments.Bytes(LargeValueBytes));
         await Cache.SetAsync(keys[0], newValue, Token);

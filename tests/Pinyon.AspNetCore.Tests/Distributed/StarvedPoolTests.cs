@@ -13,6 +13,7 @@ public sealed class StarvedPoolTests
     [Theory]
     [InlineData(nameof(StarvedProcess.SmallValuesAndAKilledOwner))]
     [InlineData(nameof(StarvedProcess.LongValueTimesOut))]
+    [InlineData(nameof(StarvedProcess.ParkedConnection))]
     public Task Callers_OfAPoolThatCannotGrow_Complete(string scenario) => RunAsync(scenario);
 
     [Theory]

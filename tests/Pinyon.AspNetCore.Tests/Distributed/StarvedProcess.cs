@@ -70,6 +70,14 @@ internal sealed class StarvedProcess(WebApplication app, int owner)
         });
     }
 
+    public void ParkedConnection() => WithoutPool(() =>
+    {
+        Call(_keys[0], [1]);
+        SpinWait.SpinUntil(() => !RunningProcess.HasConnectionThread(Environment.ProcessId));
+        Call(_keys[0], [2]);
+        app.Services.GetRequiredService<PinyonNode>().Statistics.PeerErrors.ShouldBe(0, "the owner has answered");
+    });
+
     public void LongValueTimesOut() => WithoutPool(() =>
         Should.Throw<CacheException>(() => _cache.Set(_keys[0], new byte[100_000]))
             .Failure.ShouldBe(CacheFailure.TimedOut));

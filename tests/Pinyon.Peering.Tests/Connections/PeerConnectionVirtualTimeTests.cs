@@ -44,6 +44,21 @@ public sealed class PeerConnectionVirtualTimeTests
     });
 
     [Fact]
+    public void Connection_ThatIsIdle_HasNoTimerUntilItsNextRequest() => Run(async world =>
+    {
+        await world.SendAsync(PeerOperation.Get, 0);
+        await Task.Delay(LongTimeout + TimeSpan.FromSeconds(1), _time);
+        _time.TimeUntilNextTimer.ShouldBeNull();
+        TimeSpan began = _time.Elapsed;
+        world.ServersEnd.IsCut = true;
+
+        PeerException fault = await ThrowsAsync<PeerException>(world.SendAsync(PeerOperation.Get, 0));
+
+        fault.Message.ShouldContain("ping");
+        (_time.Elapsed - began).ShouldBeInRange(TimeSpan.FromSeconds(1), TimeSpan.FromMilliseconds(1_501));
+    });
+
+    [Fact]
     public void Load_LongerThanTheKeepAliveTimeout_IsWaitedForWhilePingsAreAnswered() => Run(async world =>
     {
         PeerReply reply = await world.SendAsync(PeerOperation.Load, 20_000);

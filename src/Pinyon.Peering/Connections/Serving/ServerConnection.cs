@@ -113,6 +113,18 @@ internal sealed class ServerConnection : IDisposable
         return Volatile.Read(ref _isClosed) == 0;
     }
 
+    /// <summary>Closes the connection because of a fault, which is logged and counted.</summary>
+    public void Close(string reason)
+    {
+        if (Volatile.Read(ref _isClosed) == 0)
+        {
+            PeerConnectionLog.ConnectionClosed(_context.Logger, reason);
+            _context.Closed.Add(1);
+        }
+
+        Dispose();
+    }
+
     /// <summary>Closes the connection and cancels its in-progress requests.</summary>
     public void Dispose()
     {
@@ -450,16 +462,5 @@ internal sealed class ServerConnection : IDisposable
         ServerConnection? largest = _context.Memory.Report(this, bytes);
         largest?.Close("Peer connections exceeded their total buffer limit, and this one used the most memory.");
         if (Volatile.Read(ref _isClosed) != 0) _context.Memory.Report(this, 0);
-    }
-
-    private void Close(string reason)
-    {
-        if (Volatile.Read(ref _isClosed) == 0)
-        {
-            PeerConnectionLog.ConnectionClosed(_context.Logger, reason);
-            _context.Closed.Add(1);
-        }
-
-        Dispose();
     }
 }

@@ -15,7 +15,7 @@ internal static class BlockingConnector
     /// <exception cref="System.Security.Authentication.AuthenticationException">
     /// The server is not the expected member.
     /// </exception>
-    public static Stream Connect(Member member, PeerConnectionOptions options)
+    public static ConnectionReader Connect(Member member, PeerConnectionOptions options)
     {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         bool timedOut = false;
@@ -25,7 +25,8 @@ internal static class BlockingConnector
             {
                 socket.Connect(member.Address.Host, member.Address.Port);
                 var stream = new PollingSocketStream(socket);
-                return options.Identity is null ? stream : Encrypt(stream, member, options.Identity);
+                Stream plaintext = options.Identity is null ? stream : Encrypt(stream, member, options.Identity);
+                return new ConnectionReader(stream, plaintext);
             }
         }
         catch (Exception exception)

@@ -4,7 +4,7 @@ namespace Pinyon.Peering.Connections.Sockets;
 
 /// <summary>
 /// Drives a <see cref="ClientConnection"/> over a socket: a dedicated thread connects, reads replies and completes the
-/// pending requests.
+/// pending requests. The thread exits while the connection is idle (see <see cref="ConnectionReader"/>).
 /// </summary>
 /// <param name="connection">The connection's protocol state.</param>
 /// <param name="member">The member to connect to.</param>
@@ -13,7 +13,7 @@ namespace Pinyon.Peering.Connections.Sockets;
 internal sealed class ClientConnectionDriver(
     ClientConnection connection, Member member, PeerConnectionOptions options, ReadLoopWatchdog watchdog)
 {
-    private Stream? _stream;
+    private ConnectionReader? _reader;
 
     /// <summary>
     /// The function that starts a reading thread. Tests replace it to simulate a failure to create threads.
@@ -38,8 +38,8 @@ internal sealed class ClientConnectionDriver(
 
     private void Connect()
     {
-        _stream = BlockingConnector.Connect(member, options);
-        connection.Open(_stream);
+        _reader = BlockingConnector.Connect(member, options);
+        connection.Open(_reader.Stream);
         RunReadLoop();
     }
 
@@ -54,11 +54,12 @@ internal sealed class ClientConnectionDriver(
         try
         {
             Action<PendingRequest> onReply = loop.Add;
+            Action resume = () => RunOnNewThread(RunReadLoop);
             bool isCurrentReader = true;
             while (isCurrentReader && !connection.IsClosed)
             {
                 coalescer.Flush();
-                int count = _stream!.Read(connection.ReceiveBuffer.Span);
+                if (!_reader!.TryRead(connection.ReceiveBuffer, resume, out int count)) return;
                 coalescer.Begin();
                 connection.Receive(count, onReply);
                 isCurrentReader = loop.CompleteBatch();

@@ -18,8 +18,8 @@ namespace Pinyon.Peering.Connections.Sockets;
 /// </para>
 /// <para>
 /// Peer connections must avoid the socket's asynchronous read API. Once that API has been used, .NET wakes an
-/// additional thread whenever data arrives. Until a new connection is known to be HTTP/2, <c>ReadAsync</c>
-/// therefore waits for a call to <see cref="Signal"/> instead.
+/// additional thread whenever data arrives. Unless a connection is known to be HTTP/2, <c>ReadAsync</c> therefore waits
+/// for a call to <see cref="Signal"/> instead.
 /// </para>
 /// </remarks>
 internal sealed class PollingSocketStream : Stream
@@ -53,6 +53,7 @@ internal sealed class PollingSocketStream : Stream
     private TaskCompletionSource? _signal;
     private bool _shouldPoll;
     private int _emptyPolls;
+    private volatile bool _isDisposed;
 
     /// <summary>Wraps a socket and switches it to non-blocking mode.</summary>
     /// <param name="socket">A connected socket, which is disposed with this stream.</param>
@@ -68,6 +69,13 @@ internal sealed class PollingSocketStream : Stream
     /// API.
     /// </summary>
     public bool UsesExternalSignal { get; set; }
+
+    /// <summary>How long an asynchronous read blocks its thread before it waits for <see cref="Signal"/>.</summary>
+    public TimeSpan BlockingTime { get; set; }
+
+    public Socket Socket => _socket;
+
+    public bool IsDisposed => _isDisposed;
 
     public override bool CanRead => true;
 
@@ -87,25 +95,7 @@ internal sealed class PollingSocketStream : Stream
     /// <returns>The number of bytes read, or zero if the other side has closed the connection.</returns>
     /// <exception cref="SocketException">The connection failed.</exception>
     /// <exception cref="ObjectDisposedException">This side has closed the connection.</exception>
-    public override int Read(Span<byte> buffer)
-    {
-        int count = TryReceive(buffer);
-        if (count != NoData)
-        {
-            return count;
-        }
-
-        long startTimestamp = TimeProvider.System.GetTimestamp();
-        count = _shouldPoll && IsWorthPolling() ? PollForData(buffer, startTimestamp) : NoData;
-        while (count == NoData)
-        {
-            _socket.Poll(Timeout.InfiniteTimeSpan, SelectMode.SelectRead);
-            count = TryReceive(buffer);
-        }
-
-        _shouldPoll = TimeProvider.System.GetTimestamp() - startTimestamp < ShortWaitThreshold;
-        return count;
-    }
+    public override int Read(Span<byte> buffer) => Receive(buffer, Timeout.InfiniteTimeSpan);
 
     public override int Read(byte[] buffer, int offset, int count) => Read(buffer.AsSpan(offset, count));
 
@@ -115,7 +105,7 @@ internal sealed class PollingSocketStream : Stream
         if (!UsesExternalSignal) return await _socket.ReceiveAsync(buffer, cancellationToken);
 
         int count;
-        while ((count = TryReceive(buffer.Span)) == NoData)
+        while ((count = Receive(buffer.Span, BlockingTime)) == NoData)
         {
             var signal = new TaskCompletionSource();
             Volatile.Write(ref _signal, signal);
@@ -179,8 +169,30 @@ internal sealed class PollingSocketStream : Stream
 
     protected override void Dispose(bool disposing)
     {
+        _isDisposed = true;
+        IdleSocketPoller.Shared.OnDisposing(this);
         _socket.Dispose();
         base.Dispose(disposing);
+    }
+
+    /// <summary>Returns the number of bytes received, or <see cref="NoData"/> if the timeout has expired.</summary>
+    private int Receive(Span<byte> buffer, TimeSpan timeout)
+    {
+        int count = TryReceive(buffer);
+        if (count != NoData || timeout == TimeSpan.Zero)
+        {
+            return count;
+        }
+
+        long startTimestamp = TimeProvider.System.GetTimestamp();
+        count = _shouldPoll && IsWorthPolling() ? PollForData(buffer, startTimestamp) : NoData;
+        while (count == NoData && _socket.Poll(timeout, SelectMode.SelectRead))
+        {
+            count = TryReceive(buffer);
+        }
+
+        _shouldPoll = TimeProvider.System.GetTimestamp() - startTimestamp < ShortWaitThreshold;
+        return count;
     }
 
     private bool IsWorthPolling() =>

@@ -5,28 +5,33 @@ namespace Pinyon.Peering.Connections.Sockets;
 
 /// <summary>
 /// Drives a <see cref="ServerConnection"/> over a socket: a dedicated thread reads the requests and executes most of
-/// them inline.
+/// them inline. The thread exits while the connection is idle (see <see cref="ConnectionReader"/>).
 /// </summary>
 internal sealed class ServerConnectionDriver : IDisposable
 {
-    private readonly Stream _stream;
+    private readonly ConnectionReader _reader;
     private readonly ReadOnlyMemory<byte> _initialBytes;
     private readonly ServerConnection _connection;
     private readonly TaskCompletionSource _completion = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>Creates the driver for an accepted connection.</summary>
     /// <param name="context">The services that all connections of the peer port share.</param>
-    /// <param name="stream">The connection's stream, which is disposed when the connection closes.</param>
+    /// <param name="reader">Reads the connection's stream, which is disposed when the connection closes.</param>
     /// <param name="initialBytes">The bytes that the listener has already read from the stream.</param>
-    public ServerConnectionDriver(PeerPortContext context, Stream stream, ReadOnlyMemory<byte> initialBytes)
+    public ServerConnectionDriver(PeerPortContext context, ConnectionReader reader, ReadOnlyMemory<byte> initialBytes)
     {
-        _stream = stream;
+        _reader = reader;
         _initialBytes = initialBytes;
-        _connection = new ServerConnection(context, _stream);
+        _connection = new ServerConnection(context, reader.Stream);
     }
 
     /// <summary>The client's address.</summary>
     public EndPoint? RemoteEndPoint { get; init; }
+
+    /// <summary>
+    /// The function that runs its first argument on a new thread, and calls its second argument if the first throws.
+    /// </summary>
+    public Action<Action, Action<Exception>> StartThread { get; init; } = ConnectionThread.Start;
 
     /// <inheritdoc cref="ServerConnection.IsAddressedByName"/>
     public bool IsAddressedByName => _connection.IsAddressedByName;
@@ -36,11 +41,8 @@ internal sealed class ServerConnectionDriver : IDisposable
     /// </summary>
     public Task Completion => _completion.Task;
 
-    /// <summary>Starts the thread that reads and handles requests.</summary>
-    /// <param name="startThread">
-    /// Runs its first argument on a new thread, and calls its second argument if the first one throws.
-    /// </param>
-    public void Start(Action<Action, Action<Exception>> startThread) => startThread(Serve, _ => Complete());
+    /// <summary>Starts the thread that reads and handles requests. Throws if no thread can be created.</summary>
+    public void Start() => StartThread(Serve, _ => Complete());
 
     /// <summary>Closes the connection. The reading thread exits shortly afterwards.</summary>
     public void Dispose() => _connection.Dispose();
@@ -49,8 +51,33 @@ internal sealed class ServerConnectionDriver : IDisposable
     {
         _initialBytes.CopyTo(_connection.ReceiveBuffer);
         bool isOpen = _initialBytes.IsEmpty || _connection.Receive(_initialBytes.Length);
-        while (isOpen) isOpen = _connection.Receive(_stream.Read(_connection.ReceiveBuffer.Span));
-        Complete();
+        if (isOpen) RunReadLoop();
+        else Complete();
+    }
+
+    private void RunReadLoop()
+    {
+        Action resume = Resume;
+        while (_reader.TryRead(_connection.ReceiveBuffer, resume, out int count))
+        {
+            if (_connection.Receive(count)) continue;
+            Complete();
+            return;
+        }
+    }
+
+    private void Resume()
+    {
+        try
+        {
+            StartThread(RunReadLoop, _ => Complete());
+        }
+        catch (Exception exception)
+        {
+            // A member connects again, and the listener then frees a thread for it.
+            _connection.Close($"No thread could be started for the connection: {exception.Message}");
+            Complete();
+        }
     }
 
     private void Complete()
