@@ -34,7 +34,7 @@ async Task<bool> IsAllowedAsync(HttpContext context)
     }
     catch (CacheException exception)
     {
-        // Fail open: while the counter's owner is unreachable, allow requests without counting them.
+        // Fail open: if the counter's owner fails during the increment, allow the request without counting it.
         app.Logger.LogWarning("The counter of {Client} is not available: {Reason}", client, exception.Message);
     }
 

@@ -5,8 +5,7 @@ public enum CacheFailure
 {
     /// <summary>
     /// The key's owner could not be reached, or the connection broke before the reply was complete, and no fallback
-    /// node could serve the request. Conditional writes and atomic updates always fail this way while the owner is
-    /// down.
+    /// node could serve the request.
     /// </summary>
     OwnerUnreachable,
 

@@ -4,6 +4,10 @@ using Pinyon.Store;
 namespace Pinyon;
 
 /// <summary>A condition on a key's current entry that must hold for a conditional write to be applied.</summary>
+/// <remarks>
+/// While the key's owner is down, a fallback node checks the condition against its own entry. That entry can be old,
+/// and is missing in a group without replicas, so <see cref="IfAbsent"/> can succeed for a key that the owner has.
+/// </remarks>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct WriteCondition
 {
@@ -13,10 +17,7 @@ public readonly record struct WriteCondition
         ExpectedVersion = expectedVersion;
     }
 
-    /// <summary>
-    /// Writes regardless of the key's entry. This is the default value. Like any plain write, such a write fails over
-    /// while the key's owner is down.
-    /// </summary>
+    /// <summary>Writes regardless of the key's entry. This is the default value.</summary>
     public static WriteCondition Always => default;
 
     /// <summary>Writes only if the key has no entry. A cached "not found" result counts as no entry.</summary>

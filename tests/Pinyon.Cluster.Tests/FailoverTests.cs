@@ -104,6 +104,34 @@ public sealed class FailoverTests(ITestOutputHelper output)
         }
     }
 
+    [Fact]
+    [Trait("Tier", "full")]
+    public async Task TwoNodes_FrozenTogether_FailNeitherTheFirstWritesNorLaterIncrements()
+    {
+        await using LocalCluster cluster = await LocalCluster.StartAsync(4, "--groups", "default;replicas=2");
+        using var client = new RestClient(cluster.Nodes[0].Http);
+        string[] keys = [.. Enumerable.Range(0, 60).Select(i => $"counter-{i}")];
+        await Task.WhenAll(keys.Select(key => SetAsync(key, "1")));
+
+        // For one key in six, these nodes are the owner and the first fallback node.
+        Signals.Freeze(cluster.Nodes[2].Process.Id);
+        Signals.Freeze(cluster.Nodes[3].Process.Id);
+        long frozen = TimeProvider.System.GetTimestamp();
+        await Task.WhenAll(keys.Select(key => SetAsync(key, "41")));
+        output.WriteLine($"longest write: {TimeProvider.System.GetElapsedTime(frozen).TotalMilliseconds:0} ms");
+
+        await Task.WhenAll(keys.Select(async key =>
+        {
+            (await client.SendAsync($"POST /v1/groups/default/increment/{key}")).ShouldHaveStatus(200);
+            (await client.SendAsync($"GET /v1/groups/default/keys/{key}")).Body.ShouldBe("42"u8.ToArray());
+        }));
+        Signals.Thaw(cluster.Nodes[2].Process.Id);
+        Signals.Thaw(cluster.Nodes[3].Process.Id);
+
+        async Task SetAsync(string key, string value) =>
+            (await client.SendAsync($"PUT /v1/groups/default/keys/{key}", value)).ShouldHaveStatus(204);
+    }
+
     private static async Task<bool> HasNearCacheEntriesAsync(LocalCluster cluster, ServerNode node)
     {
         using HttpResponseMessage answer = await cluster.GetAsync(node, "statz");

@@ -30,7 +30,7 @@ public sealed class RestMembershipChangeTests
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task EveryOperation_AfterAKill_SucceedsOrAsksForARetryUntilTheMemberIsRemoved()
+    public async Task EveryOperation_AfterAKill_Succeeds()
     {
         await using var cluster = LocalCluster.WithFreePorts(3);
         await StartAsync(cluster, count: 3);
@@ -40,24 +40,16 @@ public sealed class RestMembershipChangeTests
         await cluster.Nodes[1].Process.ExitAsync(Cancellation);
         await RepeatDuringAsync(SettleAsync, async key =>
         {
-            // Plain reads and writes, scans and invalidations fail over at once. The other operations need the owner.
             (await client.SendAsync($"PUT {Group}/keys/{key}", "1")).ShouldHaveStatus(204);
             (await ScanAsync(client, "keys", key)).ShouldContain(key);
             (await client.SendAsync($"POST {Group}/invalidate?prefix={key}")).ShouldHaveStatus(204);
             (await client.SendAsync($"GET {Group}/keys/{key}")).ShouldHaveStatus(404);
             (await client.SendAsync($"PUT {Group}/keys/{key}", "1")).ShouldHaveStatus(204);
             (await client.SendAsync($"GET {Group}/keys/{key}")).ShouldHaveStatus(200);
-            string[] requests =
-            [
-                $"POST {Group}/increment/{key}", $"PATCH {Group}/keys/{key}?ttl=1h", $"GET {Group}/explain/{key}",
-                $"GET {Group}/keys/{key}:x?lease=1s",
-            ];
-            foreach (string request in requests)
-            {
-                RestReply reply = await client.SendAsync(request);
-                if (reply.Status >= 500) reply.Json.GetProperty("code").GetString().ShouldBeOneOf(
-                    "owner_unreachable", "outcome_unknown");
-            }
+            (await client.SendAsync($"POST {Group}/increment/{key}")).ShouldHaveStatus(200);
+            (await client.SendAsync($"PATCH {Group}/keys/{key}?ttl=1h")).ShouldHaveStatus(204);
+            (await client.SendAsync($"GET {Group}/explain/{key}")).ShouldHaveStatus(200);
+            (await client.SendAsync($"GET {Group}/keys/{key}:x?lease=1s")).ShouldHaveStatus(404);
         });
 
         for (int round = 0; round < 10; round++) await RunRoundAsync(client, $"afterwards{round}");

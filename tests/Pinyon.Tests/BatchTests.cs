@@ -123,7 +123,7 @@ public sealed class BatchTests
     });
 
     [Fact]
-    public void TrySetMany_WhileAnOwnerIsDown_FailsOverOnlyThePlainWrites() => Run(async cluster =>
+    public void TrySetMany_WhileAnOwnerIsDown_FailsOverAllWrites() => Run(async cluster =>
     {
         CacheGroup group = cluster.GetGroups()[0];
         CacheKey[] keys = [.. CreateKeys(100).Where(key => group.GetOwner(key).Name == cluster.Nodes[2].Name)];
@@ -132,7 +132,21 @@ public sealed class BatchTests
         IReadOnlyList<BatchSetResult> results = await group.TrySetManyAsync(
             [new(keys[0], default, WriteCondition.IfAbsent), new(keys[1], default)]);
 
-        (results[0].Error?.Failure, results[0].IsConditionFailed).ShouldBe((CacheFailure.OwnerUnreachable, false));
+        results.Select(result => result.IsStored).ShouldBe([true, true]);
+    });
+
+    [Fact]
+    public void TrySetMany_WhoseOwnerFreezes_RepeatsOnlyThePlainWrites() => Run(async cluster =>
+    {
+        CacheGroup group = cluster.GetGroups()[0];
+        CacheKey[] keys = [.. CreateKeys(100).Where(key => group.GetOwner(key).Name == cluster.Nodes[2].Name)];
+        cluster.Freeze(cluster.Nodes[2]);
+
+        IReadOnlyList<BatchSetResult> results = await group.TrySetManyAsync(
+            [new(keys[0], default, WriteCondition.IfAbsent), new(keys[1], default)]);
+
+        (results[0].Error?.Failure, results[0].IsConditionFailed).ShouldBe((CacheFailure.OutcomeUnknown, false));
+        (await group.GetIfPresentAsync(keys[0])).ShouldBeNull();
         results[1].IsStored.ShouldBeTrue();
     });
 }

@@ -57,15 +57,13 @@ public sealed class GroupConditionTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task TrySet_ThatWasNeverSent_IsUnreachable()
+    public async Task TrySet_ThatWasNeverSent_GoesToTheFallbackNode()
     {
         CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First();
         _cluster.Transport.SetLink(TestCluster.MemberNamed("b"), InProcessLinkState.Refused);
 
-        CacheException error = await Should.ThrowAsync<CacheException>(
-            async () => await On('a').TrySetAsync(key, Number(1), WriteCondition.IfAbsent, Cancellation));
-
-        error.Failure.ShouldBe(CacheFailure.OwnerUnreachable);
+        (await On('a').TrySetAsync(key, Number(1), WriteCondition.IfAbsent, Cancellation)).IsStored.ShouldBeTrue();
+        (await On('c').TrySetAsync(key, Number(2), WriteCondition.IfAbsent, Cancellation)).IsStored.ShouldBeFalse();
     }
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

@@ -33,8 +33,8 @@ internal sealed class DataCommand : Command
     }
 
     /// <summary>
-    /// Returns whether a call leaves the same entries regardless of the previous ones, so that it may be resent and may
-    /// fail over. Null if no call does.
+    /// Returns whether a call leaves the same entries regardless of the previous ones, so that it may be resent if its
+    /// reply is lost. Null if no call does.
     /// </summary>
     public Func<CommandArguments, bool>? IsPlainWrite { get; init; }
 

@@ -15,7 +15,7 @@ internal static class FailureErrors
         CacheFailure.OutOfMemory => "OOM command not allowed when used memory > 'maxmemory'.",
         CacheFailure.OwnerUnreachable =>
             "TRYAGAIN The node that owns the key is unreachable, and no other node can run this command for it. "
-                + "Try again when the node has returned or has been removed from the cluster.",
+                + "If this persists, check the connections between the nodes.",
         CacheFailure.OwnershipConflict =>
             "TRYAGAIN The nodes do not agree on who owns the key. If this persists, compare their member lists.",
         CacheFailure.Busy or CacheFailure.DeadlineExceeded => $"TRYAGAIN {exception.Message}",

@@ -46,9 +46,7 @@ internal enum OperationTraits
     /// <summary>The operation acquires, renews or releases a load lease.</summary>
     ManagesLease = 1 << 8,
 
-    /// <summary>
-    /// The operation's writes depend on the existing entry. It is never resent, and fallback nodes refuse it.
-    /// </summary>
+    /// <summary>The operation's writes depend on the existing entry, so it is never resent without a reply.</summary>
     NotRepeatable = 1 << 9,
 
     /// <summary>The receiver needs an item's whole value in memory, so a large value is not streamed.</summary>

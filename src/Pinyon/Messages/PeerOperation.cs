@@ -181,4 +181,10 @@ internal enum PeerOperation : byte
     /// expected version is that of the transaction that made the change.
     /// </summary>
     ReportChanges,
+
+    /// <summary>
+    /// Makes the receiver start pinging members, because it may soon get writes as their fallback node. Each item's key
+    /// is the name of a member.
+    /// </summary>
+    ProbeMembers,
 }

@@ -96,6 +96,7 @@ internal static class PeerOperations
         new(PeerOperation.ListSubscriptions, Broadcast | LargeReplies, [Found, TooLarge, Busy]) { MaxItems = 1 },
         new(PeerOperation.WatchKeys, Urgent, [Found, NotFound]),
         new(PeerOperation.ReportChanges, Urgent, [Found]),
+        new(PeerOperation.ProbeMembers, Urgent, [Found]) { MinKeyLength = 1 },
     ];
 
     /// <summary>Returns the operation's row of the table.</summary>

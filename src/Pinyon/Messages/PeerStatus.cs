@@ -70,9 +70,8 @@ internal enum PeerStatus : byte
     Overflow,
 
     /// <summary>
-    /// The write was rejected by a fallback node, which serves the key only while its owner is unreachable. Either the
-    /// fallback node can still reach the owner or an earlier fallback node, or the write depends on an existing entry
-    /// that the fallback node may not have. Nothing changed.
+    /// The write was rejected by a fallback node that can still reach the key's owner or an earlier fallback node.
+    /// Nothing changed.
     /// </summary>
     RejectedByFallback,
 

@@ -17,7 +17,8 @@ internal static class FallbackWritePolicy
     //   caller ── ✕ ── owner        The owner does not reply. The fallback node accepts the write, and sends it to
     //      └── fallback ✕─┘         the owner as a hint once the owner is reachable.
     //
-    // Conditional writes and updates are always refused, because the fallback node may not have the current entry.
+    // A conditional write or an update is evaluated on the fallback node's own entry, which may be missing or old.
+    // Its result then reaches the owner and the replicas like any other write.
     //
     // A fallback node that is leaving would lose the writes that it accepts, so it redirects them to the next fallback
     // node, if there is one. That node accepts them without pinging the earlier members again.
@@ -64,31 +65,16 @@ internal static class FallbackWritePolicy
     /// <param name="isLeaving">Whether this node is leaving the cluster.</param>
     public static PeerResult? FindRefusal(ClusterView view, PeerRequest request, int index, bool isLeaving)
     {
-        if (IsRefused(view, request, index, out PeerResult refusal)) return refusal;
         int slot = request.Items[index].Key.Slot;
-        return isLeaving && TryRedirectToNextFallback(view, request, slot, out PeerResult moved) ? moved : null;
-    }
-
-    /// <summary>
-    /// Returns whether this node must refuse a write that was sent to it as a fallback node. It refuses conditional
-    /// writes and atomic updates, and any write while the owner or an earlier fallback node is not down.
-    /// </summary>
-    /// <param name="view">The current cluster view.</param>
-    /// <param name="request">The write request.</param>
-    /// <param name="index">The index of the item to check.</param>
-    /// <param name="refused">The result to return if the write is refused.</param>
-    private static bool IsRefused(ClusterView view, PeerRequest request, int index, out PeerResult refused)
-    {
-        PeerItem item = request.Items[index];
-        int slot = item.Key.Slot;
-        refused = default;
         bool isFallbackWrite = request.Header.FallbackRank > 0 && !view.IsServing(slot);
-        if (!isFallbackWrite) return false;
+        if (!isFallbackWrite) return null;
 
-        bool isRefused = request.Operation.DependsOnEntry(item)
-            || (!request.Header.IsFinal && view.GetPrecedingLinks(slot).Any(link => link.State is not LinkState.Down));
-        if (isRefused) refused = new PeerResult(PeerStatus.RejectedByFallback);
-        return isRefused;
+        if (!request.Header.IsFinal && view.AnyPrecedingLink(slot, static link => link.State is not LinkState.Down))
+        {
+            return new PeerResult(PeerStatus.RejectedByFallback);
+        }
+
+        return isLeaving && TryRedirectToNextFallback(view, request, slot, out PeerResult moved) ? moved : null;
     }
 
     /// <summary>Redirects a fallback write to the next available fallback node, because this node is leaving.</summary>
@@ -100,7 +86,7 @@ internal static class FallbackWritePolicy
     {
         moved = default;
         int ownRank = request.Header.FallbackRank;
-        if (ownRank == 0 || request.Operation is PeerOperation.SetWithLoadLease || view.IsServing(slot)) return false;
+        if (request.Operation is PeerOperation.SetWithLoadLease) return false;
         for (int rank = ownRank + 1; rank <= ClusterView.MaxFallbackNodes && rank < view.Members.Length; rank++)
         {
             if (view.GetLinkAtRank(slot, rank) is not { CanAcceptSlots: true } next) continue;

@@ -19,7 +19,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     //                                              a frozen member could wake up and apply it over newer writes.
     //   a plain write; the connection broke        never, if the member is reachable again at once: it may have applied
     //                                              the write, and a retry would undo other callers' later writes
-    //   a conditional write or an update           never, because the outcome is unknown
+    //   a conditional write or an update           never once it has been sent, because the outcome is unknown
     //
     // A fallback node refuses a write while it can reach the owner or an earlier fallback node. After a refusal, this
     // node pings those members, because one may have just recovered. If they are still down, the write is retried at
@@ -40,12 +40,12 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     /// </summary>
     private static readonly TimeSpan RefusalRetryDelay = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>How long one attempt of an unconditional write of up to 64 KB stays valid after it is sent.</summary>
+    /// <summary>How long one attempt of a write of up to 64 KB stays valid after it is sent.</summary>
     public static readonly TimeSpan SmallWriteAttemptTimeout = TimeSpan.FromSeconds(1.5);
 
     /// <summary>
     /// Returns how long a write attempt stays valid after it is sent. The receiving member rejects the attempt after
-    /// this time, so that the write can then be retried safely at another member.
+    /// this time, so that a frozen member cannot wake up and apply it over the writes that a fallback node accepted.
     /// </summary>
     /// <param name="call">The request that the write belongs to.</param>
     /// <param name="attempts">The number of attempts to the same member, including this one.</param>
@@ -54,10 +54,10 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
         TimeSpan remaining = call.Deadline.Remaining;
         long largeBytes = Math.Max(call.ValueBytes - PeerResult.MaxInlineValueLength, 0);
 
-        // Allow all the remaining time for a conditional write, which is never retried, and for a large write that
-        // this member has already received too late, because the next transfer may be just as slow.
+        // Allow all the remaining time for a large write that this member has already received too late, because the
+        // next transfer may be just as slow.
         bool isSlowTransfer = largeBytes > 0 && attempts > 1;
-        if (isSlowTransfer || !call.IsUnconditional) return remaining;
+        if (isSlowTransfer) return remaining;
 
         TimeSpan timeout = SmallWriteAttemptTimeout + TimeSpan.FromSeconds(largeBytes / MinBytesPerSecond);
         return timeout < remaining ? timeout : remaining;
@@ -82,6 +82,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
             (outcome.WasUnresponsive ? unresponsive : broken).Add(link);
         }
 
+        await FallbackProber.ProbeAsync(call, views.Current, node, cancellationToken);
         await Task.WhenAll(possiblyRecovered.Union(broken).Select(link => link.ProbeAsync()));
         unresponsive.UnionWith(broken.Where(link => link is { State: LinkState.Down, HasExited: false }));
         broken.RemoveWhere(link => link.State is LinkState.Down);
@@ -113,11 +114,6 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
         if (mayBeApplied) return null;
 
         if (IsInDoubtWrite(call, outcome)) call.SaveFirstError(index);
-
-        RequestTarget next = call.GetTarget(index);
-        bool isRefusalFinal = outcome.IsRefused
-            && next.Rank >= outcome.Rank
-            && call.Operation.DependsOnEntry(call.Items[index]);
-        return isRefusalFinal ? null : next;
+        return call.GetTarget(index);
     }
 }

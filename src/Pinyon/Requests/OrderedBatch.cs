@@ -221,16 +221,14 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         return isBlocked;
     }
 
-    // Conditional sets get their own request, because they would keep plain sets from failing over.
     private static Lane FindLane(List<Lane> round, in Entry entry, int capacity)
     {
-        bool isConditional = entry.Item.When is not Condition.Always;
         foreach (Lane lane in round)
         {
-            if (lane.Operation == entry.Operation && lane.IsConditional == isConditional) return lane;
+            if (lane.Operation == entry.Operation) return lane;
         }
 
-        round.Add(new Lane(entry.Operation, isConditional, new List<int>(capacity)));
+        round.Add(new Lane(entry.Operation, new List<int>(capacity)));
         return round[^1];
     }
 
@@ -373,7 +371,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     }
 
     /// <summary>The operations of one kind in a round, which the router sends as one request for each owner.</summary>
-    private sealed record Lane(PeerOperation Operation, bool IsConditional, List<int> Indexes)
+    private sealed record Lane(PeerOperation Operation, List<int> Indexes)
     {
         public PeerItem[] Items { get; set; } = [];
     }

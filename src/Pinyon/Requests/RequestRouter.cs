@@ -285,12 +285,12 @@ internal sealed class RequestRouter(
         }
 
         // 2c. Convert each remaining failure status into an exception. For a retried write, report the first attempt's
-        // error, because that attempt may have been applied.
+        // error, because that attempt may have been applied. But never hide that the last attempt may have been.
         for (int i = 0; i < call.Outcomes.Length; i++)
         {
             ItemOutcome outcome = FailureMapper.ResolveStatus(call.Outcomes[i]);
-            CacheException? error = outcome.Error is null ? null : call.FirstErrors?[i] ?? outcome.Error;
-            call.Outcomes[i] = outcome with { Error = error };
+            bool keepsError = outcome.Error is null or { Failure: CacheFailure.OutcomeUnknown };
+            call.Outcomes[i] = keepsError ? outcome : outcome with { Error = call.FirstErrors?[i] ?? outcome.Error };
         }
 
         // 2d. Run this node's loader for the missing keys whose owners have no loader.

@@ -116,25 +116,23 @@ internal sealed class EntryEditor(
 
     /// <summary>
     /// Gives an existing entry the version, expiration time and time to idle in <paramref name="options"/>, without
-    /// copying a large value.
+    /// copying a large value. Like any other write, the change makes a provisional entry a regular one.
     /// </summary>
     public WriteStatus SetExpiration(
         in CacheKey key, in EntryLookupResult lookup, in EntryMetadata metadata, in WriteOptions options)
     {
-        if (metadata.RefreshAt == 0) return writer.Expire(key, options).Status;
+        if (metadata is { RefreshAt: 0, IsProvisional: false }) return writer.Expire(key, options).Status;
+
+        EntryPrefix prefix = EntryAttributes.Of(lookup, metadata).ToPrefix();
+        if (metadata.RefreshAt == 0) return writer.Expire(key, options, prefix.Encode([])).Status;
 
         // An entry that is scheduled for a background refresh also stores its refresh and expiration times in its
         // prefix. Keep the refresh only if it is due before the new expiration time. Otherwise schedule it for that
         // time, at which the store removes the entry, so that the prefix keeps its length and is overwritten in place.
         long expiresAt = options.ExpiresAt;
-        if (expiresAt == metadata.ExpiresAt)
-        {
-            return writer.Expire(key, options with { ExpiresAt = metadata.RemoveAt }).Status;
-        }
-
-        bool keepsRefresh = expiresAt == 0 || metadata.RefreshAt < expiresAt;
+        bool keepsRefresh = expiresAt == 0 || expiresAt == metadata.ExpiresAt || metadata.RefreshAt < expiresAt;
         long staleIfError = metadata.RemoveAt == 0 ? 0 : metadata.RemoveAt - metadata.ExpiresAt;
-        EntryPrefix prefix = EntryAttributes.Of(lookup, metadata).ToPrefix() with
+        prefix = prefix with
         {
             RefreshAt = keepsRefresh ? metadata.RefreshAt : expiresAt,
             ExpiresAt = expiresAt,

@@ -3,16 +3,16 @@ namespace Pinyon.Transactions;
 /// <summary>Says whether a transaction writes, and whether it may be repeated after a failure.</summary>
 internal enum TransactionKind : byte
 {
-    /// <summary>The transaction only reads. It can be retried anywhere, and fallback nodes serve it.</summary>
+    /// <summary>The transaction only reads. It can be retried anywhere.</summary>
     ReadOnly,
 
     /// <summary>
-    /// The transaction's writes do not depend on the existing entries, so it fails over like an unconditional set.
+    /// The transaction's writes do not depend on the existing entries, so it is retried like an unconditional set.
     /// </summary>
     PlainWrite,
 
     /// <summary>
-    /// The transaction's writes depend on the existing entries. It is never resent, and fallback nodes refuse it.
+    /// The transaction's writes depend on the existing entries. It is never resent if its reply is lost.
     /// </summary>
     Update,
 }

@@ -56,7 +56,7 @@ public sealed class RequestCodecTests
             "RenewReadLease", "Update", "Touch", "Scan", "ImportSlots", "MigrateSlots", "Publish", "AcquireLoadLease",
             "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease", "ReportReads", "RemovePrefix", "GetReport",
             "ReadTransaction", "WriteTransaction", "UpdateTransaction", "CountSubscribers", "ListSubscriptions",
-            "WatchKeys", "ReportChanges",
+            "WatchKeys", "ReportChanges", "ProbeMembers",
         ]);
         Enum.GetNames<PeerUpdateKind>().ShouldBe(
         [

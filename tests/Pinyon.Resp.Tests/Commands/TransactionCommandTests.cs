@@ -127,17 +127,27 @@ public sealed class TransactionCommandTests
     });
 
     [Fact]
-    public void Exec_WhileAnOwnerIsDown_FailsOnlyThatOwnersUpdates() => RespCluster.Run(3, async cluster =>
+    public void Exec_WhileAnOwnerIsDown_RunsAtTheFallbackNode() => RespCluster.Run(3, async cluster =>
     {
         string up = cluster.KeyOwnedBy(1);
         string down = cluster.KeyOwnedBy(2);
-        cluster.Virtual.Partition(cluster.Virtual.Nodes[2]);
-        await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(3));
+        cluster.Virtual.Kill(cluster.Virtual.Nodes[2]);
         TestClient client = cluster.Connect();
 
         (await client.PipelineAsync("MULTI", $"SET {down} 1", $"SET {up} 1", "EXEC"))[^1].ShouldBe("[OK, OK]");
-        string[] replies = await client.PipelineAsync("MULTI", $"INCR {up}", $"INCR {down}", "EXEC");
-        replies[^1].ShouldStartWith("[:2, -TRYAGAIN");
+        (await client.PipelineAsync("MULTI", $"INCR {up}", $"INCR {down}", "EXEC"))[^1].ShouldBe("[:2, :2]");
+        (await client.PipelineAsync($"WATCH {down}", "MULTI", $"INCR {down}", "EXEC"))[^1].ShouldBe("[:3]");
+    });
+
+    [Fact]
+    public void Exec_WhileAKeyCannotBeWritten_FailsOnlyThatKeysCommands() => RespCluster.Run(3, async cluster =>
+    {
+        string up = cluster.KeyOwnedBy(1);
+        string cut = await cluster.CutOffKeyAsync();
+
+        string[] replies = await cluster.Connect().PipelineAsync("MULTI", $"INCR {up}", $"INCR {cut}", "EXEC");
+
+        replies[^1].ShouldStartWith("[:1, -TRYAGAIN");
     });
 
     [Fact]

@@ -103,14 +103,28 @@ public sealed class PipelineTests
         });
 
     [Fact]
-    public void Update_WhileTheOwnerIsDown_FailsAloneAndSaysWhatToDo() => Run(_ => { }, async cluster =>
+    public void Updates_WhileTheOwnerIsDown_RunInOrderAtTheFallbackNode() => Run(_ => { }, async cluster =>
     {
         string key = cluster.KeyOwnedBy(2);
+        string other = cluster.KeyOwnedBy(1);
         TestClient client = cluster.Connect();
         cluster.Virtual.Kill(cluster.Virtual.Nodes[2]);
-        await client.CallAsync("GET", key);
 
-        string[] replies = await client.PipelineAsync($"SET {key} 1", $"INCR {key}", $"INCR {key}", $"GET {key}");
+        string[] replies = await client.PipelineAsync(
+            $"MSETNX {key} 1 {other} 1", $"INCR {key}", $"EXPIRE {key} 60", $"SET {key} 0 NX", $"APPEND {key} 0",
+            $"RENAME {key} {other}", $"GET {other}");
+
+        replies.ShouldBe([":1", ":2", ":1", "(nil)", ":2", "OK", "20"]);
+    });
+
+    [Fact]
+    public void Update_ThatNoNodeMayRun_FailsAloneAndSaysWhatToDo() => Run(_ => { }, async cluster =>
+    {
+        string cut = await cluster.CutOffKeyAsync();
+        string other = cluster.KeyOwnedBy(1);
+
+        string[] replies = await cluster.Connect().PipelineAsync(
+            $"SET {other} 1", $"INCR {cut}", $"INCR {cut}", $"GET {other}");
 
         replies.Select(reply => reply.Split(' ')[0]).ShouldBe(["OK", "-TRYAGAIN", "-TRYAGAIN", "1"]);
     });

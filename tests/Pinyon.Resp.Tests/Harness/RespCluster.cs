@@ -66,6 +66,19 @@ internal sealed class RespCluster
         .Select(number => $"{prefix}{number}")
         .First(key => Virtual.GetOwner(key) == _members[node].Node);
 
+    /// <summary>
+    /// Cuts the link between nodes 0 and 2, and returns a key that node 0 can then not write: node 2 owns the key, and
+    /// its fallback node, node 1, still reaches node 2.
+    /// </summary>
+    public async Task<string> CutOffKeyAsync()
+    {
+        Virtual.Partition(_members[0].Node, _members[2].Node);
+        await _members[0].Node.Node.PingAsync(_members[2].Node.Name);
+        return Enumerable.Range(0, 100)
+            .Select(number => KeyOwnedBy(2, $"cut{number}-"))
+            .First(key => _members[1].Node.Node.View.IsFallbackNode(new CacheKey(key).Slot, rank: 1));
+    }
+
     private void StartServer(VirtualNode node) =>
         _members.Add((node, RespServerFactory.Create(node.Node, _options, node.Get<TimeProvider>(), Log)));
 }

@@ -76,12 +76,10 @@ public sealed class RespProcedureTests
     });
 
     [Fact]
-    public void Rename_WhileTheTargetsOwnerIsDown_KeepsTheSource() => RespCluster.Run(3, async cluster =>
+    public void Rename_WhileTheTargetCannotBeWritten_KeepsTheSource() => RespCluster.Run(3, async cluster =>
     {
         string source = cluster.KeyOwnedBy(1);
-        string target = cluster.KeyOwnedBy(2);
-        cluster.Virtual.Partition(cluster.Virtual.Nodes[2]);
-        await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(3));
+        string target = await cluster.CutOffKeyAsync();
 
         await cluster.Connect().ExpectAsync($"""
             SET {source} v => OK

@@ -49,15 +49,15 @@ public sealed class TelemetryTests
     {
         await using var cluster = TestCluster.Of("failing", "lost");
         PinyonNode node = cluster["failing"];
-        cluster.Transport.SetLink(TestCluster.MemberNamed("lost"), InProcessLinkState.Refused);
+        cluster.Transport.SetLink(TestCluster.MemberNamed("lost"), InProcessLinkState.Silent);
         using var measured = new RecordedMeasurements("failing");
         CacheKey key = TestCluster.KeysOf(node, "lost").First();
 
-        await Should.ThrowAsync<CacheException>(
-            async () => await node.GetGroup("default").IncrementAsync(key, 1, cancellationToken: Token));
+        Task increment = node.GetGroup("default").IncrementAsync(key, 1, cancellationToken: Token).AsTask();
+        cluster.Time.Advance(TimeSpan.FromSeconds(1.6));
+        await Should.ThrowAsync<CacheException>(increment);
 
-        measured.TagsOf("pinyon.request.duration").ShouldBe(
-            ["group=default operation=update result=owner_unreachable"]);
+        measured.TagsOf("pinyon.request.duration").ShouldBe(["group=default operation=update result=outcome_unknown"]);
         measured.TagsOf("pinyon.peer.call.duration").ShouldBe(["operation=update result=unreachable"]);
         measured.Read("pinyon.links").ShouldBe(new Dictionary<string, double>
         {

@@ -108,10 +108,11 @@ public sealed class RingMismatchTests : IAsyncDisposable
             return ValueTask.CompletedTask;
         };
 
+        ulong deadline = (ulong)_cluster.Time.GetUtcNow().AddSeconds(3).ToUnixTimeMilliseconds();
         await On("a").TrySetAsync(key, Value, WriteCondition.IfAbsent, Cancellation);
 
         limits.Count.ShouldBe(2);
-        limits[1].ShouldBeInRange(limits[0] - 1, limits[0]);
+        limits[1].ShouldBeInRange(deadline - 1, deadline);
     }
 
     [Fact]

@@ -182,23 +182,6 @@ public sealed class LostOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task WriteThatDependsOnTheEntry_WithoutItsOwner_IsRejectedAndChangesNothing()
-    {
-        _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
-        CacheGroup group = _cluster.On(_cluster.Other);
-
-        foreach (Func<Task> write in (Func<Task>[])[
-            () => group.IncrementAsync(_cluster.Key, 1, cancellationToken: Cancellation).AsTask(),
-            () => group.TrySetAsync(
-                _cluster.Key, new CacheValue("nut"u8.ToArray()), WriteCondition.IfAbsent, Cancellation).AsTask()])
-        {
-            (await Should.ThrowAsync<CacheException>(write)).Failure.ShouldBe(CacheFailure.OwnerUnreachable);
-        }
-
-        (await _cluster.GetAsync(_cluster.Other)).ShouldBeNull();
-    }
-
-    [Fact]
     public void Loads_WhileTheOwnerIsLost_AreTwoAtMostAndNothingOfThemIsFoundAtTheNextLoss() => _loading.Run(async () =>
     {
         _loading.Set(_loading.Owner, InProcessLinkState.Held);

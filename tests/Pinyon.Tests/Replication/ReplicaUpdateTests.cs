@@ -85,18 +85,4 @@ public sealed class ReplicaUpdateTests : IAsyncDisposable
         Encoding.ASCII.GetString(replica.Value.Span).ShouldBe("42");
         (await _cluster.StoredAtAsync(_cluster.Owner)).Version.ShouldBe(replica.Version);
     }
-
-    [Fact]
-    public async Task Update_WhileItsOwnerIsAway_FailsWithoutUsingAFallback()
-    {
-        await _cluster.SetAsync("a", "41");
-        _cluster.Set(_cluster.Owner, InProcessLinkState.Refused);
-
-        CacheException error = await Should.ThrowAsync<CacheException>(
-            _cluster.On(_cluster.Other).IncrementAsync(_cluster.Key, cancellationToken: Cancellation).AsTask());
-
-        error.Failure.ShouldBe(CacheFailure.OwnerUnreachable, "it was never sent");
-        (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBe("41");
-        (await _cluster.On(_cluster.Other).TouchAsync(_cluster.Key, Cancellation)).ShouldNotBeNull("that is a read");
-    }
 }

@@ -36,7 +36,7 @@ public sealed class TransactionRoutingTests
         (await cluster.GetRemoteGroup("k").RunAsync("set k 1")).ShouldBe("NoSuchProcedure"));
 
     [Fact]
-    public void Transactions_WhileTheOwnerIsDown_FailOverByKind() => Run(replicas: 1, async cluster =>
+    public void Transactions_WhileTheOwnerIsDown_RunAtTheFallbackNode() => Run(replicas: 1, async cluster =>
     {
         VirtualNode owner = cluster.GetOwner("{t}a", Group);
         CacheGroup group = cluster.GetRemoteGroup("{t}a");
@@ -48,11 +48,10 @@ public sealed class TransactionRoutingTests
 
         (await group.RunAsync("get {t}a; get {t}b; get {t}c", TransactionKind.ReadOnly)).ShouldBe("3 nil 1");
         (await group.RunAsync("set {t}b 2; remove {t}c", TransactionKind.PlainWrite)).ShouldBe("Stored True");
-        (await Assert.ThrowsAsync<CacheException>(() => group.RunAsync("add {t}a 1")))
-            .Failure.ShouldBe(CacheFailure.OwnerUnreachable);
+        (await group.RunAsync("add {t}a 1; add {t}b 1")).ShouldBe("4 3");
         await cluster.HealAsync();
         await cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
-        owner.GetGroup(Group).TryRun("get {t}a; get {t}b; get {t}c", TransactionKind.ReadOnly).ShouldBe("3 2 nil");
+        owner.GetGroup(Group).TryRun("get {t}a; get {t}b; get {t}c", TransactionKind.ReadOnly).ShouldBe("4 3 nil");
     });
 
     [Theory]

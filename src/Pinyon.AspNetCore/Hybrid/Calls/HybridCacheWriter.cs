@@ -126,8 +126,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         catch (CacheException)
         {
             // Return false, so that the caller removes the entry instead. A removal can succeed where the conditional
-            // update above failed: while the key's owner is unreachable, its fallback node accepts removals but rejects
-            // conditional writes.
+            // update above failed, because only a removal is retried at a fallback node if its reply is lost.
             return false;
         }
     }
