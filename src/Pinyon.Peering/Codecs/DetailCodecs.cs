@@ -17,10 +17,31 @@ internal static class DetailCodecs
         [3] = new ScanCodec(),
         [4] = new ReadOptionsCodec(),
         [5] = new TransactionCodec(),
+        [6] = new CachedCopyCodec(),
+        [7] = new InvalidationRoundCodec(),
+        [8] = new LoadLeaseRequestCodec(),
+        [9] = new LoadLeaseRenewalCodec(),
+        [10] = new LoadLeaseReleaseCodec(),
+        [11] = new LoadLeaseWriteCodec(),
+        [12] = new ChannelScopeCodec(),
+        [13] = new KeyWatchCodec(),
+        [14] = new WatchLeaseRenewalCodec(),
+        [15] = new ChangeReportCodec(),
+        [16] = new ReadReportCodec(),
+        [17] = new ReportRequestCodec(),
 
         // Details of results.
         [64] = new EntryMetadataCodec(),
         [65] = new ScanPageCodec(),
+        [66] = new FallbackRedirectCodec(),
+        [67] = new ClockRejectionCodec(),
+        [68] = new ErrorCodec(),
+        [69] = new KeyUsageCodec(),
+        [70] = new TransactionSizeCodec(),
+        [71] = new LoadLeaseGrantCodec(),
+        [72] = new SubscriberCountCodec(),
+        [73] = new NameListCodec(),
+        [74] = new WatchLeaseGrantCodec(),
     }.ToFrozenDictionary();
 
     private static readonly FrozenDictionary<Type, KeyValuePair<byte, DetailCodec>> RowsByType =

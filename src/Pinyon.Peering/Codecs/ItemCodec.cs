@@ -19,6 +19,7 @@ internal static class ItemCodec
     //   content type      length u16 | ASCII
     //   data type         u8
     //   detail            see DetailCodecs
+    //   for L1            no data
 
     /// <summary>
     /// The encoded size in bytes of an item with no key and no fields, such as the item of a clear request.
@@ -40,7 +41,8 @@ internal static class ItemCodec
         ContentType = 1 << 8,
         Type = 1 << 9,
         Detail = 1 << 10,
-        All = (Detail << 1) - 1,
+        ForL1 = 1 << 11,
+        All = (ForL1 << 1) - 1,
     }
 
     /// <summary>Returns the encoded size of an item in bytes, excluding its value.</summary>
@@ -119,6 +121,7 @@ internal static class ItemCodec
             TimeToIdle = fields.HasFlag(Fields.TimeToIdle) ? message.ReadInt64() : 0,
             Tags = fields.HasFlag(Fields.Tags) ? TagsCodec.Read(ref message, out error) : default,
             IsHot = fields.HasFlag(Fields.Hot),
+            IsForL1 = fields.HasFlag(Fields.ForL1),
             ContentType = fields.HasFlag(Fields.ContentType) ? message.ReadContentType() : null,
             Type = fields.HasFlag(Fields.Type) ? (EntryType)message.ReadByte() : EntryType.String,
         };
@@ -145,6 +148,7 @@ internal static class ItemCodec
         | (item.TimeToIdle == 0 ? Fields.None : Fields.TimeToIdle)
         | (item.Tags.IsDefaultOrEmpty ? Fields.None : Fields.Tags)
         | (item.IsHot ? Fields.Hot : Fields.None)
+        | (item.IsForL1 ? Fields.ForL1 : Fields.None)
         | (item.ContentType is null ? Fields.None : Fields.ContentType)
         | (item.Type is EntryType.String ? Fields.None : Fields.Type)
         | (item.Detail is null ? Fields.None : Fields.Detail);
@@ -160,13 +164,6 @@ internal static class ItemCodec
         return operation.Operation is PeerOperation.RemoveTag ? ProtocolError.BadTag : ProtocolError.KeyTooLong;
     }
 
-    // Validates the operation-specific data of an item, which must have the type that the operation requires. An
-    // operation that requires none still accepts an entry state or read options.
-    private static ProtocolError ValidateDetail(OperationDefinition operation, in PeerItem item)
-    {
-        bool isOptional = operation.Detail is null && item.Detail is PeerEntryState or PeerReadOptions;
-        return item.Detail?.GetType() == operation.Detail || isOptional
-            ? ProtocolError.None
-            : ProtocolError.WrongDetail;
-    }
+    private static ProtocolError ValidateDetail(OperationDefinition operation, in PeerItem item) =>
+        operation.Allows(item.Detail) ? ProtocolError.None : ProtocolError.WrongDetail;
 }

@@ -1,6 +1,7 @@
 using System.Buffers.Binary;
 using System.Text;
 using System.Text.Unicode;
+using Pinyon.Routing;
 
 namespace Pinyon.Peering.Codecs;
 
@@ -120,6 +121,9 @@ internal ref struct MessageReader
         int start = Advance(length);
         return IsMalformed ? default : _message.Slice(start, length);
     }
+
+    /// <summary>Reads a bitmap with one bit for each slot.</summary>
+    public SlotSet ReadSlots() => SlotSet.FromBytes(ReadBytes(SlotSet.ByteLength).Span);
 
     /// <summary>Reads a value's length from the metadata and returns the corresponding slice of the payload.</summary>
     /// <param name="stream">

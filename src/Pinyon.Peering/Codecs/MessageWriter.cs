@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.Runtime.InteropServices;
 using System.Text;
+using Pinyon.Routing;
 
 namespace Pinyon.Peering.Codecs;
 
@@ -87,6 +88,9 @@ internal ref struct MessageWriter
         if (!IsCounter) bytes.CopyTo(_bytes[_position..]);
         _position += bytes.Length;
     }
+
+    /// <summary>Writes a bitmap with one bit for each slot.</summary>
+    public void Write(SlotSet slots) => Write(slots.ToBytes());
 
     /// <summary>Writes a string as UTF-8 with a 16-bit length prefix.</summary>
     public void Write(string text)

@@ -9,10 +9,9 @@ internal static class ResultCodec
     //
     //   value           length u32; the bytes are in the payload
     //   flags           u32
-    //   version         u64; in a redirect, the run ID of the owner
+    //   version         u64
     //   time to live    ms i64
-    //   owner           name | address | weight u8                a string is: length u16 | UTF-8
-    //   hot             no data
+    //   owner           name | address | weight u8 | run ID u64   a string is: length u16 | UTF-8
     //   near-cache time ms i64
     //   expired         no data
     //   not loaded      no data
@@ -32,13 +31,12 @@ internal static class ResultCodec
         Version = 1 << 2,
         TimeToLive = 1 << 3,
         Owner = 1 << 4,
-        Hot = 1 << 5,
-        NearCacheTime = 1 << 6,
-        Expired = 1 << 7,
-        NotLoaded = 1 << 8,
-        ContentType = 1 << 9,
-        Type = 1 << 10,
-        Detail = 1 << 11,
+        NearCacheTime = 1 << 5,
+        Expired = 1 << 6,
+        NotLoaded = 1 << 7,
+        ContentType = 1 << 8,
+        Type = 1 << 9,
+        Detail = 1 << 10,
         All = (Detail << 1) - 1,
     }
 
@@ -56,7 +54,8 @@ internal static class ResultCodec
             + (fields.HasFlag(Fields.Type) ? 1 : 0);
         if (result.Owner is { } owner)
         {
-            size += MessageWriter.SizeOf(owner.Name) + MessageWriter.SizeOf(owner.Address.ToString()) + 1;
+            size += MessageWriter.SizeOf(owner.Name) + MessageWriter.SizeOf(owner.Address.ToString());
+            size += sizeof(byte) + sizeof(ulong);
         }
 
         return size + DetailCodecs.SizeOf(result.Detail);
@@ -69,13 +68,14 @@ internal static class ResultCodec
         message.Write((ushort)fields);
         if (fields.HasFlag(Fields.Value)) message.Write((uint)result.Length);
         if (fields.HasFlag(Fields.Flags)) message.Write(result.Flags);
-        if (fields.HasFlag(Fields.Version)) message.Write(GetVersionField(result));
+        if (fields.HasFlag(Fields.Version)) message.Write(result.Version);
         if (fields.HasFlag(Fields.TimeToLive)) message.Write(result.TimeToLive);
         if (result.Owner is { } owner)
         {
             message.Write(owner.Name);
             message.Write(owner.Address.ToString());
             message.Write((byte)owner.Weight);
+            message.Write(owner.RunId);
         }
 
         if (fields.HasFlag(Fields.NearCacheTime)) message.Write(result.NearCacheMilliseconds);
@@ -108,15 +108,10 @@ internal static class ResultCodec
             Stream = stream,
             IsExpired = fields.HasFlag(Fields.Expired),
             IsNotLoaded = fields.HasFlag(Fields.NotLoaded),
-            IsHot = fields.HasFlag(Fields.Hot),
             NearCacheMilliseconds = fields.HasFlag(Fields.NearCacheTime) ? message.ReadInt64() : 0,
             ContentType = fields.HasFlag(Fields.ContentType) ? message.ReadContentType() : null,
             Type = fields.HasFlag(Fields.Type) ? (EntryType)message.ReadByte() : EntryType.String,
         };
-        if (result.Owner is { } owner)
-        {
-            result = result with { Version = 0, Owner = owner with { RunId = result.Version } };
-        }
 
         ProtocolError error = ProtocolError.None;
         if (fields.HasFlag(Fields.Detail))
@@ -137,17 +132,12 @@ internal static class ResultCodec
             : ProtocolError.BadOwner;
     }
 
-    // The run ID lets a node that follows a redirect refuse another process at the owner's address. Redirects have no
-    // version, and members that predate this use of the field ignore it.
-    private static ulong GetVersionField(in PeerResult result) => result.Owner?.RunId ?? result.Version;
-
     private static Fields FieldsOf(in PeerResult result) =>
         (result.Length == 0 ? Fields.None : Fields.Value)
         | (result.Flags == 0 ? Fields.None : Fields.Flags)
-        | (GetVersionField(result) == 0 ? Fields.None : Fields.Version)
+        | (result.Version == 0 ? Fields.None : Fields.Version)
         | (result.TimeToLive == 0 ? Fields.None : Fields.TimeToLive)
         | (result.Owner is null ? Fields.None : Fields.Owner)
-        | (result.IsHot ? Fields.Hot : Fields.None)
         | (result.IsExpired ? Fields.Expired : Fields.None)
         | (result.IsNotLoaded ? Fields.NotLoaded : Fields.None)
         | (result.NearCacheMilliseconds == 0 ? Fields.None : Fields.NearCacheTime)
@@ -160,9 +150,10 @@ internal static class ResultCodec
         string name = message.ReadName();
         string address = message.ReadName();
         int weight = message.ReadByte();
+        ulong runId = message.ReadUInt64();
         bool isValid = weight is >= 1 and <= Member.MaxWeight
             && Member.IsValidName(name)
             && HostPort.TryParse(address, out _);
-        return isValid ? new Member(name, address, weight) : null;
+        return isValid ? new Member(name, address, weight) { RunId = runId } : null;
     }
 }

@@ -2,7 +2,10 @@ using Pinyon.Messages;
 
 namespace Pinyon.Peering.Codecs;
 
-/// <summary>Wire format: cursor u64 | count u32 | mode u8 | data type u8 | pattern length u16 | pattern.</summary>
+/// <summary>
+/// Wire format: cursor u64 | count u32 | mode u8 | data type u8 | pattern length u16 | pattern | has fallback slots u8
+/// | the bitmap of those slots, if any.
+/// </summary>
 internal sealed class ScanCodec : DetailCodec<PeerScan>
 {
     private const byte AnyType = byte.MaxValue;
@@ -28,6 +31,7 @@ internal sealed class ScanCodec : DetailCodec<PeerScan>
         {
             ReturnsEntries = mode is Mode.Entries,
             Type = type == AnyType ? null : (EntryType)type,
+            FallbackSlots = message.ReadBoolean() ? message.ReadSlots() : null,
         };
     }
 
@@ -45,5 +49,7 @@ internal sealed class ScanCodec : DetailCodec<PeerScan>
         message.Write((byte?)detail.Type ?? AnyType);
         message.Write((ushort)detail.Pattern.Length);
         message.Write(detail.Pattern.Span);
+        message.Write(detail.FallbackSlots is not null);
+        if (detail.FallbackSlots is { } slots) message.Write(slots);
     }
 }

@@ -3,7 +3,7 @@ using Pinyon.Messages;
 namespace Pinyon.Peering.Codecs;
 
 /// <summary>
-/// Wire format: next cursor u64 | count i64 | number of keys u32 | for each key: length u16 | key
+/// Wire format: next cursor u64 | count i64 | is from fallback u8 | number of keys u32 | for each key: length u16 | key
 /// | number of entries u32 | entries (see <see cref="ScanEntryCodec"/>).
 /// </summary>
 internal sealed class ScanPageCodec : DetailCodec<PeerScanPage>
@@ -12,6 +12,7 @@ internal sealed class ScanPageCodec : DetailCodec<PeerScanPage>
     {
         ulong nextCursor = message.ReadUInt64();
         long count = message.ReadInt64();
+        bool isFromFallback = message.ReadBoolean();
         // Reject a negative or huge number of matching keys. Callers add up these numbers from many pages, and the sum
         // must not overflow.
         if (count is < 0 or > int.MaxValue) return null;
@@ -32,13 +33,15 @@ internal sealed class ScanPageCodec : DetailCodec<PeerScanPage>
             error = ScanEntryCodec.Read(ref message, out entries[i]);
         }
 
-        return error is ProtocolError.None ? new PeerScanPage(nextCursor, count, keys) { Entries = entries } : null;
+        if (error is not ProtocolError.None) return null;
+        return new PeerScanPage(nextCursor, count, keys) { Entries = entries, IsFromFallback = isFromFallback };
     }
 
     protected override void Write(PeerScanPage detail, ref MessageWriter message)
     {
         message.Write(detail.NextCursor);
         message.Write(detail.Count);
+        message.Write(detail.IsFromFallback);
         message.Write((uint)detail.Keys.Count);
         foreach (ReadOnlyMemory<byte> key in detail.Keys)
         {

@@ -3,8 +3,8 @@ using Pinyon.Messages;
 namespace Pinyon.Peering.Codecs;
 
 /// <summary>
-/// Wire format: procedure (string) | maximum result length u32 | maximum copied bytes u32 | number of further keys u32
-/// | for each further key: length u16 | key.
+/// Wire format: procedure (string) | maximum result length u32 | maximum copied bytes u32 | origin u64
+/// | number of further keys u32 | for each further key: length u16 | key.
 /// </summary>
 /// <remarks>The transaction's first key is the key of the item, and <see cref="ItemCodec"/> fills it in.</remarks>
 internal sealed class TransactionCodec : DetailCodec<PeerTransaction>
@@ -14,6 +14,7 @@ internal sealed class TransactionCodec : DetailCodec<PeerTransaction>
         string procedure = message.ReadName();
         int maxResultLength = message.ReadClampedInt32();
         int maxCopiedBytes = message.ReadClampedInt32();
+        ulong origin = message.ReadUInt64();
         ProtocolError error = message.ReadCount(PeerTransaction.MaxKeys - 1, sizeof(ushort), out int furtherKeys);
         if (error is not ProtocolError.None) return null;
         if (procedure.Length is 0 or > PeerTransaction.MaxProcedureLength) return null;
@@ -29,6 +30,7 @@ internal sealed class TransactionCodec : DetailCodec<PeerTransaction>
         {
             MaxResultLength = maxResultLength,
             MaxCopiedBytes = maxCopiedBytes,
+            Origin = origin,
         };
     }
 
@@ -37,6 +39,7 @@ internal sealed class TransactionCodec : DetailCodec<PeerTransaction>
         message.Write(detail.Procedure);
         message.Write((uint)detail.MaxResultLength);
         message.Write((uint)detail.MaxCopiedBytes);
+        message.Write(detail.Origin);
         message.Write((uint)(detail.Keys.Length - 1));
         foreach (CacheKey key in detail.Keys.AsSpan(1))
         {

@@ -1,4 +1,3 @@
-using System.Text;
 using Pinyon.Messages;
 
 namespace Pinyon.Resp.Keyspaces;
@@ -34,8 +33,7 @@ internal static class TransactionResults
         PeerStatus.ResultTooLarge => throw new CacheException(
             CacheFailure.TooLarge, "The command was executed, but its reply is too large. Read fewer values at once."),
         PeerStatus.ProcedureFailed => throw new CacheException(
-            CacheFailure.InvalidReply,
-            $"The command failed at the key's owner: {Encoding.UTF8.GetString(result.Value.Span)}"),
+            CacheFailure.InvalidReply, $"The command failed at the key's owner: {result.ErrorMessage}"),
         _ => throw new CacheException(
             CacheFailure.InvalidReply, $"The key's owner answered the command with {result.Status}."),
     };

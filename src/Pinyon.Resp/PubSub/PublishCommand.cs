@@ -1,3 +1,4 @@
+using Pinyon.Messages;
 using Pinyon.PubSub;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;

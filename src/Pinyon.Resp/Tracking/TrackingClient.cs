@@ -93,7 +93,7 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
         CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
         TransactionKind kind = command.GetKind(call.Arguments);
         PeerItem item = RespProcedure.CreateItem(call.Encoded, command.GetKeys(call.Arguments), session.Protocol);
-        item = item with { ExpectedVersion = _origin };
+        item = item with { Transaction = item.Transaction! with { Origin = _origin } };
         ItemOutcome outcome;
         try
         {

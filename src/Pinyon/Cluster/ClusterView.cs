@@ -417,8 +417,8 @@ internal sealed class ClusterView
 
         if (GetSuccessorFallbackRank(slot, header) is > 0 and var later)
         {
-            uint flags = (uint)later | PeerResult.FinalFallbackFlag;
-            return new PeerResult(PeerStatus.Moved, Flags: flags, Owner: GetCurrentOwner(slot));
+            var redirect = new FallbackRedirect(later, IsFinal: true);
+            return new PeerResult(PeerStatus.Moved, Owner: GetCurrentOwner(slot)) { Detail = redirect };
         }
 
         int rank = ChooseTarget(slot, out MemberLink? link);
@@ -427,7 +427,7 @@ internal sealed class ClusterView
         // caller may also have come because the owner has failed and been removed (see AcceptsAsLastHop).
         if (header.FallbackRank > 0 || Slots.UsesZones) _ = link?.ProbeAsync();
         Member next = link?.Member ?? (rank > 0 ? Self : GetCurrentOwner(slot));
-        return new PeerResult(PeerStatus.Moved, Flags: (uint)rank, Owner: next);
+        return new PeerResult(PeerStatus.Moved, Owner: next) { Detail = rank > 0 ? new FallbackRedirect(rank) : null };
     }
 
     // A fallback node that leaves the cluster migrates its slots to a member further down each slot's preference list.

@@ -68,7 +68,7 @@ internal sealed class LinkQueue(
 
     private Ticket AddLocked(string group, in PeerItem item)
     {
-        long bytes = BytesPerItem + item.Key.Bytes.Length + item.Length;
+        long bytes = BytesPerItem + item.KeyBytes + item.Length;
         if (_open is null || _open.Group != group || _open.Bytes + bytes > MaxRequestBytes)
         {
             _open = new Request(group);

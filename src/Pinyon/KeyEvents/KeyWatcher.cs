@@ -40,8 +40,7 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
     private readonly Lock _lock = new();
     private readonly Dictionary<MemberLink, Lease> _leases = [];
 
-    /// <summary>The watched prefixes as a <see cref="NameList"/>.</summary>
-    private byte[] _prefixes = [];
+    private NameList _prefixes = NameList.Empty;
     private long _missReportedAt;
 
     public IWatchListener? Listener { get; set; }
@@ -65,8 +64,8 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
             lease = GetLeaseLocked(link);
             if (lease.Requests.IsFull) return false;
             if (lease.Number == 0 && lease.Renewal.IsCompleted) RenewLocked(lease);
-            WatchItemKind kind = group.UsesHashTags ? WatchItemKind.HashTaggedKey : WatchItemKind.Key;
-            ticket = lease.Requests.Enqueue(group.Name, new PeerItem(key, Flags: (uint)kind));
+            var watch = new PeerItem(key) { Detail = new KeyWatch(group.UsesHashTags) };
+            ticket = lease.Requests.Enqueue(group.Name, watch);
         }
 
         // Never continue on the caller's stack, which may hold the listener's lock.
@@ -76,7 +75,7 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
 
         // The near cache can have a value that the owner had evicted or reloaded before it recorded the watch.
         group.NearCache?.Cache.Invalidate(key.StoreKey, node.Time.Now);
-        lock (_lock) return result is { Status: PeerStatus.Found } watched && watched.Version == lease.Number;
+        lock (_lock) return result is { Status: PeerStatus.Found } && WatchLeaseGrant.NumberOf(result) == lease.Number;
     }
 
     /// <summary>
@@ -88,7 +87,7 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
         lock (_lock)
         {
             Lease[] leases = [.. GetOwnerLinks().Select(GetLeaseLocked)];
-            _prefixes = NameList.Encode(prefixes);
+            _prefixes = NameList.Of(prefixes);
             foreach (Lease lease in leases) RenewLocked(lease);
             return Task.WhenAll(leases.Select(static lease => lease.Renewal));
         }
@@ -103,7 +102,8 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
         for (int i = 0; i < request.Items.Length; i++)
         {
             PeerItem item = request.Items[i];
-            if (item.Flags == (uint)WatchItemKind.WholeGroup)
+            var change = (ChangeReport)item.Detail!;
+            if (change.IsWholeGroup)
             {
                 Listener?.OnGroupChanged(request.Group);
             }
@@ -114,9 +114,9 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
             }
 
             // Report consecutive keys with the same origin together.
-            bool isLast = i == request.Items.Length - 1 || request.Items[i + 1].ExpectedVersion != item.ExpectedVersion;
+            bool isLast = i == request.Items.Length - 1 || request.Items[i + 1].Detail != change;
             if (!isLast || keys.Count == 0) continue;
-            Listener?.OnKeysChanged(request.Group, [.. keys], item.ExpectedVersion);
+            Listener?.OnKeysChanged(request.Group, [.. keys], change.Origin);
             keys.Clear();
         }
 
@@ -135,7 +135,7 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
         lock (_lock)
         {
             bool isActive = listener.IsActive;
-            if (isActive && _prefixes.Length > 0)
+            if (isActive && _prefixes.Bytes > 0)
             {
                 foreach (MemberLink link in GetOwnerLinks()) GetLeaseLocked(link);
             }
@@ -181,19 +181,20 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
         {
             OnCompleted = results => OnReply(link, results),
         };
-        var lease = new Lease(requests) { HasGap = _prefixes.Length > 0 };
+        var lease = new Lease(requests) { HasGap = _prefixes.Bytes > 0 };
         _leases.Add(link, lease);
         return lease;
     }
 
     private void RenewLocked(Lease lease)
     {
-        var renewal = new PeerItem(Key: default, _prefixes, Flags: (uint)WatchItemKind.Renewal);
+        var renewal = new PeerItem { Detail = new WatchLeaseRenewal(_prefixes) };
         lease.RenewedAt = node.Time.Now;
         lease.Renewal = lease.Requests.Enqueue(PinyonNodeOptions.DefaultGroup, renewal).Results;
     }
 
-    private void OnReply(MemberLink link, PeerResult[]? results) => SetNumber(link, results?[^1].Version ?? 0);
+    private void OnReply(MemberLink link, PeerResult[]? results) =>
+        SetNumber(link, WatchLeaseGrant.NumberOf(results?[^1]));
 
     // Records the number of the lease that a member grants now, or 0 if it grants none.
     private void SetNumber(MemberLink link, ulong number)

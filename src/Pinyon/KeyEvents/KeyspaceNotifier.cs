@@ -3,6 +3,7 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
 using Pinyon.Cluster;
+using Pinyon.Messages;
 using Pinyon.PubSub;
 
 namespace Pinyon.KeyEvents;

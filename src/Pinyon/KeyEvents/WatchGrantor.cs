@@ -40,6 +40,7 @@ internal sealed class WatchGrantor(Func<string, bool> isDatabase, ViewPublisher 
     /// <inheritdoc cref="IWatchListener.OnKeysChanged" path="/param"/>
     public void OnKeysChanged(string group, ReadOnlySpan<CacheKey> keys, ulong origin)
     {
+        ChangeReport? change = null;
         lock (_lock)
         {
             foreach (Lease lease in _leases)
@@ -49,7 +50,9 @@ internal sealed class WatchGrantor(Func<string, bool> isDatabase, ViewPublisher 
                 {
                     bool hasPrefix = lease.HasPrefixOf(key) && isDatabase(group);
                     bool isWatched = lease.Keys.Remove(group, key, out _) || hasPrefix;
-                    if (isWatched) (changes ??= []).Add(new PeerItem(key.Copy(), ExpectedVersion: origin));
+                    if (!isWatched) continue;
+                    change ??= new ChangeReport(origin);
+                    (changes ??= []).Add(new PeerItem(key.Copy()) { Detail = change });
                 }
 
                 if (changes is not null) SendLocked(lease, group, [.. changes]);
@@ -65,7 +68,7 @@ internal sealed class WatchGrantor(Func<string, bool> isDatabase, ViewPublisher 
             foreach (Lease lease in _leases)
             {
                 lease.Keys.Clear(group);
-                SendLocked(lease, group, [new PeerItem(Key: default, Flags: (uint)WatchItemKind.WholeGroup)]);
+                SendLocked(lease, group, [new PeerItem { Detail = new ChangeReport(IsWholeGroup: true) }]);
             }
         }
     }
@@ -100,24 +103,22 @@ internal sealed class WatchGrantor(Func<string, bool> isDatabase, ViewPublisher 
         if (view.FindLink(request.Header.Sender) is not { } link) return new PeerResult(PeerStatus.NotFound);
 
         Lease? lease = Array.Find(_leases, each => each.Link == link);
-        var kind = (WatchItemKind)item.Flags;
-        if (kind is WatchItemKind.Renewal && item.Value.Length <= KeyWatcher.MaxPrefixListBytes)
+        if (item.Detail is WatchLeaseRenewal { Bytes: <= KeyWatcher.MaxPrefixListBytes } renewal)
         {
             lease ??= AddLeaseLocked(link);
             lease.RenewedAt = node.Time.Now;
-            lease.Prefixes = [.. NameList.Decode(item.Value.ToArray()).Take(KeyWatcher.MaxPrefixes)];
-            return new PeerResult(PeerStatus.Found, Version: lease.Number);
+            lease.Prefixes = [.. renewal.Prefixes.Decode().Take(KeyWatcher.MaxPrefixes).Select(key => key.Copy())];
+            return new PeerResult(PeerStatus.Found) { Detail = lease.Grant };
         }
 
         // Only a renewal starts a lease, because a lease without the holder's prefixes would miss their changes.
         if (lease is null) return new PeerResult(PeerStatus.NotFound);
-        bool isServed = kind is WatchItemKind.Key or WatchItemKind.HashTaggedKey
-            && view.IsServing(item.Key.WithHashTags(kind is WatchItemKind.HashTaggedKey).Slot);
-        if (!isServed) return new PeerResult(PeerStatus.NotFound, Version: lease.Number);
+        bool isServed = item.Detail is KeyWatch watch && view.IsServing(item.Key.WithHashTags(watch.UsesHashTags).Slot);
+        if (!isServed) return new PeerResult(PeerStatus.NotFound) { Detail = lease.Grant };
 
         while (WatchedBytes > node.MemoryPlan.WatchedKeyBytes) EvictLocked(_leases.MaxBy(each => each.Keys.Bytes)!);
         lease.Keys.Add(request.Group, item.Key.Copy(), value: true);
-        return new PeerResult(PeerStatus.Found, Version: lease.Number);
+        return new PeerResult(PeerStatus.Found) { Detail = lease.Grant };
     }
 
     private Lease AddLeaseLocked(MemberLink link)
@@ -127,7 +128,7 @@ internal sealed class WatchGrantor(Func<string, bool> isDatabase, ViewPublisher 
         {
             OnCompleted = results =>
             {
-                if (results is null) Revoke(each => each.Number == number);
+                if (results is null) Revoke(each => each.Grant.Number == number);
             },
         };
         var lease = new Lease(link, number, changes);
@@ -141,7 +142,7 @@ internal sealed class WatchGrantor(Func<string, bool> isDatabase, ViewPublisher 
         foreach ((string group, CacheKey key) in lease.Keys.ChooseVictims(minCount: 1))
         {
             lease.Keys.Remove(group, key, out _);
-            SendLocked(lease, group, [new PeerItem(key)]);
+            SendLocked(lease, group, [new PeerItem(key) { Detail = new ChangeReport() }]);
         }
     }
 
@@ -161,7 +162,7 @@ internal sealed class WatchGrantor(Func<string, bool> isDatabase, ViewPublisher 
     {
         public MemberLink Link => link;
 
-        public ulong Number => number;
+        public WatchLeaseGrant Grant { get; } = new(number);
 
         public LinkQueue Changes => changes;
 

@@ -3,15 +3,20 @@ using System.Buffers.Binary;
 namespace Pinyon.Messages;
 
 /// <summary>
-/// Encodes channel names, patterns or key prefixes as the value of a message. Each name is its length (u16) followed
-/// by its bytes.
+/// A list of channel names, patterns or key prefixes. The list stays encoded, so that many short names use no more
+/// memory than the message that carries them.
 /// </summary>
-internal static class NameList
+/// <param name="Encoded">For each name, its length (u16) followed by its bytes.</param>
+internal sealed record NameList(ReadOnlyMemory<byte> Encoded) : PeerDetail
 {
+    public static NameList Empty { get; } = new(Encoded: default);
+
+    public override long Bytes => Encoded.Length;
+
     public static long SizeOf(IEnumerable<CacheKey> names) =>
         names.Sum(static name => (long)sizeof(ushort) + name.Bytes.Length);
 
-    public static byte[] Encode(IReadOnlyCollection<CacheKey> names)
+    public static NameList Of(IReadOnlyCollection<CacheKey> names)
     {
         byte[] encoded = new byte[SizeOf(names)];
         Span<byte> rest = encoded;
@@ -22,12 +27,13 @@ internal static class NameList
             rest = rest[(sizeof(ushort) + name.Bytes.Length)..];
         }
 
-        return encoded;
+        return new NameList(encoded);
     }
 
-    /// <summary>Returns the names as slices of <paramref name="encoded"/>. A truncated name ends the list.</summary>
-    public static IEnumerable<CacheKey> Decode(ReadOnlyMemory<byte> encoded)
+    /// <summary>Returns the names as slices of <see cref="Encoded"/>. A truncated name ends the list.</summary>
+    public IEnumerable<CacheKey> Decode()
     {
+        ReadOnlyMemory<byte> encoded = Encoded;
         while (encoded.Length >= sizeof(ushort))
         {
             int end = sizeof(ushort) + BinaryPrimitives.ReadUInt16LittleEndian(encoded.Span);

@@ -19,8 +19,11 @@ internal sealed class OperationDefinition(PeerOperation operation, OperationTrai
     /// <summary>The statuses that mean that a write of the item's key took effect.</summary>
     public PeerStatus[] AppliedStatuses { get; init; } = [];
 
-    /// <summary>The type of the <see cref="PeerDetail"/> that every item must have, or null for none.</summary>
+    /// <summary>The type of the <see cref="PeerDetail"/> of the operation's items, or null for none.</summary>
     public Type? Detail { get; init; }
+
+    /// <summary>The types of detail that an item may have instead of <see cref="Detail"/>.</summary>
+    public Type[] OptionalDetails { get; init; } = [];
 
     public int MinItems { get; init; } = 1;
 
@@ -31,6 +34,11 @@ internal sealed class OperationDefinition(PeerOperation operation, OperationTrai
     public int MaxKeyLength { get; init; } = CacheKey.MaxLength;
 
     public bool Has(OperationTraits trait) => (traits & trait) != OperationTraits.None;
+
+    /// <summary>Returns whether an item of the operation may have <paramref name="detail"/>.</summary>
+    public bool Allows(PeerDetail? detail) => detail is null
+        ? Detail is null
+        : detail.GetType() == Detail || Array.IndexOf(OptionalDetails, detail.GetType()) >= 0;
 
     public bool CanReturn(PeerStatus status) =>
         (_statusMask & (1UL << (int)status)) != 0 || (status is PeerStatus.Moved && Has(OperationTraits.ForOwner));

@@ -8,7 +8,9 @@ namespace Pinyon.Messages;
 /// One key in a request to another member, together with the value and write options if the operation stores a value.
 /// </summary>
 /// <param name="Key">The key with its precomputed hash. Empty for operations on a whole group.</param>
-/// <param name="Value">The value's bytes. Empty if the operation carries no value.</param>
+/// <param name="Value">
+/// The caller's data: the value to write, the message to publish, or the argument of a transaction.
+/// </param>
 /// <param name="Flags">The entry's flags, which are stored unchanged.</param>
 /// <param name="TimeToLive">
 /// The time to live in milliseconds, counted from when the request is sent. Zero selects the group's default, which may
@@ -19,9 +21,8 @@ namespace Pinyon.Messages;
 /// internally.
 /// </param>
 /// <param name="ExpectedVersion">
-/// The version that <see cref="Condition.IfVersion"/> requires or, in a get, the version that the sender already has.
+/// The version that <see cref="Condition.IfVersion"/> requires.
 /// In <see cref="PeerOperation.Replicate"/>, the sender's clock at a time when the sender still had the entry.
-/// In a transaction, a number by which the sender recognizes its own writes among reported changes, or 0.
 /// </param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PeerItem(
@@ -59,9 +60,8 @@ internal readonly record struct PeerItem(
     public ImmutableArray<ReadOnlyMemory<byte>> Tags { get; init; }
 
     /// <summary>
-    /// The version and metadata that accompany the item. In <see cref="PeerOperation.Replicate"/> and
-    /// <see cref="PeerOperation.ReportReads"/>, they describe the entry as its owner stores it. In a clear or a tag
-    /// removal, the version is the limit at or below which entries are invalidated. Null for other operations.
+    /// The entry's version and metadata at its owner, if the operation is <see cref="PeerOperation.Replicate"/>;
+    /// otherwise null.
     /// </summary>
     public PeerEntryState? State
     {
@@ -105,8 +105,8 @@ internal readonly record struct PeerItem(
     /// <summary>The number of keys in the item. Only a transaction has more than one.</summary>
     public int KeyCount => Transaction?.Keys.Length ?? 1;
 
-    /// <summary>The size in bytes of all keys in the item.</summary>
-    public long KeyBytes => Key.Bytes.Length + (Transaction?.FurtherKeyBytes ?? 0);
+    /// <summary>The size in bytes of the item's key and of the variable-length data in its detail.</summary>
+    public long KeyBytes => Key.Bytes.Length + (Detail?.Bytes ?? 0);
 
     /// <summary>
     /// A large value that is streamed instead of being held in <see cref="Value"/>. Only a request with a single item
@@ -117,9 +117,9 @@ internal readonly record struct PeerItem(
     /// <summary>The length of the value in bytes, whether the value is in memory or streamed.</summary>
     public long Length => Stream?.Length ?? Value.Length;
 
-    /// <summary>
-    /// Whether the key is expected to be read frequently. In a get request, the flag means that the sender wants to
-    /// store the entry in its in-process (L1) cache.
-    /// </summary>
+    /// <summary>Whether the writer expects frequent reads of the key, so that it may be near-cached at once.</summary>
     public bool IsHot { get; init; }
+
+    /// <summary>Whether the reader wants to store the entry in its in-process (L1) cache.</summary>
+    public bool IsForL1 { get; init; }
 }

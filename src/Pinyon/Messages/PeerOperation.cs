@@ -84,9 +84,9 @@ internal enum PeerOperation : byte
     MigrateSlots,
 
     /// <summary>
-    /// Delivers messages to the receiver's subscribers. Each item's key is a channel, its value is the message, and its
-    /// flags are a <c>SubscriptionKind</c>. Only clients that may read the request's group receive the messages. The
-    /// flags of a result are the number of receivers.
+    /// Delivers messages to the receiver's subscribers. Each item has a channel as its key, the message as its value,
+    /// and a <see cref="ChannelScope"/>. Only clients that may read the request's group receive the messages. A result
+    /// has a <see cref="SubscriberCount"/>.
     /// </summary>
     Publish,
 
@@ -95,10 +95,9 @@ internal enum PeerOperation : byte
     /// to <see cref="PeerHeader.WaitMilliseconds"/> milliseconds.
     /// </summary>
     /// <remarks>
-    /// Each item's <see cref="PeerItem.ExpectedVersion"/> is the version of the cached entry that the sender
-    /// wants to replace. The result <see cref="PeerStatus.Found"/> means that a different version is now cached, so no
-    /// load is needed. <see cref="PeerStatus.NotFound"/> means that the sender should retry. An item's
-    /// <see cref="PeerItem.TimeToLive"/> is the fixed duration of the lease, or zero if the sender renews the lease.
+    /// Each item has a <see cref="LoadLeaseRequest"/>. The result <see cref="PeerStatus.Found"/> means that a different
+    /// version is now cached, so no load is needed. <see cref="PeerStatus.NotFound"/> means that the sender should
+    /// retry.
     /// </remarks>
     AcquireLoadLease,
 
@@ -106,9 +105,9 @@ internal enum PeerOperation : byte
     /// Extends the sender's load lease (its exclusive permission to load a key) while the load is still running.
     /// </summary>
     /// <remarks>
-    /// Each item carries the lease token in <see cref="PeerItem.ExpectedVersion"/>. The result
-    /// <see cref="PeerStatus.Found"/> means that the load has exceeded its timeout but may still store its value.
-    /// <see cref="PeerStatus.NotFound"/> means that the lease is gone.
+    /// Each item has a <see cref="LoadLeaseRenewal"/>. The result <see cref="PeerStatus.Found"/> means that the load
+    /// has exceeded its timeout but may still store its value. <see cref="PeerStatus.NotFound"/> means that the lease
+    /// is gone.
     /// </remarks>
     RenewLoadLease,
 
@@ -116,22 +115,20 @@ internal enum PeerOperation : byte
     /// Releases the sender's load lease (its exclusive permission to load a key) without storing a value.
     /// </summary>
     /// <remarks>
-    /// Each item carries the entry's tags, and the lease token in <see cref="PeerItem.ExpectedVersion"/>. The
-    /// result <see cref="PeerStatus.Found"/> means that the key was neither written nor invalidated during the load.
+    /// Each item has the entry's tags and a <see cref="LoadLeaseRelease"/>. The result <see cref="PeerStatus.Found"/>
+    /// means that the key was neither written nor invalidated during the load.
     /// </remarks>
     ReleaseLoadLease,
 
     /// <summary>
     /// Stores the value that the sender has loaded, provided that the sender still holds the key's load lease (the
-    /// exclusive permission to load the key). Each item carries the lease token in
-    /// <see cref="PeerItem.ExpectedVersion"/>.
+    /// exclusive permission to load the key). Each item has a <see cref="LoadLeaseWrite"/>.
     /// </summary>
     SetWithLoadLease,
 
     /// <summary>
-    /// Tells a replica or migration target which entries were read recently. Each item's <see cref="PeerItem.State"/>
-    /// has the entry's version, access frequency and remaining idle time. The result <see cref="PeerStatus.NotFound"/>
-    /// means that the receiver lacks the entry or has an older version.
+    /// Tells a replica or migration target which entries were read recently. Each item has a <see cref="ReadReport"/>.
+    /// The result <see cref="PeerStatus.NotFound"/> means that the receiver lacks the entry or has an older version.
     /// </summary>
     ReportReads,
 
@@ -142,8 +139,8 @@ internal enum PeerOperation : byte
     RemovePrefix,
 
     /// <summary>
-    /// Returns the receiver's description of its own state, as JSON in the result's value. The single item's key names
-    /// the kind of report, and the group is ignored.
+    /// Returns the receiver's description of its own state, as JSON in the result's value. The single item has a
+    /// <see cref="ReportRequest"/> and no key, and the group is ignored.
     /// </summary>
     GetReport,
 
@@ -159,26 +156,25 @@ internal enum PeerOperation : byte
     UpdateTransaction,
 
     /// <summary>
-    /// Counts the receiver's subscribers. Each item's key is a channel, and its flags are a <c>SubscriptionKind</c>.
-    /// The flags of a result are the number of subscribers.
+    /// Counts the receiver's subscribers. Each item has a channel as its key and a <see cref="ChannelScope"/>, and each
+    /// result has a <see cref="SubscriberCount"/>.
     /// </summary>
     CountSubscribers,
 
     /// <summary>
-    /// Lists the receiver's subscribed channels or patterns as a <see cref="NameList"/>. The single item's key is a
-    /// glob, and its flags are a <c>SubscriptionKind</c>.
+    /// Lists the receiver's subscribed channels or patterns as a <see cref="NameList"/>. The single item has a glob as
+    /// its key and a <see cref="ChannelScope"/>.
     /// </summary>
     ListSubscriptions,
 
     /// <summary>
-    /// Renews the sender's watch lease, or asks to be told when keys change. Each item's flags are a
-    /// <c>WatchItemKind</c>. The version of a result is the number of the lease, or zero if the sender has none.
+    /// Asks to be told when keys change. Each item has a <see cref="KeyWatch"/> or a <see cref="WatchLeaseRenewal"/>. A
+    /// result has a <see cref="WatchLeaseGrant"/> if the sender holds a watch lease.
     /// </summary>
     WatchKeys,
 
     /// <summary>
-    /// Tells the holder of a watch lease that keys have changed. Each item's flags are a <c>WatchItemKind</c>, and its
-    /// expected version is that of the transaction that made the change.
+    /// Tells the holder of a watch lease that keys have changed. Each item has a <see cref="ChangeReport"/>.
     /// </summary>
     ReportChanges,
 

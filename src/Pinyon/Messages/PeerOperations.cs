@@ -23,10 +23,16 @@ internal static class PeerOperations
     private static readonly OperationDefinition[] Table =
     [
         new(PeerOperation.Get,
-            Reads | ForOwner | LargeReplies | NearCacheable, [Found, Unchanged, NotFound, NotSent, Busy]),
+            Reads | ForOwner | LargeReplies | NearCacheable, [Found, Unchanged, NotFound, NotSent, Busy])
+        {
+            OptionalDetails = [typeof(PeerReadOptions), typeof(CachedCopy)],
+        },
         new(PeerOperation.Load,
             Reads | ForOwner | LargeReplies | NearCacheable | MayWait,
-            [Found, NotFound, LoadFailed, NotSent, Busy, TimedOut]),
+            [Found, NotFound, LoadFailed, NotSent, Busy, TimedOut])
+        {
+            OptionalDetails = [typeof(PeerReadOptions)],
+        },
         new(PeerOperation.Set, Writes | ForOwner, [Stored, ConditionFailed, .. NoSpace, .. Refusals])
         {
             AppliedStatuses = [Stored],
@@ -37,11 +43,13 @@ internal static class PeerOperations
         },
         new(PeerOperation.Clear, Writes | Broadcast, [Stored, DeadlineExceeded, Busy])
         {
+            OptionalDetails = [typeof(InvalidationRound)],
             MaxItems = 1,
             MaxKeyLength = 0,
         },
         new(PeerOperation.RemoveTag, Writes | Broadcast, [Stored, DeadlineExceeded, Busy])
         {
+            OptionalDetails = [typeof(InvalidationRound)],
             MinKeyLength = 1,
             MaxKeyLength = PeerItem.MaxTagLength,
         },
@@ -71,31 +79,60 @@ internal static class PeerOperations
         // The key is the sender's name, which is omitted if the sender only asks which slots the receiver serves.
         new(PeerOperation.ImportSlots, Urgent, [Found]) { MaxItems = 1 },
         new(PeerOperation.MigrateSlots, Urgent, [Found, NotFound]) { MaxItems = 1, MinKeyLength = 1 },
-        new(PeerOperation.Publish, Broadcast | BuffersValue, [Found, NotFound, TooLarge, Busy]),
+        new(PeerOperation.Publish, Broadcast | BuffersValue, [Found, NotFound, TooLarge, Busy])
+        {
+            Detail = typeof(ChannelScope),
+        },
         new(PeerOperation.AcquireLoadLease,
-            ForOwner | ManagesLease | MayWait, [LoadLeaseGranted, Found, NotFound, Busy]),
-        new(PeerOperation.RenewLoadLease, ForOwner | ManagesLease | Urgent, [LoadLeaseGranted, Found, NotFound]),
-        new(PeerOperation.ReleaseLoadLease, ForOwner | ManagesLease | Urgent, [Found, NotFound]),
-        new(PeerOperation.SetWithLoadLease, Writes | ForOwner, [Stored, NotFound, .. NoSpace, .. Refusals]),
+            ForOwner | ManagesLease | MayWait, [LoadLeaseGranted, Found, NotFound, Busy])
+        {
+            Detail = typeof(LoadLeaseRequest),
+        },
+        new(PeerOperation.RenewLoadLease, ForOwner | ManagesLease | Urgent, [LoadLeaseGranted, Found, NotFound])
+        {
+            Detail = typeof(LoadLeaseRenewal),
+        },
+        new(PeerOperation.ReleaseLoadLease, ForOwner | ManagesLease | Urgent, [Found, NotFound])
+        {
+            Detail = typeof(LoadLeaseRelease),
+        },
+        new(PeerOperation.SetWithLoadLease, Writes | ForOwner, [Stored, NotFound, .. NoSpace, .. Refusals])
+        {
+            Detail = typeof(LoadLeaseWrite),
+        },
         new(PeerOperation.ReportReads, Urgent, [Found, NotFound])
         {
-            Detail = typeof(PeerEntryState),
+            Detail = typeof(ReadReport),
             MaxItems = PeerRequest.MaxReportedReads,
         },
         new(PeerOperation.RemovePrefix, Writes | Broadcast, [Stored, DeadlineExceeded, Busy])
         {
+            OptionalDetails = [typeof(InvalidationRound)],
             MaxItems = 1,
             MinKeyLength = 1,
             MaxKeyLength = PeerItem.MaxPrefixLength,
         },
-        new(PeerOperation.GetReport, LargeReplies, [Found, TooLarge, Busy]) { MaxItems = 1, MinKeyLength = 1 },
+        new(PeerOperation.GetReport, LargeReplies, [Found, TooLarge, Busy])
+        {
+            Detail = typeof(ReportRequest),
+            MaxItems = 1,
+            MaxKeyLength = 0,
+        },
         DefineTransaction(PeerOperation.ReadTransaction, Reads, []),
         DefineTransaction(PeerOperation.WriteTransaction, Writes, Refusals),
         DefineTransaction(PeerOperation.UpdateTransaction, Writes | NotRepeatable, Refusals),
-        new(PeerOperation.CountSubscribers, Broadcast, [Found]),
-        new(PeerOperation.ListSubscriptions, Broadcast | LargeReplies, [Found, TooLarge, Busy]) { MaxItems = 1 },
-        new(PeerOperation.WatchKeys, Urgent, [Found, NotFound]),
-        new(PeerOperation.ReportChanges, Urgent, [Found]),
+        new(PeerOperation.CountSubscribers, Broadcast, [Found]) { Detail = typeof(ChannelScope) },
+        new(PeerOperation.ListSubscriptions, Broadcast | LargeReplies, [Found, TooLarge, Busy])
+        {
+            Detail = typeof(ChannelScope),
+            MaxItems = 1,
+        },
+        new(PeerOperation.WatchKeys, Urgent, [Found, NotFound])
+        {
+            Detail = typeof(KeyWatch),
+            OptionalDetails = [typeof(WatchLeaseRenewal)],
+        },
+        new(PeerOperation.ReportChanges, Urgent, [Found]) { Detail = typeof(ChangeReport) },
         new(PeerOperation.ProbeMembers, Urgent, [Found]) { MinKeyLength = 1 },
     ];
 
@@ -171,7 +208,7 @@ internal static class PeerOperations
             ConditionFailed => HasCondition(operation, item),
             NotFound => item.Update is null or { NeedsEntry: true },
             Stored => item.Update is null or { NeedsEntry: false },
-            Unchanged => item.ExpectedVersion != 0,
+            Unchanged => item.Detail is CachedCopy,
             _ => true,
         };
 

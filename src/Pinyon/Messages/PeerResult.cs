@@ -2,14 +2,10 @@ namespace Pinyon.Messages;
 
 /// <summary>The result for one item of a request to another member.</summary>
 /// <param name="Status">The outcome of the operation for this item.</param>
-/// <param name="Value">
-/// The value that a read found or an update returned. For <see cref="PeerStatus.LoadFailed"/>, the loader's error
-/// message.
-/// </param>
+/// <param name="Value">The data for the caller: a value that was read, a transaction's result, or a report.</param>
 /// <param name="Flags">The entry's flags.</param>
 /// <param name="Version">
-/// The entry's current version at the owner, or the version assigned to the write; zero if there is none. For
-/// <see cref="PeerStatus.DeadlineExceeded"/>, the version that the owner's clock would have assigned.
+/// The entry's current version at the owner, or the version assigned to the write; zero if there is none.
 /// </param>
 /// <param name="TimeToLive">
 /// The entry's remaining time to live in milliseconds, or zero if the entry does not expire.
@@ -26,14 +22,6 @@ internal readonly record struct PeerResult(
     Member? Owner = null)
 {
     /// <summary>
-    /// A bit in the <see cref="Flags"/> of a redirect (<see cref="PeerStatus.Moved"/>) to a fallback node. The bit
-    /// means that the owner and all earlier fallback nodes are down or leaving. The caller must then set
-    /// <see cref="PeerHeader.IsFinal"/> on its next request, so that it is not redirected again. The lower bits of the
-    /// flags hold the <see cref="PeerHeader.FallbackRank"/> for that request.
-    /// </summary>
-    public const uint FinalFallbackFlag = 0x100;
-
-    /// <summary>
     /// The maximum length in bytes of a value that is copied into a message. A larger value is streamed in chunks
     /// directly from where it is stored.
     /// </summary>
@@ -44,12 +32,6 @@ internal readonly record struct PeerResult(
 
     /// <summary>The entry's content type, or null if it has none.</summary>
     public string? ContentType { get; init; }
-
-    /// <summary>
-    /// Whether the key is among the most frequently read keys of its owner. Set in results of
-    /// <see cref="PeerOperation.Explain"/>.
-    /// </summary>
-    public bool IsHot { get; init; }
 
     /// <summary>
     /// Whether the entry counts as expired because of a clear. An in-process (L1) cache may then return the value only
@@ -81,6 +63,15 @@ internal readonly record struct PeerResult(
     /// <summary>The operation-specific data of any type, or null if the result has none.</summary>
     public PeerDetail? Detail { get; init; }
 
+    /// <summary>The size in bytes of the value and of the variable-length data in the detail.</summary>
+    public long Bytes => Length + (Detail?.Bytes ?? 0);
+
+    /// <summary>The clock in the result's <see cref="ClockRejection"/>, or zero if it has none.</summary>
+    public ulong RejectionClock => (Detail as ClockRejection)?.Clock ?? 0;
+
+    /// <summary>The message in the result's <see cref="PeerError"/>, or an empty string if it has none.</summary>
+    public string ErrorMessage => (Detail as PeerError)?.Message ?? "";
+
     /// <summary>
     /// Additional entry metadata in results of <see cref="PeerOperation.Touch"/> and
     /// <see cref="PeerOperation.Update"/>, and of a read that returns only part of the value; otherwise null.
@@ -92,10 +83,16 @@ internal readonly record struct PeerResult(
     }
 
     /// <summary>
-    /// In the result of a get or a load, the number of bytes that are missing from the start of the value because of
-    /// the item's <see cref="PeerReadOptions"/>.
+    /// The number of bytes that the receiver withheld because of a limit in the item: those that the item's
+    /// <see cref="PeerReadOptions"/> exclude from the start of the value, or a transaction's
+    /// <see cref="TransactionSize"/>.
     /// </summary>
-    public int OmittedLength => Metadata is { } whole ? (int)Math.Clamp(whole.Length - Length, 0, int.MaxValue) : 0;
+    public int OmittedLength => Detail switch
+    {
+        PeerEntryMetadata whole => (int)Math.Clamp(whole.Length - Length, 0, int.MaxValue),
+        TransactionSize size => size.Length,
+        _ => 0,
+    };
 
     /// <summary>The page of keys in a result of <see cref="PeerOperation.Scan"/>; otherwise null.</summary>
     public PeerScanPage? Page

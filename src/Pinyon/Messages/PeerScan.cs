@@ -1,3 +1,5 @@
+using Pinyon.Routing;
+
 namespace Pinyon.Messages;
 
 /// <summary>The parameters for scanning one page of a member's keys.</summary>
@@ -17,4 +19,10 @@ internal sealed record PeerScan(
 
     /// <summary>The data type that entries must have, or null to match all types.</summary>
     public EntryType? Type { get; init; }
+
+    /// <summary>
+    /// The slots of an unreachable owner to scan, or null to scan the slots that the receiver owns. Slots that the
+    /// receiver has taken over from that owner are left out, because the scan of its own slots lists them.
+    /// </summary>
+    public SlotSet? FallbackSlots { get; init; }
 }

@@ -7,9 +7,6 @@ namespace Pinyon.Messages;
 internal sealed record PeerScanPage(ulong NextCursor, long Count, IReadOnlyList<ReadOnlyMemory<byte>> Keys)
     : PeerDetail
 {
-    /// <summary>The bit of <see cref="PeerResult.Flags"/> that transmits <see cref="IsFromFallback"/>.</summary>
-    public const uint FallbackFlag = 1;
-
     /// <summary>Whether the page covers slots of which the member may lack entries, as it is not their owner.</summary>
     public bool IsFromFallback { get; init; }
 

@@ -24,7 +24,7 @@ internal enum PeerStatus : byte
 
     /// <summary>
     /// The write was not applied because it arrived after its deadline, or because its version is more than a day ahead
-    /// of the receiver's clock. <see cref="PeerResult.Version"/> holds the receiver's clock.
+    /// of the receiver's clock. The result has a <see cref="ClockRejection"/>.
     /// </summary>
     DeadlineExceeded,
 
@@ -41,8 +41,8 @@ internal enum PeerStatus : byte
     NotSent,
 
     /// <summary>
-    /// The loader failed, and <see cref="PeerResult.Value"/> holds its error message in UTF-8. The caller does not
-    /// retry the load on another member.
+    /// The loader failed, and the result has a <see cref="PeerError"/>. The caller does not retry the load on another
+    /// member.
     /// </summary>
     LoadFailed,
 
@@ -75,15 +75,12 @@ internal enum PeerStatus : byte
     /// </summary>
     RejectedByFallback,
 
-    /// <summary>
-    /// The entry still has the version and flags that the sender of the get already knows, so the value is omitted.
-    /// </summary>
+    /// <summary>The entry still matches the <see cref="CachedCopy"/> of the get, so the value is omitted.</summary>
     Unchanged,
 
     /// <summary>
-    /// The sender has acquired the load lease, which is the exclusive permission to load the key.
-    /// <see cref="PeerResult.Version"/> is the token that identifies the lease, and <see cref="PeerResult.Flags"/>
-    /// holds <c>LoadLeaseFlags</c>.
+    /// The sender holds the load lease, which is the exclusive permission to load the key. A result of
+    /// <see cref="PeerOperation.AcquireLoadLease"/> has a <see cref="LoadLeaseGrant"/>.
     /// </summary>
     LoadLeaseGranted,
 
@@ -111,14 +108,14 @@ internal enum PeerStatus : byte
     ResultTooLarge,
 
     /// <summary>
-    /// The transaction's procedure threw an exception, whose message <see cref="PeerResult.Value"/> holds in UTF-8. The
-    /// procedure's earlier writes stay.
+    /// The transaction's procedure threw an exception, and the result has a <see cref="PeerError"/>. The procedure's
+    /// earlier writes stay.
     /// </summary>
     ProcedureFailed,
 
     /// <summary>
-    /// The transaction did not run, because it would copy more than <see cref="PeerTransaction.MaxCopiedBytes"/>.
-    /// <see cref="PeerResult.OmittedLength"/> is the number of bytes that it would copy.
+    /// The transaction did not run, because it would copy more than <see cref="PeerTransaction.MaxCopiedBytes"/>. The
+    /// result has a <see cref="TransactionSize"/>.
     /// </summary>
     NeedsMemory,
 }

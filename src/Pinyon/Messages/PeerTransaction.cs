@@ -20,8 +20,13 @@ internal sealed record PeerTransaction(string Procedure, CacheKey[] Keys) : Peer
     /// </summary>
     public int MaxCopiedBytes { get; init; } = int.MaxValue;
 
+    /// <summary>
+    /// A number by which the sender recognizes the transaction's writes in a <see cref="ChangeReport"/>, or zero.
+    /// </summary>
+    public ulong Origin { get; init; }
+
     /// <summary>The encoded size in bytes of the keys after the first, which is the item's own key.</summary>
-    public long FurtherKeyBytes
+    public override long Bytes
     {
         get
         {

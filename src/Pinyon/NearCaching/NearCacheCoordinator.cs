@@ -153,7 +153,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         long now = _node.Time.Now;
         var grant = new ReadLeaseGrant(reply.LeaseId, reply.LeaseMilliseconds);
         if (owner.HeldLeases.ApplyGrant(ring, grant, sent.SentAt, now) is not { } lease) return null;
-        if (request.Items is [{ IsHot: true }, ..])
+        if (request.Items is [{ IsForL1: true }, ..])
         {
             lease.MarkUsed(now);
             return lease;

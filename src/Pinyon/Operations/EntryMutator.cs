@@ -42,7 +42,7 @@ internal sealed class EntryMutator(
         new()
         {
             Type = item.Type,
-            IsNegative = item.State is { IsNegative: true },
+            IsNegative = item.Detail is LoadLeaseWrite { IsNegative: true },
             ContentType = ContentTypeCodec.Encode(item.ContentType),
             Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags),
         };
@@ -71,15 +71,11 @@ internal sealed class EntryMutator(
     private PeerResult SetWithLease(in KeyWrite write)
     {
         ref readonly PeerItem item = ref write.Item;
-        if (reader.IsSuperseded(item.ExpectedVersion, item.Key, CreatePrefix(item).Tags))
-        {
-            return new PeerResult(PeerStatus.NotFound);
-        }
+        ulong token = ((LoadLeaseWrite)item.Detail!).Token;
+        if (reader.IsSuperseded(token, item.Key, CreatePrefix(item).Tags)) return new PeerResult(PeerStatus.NotFound);
 
-        WriteStatus status = Write(write, new WriteOptions(item.ExpectedVersion, When: Condition.IfNewer)).Status;
-        return status is WriteStatus.ConditionFailed
-            ? new(PeerStatus.NotFound)
-            : ToResult(status, item.ExpectedVersion);
+        WriteStatus status = Write(write, new WriteOptions(token, When: Condition.IfNewer)).Status;
+        return status is WriteStatus.ConditionFailed ? new(PeerStatus.NotFound) : ToResult(status, token);
     }
 
     // Applies a conditional set as a compare-and-set loop: check the condition, write only if the entry is unchanged,

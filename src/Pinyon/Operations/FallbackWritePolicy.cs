@@ -93,8 +93,8 @@ internal static class FallbackWritePolicy
             // Ping the next fallback node in the background, so that later writes are not redirected to it if it is
             // down too.
             _ = next.ProbeAsync();
-            moved =
-                new PeerResult(PeerStatus.Moved, Flags: (uint)rank | PeerResult.FinalFallbackFlag, Owner: next.Member);
+            var redirect = new FallbackRedirect(rank, IsFinal: true);
+            moved = new PeerResult(PeerStatus.Moved, Owner: next.Member) { Detail = redirect };
             return true;
         }
 

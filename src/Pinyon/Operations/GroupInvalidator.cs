@@ -126,15 +126,15 @@ internal sealed class GroupInvalidator(
     private PeerResult RaiseWatermark(PeerOperation operation, in PeerItem item, ulong notAfter)
     {
         ulong version = node.Clock.Next();
-        if (version > notAfter) return new PeerResult(PeerStatus.DeadlineExceeded, Version: version);
+        if (version > notAfter) return WriteRules.DeadlineExceeded(version);
 
-        if (item.State is { } highest)
+        if (item.Detail is InvalidationRound { Watermark: > 0 } highest)
         {
             // This is the second round of the broadcast, which carries the highest watermark of all members. Use that
             // watermark, and advance the clock past it so that new writes are not invalidated. Ignore it if it is more
             // than a day ahead of this node's clock.
-            node.Clock.Observe(highest.Version);
-            ulong credible = CredibleOrZero(highest.Version);
+            node.Clock.Observe(highest.Watermark);
+            ulong credible = CredibleOrZero(highest.Watermark);
             if (credible > 0) node.Clock.Next(credible);
             version = credible > 0 ? credible : version;
         }

@@ -88,8 +88,8 @@ internal sealed class KeyWriter(
     {
         ref readonly PeerItem item = ref write.Item;
         PeerResult result;
-        bool isSetWithLease = write.Operation is PeerOperation.SetWithLoadLease;
-        TaskCompletionSource<LoadLeaseFlags>? waiters = null;
+        var leased = item.Detail as LoadLeaseWrite;
+        TaskCompletionSource<LoadLeaseRelease?>? waiters = null;
         lock (Locks.GetLock(item.Key.Hash))
         {
             lock (lease.Lock)
@@ -97,7 +97,7 @@ internal sealed class KeyWriter(
                 // If the lease was revoked before this lock was acquired, continue as if the key had no lease. The key
                 // may have a new lease by now, but this lock does not protect that one.
                 if (lease.IsRevoked) return null;
-                if (isSetWithLease && !lease.HasToken(item.ExpectedVersion)) return new PeerResult(PeerStatus.NotFound);
+                if (leased is not null && !lease.HasToken(leased.Token)) return new PeerResult(PeerStatus.NotFound);
                 result = ApplyLocked(write);
                 bool isWritten = result.Status is PeerStatus.Stored || write.Operation.IsApplied(result.Status);
                 if (isWritten) waiters = LoadLeases.RevokeLocked(item.Key, lease);
@@ -106,11 +106,11 @@ internal sealed class KeyWriter(
 
         if (waiters is null)
         {
-            if (isSetWithLease) LoadLeases.Release(item with { Flags = 0 });
+            if (leased is not null) LoadLeases.Release(item, new LoadLeaseRelease(leased.Token));
             return result;
         }
 
-        if (isSetWithLease) Observer?.OnChanged(item.Key.Bytes.Span, KeyChange.Loaded);
+        if (leased is not null) Observer?.OnChanged(item.Key.Bytes.Span, KeyChange.Loaded);
         LoadLeases.Wake(item.Key, waiters);
         return result;
     }

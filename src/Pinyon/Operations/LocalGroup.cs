@@ -347,9 +347,9 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <returns>An "unchanged" result without the value, or null if the requester needs the value.</returns>
     public PeerResult? CheckUnchanged(in PeerItem item)
     {
-        if (item.ExpectedVersion == 0) return null;
+        if (item.Detail is not CachedCopy { Version: > 0 } copy) return null;
         EntryLookupResult lookup = _reader.Touch(item.Key, out _);
-        if (lookup.VisibleVersion != item.ExpectedVersion || lookup.Flags != item.Flags) return null;
+        if (lookup.VisibleVersion != copy.Version || lookup.Flags != copy.Flags) return null;
         RecordHit(item.Key, lookup);
         return PeerResultMapper.ToResult(lookup) with { Status = PeerStatus.Unchanged };
     }
@@ -407,8 +407,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             : new PeerResult(PeerStatus.NotFound);
         return result with
         {
-            Value = NearCache is null ? default : LeaseHolderCodec.ToBytes(NearCache.GetHolderNames(key)),
-            IsHot = _hotKeys.Contains(key.Hash),
+            Detail = new KeyUsage(_hotKeys.Contains(key.Hash), [.. NearCache?.GetHolderNames(key) ?? []]),
             NearCacheMilliseconds = 0,
         };
     }

@@ -35,15 +35,11 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
     /// </summary>
     /// <param name="view">The cluster view that decides which keys this node owns.</param>
     /// <param name="scan">The start position, the number of entries to examine, and the key pattern.</param>
-    /// <param name="fallbackSlots">
-    /// The slots of an unreachable owner to scan, or null to scan the slots that this node owns. Slots that this node
-    /// has taken over from that owner are left out, because the scan of its own slots lists them.
-    /// </param>
-    public PeerScanPage ScanNextPage(ClusterView view, PeerScan scan, SlotSet? fallbackSlots = null)
+    public PeerScanPage ScanNextPage(ClusterView view, PeerScan scan)
     {
-        if (fallbackSlots is null) return ScanSlots(view.ServedSlots, scan);
+        if (scan.FallbackSlots is null) return ScanSlots(view.ServedSlots, scan);
 
-        SlotSet slots = fallbackSlots - view.ServedSlots;
+        SlotSet slots = scan.FallbackSlots - view.ServedSlots;
         return slots.IsEmpty
             ? new PeerScanPage(NextCursor: 0, Count: 0, Keys: [])
             : ScanSlots(slots, scan) with { IsFromFallback = true };

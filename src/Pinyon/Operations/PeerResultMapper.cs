@@ -1,3 +1,4 @@
+using System.Text;
 using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Messages;
@@ -34,7 +35,10 @@ internal static class PeerResultMapper
                 ContentType = outcome.ContentType,
             },
         LoadStatus.NotFound => new PeerResult(PeerStatus.NotFound),
-        LoadStatus.Failed => new PeerResult(PeerStatus.LoadFailed, outcome.Value),
+        LoadStatus.Failed => new PeerResult(PeerStatus.LoadFailed)
+        {
+            Detail = new PeerError(Encoding.UTF8.GetString(outcome.Value.Span)),
+        },
         LoadStatus.TimedOut => new PeerResult(PeerStatus.TimedOut),
         _ => new PeerResult(PeerStatus.Busy),
     };

@@ -1,4 +1,3 @@
-using System.Text;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Entries;
@@ -267,7 +266,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
         }
         finally
         {
-            UnlockKeys(transaction, origin: item.ExpectedVersion);
+            UnlockKeys(transaction, description.Origin);
             foreach (ref readonly DeclaredKey key in transaction.Keys)
             {
                 if (key.Version != 0) writes.Add(ToReplicaWrite(key));
@@ -283,16 +282,16 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
             ReadOnlyMemory<byte> result = procedure(transaction, argument);
             if (transaction.RefusedBytes is > 0 and int neededBytes)
             {
-                return new PeerResult(PeerStatus.NeedsMemory) { Metadata = new PeerEntryMetadata(neededBytes) };
+                return new PeerResult(PeerStatus.NeedsMemory) { Detail = new TransactionSize(neededBytes) };
             }
 
             return result.Length <= maxResultLength
                 ? new PeerResult(PeerStatus.Executed, result)
-                : new PeerResult(PeerStatus.ResultTooLarge) { Metadata = new PeerEntryMetadata(result.Length) };
+                : new PeerResult(PeerStatus.ResultTooLarge) { Detail = new TransactionSize(result.Length) };
         }
         catch (Exception exception)
         {
-            return new PeerResult(PeerStatus.ProcedureFailed, Encoding.UTF8.GetBytes(exception.Message));
+            return new PeerResult(PeerStatus.ProcedureFailed) { Detail = new PeerError(exception.Message) };
         }
     }
 

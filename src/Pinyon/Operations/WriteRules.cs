@@ -33,5 +33,6 @@ internal static class WriteRules
     /// Returns the "deadline exceeded" result for a write that came too late: the version (a timestamp) that it would
     /// have received is past the write's deadline.
     /// </summary>
-    public static PeerResult DeadlineExceeded(ulong version) => new(PeerStatus.DeadlineExceeded, Version: version);
+    public static PeerResult DeadlineExceeded(ulong version) =>
+        new(PeerStatus.DeadlineExceeded) { Detail = new ClockRejection(version) };
 }

@@ -72,7 +72,11 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
         }
 
         long receivers = Subscriptions.Deliver(message);
-        foreach (LinkQueue.Ticket ticket in tickets) receivers += (await ticket.GetResultAsync())?.Flags ?? 0;
+        foreach (LinkQueue.Ticket ticket in tickets)
+        {
+            if (await ticket.GetResultAsync() is { } result) receivers += SubscriberCount.Of(result);
+        }
+
         return receivers;
     }
 
@@ -135,8 +139,8 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
         MemberLink link, CacheKey channel, ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
     {
         var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
-        var request = new PeerRequest(
-            PeerOperation.Publish, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(channel, message)]);
+        var item = new PeerItem(channel, message) { Detail = new ChannelScope(SubscriptionKind.Internal) };
+        var request = new PeerRequest(PeerOperation.Publish, PinyonNodeOptions.DefaultGroup, header, [item]);
         try
         {
             // If the member's process is known to have exited, ping it first. The member may have restarted since, with
@@ -158,7 +162,7 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
 
     /// <summary>Answers another member's <see cref="PeerOperation.Publish"/>.</summary>
     public async ValueTask<PeerResult[]> HandleAsync(PeerRequest request) =>
-        request.Items is [{ Flags: (uint)SubscriptionKind.Internal }]
+        request.Items is [{ Detail: ChannelScope { Kind: SubscriptionKind.Internal } }]
             ? [await ReceiveAsync(request.Items[0])]
             : DeliverInOrder(request);
 
@@ -190,7 +194,7 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
     }
 
     private static PeerItem ToItem(in ChannelMessage message) =>
-        new(message.Channel, message.Payload, Flags: (uint)message.Kind);
+        new(message.Channel, message.Payload) { Detail = new ChannelScope(message.Kind) };
 
     private static bool IsTooLarge(in PeerItem item) =>
         item.Stream is not null || item.Key.Bytes.Length + item.Length > MaxMessageBytes;
@@ -220,15 +224,16 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
 
     private PeerResult Deliver(string group, in PeerItem item)
     {
-        bool isForClients = item.Flags is (uint)SubscriptionKind.Channel or (uint)SubscriptionKind.ShardChannel;
+        SubscriptionKind kind = ((ChannelScope)item.Detail!).Kind;
+        bool isForClients = kind is SubscriptionKind.Channel or SubscriptionKind.ShardChannel;
         if (!isForClients) return new PeerResult(PeerStatus.NotFound);
         if (item.Stream is not null || item.Length > MaxPayloadBytes || item.Key.Bytes.Length > MaxChannelLength)
         {
             return new PeerResult(PeerStatus.TooLarge);
         }
 
-        var message = new ChannelMessage((SubscriptionKind)item.Flags, group, item.Key, item.Value);
-        return new PeerResult(PeerStatus.Found, Flags: (uint)Subscriptions.Deliver(message));
+        var message = new ChannelMessage(kind, group, item.Key, item.Value);
+        return new SubscriberCount(Subscriptions.Deliver(message)).ToResult();
     }
 
     private LinkQueue GetQueue(MemberLink link) =>

@@ -23,7 +23,7 @@ internal sealed class SubscriptionCollector(
         PeerResult[][] replies = await AskAsync(PeerOperation.CountSubscribers, kind, channels, cancellationToken);
         foreach (PeerResult[] results in replies)
         {
-            for (int i = 0; i < counts.Length; i++) counts[i] += results[i].Flags;
+            for (int i = 0; i < counts.Length; i++) counts[i] += SubscriberCount.Of(results[i]);
         }
 
         return counts;
@@ -38,14 +38,15 @@ internal sealed class SubscriptionCollector(
 
         // Leave the thread that serves other connections, because the filter is compared with every name.
         await Task.Yield();
-        return [.. table.List(kind, filter), .. replies.SelectMany(results => NameList.Decode(results[0].Value))];
+        IEnumerable<NameList> lists = replies.Select(static results => results[0].Detail).OfType<NameList>();
+        return [.. table.List(kind, filter), .. lists.SelectMany(static list => list.Decode())];
     }
 
     /// <summary>Answers another member's <see cref="PeerOperation.CountSubscribers"/>.</summary>
     public PeerResult[] HandleCount(PeerRequest request) => Array.ConvertAll(
         request.Items,
         item => GetKind(item) is { } kind
-            ? new PeerResult(PeerStatus.Found, Flags: (uint)table.CountSubscribers(kind, item.Key))
+            ? new SubscriberCount(table.CountSubscribers(kind, item.Key)).ToResult()
             : new PeerResult(PeerStatus.Found));
 
     /// <summary>Answers another member's <see cref="PeerOperation.ListSubscriptions"/>.</summary>
@@ -66,20 +67,19 @@ internal sealed class SubscriptionCollector(
 
         BudgetReservation? share = await budget.ReserveAsync(bytes, request.BudgetTimeout, cancellationToken);
         if (share is null) return ([new PeerResult(PeerStatus.Busy)], BudgetReservation.None);
-        return ([new PeerResult(PeerStatus.Found, NameList.Encode(names))], share);
+        return ([new PeerResult(PeerStatus.Found) { Detail = NameList.Of(names) }], share);
     }
 
     private static SubscriptionKind? GetKind(in PeerItem item) =>
-        item.Flags is >= (uint)SubscriptionKind.Channel and <= (uint)SubscriptionKind.ShardChannel
-            ? (SubscriptionKind)item.Flags
-            : null;
+        item.Detail is ChannelScope { Kind: not SubscriptionKind.Internal } scope ? scope.Kind : null;
 
     private async Task<PeerResult[][]> AskAsync(
         PeerOperation operation, SubscriptionKind kind, CacheKey[] names, CancellationToken cancellationToken)
     {
         ClusterView view = views.Current;
         var header = new PeerHeader(view.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
-        PeerItem[] items = Array.ConvertAll(names, name => new PeerItem(name, Flags: (uint)kind));
+        var scope = new ChannelScope(kind);
+        PeerItem[] items = Array.ConvertAll(names, name => new PeerItem(name) { Detail = scope });
         var request = new PeerRequest(operation, PinyonNodeOptions.DefaultGroup, header, items);
         PeerResult[][] replies =
             await Task.WhenAll(view.Links.Select(link => AskMemberAsync(link, request, cancellationToken)));

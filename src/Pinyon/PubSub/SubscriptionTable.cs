@@ -1,3 +1,5 @@
+using Pinyon.Messages;
+
 namespace Pinyon.PubSub;
 
 /// <summary>The subscriptions of this node's clients.</summary>

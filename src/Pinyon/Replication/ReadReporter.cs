@@ -84,7 +84,7 @@ internal sealed class ReadReporter
         var results = new PeerResult[request.Items.Length];
         for (int i = 0; i < results.Length; i++)
         {
-            PeerEntryState state = request.Items[i].State!;
+            var state = (ReadReport)request.Items[i].Detail!;
             var usage = new EntryUsage(state.Frequency, state.IdleRemaining);
             bool isFound = _store.MergeUsage(request.Items[i].Key.StoreKey, state.Version, usage, now);
             results[i] = new PeerResult(isFound ? PeerStatus.Found : PeerStatus.NotFound);
@@ -95,7 +95,7 @@ internal sealed class ReadReporter
 
     // A single read, as in a scan, does not justify sending the value. An entry with a time to idle is the exception,
     // because every read promises that the entry stays for that time.
-    private static bool IsWorthResending(PeerEntryState state) =>
+    private static bool IsWorthResending(ReadReport state) =>
         state.Frequency is AccessFrequency.Repeatedly || state.IdleRemaining > 0;
 
     private void AddReport(ClusterView view, in LoggedRead read)
@@ -103,11 +103,7 @@ internal sealed class ReadReporter
         CacheKey key = _reader.CreateKey(read.Key.Span);
         var item = new PeerItem(key)
         {
-            State = new PeerEntryState(read.Version)
-            {
-                Frequency = read.Usage.Frequency,
-                IdleRemaining = read.Usage.IdleRemaining,
-            },
+            Detail = new ReadReport(read.Version, read.Usage.Frequency, read.Usage.IdleRemaining),
         };
         List<MemberLink> members = _entrySender.GetRecipients(view, new ReplicaWrite(key, read.Version));
         if (_migrations.FindTarget(key.Slot) is { } target && !members.Contains(target)) members.Add(target);
@@ -124,7 +120,7 @@ internal sealed class ReadReporter
         for (int i = 0; i < request.Items.Length; i++)
         {
             CacheKey key = request.Items[i].Key;
-            PeerEntryState state = request.Items[i].State!;
+            var state = (ReadReport)request.Items[i].Detail!;
             if (reply.Results[i].Status is not PeerStatus.NotFound || !IsWorthResending(state)) continue;
 
             // A fallback node's entry may be outdated, and a migration target receives the entry anyway.

@@ -108,8 +108,8 @@ internal sealed class MemberReporter(
 
             // Leave the thread that reads the member's connection, because a report locks every shard of every group.
             await Task.Yield();
-            MemberReport report =
-                CreateReport(ReportCodec.AsksForDiagnosis(request) ? await FindUnreachableMembersAsync() : null);
+            bool diagnoses = request.Items[0].Detail is ReportRequest { Diagnoses: true };
+            MemberReport report = CreateReport(diagnoses ? await FindUnreachableMembersAsync() : null);
             int processingMs = (int)node.TimeProvider.GetElapsedTime(receivedAt).TotalMilliseconds;
             byte[] json = ReportCodec.Encode(report with { ProcessingMs = processingMs });
             if (json.Length > ReportCodec.MaxReportBytes) return Refuse(PeerStatus.TooLarge);

@@ -12,9 +12,6 @@ internal static class ReportCodec
     /// <summary>A read rate that no key reaches. Rates up to this value can be added without overflow.</summary>
     private const double MaxReadsPerSecond = 1e12;
 
-    private static readonly CacheKey StatusKey = "status";
-    private static readonly CacheKey DiagnosisKey = "diagnosis";
-
     /// <summary>Creates the request for a member's report.</summary>
     /// <param name="diagnose">Whether the member should ping all others, and include the group settings.</param>
     /// <param name="clock">The sender's hybrid logical clock.</param>
@@ -22,10 +19,7 @@ internal static class ReportCodec
         PeerOperation.GetReport,
         PinyonNodeOptions.DefaultGroup,
         new PeerHeader(RingChecksum: 0, clock, IsFinal: false, NotAfter: 0),
-        [new PeerItem(diagnose ? DiagnosisKey : StatusKey)]);
-
-    /// <summary>Returns whether a request asks for a diagnosis. Any other request gets the plain report.</summary>
-    public static bool AsksForDiagnosis(PeerRequest request) => request.Items[0].Key == DiagnosisKey;
+        [new PeerItem { Detail = new ReportRequest(diagnose) }]);
 
     public static byte[] Encode(MemberReport report) =>
         JsonSerializer.SerializeToUtf8Bytes(report, MemberReportJsonContext.Default.MemberReport);

@@ -32,9 +32,6 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     // member is therefore also relayed through a second member, just as a fallback node pings the owner before it
     // accepts a write.
 
-    /// <summary>The ring checksum with which a request asks its receiver to relay it.</summary>
-    private const ulong RelayChecksum = 0;
-
     /// <summary>
     /// The minimum time to wait for a member's reply, even if the request timeout is shorter. The transport needs this
     /// long to detect that a silent member is down.
@@ -64,14 +61,15 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
         // 2. Send that watermark to all members on which the first round has not failed. Use a new deadline, because an
         //    unresponsive member may have used up the first one.
-        request = request with { Items = [item with { State = new PeerEntryState(first.HighestWatermark) }] };
+        request = request with { Items = [item with { Detail = new InvalidationRound(first.HighestWatermark) }] };
         deadline = Deadline.After(views.OldViewTimeout, node.TimeProvider);
         var second = new BroadcastRound { Failures = first.Failures };
         await RunRoundAsync(request, second, deadline, cancellationToken);
 
         // 3. Send the watermark to the skipped members anyway. A member that has just reconnected may have exchanged
         //    watermarks with this node before this watermark was raised.
-        PeerRequest late = request with { Header = header with { IsFinal = true, NotAfter = ulong.MaxValue } };
+        PeerRequest late =
+            WithRelay(request, RelayMode.Never) with { Header = header with { NotAfter = ulong.MaxValue } };
         foreach (MemberLink link in second.Skipped) _ = link.TrySendAsync(late, views.OldViewTimeout);
 
         ThrowIfAnyFailed([.. second.Failures.DistinctBy(each => each.Link).Where(IsRelevant)]);
@@ -95,12 +93,14 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         PeerRequest request, PeerResult result, CancellationToken cancellationToken)
     {
         ulong ringChecksum = views.Current.RingChecksum;
-        bool isRequested = request.Header.RingChecksum == RelayChecksum;
+        RelayMode relay = InvalidationRound.Of(request.Items[0]).Relay;
+        bool isRequested = relay is RelayMode.Always;
         bool isNeeded = isRequested || (IsSecondRound(request) && request.Header.RingChecksum != ringChecksum);
-        if (!isNeeded || request.Header.IsFinal || result.Status is not PeerStatus.Stored) return result;
+        if (!isNeeded || relay is RelayMode.Never || result.Status is not PeerStatus.Stored) return result;
 
         var round = new BroadcastRound();
-        request = request with { Header = request.Header with { RingChecksum = ringChecksum, IsFinal = true } };
+        request = WithRelay(request, RelayMode.Never);
+        request = request with { Header = request.Header with { RingChecksum = ringChecksum } };
         var deadline = Deadline.After(views.OldViewTimeout, node.TimeProvider);
         await SendToAllAsync(request, round, deadline, cancellationToken);
         if (!isRequested) return result;
@@ -110,7 +110,13 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             : result with { Version = Math.Max(result.Version, round.HighestWatermark) };
     }
 
-    private static bool IsSecondRound(PeerRequest request) => request.Items[0].State is not null;
+    private static bool IsSecondRound(PeerRequest request) => InvalidationRound.Of(request.Items[0]).Watermark != 0;
+
+    private static PeerRequest WithRelay(PeerRequest request, RelayMode relay) => request with
+    {
+        Items = Array.ConvertAll(
+            request.Items, item => item with { Detail = InvalidationRound.Of(item) with { Relay = relay } }),
+    };
 
     /// <summary>Runs one round of the broadcast: executes the request locally and on every other member.</summary>
     private async ValueTask RunRoundAsync(
@@ -147,7 +153,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     // relay fails, those members may still serve the invalidated entries, so the round has failed on them.
     private async Task RequestRelayAsync(PeerRequest request, BroadcastRound round, CancellationToken cancellationToken)
     {
-        request = request with { Header = request.Header with { RingChecksum = RelayChecksum } };
+        request = WithRelay(request, RelayMode.Always);
         IEnumerable<MemberLink> candidates =
             views.Current.Links.Except(round.Skipped).Except(round.Failures.Select(failure => failure.Link));
         foreach (MemberLink relay in candidates)
@@ -219,7 +225,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
             // Retry with a later deadline, computed from the clock value in the member's reply. The member rejected
             // the request as too late, because it is slow or its clock is ahead of this node's.
-            memberClock = outcome.Result.Version;
+            memberClock = outcome.Result.RejectionClock;
         }
 
         return null;

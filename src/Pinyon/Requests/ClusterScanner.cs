@@ -199,16 +199,17 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     {
         cancellationToken.ThrowIfCancellationRequested();
         if (fallbackSlots is { IsEmpty: true }) return EmptyPage;
+        scan = scan with { FallbackSlots = fallbackSlots };
         if (view.FindLink(member.Name) is not { } link)
         {
             if (deadline.Remaining == default) throw new CacheException(CacheFailure.TimedOut, "The scan timed out.");
             // Yield between pages, so that a long scan of local keys does not monopolize the thread.
             await Task.Yield();
-            return _localGroup.KeyScanner.ScanNextPage(view, scan, fallbackSlots);
+            return _localGroup.KeyScanner.ScanNextPage(view, scan);
         }
 
         var header = new PeerHeader(view.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
-        var item = new PeerItem { Scan = scan, Value = fallbackSlots?.ToBytes() };
+        var item = new PeerItem { Scan = scan };
         ItemOutcome outcome;
         try
         {
@@ -227,8 +228,7 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
         return outcome switch
         {
             { Error: { } error } => throw error,
-            { Result.Page: { } page } when page.NextCursor == 0 || page.NextCursor > scan.Cursor =>
-                page with { IsFromFallback = (outcome.Result.Flags & PeerScanPage.FallbackFlag) != 0 },
+            { Result.Page: { } page } when page.NextCursor == 0 || page.NextCursor > scan.Cursor => page,
             _ => throw new CacheException(
                 CacheFailure.InvalidReply, $"{member.Name} sent a scan page that is missing or does not advance."),
         };

@@ -1,4 +1,3 @@
-using System.Text;
 using Pinyon.Messages;
 
 namespace Pinyon.Requests;
@@ -75,7 +74,7 @@ internal static class FailureMapper
             PeerStatus.NotSent => Fail(CacheFailure.InvalidReply, "The key's owner sent a reply without a result."),
             PeerStatus.NoSuchGroup => Fail(
                 CacheFailure.NoSuchGroup, "The key's owner cannot store this group. See the owner's log."),
-            PeerStatus.LoadFailed => Fail(CacheFailure.LoadFailed, Encoding.UTF8.GetString(outcome.Result.Value.Span)),
+            PeerStatus.LoadFailed => Fail(CacheFailure.LoadFailed, outcome.Result.ErrorMessage),
             PeerStatus.Busy => Fail(
                 CacheFailure.Busy,
                 "The key's owner is overloaded: it could not start the load in time, "

@@ -1,6 +1,5 @@
 using Pinyon.Cluster;
 using Pinyon.Messages;
-using Pinyon.NearCaching;
 using Pinyon.Routing;
 using Pinyon.Timing;
 
@@ -24,6 +23,7 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
         int slot = GetSlot(key);
         PeerResult result = await router.ExecuteAsync(PeerOperation.Explain, ItemMapper.ToItem(key), cancellationToken);
         bool isFound = result.Status is PeerStatus.Found;
+        var usage = result.Detail as KeyUsage;
         return new KeyExplanation
         {
             Slot = slot,
@@ -35,8 +35,8 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
             Version = result.Version,
             Age = isFound ? HybridClock.Between(result.Version, node.Clock.Now) : null,
             TimeToLive = ItemMapper.ToTimeSpan(result.TimeToLive),
-            IsHot = result.IsHot,
-            LeaseHolders = LeaseHolderCodec.FromBytes(result.Value),
+            IsHot = usage is { IsHot: true },
+            LeaseHolders = usage?.LeaseHolders ?? [],
         };
     }
 

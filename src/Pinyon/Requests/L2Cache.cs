@@ -50,7 +50,7 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
         // lease from another member. Create the change token first, and check for writes second. A write that starts
         // after the check increments the key's change counter before it is applied, which invalidates the token.
         router.LocalGroup.Counters.Gets.Add(1);
-        NearCacheCoordinator? nearCache = item.IsHot ? router.LocalGroup.NearCache : null;
+        NearCacheCoordinator? nearCache = item.IsForL1 ? router.LocalGroup.NearCache : null;
         CacheKey key = item.Key.WithHashTags(router.LocalGroup.UsesHashTags);
         EntryChangeToken? changeToken = nearCache?.CreateChangeToken(key);
         RoutedRequest call = router.CreateRequest(PeerOperation.Get, [item]);
@@ -74,7 +74,7 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
         router.LocalGroup.AssignSlots(items);
         NearCacheCoordinator? nearCache = router.LocalGroup.NearCache;
         EntryChangeToken?[] changeTokens =
-            Array.ConvertAll(items, item => item.IsHot ? nearCache?.CreateChangeToken(item.Key) : null);
+            Array.ConvertAll(items, item => item.IsForL1 ? nearCache?.CreateChangeToken(item.Key) : null);
         var leases = new HeldLease?[items.Length];
         RoutedRequest call = router.CreateRequest(PeerOperation.Get, items);
         call.ReadLeases = leases;

@@ -55,7 +55,7 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
         for (int attempt = 0; attempt < MaxAttempts; attempt++)
         {
             // 1. Acquire the load lease. The owner delays its reply while another caller is loading the key.
-            var item = new PeerItem(key, Flags: (uint)LoadLeaseFlags.AcceptsNegativeEntry);
+            var item = new PeerItem(key) { Detail = new LoadLeaseRequest { AcceptsNegativeEntry = true } };
             var acquire = new RoutedRequest(views.Current, PeerOperation.AcquireLoadLease, [item], call.Deadline);
             PeerResult grant = await router.ExecuteAsync(acquire, cancellationToken);
             if (grant.Status is PeerStatus.NotFound) break;
@@ -63,7 +63,7 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
             // 2. Load the key. The load continues if this caller stops waiting, because others may be waiting for it.
             if (grant.Status is PeerStatus.LoadLeaseGranted)
             {
-                Task<PeerResult> load = LoadAndStoreAsync(key, grant);
+                Task<PeerResult> load = LoadAndStoreAsync(key, LoadLeaseGrant.Of(grant));
                 TimeSpan timeout = call.Deadline.Remaining;
                 if (!await load.CompletesWithinAsync(timeout, node.TimeProvider, cancellationToken)) break;
                 return (await load).Trim(missing.ReadOptions);
@@ -84,70 +84,64 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
 
     // Runs the loader, renews the lease meanwhile, and delivers the result to the owner. A lease token of 0 means that
     // the owner has released all waiting callers at once, and will not store their results.
-    private async Task<PeerResult> LoadAndStoreAsync(CacheKey key, PeerResult grant)
+    private async Task<PeerResult> LoadAndStoreAsync(CacheKey key, LoadLeaseGrant grant)
     {
-        var lease = new PeerItem(key, ExpectedVersion: grant.Version);
+        var keyOnly = new PeerItem(key);
         Task<LoadResult> load = Group.InvokeLoaderAsync(key);
         while (!await load.CompletesWithinAsync(RenewalInterval, node.TimeProvider, CancellationToken.None))
         {
-            await TrySendAsync(PeerOperation.RenewLoadLease, lease);
+            await SendIfLeasedAsync(PeerOperation.RenewLoadLease, keyOnly, new LoadLeaseRenewal(grant.Token));
         }
 
         LoadResult result = await load;
         if (result.Status is not (LoadStatus.Found or LoadStatus.NotFound))
         {
-            bool hasFailedBefore = ((LoadLeaseFlags)grant.Flags).HasFlag(LoadLeaseFlags.Failed);
-            LoadLeaseFlags waiters = hasFailedBefore ? LoadLeaseFlags.ReleaseAllWaiters : LoadLeaseFlags.None;
-            await ReleaseAsync(lease, LoadLeaseFlags.Failed | waiters);
+            await SendIfLeasedAsync(PeerOperation.ReleaseLoadLease, keyOnly, grant.ReleaseAfterFailure());
             return PeerResultMapper.ToResult(
                 result.Status is LoadStatus.TimedOut ? LoadOutcome.TimedOut : LoadOutcome.Failed(result.Message));
         }
 
         bool isFound = result.Status is LoadStatus.Found;
-        PeerItem entry = CreateEntry(lease, result);
+        PeerItem entry = CreateEntry(key, result);
         if (result.IsCacheable && (isFound || entry.TimeToLive != 0))
         {
-            await TrySendAsync(PeerOperation.SetWithLoadLease, entry);
+            await SendIfLeasedAsync(PeerOperation.SetWithLoadLease, entry, new LoadLeaseWrite(grant.Token, !isFound));
         }
         else
         {
-            await ReleaseAsync(lease, LoadLeaseFlags.ReleaseAllWaiters);
+            var release = new LoadLeaseRelease(grant.Token, ReleasesAllWaiters: true);
+            await SendIfLeasedAsync(PeerOperation.ReleaseLoadLease, keyOnly, release);
         }
 
         return isFound
-            ? new PeerResult(PeerStatus.Found, result.Bytes, result.Flags, grant.Version, entry.TimeToLive)
+            ? new PeerResult(PeerStatus.Found, result.Bytes, result.Flags, grant.Token, entry.TimeToLive)
             {
                 ContentType = result.ContentType,
             }
             : new PeerResult(PeerStatus.NotFound);
+
+        Task SendIfLeasedAsync(PeerOperation operation, PeerItem item, PeerDetail detail) =>
+            grant.Token == 0 ? Task.CompletedTask : TrySendAsync(operation, item with { Detail = detail });
     }
 
     // Returns the item that stores a loader's result: a value, or a negative cache entry if the origin has no value.
-    private PeerItem CreateEntry(in PeerItem lease, LoadResult result)
+    private PeerItem CreateEntry(in CacheKey key, LoadResult result)
     {
         ExpirationPolicy expiration = Group.Expiration;
         long timeToLive = ExpirationPolicy.ToMilliseconds(result.TimeToLive);
         var value = new CacheValue(result.Bytes, result.Flags) { ContentType = result.ContentType, Tags = result.Tags };
-        PeerItem entry = ItemMapper.ToItem(lease.Key, value) with { ExpectedVersion = lease.ExpectedVersion };
+        PeerItem entry = ItemMapper.ToItem(key, value);
         return result.Status is LoadStatus.Found
             ? entry with
             {
                 TimeToLive = expiration.GetTimeToLive(timeToLive),
                 TimeToIdle = expiration.GetTimeToIdle(ExpirationPolicy.ToMilliseconds(result.TimeToIdle)),
             }
-            : entry with
-            {
-                TimeToLive = expiration.GetNotFoundTimeToLive(timeToLive),
-                State = new PeerEntryState(lease.ExpectedVersion) { IsNegative = true },
-            };
+            : entry with { TimeToLive = expiration.GetNotFoundTimeToLive(timeToLive) };
     }
-
-    private Task ReleaseAsync(in PeerItem lease, LoadLeaseFlags flags) =>
-        TrySendAsync(PeerOperation.ReleaseLoadLease, lease with { Flags = (uint)flags });
 
     private async Task TrySendAsync(PeerOperation operation, PeerItem lease)
     {
-        if (lease.ExpectedVersion == 0) return;
         try
         {
             await router.ExecuteAsync(operation, lease, CancellationToken.None);

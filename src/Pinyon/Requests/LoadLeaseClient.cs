@@ -125,14 +125,17 @@ internal sealed class LoadLeaseClient(RequestRouter router, LeaseWaiterLimiter w
 
     /// <summary>Stores the value in <paramref name="item"/>, if <paramref name="lease"/> is still valid.</summary>
     /// <returns>A result with the status "stored", or "not found" if the lease is not valid.</returns>
-    public ValueTask<PeerResult> SetAsync(PeerItem item, LoadLeaseToken lease, CancellationToken cancellationToken) =>
-        SendAsync(PeerOperation.SetWithLoadLease, item with { When = Condition.Always }, lease, cancellationToken);
+    public ValueTask<PeerResult> SetAsync(PeerItem item, LoadLeaseToken lease, CancellationToken cancellationToken)
+    {
+        item = item with { When = Condition.Always, Detail = new LoadLeaseWrite(lease.Version) };
+        return SendAsync(PeerOperation.SetWithLoadLease, item, lease, cancellationToken);
+    }
 
     /// <inheritdoc cref="CacheGroup.ReleaseLeaseAsync"/>
     public async ValueTask<bool> ReleaseAsync(CacheKey key, LoadLeaseToken lease, CancellationToken cancellationToken)
     {
-        PeerResult result =
-            await SendAsync(PeerOperation.ReleaseLoadLease, ItemMapper.ToItem(key), lease, cancellationToken);
+        PeerItem item = ItemMapper.ToItem(key) with { Detail = new LoadLeaseRelease(lease.Version) };
+        PeerResult result = await SendAsync(PeerOperation.ReleaseLoadLease, item, lease, cancellationToken);
         return result.Status is PeerStatus.Found;
     }
 
@@ -142,12 +145,12 @@ internal sealed class LoadLeaseClient(RequestRouter router, LeaseWaiterLimiter w
         CacheKey key, TimeSpan leaseDuration, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        var item = new PeerItem(
-            key, Flags: (uint)LoadLeaseFlags.DoNotWait, TimeToLive: ExpirationPolicy.ToMilliseconds(leaseDuration));
+        long duration = ExpirationPolicy.ToMilliseconds(leaseDuration);
+        var item = new PeerItem(key) { Detail = new LoadLeaseRequest { DoesNotWait = true, FixedDuration = duration } };
         PeerResult result = await router.ExecuteAsync(PeerOperation.AcquireLoadLease, item, CancellationToken.None);
         if (result.Status is not PeerStatus.LoadLeaseGranted) return (result.Status, default);
 
-        var lease = new LoadLeaseToken(result.Version, GetChecksum(key));
+        var lease = new LoadLeaseToken(LoadLeaseGrant.Of(result).Token, GetChecksum(key));
         if (!cancellationToken.IsCancellationRequested) return (result.Status, lease);
 
         await ReleaseAsync(key, lease, CancellationToken.None);
@@ -159,7 +162,7 @@ internal sealed class LoadLeaseClient(RequestRouter router, LeaseWaiterLimiter w
     {
         try
         {
-            var item = new PeerItem(key, Flags: (uint)LoadLeaseFlags.WaitOnly);
+            var item = new PeerItem(key) { Detail = new LoadLeaseRequest { OnlyWaits = true } };
             PeerResult result = await router.ExecuteAsync(PeerOperation.AcquireLoadLease, item, cancellationToken);
             await Task.Yield(); // Leave the thread that ended the lease, which may be in the middle of a write.
             return result.Status is PeerStatus.Found;
@@ -176,7 +179,7 @@ internal sealed class LoadLeaseClient(RequestRouter router, LeaseWaiterLimiter w
     private ValueTask<PeerResult> SendAsync(
         PeerOperation operation, PeerItem item, LoadLeaseToken lease, CancellationToken cancellationToken) =>
         lease.Checksum == GetChecksum(item.Key)
-            ? router.ExecuteAsync(operation, item with { ExpectedVersion = lease.Version }, cancellationToken)
+            ? router.ExecuteAsync(operation, item, cancellationToken)
             : new(new PeerResult(PeerStatus.NotFound));
 
     private uint GetChecksum(in CacheKey key) => (uint)((_groupHash * 31) + MemberHash.Of(key.Bytes.Span));

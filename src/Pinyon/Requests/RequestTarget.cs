@@ -32,12 +32,9 @@ internal readonly record struct RequestTarget(
     /// If a redirect names a fallback node, returns this target with that node's position in the slot's preference list
     /// as its <see cref="Rank"/>. If the redirect names an owner, returns this target unchanged.
     /// </summary>
-    /// <param name="flags">
-    /// The flags of the redirect, which encode that position and the new value of <see cref="IsFinal"/>.
-    /// </param>
-    public RequestTarget WithFallbackRank(uint flags) =>
-        (flags & ~PeerResult.FinalFallbackFlag) is > 0 and <= ClusterView.MaxFallbackNodes and var rank
-            ? this with { IsFinal = flags != rank, Rank = (int)rank }
+    public RequestTarget WithFallbackRank(in PeerResult moved) =>
+        moved.Detail is FallbackRedirect { Rank: > 0 and <= ClusterView.MaxFallbackNodes } redirect
+            ? this with { IsFinal = redirect.IsFinal, Rank = redirect.Rank }
             : this;
 
     public bool IsLocal => Link is null && UnknownMember is null;

@@ -244,7 +244,7 @@ internal sealed record RoutedRequest(
             if (outcome.IsRedirectTargetUnreachable(isRead)) SaveFirstError(index);
             else if (outcome is not { Error: null, Result: { Status: PeerStatus.Moved, Owner: not null } }) return null;
             return outcome.Result.Owner is { } owner && _unreachableMembers?.Contains(owner) != true
-                ? GetTarget(owner, hasReachedUnknownMember)?.WithFallbackRank(outcome.Result.Flags)
+                ? GetTarget(owner, hasReachedUnknownMember)?.WithFallbackRank(outcome.Result)
                 : GetTarget(index).AsFinal();
         });
     }
@@ -257,12 +257,7 @@ internal sealed record RoutedRequest(
     public ulong GetHighestRejectionClock(IReadOnlyList<int> indexes)
     {
         ulong highest = 0;
-        foreach (int index in indexes)
-        {
-            PeerResult result = Outcomes[index].Result;
-            highest = result.Status is PeerStatus.DeadlineExceeded ? Math.Max(highest, result.Version) : highest;
-        }
-
+        foreach (int index in indexes) highest = Math.Max(highest, Outcomes[index].Result.RejectionClock);
         return highest;
     }
 

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
+using Pinyon.Routing;
 using Pinyon.Store;
 
 namespace Pinyon.Peering.Tests.Codecs;
@@ -66,7 +67,7 @@ internal static class Messages
             text.Append($"\n{HexOf(item.Key.Bytes)} = {HexOf(item.Value)} tags {string.Join(',', tags)} ");
             text.Append(item with { Key = default, Value = default, Tags = default, Scan = null });
             text.Append($" {item.State} {item.Update} {scan?.Cursor} {scan?.Count} {scan?.CountOnly} ");
-            text.Append($"{scan?.ReturnsEntries} {item.ReadOptions} ");
+            text.Append($"{scan?.ReturnsEntries} {item.ReadOptions} {ListsOf(item.Detail)} ");
             text.Append(HexOf(scan?.Pattern ?? default));
             text.Append($" {item.Transaction} ");
             text.AppendJoin(',', item.Transaction?.Keys.Select(key => HexOf(key.Bytes)) ?? []);
@@ -83,8 +84,10 @@ internal static class Messages
         foreach (PeerResult result in reply.Results)
         {
             PeerScanPage? page = result.Page;
-            text.Append($"\n{HexOf(result.Value)} {result with { Value = default, Page = null }} {result.Metadata} ");
+            text.Append($"\n{HexOf(result.Value)} {result with { Value = default, Detail = null }} ");
+            text.Append(result.Detail is KeyUsage or PeerScanPage ? "" : $"{result.Detail} ");
             text.Append($"{page?.NextCursor} {page?.Count} {string.Join(',', page?.Keys.Select(HexOf) ?? [])}");
+            text.Append($" {ListsOf(result.Detail)} {result.Owner?.RunId}");
             foreach (PeerScanEntry entry in page?.Entries ?? [])
             {
                 text.Append($" {HexOf(entry.Key)} {HexOf(entry.Value)} {entry with { Tags = default }} ");
@@ -97,7 +100,7 @@ internal static class Messages
 
     private static PeerItem AnyItem(Random random, PeerOperation operation)
     {
-        bool hasKey = operation is not (PeerOperation.Clear or PeerOperation.Scan);
+        bool hasKey = operation.GetDefinition().MaxKeyLength > 0;
         var item = new PeerItem(
             hasKey ? new CacheKey(AnyBytes(random, 1, 200)) : default,
             IsYes(random) ? default : AnyBytes(random, 0, 300),
@@ -109,21 +112,79 @@ internal static class Messages
             TimeToIdle = AnyTime(random),
             Tags = IsYes(random) ? default : [.. AnyByteStrings(random, random.Next(1, 17))],
             IsHot = IsYes(random),
+            IsForL1 = IsYes(random),
             ContentType = AnyContentType(random),
         };
         return operation switch
         {
             PeerOperation.Get or PeerOperation.Load when IsYes(random) => new PeerItem(item.Key),
-            PeerOperation.Get =>
+            PeerOperation.Get when IsYes(random) =>
                 item with { ReadOptions = new(new Index(random.Next(), IsYes(random)), random.Next()) },
             PeerOperation.Update => item with { Update = AnyUpdate(random) },
             PeerOperation.Scan => item with { Scan = AnyScan(random) },
-            PeerOperation.Replicate or PeerOperation.ReportReads or PeerOperation.Clear =>
-                item with { State = AnyState(random) },
+            PeerOperation.Replicate => item with { State = AnyState(random) },
             _ when operation.IsTransaction() => item with { Transaction = AnyTransaction(random, item.Key) },
-            _ => item,
+            _ => item with { Detail = AnyItemDetail(random, operation) },
         };
     }
+
+    private static PeerDetail? AnyItemDetail(Random random, PeerOperation operation) => operation switch
+    {
+        PeerOperation.Get => new CachedCopy(AnyNumber(random), (uint)AnyNumber(random)),
+        PeerOperation.Clear or PeerOperation.RemoveTag or PeerOperation.RemovePrefix when IsYes(random) =>
+            new InvalidationRound(AnyNumber(random), AnyOf<RelayMode>(random)),
+        PeerOperation.AcquireLoadLease => new LoadLeaseRequest
+        {
+            ReplacedVersion = AnyNumber(random),
+            ReplacesAnyVersion = IsYes(random),
+            AcceptsNegativeEntry = IsYes(random),
+            DoesNotWait = IsYes(random),
+            OnlyWaits = IsYes(random),
+            FixedDuration = AnyTime(random),
+        },
+        PeerOperation.RenewLoadLease => new LoadLeaseRenewal(AnyNumber(random)),
+        PeerOperation.ReleaseLoadLease => new LoadLeaseRelease(AnyNumber(random), IsYes(random), IsYes(random)),
+        PeerOperation.SetWithLoadLease => new LoadLeaseWrite(AnyNumber(random), IsYes(random)),
+        PeerOperation.Publish or PeerOperation.CountSubscribers or PeerOperation.ListSubscriptions =>
+            new ChannelScope(AnyOf<SubscriptionKind>(random)),
+        PeerOperation.WatchKeys when IsYes(random) => new KeyWatch(IsYes(random)),
+        PeerOperation.WatchKeys => new WatchLeaseRenewal(AnyNames(random)),
+        PeerOperation.ReportChanges => new ChangeReport(AnyNumber(random), IsYes(random)),
+        PeerOperation.ReportReads =>
+            new ReadReport(AnyNumber(random) | 1, AnyOf<AccessFrequency>(random), AnyTime(random)),
+        PeerOperation.GetReport => new ReportRequest(IsYes(random)),
+        _ => null,
+    };
+
+    private static PeerDetail AnyResultDetail(Random random) => random.Next(9) switch
+    {
+        0 => new FallbackRedirect(random.Next(256), IsYes(random)),
+        1 => new ClockRejection(AnyNumber(random)),
+        2 => new PeerError(AnyText(random, 0, 300)),
+        3 => new KeyUsage(IsYes(random), [.. Enumerable.Range(0, random.Next(4)).Select(_ => AnyText(random, 1, 20))]),
+        4 => new TransactionSize(random.Next()),
+        5 => new LoadLeaseGrant(AnyNumber(random), IsYes(random), IsYes(random)),
+        6 => new SubscriberCount(random.Next()),
+        7 => AnyNames(random),
+        _ => new WatchLeaseGrant(AnyNumber(random)),
+    };
+
+    /// <summary>Formats the lists in a detail, for which its own text has only the name of the type.</summary>
+    private static string ListsOf(PeerDetail? detail) => detail switch
+    {
+        KeyUsage usage => $"{usage.IsHot} {string.Join(',', usage.LeaseHolders)}",
+        NameList names => HexOf(names.Encoded),
+        WatchLeaseRenewal renewal => ListsOf(renewal.Prefixes),
+        PeerScan scan => $"{scan.Type} {HexOf(scan.FallbackSlots?.ToBytes())}",
+        PeerScanPage page => $"{page.IsFromFallback}",
+        _ => "",
+    };
+
+    private static NameList AnyNames(Random random) =>
+        NameList.Of([.. AnyByteStrings(random, random.Next(4)).Select(bytes => new CacheKey(bytes))]);
+
+    private static T AnyOf<T>(Random random)
+        where T : struct, Enum => random.GetItems(Enum.GetValues<T>(), 1)[0];
 
     private static PeerUpdate AnyUpdate(Random random)
     {
@@ -138,12 +199,17 @@ internal static class Messages
         {
             MaxCopiedBytes = random.Next(),
             MaxResultLength = random.Next(),
+            Origin = AnyNumber(random),
         };
     }
 
     private static PeerScan AnyScan(Random random)
     {
-        var scan = new PeerScan(AnyNumber(random), random.Next(1, int.MaxValue), AnyBytes(random, 0, 512));
+        var scan = new PeerScan(AnyNumber(random), random.Next(1, int.MaxValue), AnyBytes(random, 0, 512))
+        {
+            Type = IsYes(random) ? null : AnyOf<EntryType>(random),
+            FallbackSlots = IsYes(random) ? null : SlotSet.Of([random.Next(KeySlot.Count)]),
+        };
         return IsYes(random) ? scan with { CountOnly = true } : scan with { ReturnsEntries = IsYes(random) };
     }
 
@@ -166,11 +232,10 @@ internal static class Messages
             status,
             IsYes(random) ? default : AnyBytes(random, 0, 300),
             (uint)AnyNumber(random),
-            status is PeerStatus.Moved ? 0 : AnyNumber(random),
+            AnyNumber(random),
             AnyTime(random),
             status is PeerStatus.Moved ? owner with { RunId = AnyNumber(random) } : null)
         {
-            IsHot = IsYes(random),
             NearCacheMilliseconds = AnyTime(random),
             ContentType = AnyContentType(random),
         };
@@ -178,6 +243,7 @@ internal static class Messages
         {
             0 => result with { Metadata = new PeerEntryMetadata(AnyTime(random), AnyNumber(random), AnyTime(random)) },
             1 => result with { Page = AnyPage(random) },
+            2 => result with { Detail = AnyResultDetail(random) },
             _ => result,
         };
     }
@@ -185,6 +251,7 @@ internal static class Messages
     private static PeerScanPage AnyPage(Random random) =>
         new(AnyNumber(random), random.Next(), [.. AnyByteStrings(random, random.Next(9))])
         {
+            IsFromFallback = IsYes(random),
             Entries = [.. Enumerable.Range(0, random.Next(3)).Select(_ => AnyScanEntry(random))],
         };
 

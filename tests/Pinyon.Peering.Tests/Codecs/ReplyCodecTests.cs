@@ -141,7 +141,7 @@ public sealed class ReplyCodecTests
     /// <summary>Encodes a "moved" reply by hand, so that its owner's name, address and weight can be invalid.</summary>
     private static byte[] Moved(string name, string address, byte weight)
     {
-        byte[] result = [(byte)PeerStatus.Moved, 1 << 4, 0, .. Text(name), .. Text(address), weight];
+        byte[] result = [(byte)PeerStatus.Moved, 1 << 4, 0, .. Text(name), .. Text(address), weight, .. new byte[8]];
         return [0, 0, .. BitConverter.GetBytes(result.Length + 4), 1, 0, 0, 0, .. result];
 
         static byte[] Text(string text) =>

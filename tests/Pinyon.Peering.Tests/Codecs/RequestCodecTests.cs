@@ -187,7 +187,6 @@ public sealed class RequestCodecTests
     [InlineData("RemovePrefix", 255, ProtocolError.None)]
     [InlineData("RemovePrefix", 256, ProtocolError.KeyTooLong)]
     [InlineData("Get", 0, ProtocolError.None)]
-    [InlineData("Publish", 0, ProtocolError.None)]
     [InlineData(nameof(PeerOperation.ImportSlots), 0, ProtocolError.None)]
     [InlineData("Explain", 65_535, ProtocolError.None)]
     internal void Read_KeyOfAnOperation_IsAsItMustBe(string operation, int length, ProtocolError expected) =>
@@ -240,7 +239,7 @@ public sealed class RequestCodecTests
     [Fact]
     public void Read_ReportOfTooManyReads_IsRejected()
     {
-        var item = new PeerItem("k") { State = new PeerEntryState(1) };
+        var item = new PeerItem("k") { Detail = new ReadReport(1, AccessFrequency.Once, 0) };
         PeerItem[] items = [.. Enumerable.Repeat(item, PeerRequest.MaxReportedReads)];
 
         Validate(Of(PeerOperation.ReportReads, items)).ShouldBe(ProtocolError.None);

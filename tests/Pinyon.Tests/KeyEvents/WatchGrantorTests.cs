@@ -17,7 +17,7 @@ public sealed class WatchGrantorTests
         foreach (Member member in members) cluster.Start(member.Name, members);
         PinyonNode owner = cluster["a"];
         PeerItem[] items = [.. Enumerable.Range(0, int.MaxValue)
-            .Select(i => new PeerItem($"{i}".PadLeft(KeyLength)))
+            .Select(i => new PeerItem($"{i}".PadLeft(KeyLength)) { Detail = new KeyWatch(UsesHashTags: false) })
             .Where(item => owner.GetOwner(item.Key).Name is "a")
             .Take((int)(plan.WatchedKeyBytes / KeyLength * 3 / 4))];
 
@@ -29,7 +29,7 @@ public sealed class WatchGrantorTests
             {
                 Sender = watcher,
             };
-            var renewal = new PeerItem(Key: default, Flags: (uint)WatchItemKind.Renewal);
+            var renewal = new PeerItem { Detail = new WatchLeaseRenewal(NameList.Empty) };
             owner.KeyEvents.HandleWatches(
                 new PeerRequest(PeerOperation.WatchKeys, PinyonNodeOptions.DefaultGroup, header, [renewal, .. own]));
 

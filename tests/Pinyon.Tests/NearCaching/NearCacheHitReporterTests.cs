@@ -23,7 +23,7 @@ public sealed class NearCacheHitReporterTests
             {
                 if (token?.IsValid(l2.Node.Time.Now, l2.Node.EntryTime.Now) != true)
                 {
-                    (_, token) = await l2.ReadAsync(new PeerItem(key) { IsHot = true }, CancellationToken.None);
+                    (_, token) = await l2.ReadAsync(new PeerItem(key) { IsForL1 = true }, CancellationToken.None);
                 }
 
                 await cluster.PassAsync(100);

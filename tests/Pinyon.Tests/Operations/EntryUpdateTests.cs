@@ -167,7 +167,7 @@ public sealed class EntryUpdateTests : IDisposable
             PeerResult result = _entries.Apply(PeerOperation.Update, item, notAfter: version);
 
             result.Status.ShouldBe(PeerStatus.DeadlineExceeded, $"{kind}");
-            result.Version.ShouldBeGreaterThan(version);
+            result.RejectionClock.ShouldBeGreaterThan(version);
         }
 
         (Text(Get()), Get().Version).ShouldBe(("41", version));

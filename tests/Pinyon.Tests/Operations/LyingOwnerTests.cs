@@ -59,7 +59,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     [Fact]
     public async Task Reply_AlwaysPastTheDeadline_FailsWithDeadlineExceeded()
     {
-        Answer(_ => new PeerResult(PeerStatus.DeadlineExceeded, Version: ulong.MaxValue));
+        Answer(_ => new PeerResult(PeerStatus.DeadlineExceeded) { Detail = new ClockRejection(ulong.MaxValue) });
 
         CacheException error = await Should.ThrowAsync<CacheException>(_cluster.SetAsync('b', "one"));
 

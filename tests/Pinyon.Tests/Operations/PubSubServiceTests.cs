@@ -107,7 +107,7 @@ public sealed class PubSubServiceTests : IAsyncDisposable
     {
         PubSubService receiver = _cluster["b"].Channels;
         var header = new PeerHeader(RingChecksum: 0, Clock: 2, IsFinal: false, NotAfter: 0) { Sender = "a" };
-        PeerItem[] items = [new("news", Flags: (uint)SubscriptionKind.Channel)];
+        PeerItem[] items = [new("news") { Detail = new ChannelScope(SubscriptionKind.Channel) }];
         var newer = new PeerRequest(PeerOperation.Publish, "any", header, items);
 
         (await receiver.HandleAsync(newer))[0].Status.ShouldBe(PeerStatus.Found);

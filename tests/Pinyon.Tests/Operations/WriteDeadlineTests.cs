@@ -152,10 +152,11 @@ public sealed class WriteDeadlineTests : IAsyncDisposable
 
         PeerResult late = entries.Apply(operation, item, notAfter: newer);
         ulong version = entries.Apply(PeerOperation.Get, item).Version;
-        PeerResult again = entries.Apply(operation, item, HybridClock.Add(late.Version, TimeSpan.FromSeconds(1)));
+        ulong notAfter = HybridClock.Add(late.RejectionClock, TimeSpan.FromSeconds(1));
+        PeerResult again = entries.Apply(operation, item, notAfter);
 
         late.Status.ShouldBe(PeerStatus.DeadlineExceeded);
-        late.Version.ShouldBeGreaterThan(newer, "the clock for the next try");
+        late.RejectionClock.ShouldBeGreaterThan(newer, "the clock for the next try");
         version.ShouldBe(newer);
         again.Status.ShouldBeOneOf(PeerStatus.Stored, PeerStatus.Found);
     }

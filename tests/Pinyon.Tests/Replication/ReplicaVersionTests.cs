@@ -139,7 +139,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     public async Task Clear_ToAWatermarkMoreThanADayAhead_InvalidatesNothingThatComesLater()
     {
         var header = new PeerHeader(_cluster["a"].RingChecksum, Clock: 0, IsFinal: false, NotAfter: ulong.MaxValue);
-        PeerItem item = default(PeerItem) with { State = new PeerEntryState(ulong.MaxValue) };
+        PeerItem item = default(PeerItem) with { Detail = new InvalidationRound(ulong.MaxValue) };
         await _cluster[_cluster.Owner].Handler.HandleAsync(
             new PeerRequest(PeerOperation.Clear, "default", header, [item]), Cancellation);
 

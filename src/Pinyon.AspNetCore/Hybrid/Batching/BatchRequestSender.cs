@@ -1,4 +1,3 @@
-using Pinyon.Loading.Leases;
 using Pinyon.Messages;
 using Pinyon.Requests;
 
@@ -70,10 +69,10 @@ internal sealed class BatchRequestSender
     }
 
     private Task<L2Result[]> TryAcquireAsync(PeerItem[] items, CancellationToken cancellationToken) =>
-        _l2.ExecuteManyAsync(
-            PeerOperation.AcquireLoadLease,
-            Array.ConvertAll(items, static item => item with { Flags = (uint)LoadLeaseFlags.DoNotWait }),
-            cancellationToken);
+        _l2.ExecuteManyAsync(PeerOperation.AcquireLoadLease, Array.ConvertAll(items, WithoutWait), cancellationToken);
+
+    private static PeerItem WithoutWait(PeerItem item) =>
+        item with { Detail = (LoadLeaseRequest)item.Detail! with { DoesNotWait = true } };
 
     // Waits for only the first key's lease, so that no lease is held during the wait, and then tries the other keys.
     private async Task<L2Result[]> WaitAndAcquireAsync(PeerItem[] items, CancellationToken cancellationToken)

@@ -32,13 +32,8 @@ internal sealed class HybridLoadOperation<T>(
     private TieredLookupResult<T> _lastLookup = initialLookup;
     private volatile bool _hasTimedOut;
 
-    /// <summary>
-    /// The number that identifies this load's lease (the permission from the key's owner to run the factory), or 0 if
-    /// no lease was granted.
-    /// </summary>
-    private ulong _leaseToken;
-
-    private LoadLeaseFlags _grantFlags;
+    /// <summary>This load's lease: the permission from the key's owner to run the factory.</summary>
+    private LoadLeaseGrant _lease = LoadLeaseGrant.WithoutToken;
 
     /// <summary>
     /// Starts the load. The returned task never throws: the waiting callers always receive either a value or an
@@ -59,18 +54,6 @@ internal sealed class HybridLoadOperation<T>(
             : RunAsync();
     }
 
-    /// <summary>
-    /// Returns the flags that tell the key's owner how this load ended, after the load has thrown. A cancellation does
-    /// not count as a failure. If the previous load of the key also failed, the flags ask the owner to release all
-    /// waiting callers instead of only the next one.
-    /// </summary>
-    private LoadLeaseFlags GetFailureFlags()
-    {
-        if (_cancellation.IsCancellationRequested) return LoadLeaseFlags.None;
-        bool previousLoadFailed = _grantFlags.HasFlag(LoadLeaseFlags.Failed);
-        return previousLoadFailed ? LoadLeaseFlags.Failed | LoadLeaseFlags.ReleaseAllWaiters : LoadLeaseFlags.Failed;
-    }
-
     private async Task RunAsync()
     {
         using ITimer timeoutTimer =
@@ -84,8 +67,10 @@ internal sealed class HybridLoadOperation<T>(
         catch (Exception exception)
         {
             Exception reason = ReportFailure(exception);
-            LoadLeaseFlags flags = GetFailureFlags();
-            if (_leaseToken != 0) await SendToOwnerAsync(PeerOperation.ReleaseLoadLease, CreateReleaseItem(flags));
+            // A cancellation does not count as a failure of the load.
+            LoadLeaseRelease release =
+                _cancellation.IsCancellationRequested ? new(_lease.Token) : _lease.ReleaseAfterFailure();
+            if (_lease.Token != 0) await SendToOwnerAsync(PeerOperation.ReleaseLoadLease, CreateItem(release));
             flight.ValidThroughSequence = long.MaxValue;
             outcome = new LocalFlightResult<T>(default!, null, ExceptionDispatchInfo.Capture(reason));
         }
@@ -127,7 +112,7 @@ internal sealed class HybridLoadOperation<T>(
     // load, it reports whether it has an entry. That is the same entry only if the lookup read it from the cluster,
     // because only then has the owner compared the two versions.
     private bool OwnerHasLastEntry =>
-        _grantFlags.HasFlag(LoadLeaseFlags.HasEntry) && _call.ReadsCluster && _lastLookup.Entry is { LocalOnly: null };
+        _lease.HasEntry && _call.ReadsCluster && _lastLookup.Entry is { LocalOnly: null };
 
     /// <summary>
     /// Asks the key's owner for permission to run the factory (the load lease), and waits until it is granted or
@@ -151,15 +136,17 @@ internal sealed class HybridLoadOperation<T>(
         {
             _cancellation.ThrowIfCancellationRequested();
             flight.ValidThroughSequence = components.Flights.LastSequence;
-            ulong knownVersion = _call.ReadsCluster ? _lastLookup.Version : LoadLeaseTable.AnyVersion;
-            switch (await SendToOwnerAsync(
-                PeerOperation.AcquireLoadLease, new PeerItem(_call.Key, ExpectedVersion: knownVersion)))
+            var request = new LoadLeaseRequest
+            {
+                ReplacedVersion = _lastLookup.Version,
+                ReplacesAnyVersion = !_call.ReadsCluster,
+            };
+            switch (await SendToOwnerAsync(PeerOperation.AcquireLoadLease, CreateItem(request)))
             {
                 case null:
                     return false;
                 case { Status: PeerStatus.LoadLeaseGranted } grant:
-                    _leaseToken = grant.Version;
-                    _grantFlags = (LoadLeaseFlags)grant.Flags;
+                    _lease = LoadLeaseGrant.Of(grant);
                     // Forget the expired entry from the earlier lookup unless the owner still stores it. The key may
                     // have been removed since then, and fail-safe must not bring a removed value back.
                     if (!OwnerHasLastEntry) _lastLookup = default;
@@ -212,20 +199,20 @@ internal sealed class HybridLoadOperation<T>(
         _ = running.CompletesWithinAsync(Timeout.InfiniteTimeSpan, components.Time, default).AsTask();
         var interval = TimeSpan.FromMilliseconds(LoadLease.RenewalTimeout / 4);
         long startTime = _tiers.NodeTime;
-        bool hasLease = _leaseToken != 0;
+        bool hasLease = _lease.Token != 0;
         while (!await running.CompletesWithinAsync(interval, components.Time, _cancellation))
         {
             // If a write has revoked the load lease, check the load timeout here, because the key's owner no longer
             // does. After the timeout, tell the waiting callers that they may start a new load.
-            bool hasLostLease = !hasLease && _leaseToken != 0;
+            bool hasLostLease = !hasLease && _lease.Token != 0;
             if (hasLostLease && _tiers.NodeTime - startTime >= _tiers.L2.LoadTimeoutMilliseconds)
             {
                 flight.CompletedOrOverdue.TrySetResult();
             }
 
             if (!hasLease) continue;
-            PeerResult? reply = await SendToOwnerAsync(
-                PeerOperation.RenewLoadLease, new PeerItem(_call.Key, ExpectedVersion: _leaseToken));
+            PeerResult? reply =
+                await SendToOwnerAsync(PeerOperation.RenewLoadLease, CreateItem(new LoadLeaseRenewal(_lease.Token)));
             hasLease = reply is not { Status: PeerStatus.NotFound };
             if (reply is { Status: not PeerStatus.LoadLeaseGranted }) components.Flights.Detach(flight);
             if (reply is { Status: PeerStatus.Found }) flight.CompletedOrOverdue.TrySetResult();
@@ -247,15 +234,16 @@ internal sealed class HybridLoadOperation<T>(
         (TypedL1Entry<T>? entry, PeerItem? item, T cachedValue) =
             isOmitted ? (null, null, value) : _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now);
         long lastSequence = components.Flights.LastSequence;
-        ulong version = _leaseToken == 0 ? _startVersion : _leaseToken;
+        ulong version = _lease.Token == 0 ? _startVersion : _lease.Token;
         bool isCurrent = !_call.WritesCluster;
-        if (_leaseToken != 0)
+        if (_lease.Token != 0)
         {
-            LoadLeaseFlags flags = item is null ? LoadLeaseFlags.ReleaseAllWaiters : LoadLeaseFlags.None;
+            var write = new LoadLeaseWrite(_lease.Token);
+            var release = new LoadLeaseRelease(_lease.Token, ReleasesAllWaiters: item is null);
             PeerResult? reply = item is { } payload && call.WritesCluster
-                ? await SendToOwnerAsync(PeerOperation.SetWithLoadLease, payload with { ExpectedVersion = _leaseToken })
+                ? await SendToOwnerAsync(PeerOperation.SetWithLoadLease, payload with { Detail = write })
                 : await SendToOwnerAsync(
-                    PeerOperation.ReleaseLoadLease, CreateReleaseItem(flags) with { Tags = lifetime.Tags });
+                    PeerOperation.ReleaseLoadLease, CreateItem(release) with { Tags = lifetime.Tags });
             isCurrent = reply is { Status: not PeerStatus.NotFound };
             bool isStored = reply is { Status: PeerStatus.Stored };
             if (isStored) components.Flights.TryStore(flight, () => _tiers.StoreInL1(call, entry!, version));
@@ -273,8 +261,7 @@ internal sealed class HybridLoadOperation<T>(
         return new LocalFlightResult<T>(cachedValue, entry) { IsOmitted = isOmitted };
     }
 
-    private PeerItem CreateReleaseItem(LoadLeaseFlags flags) =>
-        new(_call.Key, Flags: (uint)flags, ExpectedVersion: _leaseToken);
+    private PeerItem CreateItem(PeerDetail detail) => new(_call.Key) { Detail = detail };
 
     // Sends a request about the load lease to the key's owner, and returns null if the request fails. The request
     // ignores the callers' cancellation tokens. If a caller could cancel it, the owner might grant a lease that nobody

@@ -57,10 +57,10 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         //    existing L1 entry is still up to date.
         TypedL1Entry<T>? clusterEntry = l1Entry?.LocalOnly is null ? l1Entry : null;
         if (clusterEntry is null && !call.ReadsCluster) return Miss<T>(version: 0);
-        var item = new PeerItem(
-            call.Key, Flags: clusterEntry?.Checksum ?? 0, ExpectedVersion: clusterEntry?.Version ?? 0)
+        var item = new PeerItem(call.Key)
         {
-            IsHot = (clusterEntry is not null || call.WritesL1) && l1.CanStore(0),
+            Detail = clusterEntry is null ? null : new CachedCopy(clusterEntry.Version, clusterEntry.Checksum),
+            IsForL1 = (clusterEntry is not null || call.WritesL1) && l1.CanStore(0),
         };
         try
         {

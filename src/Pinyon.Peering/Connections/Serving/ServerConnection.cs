@@ -402,13 +402,11 @@ internal sealed class ServerConnection : IDisposable
         });
     }
 
-    /// <summary>
-    /// Returns the total length of a reply's values in bytes, which is a lower bound for the reply's encoded size.
-    /// </summary>
+    /// <summary>Returns a lower bound for the encoded size of a reply, in bytes.</summary>
     private static long LengthOf(PeerReply reply)
     {
         long bytes = 0;
-        for (int i = 0; i < reply.Results.Length; i++) bytes += reply.Results[i].Length;
+        for (int i = 0; i < reply.Results.Length; i++) bytes += reply.Results[i].Bytes;
         return bytes;
     }
 

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using Pinyon.Messages;
 
 namespace Pinyon.Loading.Leases;
 
@@ -35,9 +36,9 @@ internal sealed class LoadLease(long loadTimeout)
 
     /// <summary>
     /// Completes when the lease is released or revoked, so that the waiting callers try again to acquire it. The result
-    /// is the flags with which the holder released the lease. Continuations run on the completing thread.
+    /// is the holder's release, or null if the lease was revoked. Continuations run on the completing thread.
     /// </summary>
-    public TaskCompletionSource<LoadLeaseFlags> Changed { get; set; } = new();
+    public TaskCompletionSource<LoadLeaseRelease?> Changed { get; set; } = new();
 
     /// <summary>
     /// Whether the lease has been revoked and removed from its table, which invalidates all its tokens.

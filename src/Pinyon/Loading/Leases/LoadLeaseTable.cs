@@ -34,11 +34,6 @@ internal sealed class LoadLeaseTable(
     //
     // These are the leases of Nishtala et al., "Scaling Memcache at Facebook" (2013), except that waiters do not poll.
 
-    /// <summary>
-    /// A special expected version with which a caller acquires a load lease even if the key already has an entry.
-    /// </summary>
-    public const ulong AnyVersion = ulong.MaxValue;
-
     /// <summary>The estimated memory used by one load lease, in bytes, not counting its key.</summary>
     private const int BytesPerLease = 512;
 
@@ -78,35 +73,40 @@ internal sealed class LoadLeaseTable(
     private async ValueTask<PeerResult> HandleItemAsync(
         PeerRequest request, PeerItem item, CancellationToken cancellationToken)
     {
-        bool mayWait = request.Items.Length == 1 && !((LoadLeaseFlags)item.Flags).HasFlag(LoadLeaseFlags.DoNotWait);
-        long waitUntil = node.Time.Now + (mayWait ? request.Header.WaitMilliseconds : 0);
-        for (LoadLeaseFlags releaseFlags = LoadLeaseFlags.None; ;)
+        if (views.Current.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved)) return moved;
+        return item.Detail switch
         {
-            if (views.Current.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved)) return moved;
-            if (request.Operation is PeerOperation.RenewLoadLease) return new PeerResult(Renew(item));
-            if (request.Operation is PeerOperation.ReleaseLoadLease) return new PeerResult(Release(item));
-            LoadLeaseFlags flags = releaseFlags & LoadLeaseFlags.Failed;
-            if (TryAcquire(item, flags, out Task<LoadLeaseFlags> changed, out long availableAt) is { } acquireResult)
-            {
-                return acquireResult;
-            }
+            LoadLeaseRenewal renewal => new PeerResult(Renew(item.Key, renewal.Token)),
+            LoadLeaseRelease release => new PeerResult(Release(item, release)),
+            _ => await AcquireAsync(request, item.Key, (LoadLeaseRequest)item.Detail!, cancellationToken),
+        };
+    }
 
-            if (releaseFlags.HasFlag(LoadLeaseFlags.ReleaseAllWaiters))
-            {
-                return new PeerResult(PeerStatus.LoadLeaseGranted);
-            }
+    private async ValueTask<PeerResult> AcquireAsync(
+        PeerRequest request, CacheKey key, LoadLeaseRequest wanted, CancellationToken cancellationToken)
+    {
+        bool mayWait = request.Items.Length == 1 && !wanted.DoesNotWait;
+        long waitUntil = node.Time.Now + (mayWait ? request.Header.WaitMilliseconds : 0);
+        LoadLeaseRelease? release = null;
+        while (true)
+        {
+            PeerResult? result =
+                TryAcquire(key, wanted, release, out Task<LoadLeaseRelease?> changed, out long availableAt);
+            if (result is not null) return result.Value;
+            if (release is { ReleasesAllWaiters: true }) return ToResult(LoadLeaseGrant.WithoutToken);
 
             long now = node.Time.Now;
             if (now >= waitUntil) return new PeerResult(PeerStatus.NotFound);
             var wait = TimeSpan.FromMilliseconds(Math.Max(0, Math.Min(waitUntil, availableAt) - now));
             bool hasChanged = await changed.CompletesWithinAsync(wait, node.TimeProvider, cancellationToken);
-            releaseFlags = hasChanged ? await changed : LoadLeaseFlags.None;
+            release = hasChanged ? await changed : null;
+            if (views.Current.ShouldRedirect(key.Slot, request.Header, out PeerResult moved)) return moved;
         }
     }
 
     /// <summary>Revokes a load lease and removes it from the table. The caller must hold the lease's lock.</summary>
     /// <returns>The signal that wakes the waiting callers. Pass it to <see cref="Wake"/> afterward.</returns>
-    public TaskCompletionSource<LoadLeaseFlags> RevokeLocked(in CacheKey key, LoadLease lease)
+    public TaskCompletionSource<LoadLeaseRelease?> RevokeLocked(in CacheKey key, LoadLease lease)
     {
         lease.IsRevoked = true;
         if (_leases.TryRemove(new(key, lease))) Interlocked.Add(ref _bytes, -SizeOf(key));
@@ -117,10 +117,10 @@ internal sealed class LoadLeaseTable(
     /// Wakes the callers that wait for a revoked lease. They resume on this thread, unless it holds the key's lock, as
     /// it does in a transaction. The caller must not hold the lease's lock.
     /// </summary>
-    public void Wake(in CacheKey key, TaskCompletionSource<LoadLeaseFlags> waiters)
+    public void Wake(in CacheKey key, TaskCompletionSource<LoadLeaseRelease?> waiters)
     {
         if (reader.Locks.GetLock(key.Hash).IsHeldByCurrentThread) _ = WakeLaterAsync(waiters);
-        else waiters.TrySetResult(LoadLeaseFlags.None);
+        else waiters.TrySetResult(null);
     }
 
     /// <summary>
@@ -128,22 +128,22 @@ internal sealed class LoadLeaseTable(
     /// acquire the lease.
     /// </summary>
     /// <returns>"Found" if no write or invalidation has superseded the caller's load; otherwise "not found".</returns>
-    public PeerStatus Release(in PeerItem item)
+    public PeerStatus Release(in PeerItem item, LoadLeaseRelease release)
     {
         if (Find(item.Key) is not { } lease) return PeerStatus.NotFound;
-        TaskCompletionSource<LoadLeaseFlags> changed;
+        TaskCompletionSource<LoadLeaseRelease?> changed;
         lock (lease.Lock)
         {
-            if (!lease.HasToken(item.ExpectedVersion)) return PeerStatus.NotFound;
-            lease.Release(item.ExpectedVersion);
+            if (!lease.HasToken(release.Token)) return PeerStatus.NotFound;
+            lease.Release(release.Token);
             changed = lease.Changed;
-            lease.Changed = new TaskCompletionSource<LoadLeaseFlags>();
+            lease.Changed = new TaskCompletionSource<LoadLeaseRelease?>();
             if (lease.ExpiresAt == 0) RevokeLocked(item.Key, lease);
         }
 
-        changed.TrySetResult((LoadLeaseFlags)item.Flags);
+        changed.TrySetResult(release);
         byte[] tags = item.Tags.IsDefaultOrEmpty ? [] : TagList.Encode(item.Tags);
-        bool isCurrent = !reader.IsSuperseded(item.ExpectedVersion, item.Key, tags);
+        bool isCurrent = !reader.IsSuperseded(release.Token, item.Key, tags);
         return isCurrent ? PeerStatus.Found : PeerStatus.NotFound;
     }
 
@@ -169,17 +169,23 @@ internal sealed class LoadLeaseTable(
 
     private static int SizeOf(in CacheKey key) => BytesPerLease + key.Bytes.Length;
 
+    private static PeerResult ToResult(LoadLeaseGrant grant) => new(PeerStatus.LoadLeaseGranted) { Detail = grant };
+
     /// <summary>Makes one attempt to acquire the load lease for a key.</summary>
     /// <returns>
     /// The result for the caller, or null if the caller must wait until <paramref name="changed"/> completes or until
     /// the time <paramref name="availableAt"/>, and then try again.
     /// </returns>
     private PeerResult? TryAcquire(
-        in PeerItem item, LoadLeaseFlags flags, out Task<LoadLeaseFlags> changed, out long availableAt)
+        in CacheKey key,
+        LoadLeaseRequest wanted,
+        LoadLeaseRelease? previous,
+        out Task<LoadLeaseRelease?> changed,
+        out long availableAt)
     {
-        changed = Task.FromResult(LoadLeaseFlags.None);
+        changed = Task.FromResult<LoadLeaseRelease?>(null);
         availableAt = 0;
-        if ((Find(item.Key) ?? Add(item.Key)) is not { } lease) return new PeerResult(PeerStatus.Busy);
+        if ((Find(key) ?? Add(key)) is not { } lease) return new PeerResult(PeerStatus.Busy);
         lock (lease.Lock)
         {
             if (lease.IsRevoked) return null;
@@ -187,12 +193,11 @@ internal sealed class LoadLeaseTable(
             // Look up the key again under the lease's lock, and grant no lease if a value was stored meanwhile.
             // Storing takes the same lock, so the previous lease holder either has stored its value or still holds the
             // lease.
-            EntryLookupResult lookup = reader.Peek(item.Key, out _);
-            bool acceptsNegativeEntry = ((LoadLeaseFlags)item.Flags).HasFlag(LoadLeaseFlags.AcceptsNegativeEntry);
-            bool isCached = lookup.VisibleVersion != 0 || (acceptsNegativeEntry && !lookup.IsMissing);
-            if (isCached && lookup.Version != item.ExpectedVersion && item.ExpectedVersion != AnyVersion)
+            EntryLookupResult lookup = reader.Peek(key, out _);
+            bool isCached = lookup.VisibleVersion != 0 || (wanted.AcceptsNegativeEntry && !lookup.IsMissing);
+            if (isCached && lookup.Version != wanted.ReplacedVersion && !wanted.ReplacesAnyVersion)
             {
-                if (lease.ExpiresAt == 0) RevokeLocked(item.Key, lease);
+                if (lease.ExpiresAt == 0) RevokeLocked(key, lease);
                 return new PeerResult(PeerStatus.Found);
             }
 
@@ -200,16 +205,18 @@ internal sealed class LoadLeaseTable(
             changed = lease.Changed.Task;
             availableAt = lease.GetNextGrantTime(now);
             if (availableAt > now) return null;
-            if (((LoadLeaseFlags)item.Flags).HasFlag(LoadLeaseFlags.WaitOnly))
+            if (wanted.OnlyWaits)
             {
-                if (lease.ExpiresAt == 0) RevokeLocked(item.Key, lease);
+                if (lease.ExpiresAt == 0) RevokeLocked(key, lease);
                 return new PeerResult(PeerStatus.NotFound);
             }
 
             ulong leaseToken = node.Clock.Next(lookup.Version);
-            lease.Grant(leaseToken, fixedDuration: item.TimeToLive, now);
-            if (lookup.VisibleVersion != 0) flags |= LoadLeaseFlags.HasEntry;
-            return new PeerResult(PeerStatus.LoadLeaseGranted, Flags: (uint)flags, Version: leaseToken);
+            lease.Grant(leaseToken, wanted.FixedDuration, now);
+            return ToResult(new LoadLeaseGrant(
+                leaseToken,
+                HasEntry: lookup.VisibleVersion != 0,
+                HasPreviousLoadFailed: previous is { HasFailed: true }));
         }
     }
 
@@ -223,13 +230,13 @@ internal sealed class LoadLeaseTable(
         return lease;
     }
 
-    private PeerStatus Renew(in PeerItem item)
+    private PeerStatus Renew(in CacheKey key, ulong token)
     {
-        if (Find(item.Key) is not { } lease) return PeerStatus.NotFound;
+        if (Find(key) is not { } lease) return PeerStatus.NotFound;
         lock (lease.Lock)
         {
-            if (!lease.HasToken(item.ExpectedVersion)) return PeerStatus.NotFound;
-            return lease.Renew(item.ExpectedVersion, node.Time.Now) ? PeerStatus.LoadLeaseGranted : PeerStatus.Found;
+            if (!lease.HasToken(token)) return PeerStatus.NotFound;
+            return lease.Renew(token, node.Time.Now) ? PeerStatus.LoadLeaseGranted : PeerStatus.Found;
         }
     }
 
@@ -240,14 +247,14 @@ internal sealed class LoadLeaseTable(
 
     private void RevokeIf(CacheKey key, LoadLease lease, Func<CacheKey, LoadLease, bool> predicate)
     {
-        TaskCompletionSource<LoadLeaseFlags>? changed;
+        TaskCompletionSource<LoadLeaseRelease?>? changed;
         lock (lease.Lock) changed = predicate(key, lease) ? RevokeLocked(key, lease) : null;
         if (changed is not null) Wake(key, changed);
     }
 
-    private static async Task WakeLaterAsync(TaskCompletionSource<LoadLeaseFlags> waiters)
+    private static async Task WakeLaterAsync(TaskCompletionSource<LoadLeaseRelease?> waiters)
     {
         await Task.Yield();
-        waiters.TrySetResult(LoadLeaseFlags.None);
+        waiters.TrySetResult(null);
     }
 }

@@ -96,7 +96,7 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
             //    in its node's near cache, which is a separate cache.
             if (reply.Results[0].Status is PeerStatus.NotSent)
             {
-                bool isGranted = request.Items[0].IsHot && TryGrant(group, readLease, request.Items[0]);
+                bool isGranted = request.Items[0].IsForL1 && TryGrant(group, readLease, request.Items[0]);
                 EntryLookupResult lookup = group.Open(request.Items[0]);
                 reply.SetFirst(ToResult(group, request, lookup, isGranted));
             }
@@ -177,7 +177,7 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
 
     private static bool TryGrant(LocalGroup group, GrantedLease? readLease, in PeerItem item) =>
         readLease is not null && group.NearCache is not null
-        && group.NearCache.TryGrant(readLease, item.Key, isForL1: item.IsHot && group.Contains(item.Key));
+        && group.NearCache.TryGrant(readLease, item.Key, isForL1: item.IsForL1 && group.Contains(item.Key));
 
     private static PeerResult WithNearCacheGrant(in PeerResult result, bool isGranted) =>
         isGranted ? result : result with { NearCacheMilliseconds = 0 };
@@ -233,7 +233,7 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
         public void Set(int index, in PeerResult result)
         {
             Results[index] = result;
-            Bytes += result.Value.Length + (result.ContentType?.Length ?? 0);
+            Bytes += result.Bytes + (result.ContentType?.Length ?? 0);
         }
 
         /// <summary>

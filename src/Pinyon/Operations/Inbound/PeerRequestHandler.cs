@@ -9,7 +9,6 @@ using Pinyon.NearCaching.Leases;
 using Pinyon.PubSub;
 using Pinyon.Reports;
 using Pinyon.Requests;
-using Pinyon.Routing;
 
 namespace Pinyon.Operations.Inbound;
 
@@ -173,7 +172,7 @@ internal sealed class PeerRequestHandler(
                 results[i] = request.Operation is PeerOperation.Touch ? group.Touch(key) : group.Explain(key);
             }
 
-            bytes += results[i].Value.Length + (results[i].ContentType?.Length ?? 0);
+            bytes += results[i].Bytes + (results[i].ContentType?.Length ?? 0);
             if (BatchYield.IsDueAfter(i) && await BatchYield.YieldAsync(cancellationToken))
             {
                 throw new OperationCanceledException(cancellationToken);
@@ -188,13 +187,10 @@ internal sealed class PeerRequestHandler(
     private async ValueTask<(PeerResult[] Results, BudgetReservation Share)> ScanAsync(
         LocalGroup group, ClusterView view, PeerRequest request, CancellationToken cancellationToken)
     {
-        PeerItem item = request.Items[0];
-        SlotSet? fallbackSlots = item.Value.IsEmpty ? null : SlotSet.FromBytes(item.Value.Span);
-        PeerScanPage page = group.KeyScanner.ScanNextPage(view, item.Scan!, fallbackSlots);
-        uint flags = page.IsFromFallback ? PeerScanPage.FallbackFlag : 0;
+        PeerScanPage page = group.KeyScanner.ScanNextPage(view, request.Items[0].Scan!);
         long bytes = page.Keys.Sum(static key => (long)key.Length) + page.Entries.Sum(static entry => entry.Bytes);
         return await budget.ReserveAsync(bytes, request.BudgetTimeout, cancellationToken) is { } share
-            ? ([new PeerResult(PeerStatus.Found, Flags: flags) { Page = page }], share)
+            ? ([new PeerResult(PeerStatus.Found) { Page = page }], share)
             : ([new PeerResult(PeerStatus.Busy)], BudgetReservation.None);
     }
 

@@ -23,7 +23,7 @@ internal sealed class PeerTransactionHandler(MessageBudget budget)
             // 2. Run the transactions until the reply is full.
             PeerResult[] results = await group.Transactions.RunAsync(request, PeerReadHandler.MaxReplyBytes);
             long bytes = 0;
-            for (int i = 0; i < results.Length; i++) bytes += results[i].Value.Length;
+            for (int i = 0; i < results.Length; i++) bytes += results[i].Bytes;
 
             // 3. If the estimate was too low, reserve again. Drop the results if the budget has no space for them.
             if (bytes > Math.Max(estimate, MessageBudget.MaxUncountedBytes))

@@ -1,4 +1,4 @@
-namespace Pinyon.PubSub;
+namespace Pinyon.Messages;
 
 /// <summary>The namespaces of publish/subscribe. The numeric values are part of the wire format.</summary>
 internal enum SubscriptionKind : byte

@@ -1,0 +1,11 @@
+using Pinyon.Messages;
+
+namespace Pinyon.Peering.Codecs;
+
+/// <summary>Wire format: diagnoses u8.</summary>
+internal sealed class ReportRequestCodec : DetailCodec<ReportRequest>
+{
+    public override ReportRequest? Read(ref MessageReader message) => new(message.ReadBoolean());
+
+    protected override void Write(ReportRequest detail, ref MessageWriter message) => message.Write(detail.Diagnoses);
+}

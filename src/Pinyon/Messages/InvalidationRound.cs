@@ -1,0 +1,13 @@
+namespace Pinyon.Messages;
+
+/// <summary>The parameters of one round of a broadcast clear, tag removal or prefix removal.</summary>
+/// <param name="Watermark">
+/// In the second round, the version up to which all members invalidate entries. Zero in the first round, in which each
+/// member uses its own clock.
+/// </param>
+/// <param name="Relay">When the receiver repeats the request to the other members.</param>
+internal sealed record InvalidationRound(ulong Watermark = 0, RelayMode Relay = RelayMode.IfRingDiffers) : PeerDetail
+{
+    /// <summary>Returns the round of a request's item. An item without a detail belongs to the first round.</summary>
+    public static InvalidationRound Of(in PeerItem item) => item.Detail as InvalidationRound ?? new();
+}

@@ -1,0 +1,84 @@
+using Pinyon.Messages;
+using Pinyon.Peering.Codecs;
+using Pinyon.Store;
+
+namespace Pinyon.Peering.Tests.Codecs;
+
+public sealed class DetailCodecsTests
+{
+    private const int Seed = 20261227;
+
+    private static IEnumerable<Type> EncodedTypes => DetailCodecs.Table.Values.Select(codec => codec.DetailType);
+
+    [Fact]
+    public void Table_EveryTypeOfDetail_HasOneCodec() => EncodedTypes.ShouldBe(
+        typeof(PeerDetail).Assembly.GetTypes().Where(type => !type.IsAbstract && type.IsSubclassOf(typeof(PeerDetail))),
+        ignoreOrder: true);
+
+    // The tests of round trips and of damaged messages cover only the details that the generator creates.
+    [Fact]
+    public void RandomMessages_Together_HaveEveryTypeOfDetail()
+    {
+        var random = new Random(Seed);
+        HashSet<Type?> generated = [];
+        foreach (PeerOperation operation in Enumerable.Repeat(Messages.Operations, 20).SelectMany(all => all))
+        {
+            generated.UnionWith(Messages.AnyRequest(random, operation).Items.Select(item => item.Detail?.GetType()));
+            generated.UnionWith(Messages.AnyReply(random).Results.Select(result => result.Detail?.GetType()));
+        }
+
+        EncodedTypes.Where(type => !generated.Contains(type)).ShouldBeEmpty();
+    }
+
+    [Fact]
+    public void Read_DetailWithAnInvalidField_IsRejected()
+    {
+        Validate(PeerOperation.AcquireLoadLease, new LoadLeaseRequest { FixedDuration = -1 })
+            .ShouldBe(ProtocolError.BadDetail);
+        Validate(PeerOperation.Clear, new InvalidationRound(1, RelayMode.Never + 1)).ShouldBe(ProtocolError.BadDetail);
+        Validate(PeerOperation.Publish, new ChannelScope((SubscriptionKind)4)).ShouldBe(ProtocolError.BadDetail);
+        Validate(PeerOperation.Scan, new PeerScan(0, 1) { Type = EntryType.List + 1 })
+            .ShouldBe(ProtocolError.BadDetail);
+        Validate(PeerOperation.ReportReads, new ReadReport(0, AccessFrequency.Once, 0))
+            .ShouldBe(ProtocolError.BadDetail);
+        Validate(PeerOperation.ReportReads, new ReadReport(1, (AccessFrequency)4, 0)).ShouldBe(ProtocolError.BadDetail);
+        Validate(PeerOperation.ReportReads, new ReadReport(1, AccessFrequency.Once, -1))
+            .ShouldBe(ProtocolError.BadDetail);
+    }
+
+    [Fact]
+    public void Read_DetailOfAnotherMessageOrNone_IsRejected()
+    {
+        Validate(PeerOperation.Publish, new ChannelScope(SubscriptionKind.Channel)).ShouldBe(ProtocolError.None);
+        Validate(PeerOperation.Publish, detail: null).ShouldBe(ProtocolError.WrongDetail);
+        Validate(PeerOperation.WatchKeys, detail: null).ShouldBe(ProtocolError.WrongDetail);
+        Validate(PeerOperation.SetWithLoadLease, new LoadLeaseRenewal(1)).ShouldBe(ProtocolError.WrongDetail);
+        Validate(PeerOperation.Set, new LoadLeaseWrite(1, IsNegative: true)).ShouldBe(ProtocolError.WrongDetail);
+        Validate(PeerOperation.Load, new CachedCopy(1, 0)).ShouldBe(ProtocolError.WrongDetail);
+        Validate(PeerOperation.Get, new ClockRejection(1)).ShouldBe(ProtocolError.WrongDetail);
+    }
+
+    [Fact]
+    public void Read_UnknownCode_IsUnsupported()
+    {
+        byte[] bytes = BytesOf(PeerOperation.GetReport, new ReportRequest(Diagnoses: true));
+
+        RequestCodec.Read(Damage.Put(bytes, bytes.Length - 2, 255), out _).ShouldBe(ProtocolError.Unsupported);
+    }
+
+    [Fact]
+    public void WriteAndRead_ErrorThatExceedsTheLengthOfAString_IsTruncated()
+    {
+        var result = new PeerResult(PeerStatus.ProcedureFailed) { Detail = new PeerError(new string('键', 70_000)) };
+
+        ReplyCodec.Read(Messages.BytesOf(new PeerReply(1, 2, [result])), out PeerReply? read);
+
+        read!.Results[0].ErrorMessage.ShouldBe(new string('键', PeerError.MaxMessageLength));
+    }
+
+    private static ProtocolError Validate(PeerOperation operation, PeerDetail? detail) =>
+        RequestCodec.Read(BytesOf(operation, detail), out _);
+
+    private static byte[] BytesOf(PeerOperation operation, PeerDetail? detail) => Messages.BytesOf(
+        new PeerRequest(operation, "g", new PeerHeader(1, 2, IsFinal: false, 3), [new PeerItem { Detail = detail }]));
+}
