@@ -34,6 +34,8 @@ internal sealed class BulkCallTimeouts : IDisposable
     /// </summary>
     private static readonly TimeSpan BudgetWaitMargin = TimeSpan.FromSeconds(1);
 
+    private static readonly TimeSpan MinTransferTimeout = TimeSpan.FromSeconds(15);
+
     private readonly CancellationToken _caller;
     private readonly CancellationToken _closed;
     private readonly CancellationTokenSource _source;
@@ -98,7 +100,8 @@ internal sealed class BulkCallTimeouts : IDisposable
     /// Returns the maximum total time for transferring a large value of <paramref name="bytes"/> bytes: 15 seconds plus
     /// one second per megabyte.
     /// </summary>
-    public static TimeSpan GetTransferTimeout(long bytes) => TimeSpan.FromSeconds(15 + (bytes / (double)(1 << 20)));
+    public static TimeSpan GetTransferTimeout(long bytes) =>
+        MinTransferTimeout + TimeSpan.FromSeconds(bytes / (double)(1 << 20));
 
     /// <summary>
     /// Replaces the call's deadline with a new one that allows enough time to transfer a reply of

@@ -45,6 +45,7 @@ internal sealed class BulkClient : IDisposable
     private const int MaxUnreadBytes = (ConnectionWindow / 2) - StreamWindow;
 
     private static readonly TimeSpan KeepAlive = TimeSpan.FromSeconds(1);
+    private static readonly TimeSpan IdleTimeout = TimeSpan.FromMinutes(1);
 
     private readonly Member _member;
     private readonly PeeringOptions _options;
@@ -130,7 +131,7 @@ internal sealed class BulkClient : IDisposable
         ActivityHeadersPropagator = null,
         ConnectTimeout = options.ConnectTimeout,
         EnableMultipleHttp2Connections = true,
-        PooledConnectionIdleTimeout = TimeSpan.FromMinutes(1),
+        PooledConnectionIdleTimeout = IdleTimeout,
         KeepAlivePingPolicy = HttpKeepAlivePingPolicy.WithActiveRequests,
         KeepAlivePingDelay = KeepAlive,
         KeepAlivePingTimeout = KeepAlive,

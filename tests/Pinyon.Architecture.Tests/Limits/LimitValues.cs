@@ -22,6 +22,16 @@ internal static partial class LimitValues
         .SelectMany(project => Assembly.Load(project.Assembly).GetTypes())
         .ToLookup(type => type.Name, StringComparer.Ordinal));
 
+    /// <summary>The types of the product.</summary>
+    public static IEnumerable<Type> AllTypes => Types.Value.SelectMany(sameName => sameName);
+
+    /// <summary>Formats a constant or option that is a <see cref="TimeSpan"/> or a number of milliseconds.</summary>
+    public static string FormatDuration(string name)
+    {
+        object value = ValueOf(name);
+        return Format(value, value is TimeSpan ? "" : "ms");
+    }
+
     /// <summary>Returns <paramref name="text"/> with each placeholder replaced by its value.</summary>
     /// <exception cref="InvalidOperationException">A placeholder names an unknown type, member or flag.</exception>
     public static string Fill(string text) => Placeholder().Replace(text, match =>

@@ -99,7 +99,7 @@ public sealed class DownMemberTests
             cluster.SetLinks("b", "ac", InProcessLinkState.Refused);
             cluster.Transport.BeforeDelivery = async (_, request) =>
             {
-                bool isForFallbackSlots = request.Operation is PeerOperation.Scan && !request.Items[0].Value.IsEmpty;
+                bool isForFallbackSlots = request.Items is [{ Scan.FallbackSlots: not null }];
                 if (!isForFallbackSlots) return;
                 cluster.SetLinks("c", "a", InProcessLinkState.Silent);
                 await cluster.PassAsync(60_000);

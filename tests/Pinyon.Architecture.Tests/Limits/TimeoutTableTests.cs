@@ -1,0 +1,87 @@
+using System.Reflection;
+using System.Text.RegularExpressions;
+
+namespace Pinyon.Architecture.Tests.Limits;
+
+/// <summary>Verifies that the table of timeouts on the peer protocol page is current and complete.</summary>
+public sealed partial class TimeoutTableTests
+{
+    private const BindingFlags Static = BindingFlags.Static | BindingFlags.Public | BindingFlags.NonPublic;
+
+    /// <summary>The namespaces, with their children, whose durations the table must list.</summary>
+    private static readonly string[] Namespaces =
+    [
+        "Pinyon.Cluster", "Pinyon.Groups", "Pinyon.KeyEvents", "Pinyon.Loading.Leases", "Pinyon.Membership",
+        "Pinyon.Messages", "Pinyon.NearCaching", "Pinyon.Operations.Inbound", "Pinyon.Peering", "Pinyon.PubSub",
+        "Pinyon.Reports", "Pinyon.Requests",
+    ];
+
+    /// <summary>The types and durations in those namespaces that the table omits.</summary>
+    private static readonly string[] Omitted =
+    [
+        // Timers within one node.
+        "FileReloader", "GossipParameters.IdleTickInterval", "GossipParameters.TickInterval", "HotKeyTracker",
+        "MessageBudget.CheckInterval", "PeerListener.OverloadPause", "PeerListener.PollInterval", "PendingRequests",
+        "ReadLoopWatchdog",
+
+        // The ranges of timers and numbers.
+        "BulkCallTimeouts.MaxTimeout", "ItemMapper.MaxMilliseconds", "MessageBudget.MaxTimeout",
+
+        // Copies of a listed constant in another unit.
+        "GossipMembership.JoinTimeout", "LoadLeaseClient.MaxDuration",
+
+        // Migration, replication and the probing of links.
+        "HintQueue", "LinkProber", "ViewPublisher",
+    ];
+
+    private static string PagePath => Path.Combine(SourceTree.Current.Root, "docs/protocols/peer.md");
+
+    [Fact]
+    public void Table_EachValue_MatchesTheCode()
+    {
+        string current = Row().Replace(File.ReadAllText(PagePath), row =>
+            $"| `{row.Groups["name"]}` | {LimitValues.FormatDuration(row.Groups["name"].Value)} |");
+        if (Environment.GetEnvironmentVariable("PINYON_APPROVE") == "1") File.WriteAllText(PagePath, current);
+
+        current.Split('\n').Except(File.ReadAllLines(PagePath).Append(""))
+            .Select(row => $"run this test with PINYON_APPROVE=1 in the environment to update: {row}")
+            .ShouldBeNone();
+    }
+
+    [Fact]
+    public void Table_EachDurationInTheCode_IsListed()
+    {
+        IEnumerable<string> listed = Row().Matches(File.ReadAllText(PagePath)).Select(row => row.Groups["name"].Value);
+        string[] durations =
+        [
+            .. from type in LimitValues.AllTypes
+               where IsCovered(type)
+               from field in type.GetFields(Static)
+               where IsDuration(field)
+               select $"{type.Name}.{field.Name}",
+        ];
+
+        durations.ShouldContain("PeerTransport.KeepAlive");
+        durations.ShouldContain("ReadLeaseTimes.Duration");
+        durations.Except(listed).Except(Omitted)
+            .Select(name => $"add a row for {name} to the timeouts in docs/protocols/peer.md, or omit it in this test")
+            .ShouldBeNone();
+    }
+
+    private static bool IsCovered(Type type) => !Omitted.Contains(type.Name)
+        && Namespaces.Any(parent => $"{type.Namespace}.".StartsWith($"{parent}.", StringComparison.Ordinal));
+
+    // A number of milliseconds can be recognized only by its name.
+    private static bool IsDuration(FieldInfo field) => field.FieldType == typeof(TimeSpan)
+        || (field.FieldType == typeof(long) && field.IsLiteral && DurationName().IsMatch(field.Name));
+
+    [GeneratedRegex(
+        @"^\| `(?<name>\w+\.\w+)` \| [^|]+ \|", RegexOptions.ExplicitCapture | RegexOptions.Multiline, 1000)]
+    private static partial Regex Row();
+
+    [GeneratedRegex(
+        "(Cooldown|Delay|Duration|Interval|Lifetime|Milliseconds|Period|Retention|Time|Timeout)$",
+        RegexOptions.ExplicitCapture,
+        1000)]
+    private static partial Regex DurationName();
+}
