@@ -9,9 +9,6 @@ internal sealed class EventLog(TimeProvider time)
     /// <summary>The number of faults that started.</summary>
     public int Faults { get; private set; }
 
-    /// <summary>How often a member considered another member lost.</summary>
-    public int Losses { get; private set; }
-
     public IEnumerable<string> Lines => Until(TimeSpan.MaxValue);
 
     /// <summary>Returns the events up to a time.</summary>
@@ -26,15 +23,12 @@ internal sealed class EventLog(TimeProvider time)
         Add(text);
     }
 
-    /// <summary>Records that a member considers another member lost.</summary>
-    public void AddLoss(string text)
+    public void Add(string text)
     {
-        NoteLoss();
-        Add(text);
+        _events.Add((time.GetElapsedTime(_began), text));
+        if (MessageText.IsWanted) Trace($"*** {text}");
     }
 
-    /// <summary>Counts a lost member without recording an event.</summary>
-    public void NoteLoss() => Losses++;
-
-    public void Add(string text) => _events.Add((time.GetElapsedTime(_began), text));
+    /// <summary>Prints a line of the trace.</summary>
+    public void Trace(string text) => Console.WriteLine($"{time.GetElapsedTime(_began).TotalSeconds,7:F3} s  {text}");
 }

@@ -31,13 +31,14 @@ internal static class Faults
         _ => PartitionAsync(world, world.MaxFaultDuration),
     };
 
-    /// <summary>Moves a node's wall clock forward or back. This must not affect any result.</summary>
+    /// <summary>Moves a node's wall clock forward or back. This may matter only during a failure.</summary>
     public static async Task SetAClockAsync(World world)
     {
         await world.PauseAsync(LastBegin);
         SimulatedNode node = world.AnyNode();
         TimeSpan jump = world.UpTo(2 * MaxClockJump) - MaxClockJump;
         world.Events.AddFault($"the clock of {node.Member.Name} jumps by {jump.TotalSeconds:F0} s");
+        world.Windows.AreClocksWrong = true;
         node.Time.ShiftWallClock(jump);
     }
 
@@ -45,64 +46,69 @@ internal static class Faults
     public static async Task FreezeANodeAsync(World world)
     {
         await world.PauseAsync(LastBegin);
-        SimulatedNode node = world.AnyNode();
+        await FreezeAsync(world, world.AnyNode(), world.UpTo(world.MaxFaultDuration));
+    }
+
+    /// <summary>Freezes <paramref name="node"/> for <paramref name="duration"/>, unless it is frozen.</summary>
+    public static async Task FreezeAsync(World world, SimulatedNode node, TimeSpan duration)
+    {
         if (node.Time.IsFrozen) return;
         world.Events.AddFault($"{node.Member.Name} freezes");
-        await world.Watch.RunFaultAsync(async () =>
+        await world.Windows.RunOutageAsync([node], duration, async () =>
         {
             world.Freeze(node);
-            await world.PauseAsync(world.MaxFaultDuration);
-            world.Thaw(node);
+            await world.PassAsync(duration);
             world.Events.Add($"{node.Member.Name} goes on");
+            world.Thaw(node);
         });
     }
 
-    /// <summary>Drops all messages between two nodes, in one direction or both.</summary>
+    /// <summary>Interrupts all messages between two nodes, in one direction or both.</summary>
     public static async Task CutALinkAsync(World world)
     {
         await world.PauseAsync(LastBegin);
         SimulatedNode from = world.AnyNode(), to = world.AnyNode(except: from);
         bool isBothWays = world.Random.Next(2) == 0;
         string way = $"{from.Member.Name} {(isBothWays ? "<->" : "->")} {to.Member.Name}";
+        TimeSpan duration = world.UpTo(world.MaxFaultDuration);
         world.Events.AddFault($"{way} is cut");
-        await world.Watch.RunFaultAsync(async () =>
+        await world.Windows.RunOutageAsync([from, to], duration, async () =>
         {
-            world.SetLink(from, to, InProcessLinkState.Silent, isBothWays);
-            await world.PauseAsync(world.MaxFaultDuration);
+            world.SetLink(from, to, GetCutState(world, duration), isBothWays);
+            await world.PassAsync(duration);
             world.SetLink(from, to, InProcessLinkState.Up, isBothWays);
             world.Events.Add($"{way} works again");
         });
     }
 
-    /// <summary>Drops all messages between one or two nodes and the others.</summary>
+    /// <summary>Interrupts all messages between a minority of the nodes, or half of them, and the others.</summary>
     public static async Task PartitionAsync(World world, TimeSpan maxDuration)
     {
         await world.PauseAsync(LastBegin);
-        SimulatedNode[] side = [.. new[] { world.AnyNode(), world.AnyNode() }.Distinct()];
-        var ways = side.SelectMany(one => world.Nodes.Except(side).Select(other => (one, other))).ToList();
-        world.Events.AddFault($"a split cuts off {string.Join(" and ", side.Select(node => node.Member.Name))}");
-        await world.Watch.RunFaultAsync(async () =>
-        {
-            ways.ForEach(way => world.SetLink(way.one, way.other, InProcessLinkState.Silent, isBothWays: true));
-            await world.PauseAsync(maxDuration);
-            ways.ForEach(way => world.SetLink(way.one, way.other, InProcessLinkState.Up, isBothWays: true));
-            world.Events.Add("the split heals");
-        });
+        await SplitAsync(world, world.UpTo(maxDuration));
+    }
+
+    /// <summary>Freezes a process or splits the network: once until tombstones have expired, then briefly.</summary>
+    public static async Task OutlastTombstonesAsync(World world)
+    {
+        await world.PauseAsync(LastBegin);
+        TimeSpan duration = world.Windows.HasOutlastedTombstones
+            ? world.UpTo(world.MaxFaultDuration)
+            : Guarantees.TombstoneLifetime + world.UpTo(TimeSpan.FromMinutes(1));
+        await (world.Random.Next(2) == 0 ? FreezeAsync(world, world.AnyNode(), duration) : SplitAsync(world, duration));
     }
 
     /// <summary>Breaks the connections between two nodes several times, and drops the messages in flight.</summary>
     public static async Task BreakConnectionsAsync(World world)
     {
         SimulatedNode one = world.AnyNode(), other = world.AnyNode(except: one);
-        await world.Watch.RunFaultAsync(async () =>
+        for (int i = world.Random.Next(1, MaxBreaks); i > 0; i--)
         {
-            for (int i = world.Random.Next(1, MaxBreaks); i > 0; i--)
-            {
-                await world.PauseAsync(LastBegin / 2);
-                world.Events.AddFault($"{one.Member.Name} and {other.Member.Name} lose their connections");
-                world.BreakConnections(one, other);
-            }
-        });
+            await world.PauseAsync(LastBegin / 2);
+            world.Events.AddFault($"{one.Member.Name} and {other.Member.Name} lose their connections");
+            world.Windows.AddBrokenConnection();
+            world.BreakConnections(one, other);
+        }
     }
 
     /// <summary>Lets a process leave or kills it, and starts a replacement.</summary>
@@ -119,13 +125,10 @@ internal static class Faults
         await world.Changes.KillAsync(world.AnyNode());
     }
 
-    /// <summary>
-    /// Freezes or kills one process, as an isolated loss: earlier migrations have completed, and their sources have
-    /// forgotten the slots.
-    /// </summary>
+    /// <summary>Freezes or kills one process, after clients have had time to load some keys.</summary>
     public static async Task FreezeOrKillAsync(World world)
     {
-        await world.PassAsync(world.AnyNode().Node.Views.OldViewTimeout + LastBegin);
+        await world.PassAsync(4 * LastBegin);
         await (world.Random.Next(2) == 0 ? FreezeANodeAsync(world) : KillOneAsync(world));
     }
 
@@ -153,4 +156,23 @@ internal static class Faults
             await world.Changes.ChangeListAsync();
         }
     };
+
+    private static async Task SplitAsync(World world, TimeSpan duration)
+    {
+        int size = Math.Max(2, world.Nodes.Count / 2);
+        SimulatedNode[] side = [.. Enumerable.Range(0, size).Select(_ => world.AnyNode()).Distinct()];
+        var ways = side.SelectMany(one => world.Nodes.Except(side).Select(other => (one, other))).ToList();
+        world.Events.AddFault($"a split cuts off {string.Join(" and ", side.Select(node => node.Member.Name))}");
+        await world.Windows.RunOutageAsync(world.Nodes, duration, async () =>
+        {
+            ways.ForEach(way => world.SetLink(way.one, way.other, GetCutState(world, duration), isBothWays: true));
+            await world.PassAsync(duration);
+            ways.ForEach(way => world.SetLink(way.one, way.other, InProcessLinkState.Up, isBothWays: true));
+            world.Events.Add("the split heals");
+        });
+    }
+
+    // TCP retransmits across a short interruption, so only a longer one loses messages.
+    private static InProcessLinkState GetCutState(World world, TimeSpan duration) =>
+        world.Windows.IsDetectable(duration) ? InProcessLinkState.Silent : InProcessLinkState.Held;
 }

@@ -42,7 +42,7 @@ public sealed class HybridCacheTests(ITestOutputHelper output)
     public void Worlds_WithFaults_HaveNoStaleRead()
     {
         int count = Tier.Size(usual: 8, full: 64);
-        var run = new SeedRun(Enumerable.Range(Worlds.FirstHybrid, count), count);
+        var run = new SeedRun(Worlds.FindSeeds(from: 1, "hybrid").Take(count), count);
 
         run.Start(1);
         run.Wait();

@@ -30,15 +30,16 @@ internal static class LoadsOnceRule
     }
 
     /// <summary>
-    /// Checks keys that are only read. Each loss or start of a member allows one more load. A load whose process was
-    /// frozen beyond the load timeout has failed and does not count.
+    /// Checks keys that are only read. Each failure allows the number of loads in its <see cref="Excuse"/>. A load
+    /// whose process was frozen beyond the load timeout has failed and does not count.
     /// </summary>
-    /// <exception cref="InvalidOperationException">A key was loaded too often.</exception>
+    /// <exception cref="RuleException">A key was loaded too often.</exception>
     public static void CheckDuringLosses(string key, IReadOnlyList<Operation> operations)
     {
         Operation[] loads = [.. Of(OperationKind.Load, operations)
             .Where(load => load.End.Time - load.Start.Time < SimulatedLoader.Limit)];
-        List<Operation> losses = [.. Of(OperationKind.Change, operations)];
+        List<Operation> losses =
+            [.. Of(OperationKind.Change, operations).SelectMany(each => Enumerable.Repeat(each, each.Excuse.Reloads))];
         foreach ((Operation first, Operation second) in loads.Zip(loads.Skip(1)))
         {
             int loss = losses.FindIndex(
@@ -46,7 +47,7 @@ internal static class LoadsOnceRule
             if (loss < 0)
             {
                 string diagram = TimeDiagram.Draw([.. loads, .. Of(OperationKind.Change, operations)]);
-                throw new InvalidOperationException($"'{key}' was loaded too often:\n{diagram}");
+                throw new RuleException($"'{key}' was loaded too often.", diagram);
             }
 
             losses.RemoveAt(loss);

@@ -13,7 +13,7 @@ public sealed class NearCacheSimulationTests(ITestOutputHelper output)
     public void HotKeys_ReadFromTheNearCache_AreLinearizable(string name)
     {
         var nearCache = new NearCacheTotals();
-        Scenario scenario = ScenarioKinds.NearCaching(Scenarios.Named(name)) with { Ended = nearCache.Add };
+        Scenario scenario = ScenarioKinds.WithNearCache(Scenarios.Named(name)) with { Ended = nearCache.Add };
 
         int operations = Seeds.All.Sum(seed => Simulation.Run(scenario, seed).Count);
 

@@ -17,6 +17,27 @@ internal sealed record Scenario(string Name)
     /// <summary>Whether each process chooses its own replica count, and whether it has a near cache.</summary>
     public bool HasMixedSettings { get; init; }
 
+    /// <summary>The number of replicas that <see cref="Configure"/> gives the default group.</summary>
+    public int Replicas { get; init; }
+
+    /// <summary>The number of replicas in a second group, or null if there is only the default group.</summary>
+    public int? SecondGroupReplicas { get; init; }
+
+    /// <summary>The number of <see cref="Tests.Bystanders"/>.</summary>
+    public int Bystanders { get; init; }
+
+    /// <summary>The memory budget of each group on each node.</summary>
+    public long GroupBytes { get; init; } = 1 << 20;
+
+    /// <summary>The limits of each node's queues and buffers.</summary>
+    public MemoryPlan MemoryPlan { get; init; } = MemoryPlan.Largest;
+
+    /// <summary>Whether the stores are so full that they evict entries.</summary>
+    public bool IsFull { get; init; }
+
+    /// <summary>Whether keys are deleted faster than the stores can retain their tombstones.</summary>
+    public bool DropsTombstones { get; init; }
+
     public int Clients { get; init; } = 6;
 
     public int Keys { get; init; } = 2;
@@ -29,9 +50,6 @@ internal sealed record Scenario(string Name)
     /// previous round.
     /// </summary>
     public int Rounds { get; init; } = 1;
-
-    /// <summary>The minimum time between the starts of two rounds.</summary>
-    public TimeSpan RoundDuration { get; init; }
 
     /// <summary>The share of sets whose values are too large for a peer connection, 0 to 1.</summary>
     public double LargeValueShare { get; init; }

@@ -1,3 +1,4 @@
+using Pinyon.Store;
 using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
@@ -5,6 +6,9 @@ namespace Pinyon.Simulation.Tests;
 /// <summary>Adds features to a scenario, beyond plain reads and writes and independent of its faults.</summary>
 internal static class ScenarioKinds
 {
+    /// <summary>The working memory with which <see cref="MemoryPlan.QueueKeys"/> is 8.</summary>
+    private const long FewWorkingBytes = 32 << 10;
+
     /// <summary>
     /// The max duration of a request. The timeout is three seconds, but a write may also wait for a read lease and for
     /// replicas, or be frozen.
@@ -14,7 +18,7 @@ internal static class ScenarioKinds
     private static readonly TimeSpan MaxPartitionDuration = TimeSpan.FromSeconds(20);
 
     /// <summary>Makes every key hot, so that nodes serve each other's keys from their near caches.</summary>
-    public static Scenario NearCaching(Scenario scenario) => Group(scenario, hotReads: 0, replicas: 0) with
+    public static Scenario WithNearCache(Scenario scenario) => Group(scenario, hotReads: 0, replicas: 0) with
     {
         Operations = 2 * scenario.Operations,
         MoreGets = 0.75,
@@ -26,21 +30,22 @@ internal static class ScenarioKinds
     /// <summary>Adds atomic updates, replicas and the near cache.</summary>
     public static Scenario Updating(Scenario scenario, Updates updates)
     {
-        // Use no large values: they are padded with spaces, which updates cannot parse. Lose no members either: a
-        // member that resumes would update its own entry, without the writes that its fallback accepted.
+        // Use no large values: they are padded with spaces, which updates cannot parse.
         Scenario updating = Replicas(scenario) with
         {
             Updates = updates,
             MoreGets = 0.2,
             LargeValueShare = 0,
-            MaxFaultDuration = TimeSpan.FromSeconds(0.5),
         };
         return updates is not Updates.Expiring ? updating : updating with
         {
             Consistency = Consistency.LossyRegister,
             HasOneVersion = false,   // an expire gives a value another version
-            Rule = (key, operations) => ExpiryRule.Broken(operations, scenario.MaxMessageDelay)
-                .ShouldBeEmpty($"{key}:\n{TimeDiagram.Draw(operations)}"),
+            Rule = (key, operations) =>
+            {
+                Operation[] late = [.. ExpiryRule.Broken(operations, scenario.MaxMessageDelay)];
+                if (late.Length > 0) throw new HistoryException(key, "missing after its expiration", late);
+            },
         };
     }
 
@@ -55,7 +60,7 @@ internal static class ScenarioKinds
     };
 
     /// <summary>Adds loaders and the near cache.</summary>
-    public static Scenario Loading(Scenario scenario, Origin origin) =>
+    public static Scenario WithLoaders(Scenario scenario, Origin origin) =>
         Group(scenario, hotReads: 0, replicas: 0) with
         {
             Origin = origin,
@@ -80,7 +85,7 @@ internal static class ScenarioKinds
     public static Scenario Changing(Scenario scenario, int changes, int replicas, double hotReads = 100) =>
         Group(scenario, hotReads, replicas) with
         {
-            Nodes = 4,
+            Nodes = Math.Max(scenario.Nodes, 4),
             MaxPause = 3 * scenario.MaxPause,
             Faults = [.. scenario.Faults, Faults.ComeAndGo(changes)],
             Rule = AnswersInTime,
@@ -90,7 +95,7 @@ internal static class ScenarioKinds
     /// <summary>Members find each other by gossip, and are replaced.</summary>
     public static Scenario Gossiping(Scenario scenario) => Group(scenario, hotReads: 100, replicas: 1) with
     {
-        Nodes = 4,
+        Nodes = Math.Max(scenario.Nodes, 4),
         Gossips = true,
         MaxPause = 3 * scenario.MaxPause,
         Faults = [.. scenario.Faults, Faults.ReplaceANodeAsync],
@@ -103,7 +108,11 @@ internal static class ScenarioKinds
     /// lost and no request fails.
     /// </summary>
     public static Scenario Upgrading(Scenario scenario) =>
-        GossipingWith(scenario, replicas: 0, Faults.UpgradeANodeAsync) with { Nodes = 3, MayFail = false };
+        GossipingWith(scenario, replicas: 0, Faults.UpgradeANodeAsync) with
+        {
+            Nodes = 3,
+            MayFail = false,
+        };
 
     /// <summary>Kills two of the three members that store an entry at once. No request may fail.</summary>
     public static Scenario Killing(Scenario scenario) =>
@@ -143,6 +152,51 @@ internal static class ScenarioKinds
     /// <summary>Kills the owner of counters. An increment must be applied once or be rejected.</summary>
     public static Scenario CountingDuringKills(Scenario scenario) =>
         GossipingWith(Updating(scenario, Updates.Counting), replicas: 1, Faults.KillOneAsync);
+
+    /// <summary>Kills a member while another leaves, with one replica. No entry may be lost.</summary>
+    public static Scenario KillingDuringLeaves(Scenario scenario) =>
+        KillingDuringJoins(scenario) with { Faults = [world => world.Changes.KillDuringLeaveAsync()] };
+
+    /// <summary>Freezes the owner of a counter, resets the counter, and increments it when the owner wakes.</summary>
+    public static Scenario Waking(Scenario scenario, int replicas) =>
+        Group(Updating(scenario, Updates.Counting), hotReads: 100, replicas) with
+        {
+            MaxMessageDelay = TimeSpan.FromMilliseconds(20),
+            ClockError = TimeSpan.Zero,
+            Faults = [WakingOwner.RunAsync],
+        };
+
+    /// <summary>Writes more keys during each fault than a queue of missed writes can list.</summary>
+    public static Scenario Overflowing(Scenario scenario, int replicas) => WithBursts(scenario, replicas) with
+    {
+        MemoryPlan = MemoryPlan.Largest with { WorkingBytes = FewWorkingBytes },
+        Bystanders = 120,
+    };
+
+    /// <summary>Deletes more keys during each fault than the stores can retain tombstones for.</summary>
+    public static Scenario DroppingTombstones(Scenario scenario, int replicas) => Overflowing(scenario, replicas) with
+    {
+        GroupBytes = StoreOptions.MinBudgetBytes,
+        DropsTombstones = true,
+    };
+
+    /// <summary>Stores more than the nodes have space for, while members change.</summary>
+    public static Scenario Filling(Scenario scenario, int replicas) => DroppingTombstones(scenario, replicas) with
+    {
+        Nodes = Math.Max(scenario.Nodes, 4),
+        Faults = [Faults.LoseAMemberAsync, Bystanders.WriteManyAsync, Faults.ComeAndGo(1)],
+        HasOneVersion = false,
+        IsFull = true,
+        Consistency = Consistency.LossyRegister,
+    };
+
+    /// <summary>Freezes or cuts off members for longer than the others remember deletes.</summary>
+    public static Scenario Outlasting(Scenario scenario, int replicas) => WithBursts(scenario, replicas) with
+    {
+        Rounds = 2,
+        Faults = [Faults.OutlastTombstonesAsync, Bystanders.WriteManyAsync],
+        Rule = (_, _) => { }, // a request waits for its frozen node
+    };
 
     /// <summary>Adds network partitions that may last until each side declares the other dead.</summary>
     public static Scenario Partitioning(Scenario scenario) =>
@@ -192,6 +246,18 @@ internal static class ScenarioKinds
         Consistency = scenario.Origin is null ? scenario.Consistency : Consistency.LossyNeverStale,
     };
 
+    private static Scenario WithBursts(Scenario scenario, int replicas) =>
+        Group(scenario, hotReads: 100, replicas) with
+        {
+            Rounds = 3,
+            Clients = 3,
+            SecondGroupReplicas = replicas,
+            MaxMessageDelay = TimeSpan.FromMilliseconds(20),
+            MaxFaultDuration = TimeSpan.FromSeconds(8),
+            LargeValueShare = 0,
+            Faults = [Faults.LoseAMemberAsync, Bystanders.WriteManyAsync],
+        };
+
     /// <summary>Uses gossip with a single fault, in a fast network.</summary>
     private static Scenario GossipingWith(Scenario scenario, int replicas, Fault fault) =>
         Group(Gossiping(scenario), hotReads: 100, replicas) with
@@ -203,6 +269,7 @@ internal static class ScenarioKinds
 
     private static Scenario Group(Scenario scenario, double hotReads, int replicas) => scenario with
     {
+        Replicas = replicas,
         Configure = options => options.Groups =
         [
             new GroupOptions
@@ -222,7 +289,7 @@ internal static class ScenarioKinds
             TimeSpan time = operation.End.Time - operation.Start.Time;
             if (time > MaxRequestDuration)
             {
-                throw new InvalidOperationException($"'{key}': {operation.Kind} took {time}.");
+                throw new HistoryException(key, "served in time", [operation]);
             }
         }
     }

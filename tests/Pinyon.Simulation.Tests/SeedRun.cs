@@ -10,6 +10,7 @@ internal sealed class SeedRun(IEnumerable<int> seeds, int count)
     private readonly IEnumerator<int> _seeds = seeds.GetEnumerator();
     private readonly Lock _lock = new();
     private readonly long _began = TimeProvider.System.GetTimestamp();
+    private readonly SortedDictionary<string, (int Seeds, TimeSpan Time)> _kinds = new(StringComparer.Ordinal);
     private Thread[] _threads = [];
     private TimeSpan _virtualTime;
     private long _operations;
@@ -61,10 +62,23 @@ internal sealed class SeedRun(IEnumerable<int> seeds, int count)
             + $"{Done / Elapsed.TotalSeconds:N1} seeds/s on {threads} threads; trace {Trace:x}";
     }
 
+    /// <summary>Returns a line for each kind of world: its seeds, their mean real time, and its failures.</summary>
+    public IEnumerable<string> SummarizeKinds()
+    {
+        foreach ((string kind, (int done, TimeSpan time)) in _kinds)
+        {
+            int[] failed = [.. Failures.Where(each => each.Kind == kind).Select(each => each.Seed).Order()];
+            string examples = string.Join(' ', failed.Take(5));
+            yield return $"{kind,-32}{done,7} seeds{time.TotalMilliseconds / done,7:F1} ms{failed.Length,6} failed  "
+                + examples;
+        }
+    }
+
     private void Run()
     {
         while (TryTake(out int seed))
         {
+            long began = TimeProvider.System.GetTimestamp();
             try
             {
                 SimulationResult life = Simulation.Execute(Worlds.Of(seed), seed);
@@ -82,7 +96,13 @@ internal sealed class SeedRun(IEnumerable<int> seeds, int count)
                 Failures.Enqueue(failure);
             }
 
-            lock (_lock) Done++;
+            lock (_lock)
+            {
+                string kind = Worlds.KindOf(seed);
+                (int done, TimeSpan time) = _kinds.GetValueOrDefault(kind);
+                _kinds[kind] = (done + 1, time + TimeProvider.System.GetElapsedTime(began));
+                Done++;
+            }
         }
     }
 

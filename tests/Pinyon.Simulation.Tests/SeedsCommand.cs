@@ -6,15 +6,14 @@ namespace Pinyon.Simulation.Tests;
 internal static class SeedsCommand
 {
     private const string Usage = """
-        Usage: seeds [COUNT] [--from SEED] [--world NAME] [--threads N]
+        Usage: seeds [COUNT] [--from SEED] [--kind NAME] [--threads N] [--trace KEY]
 
-        Runs a world for each of COUNT seeds (1,000), from SEED (1) on; with a NAME,
-        those seeds alone whose world has it in its name. A seed that fails is
-        printed with what it takes to understand it. Exit code 0 if none did.
-        From seed 1000000 on, clients use HybridCache. From 2000000 on, every change
-        of members meets another fault. From 3000000 on, members have zones, and from
-        4000000 on, they have different group settings instead.
-        PINYON_TRACE=KEY prints all calls between members, with what they say of KEY.
+        Runs a world for each of COUNT seeds (1,000), from SEED (1) on. With --kind, runs
+        only the seeds of that kind or, if no kind has exactly that NAME, of the kinds
+        whose names contain it. Prints a line for each failing seed and for each kind.
+        With a COUNT of 1, explains the failure; --trace then prints the nodes' logs, all
+        calls between members with what they say of KEY, and the history of KEY.
+        The exit code is 0 if no seed failed.
         """;
 
     private const int BarWidth = 30;
@@ -29,19 +28,15 @@ internal static class SeedsCommand
     {
         if (!TryRead(options, out int count, out Dictionary<string, string> named))
         {
-            Console.Error.WriteLine(Usage);
+            Console.Error.WriteLine($"{Usage}\n\nKinds: {string.Join(", ", Worlds.Names)}");
             return 2;
         }
 
-        string world = named.GetValueOrDefault("--world", "");
+        MessageText.Key = named.GetValueOrDefault("--trace");
         int from = int.Parse(named.GetValueOrDefault("--from", "1"), CultureInfo.InvariantCulture);
         int threads = int.Parse(
             named.GetValueOrDefault("--threads", $"{Environment.ProcessorCount}"), CultureInfo.InvariantCulture);
-        var seeds = new SeedRun(
-            Enumerable.Range(from, int.MaxValue - from)
-                .Where(seed => Worlds.Of(seed).Name.Contains(world, StringComparison.OrdinalIgnoreCase))
-                .Take(count),
-            count);
+        var seeds = new SeedRun(Worlds.FindSeeds(from, named.GetValueOrDefault("--kind", "")).Take(count), count);
         Console.CancelKeyPress += (_, press) =>
         {
             press.Cancel = true;
@@ -49,6 +44,7 @@ internal static class SeedsCommand
         };
         seeds.Start(threads);
         Show(seeds);
+        foreach (string line in seeds.SummarizeKinds()) Console.WriteLine(line);
         Console.WriteLine(seeds.Summary(threads));
         return seeds.Failures.IsEmpty ? 0 : 1;
     }
@@ -59,11 +55,10 @@ internal static class SeedsCommand
         count = 1000;
         int first = options.Length % 2;
         for (int i = first; i < options.Length; i += 2) named[options[i]] = options[i + 1];
-        return named.Keys.All(name => name is "--from" or "--world" or "--threads")
-            && named.All(option => option.Key is "--world" || int.TryParse(option.Value, out _))
+        return named.Keys.All(name => name is "--from" or "--kind" or "--threads" or "--trace")
+            && named.All(option => option.Key is "--kind" or "--trace" || int.TryParse(option.Value, out _))
             && (first == 0 || int.TryParse(options[0], out count))
-            && (!named.TryGetValue("--world", out string? world)
-                || Worlds.Names.Any(name => name.Contains(world, StringComparison.OrdinalIgnoreCase)));
+            && Worlds.FindKinds(named.GetValueOrDefault("--kind", "")).Length > 0;
     }
 
     private static void Show(SeedRun seeds)
@@ -76,7 +71,8 @@ internal static class SeedsCommand
             isOver = seeds.Wait(isTerminal ? Step : NonTerminalStep);
             foreach (SimulationException failure in seeds.Failures.Skip(shown))
             {
-                Console.WriteLine($"{(isTerminal ? "\r\e[K" : "")}{failure.Message}\n");
+                if (isTerminal) Console.Write("\r\e[K");
+                Console.WriteLine(seeds.Count == 1 ? failure.Message : failure.Headline);
                 shown++;
             }
 

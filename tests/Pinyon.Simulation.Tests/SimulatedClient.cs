@@ -63,6 +63,19 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         }
     }
 
+    /// <summary>Reads every key through <paramref name="node"/>, without loading any.</summary>
+    public async Task ReadAllAsync(SimulatedNode node)
+    {
+        string[] all = [.. world.Scenario.HasPipelines ? keys.SelectMany(Twins.WithTwin) : keys];
+        var gets = all.ToDictionary(key => key, _ => Begin(node, OperationKind.Get));
+        CacheKey[] batch = Array.ConvertAll(all, key => new CacheKey(key));
+        foreach (BatchGetResult result in await node.Group.GetManyIfPresentAsync(batch, long.MaxValue))
+        {
+            if (result.Error is { } error) throw new RuleException("A read failed in a healthy cluster.", error);
+            history.Add(result.Key.ToString(), Seen(gets[result.Key.ToString()], result.Entry));
+        }
+    }
+
     private Task SendAsync(SimulatedNode node, string key) => world.Random.NextDouble() switch
     {
         < 0.50 => GetAsync(node, key),
@@ -195,10 +208,11 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         {
             _ when IsAnswerLost => OperationOutcome.Unknown,
             null => OperationOutcome.Acknowledged,
-            _ when !_mayFail && !WasFrozen => throw new InvalidOperationException(
-                $"Failover guarantee violated: {operation.Kind} of {operation.Client} "
-                    + $"at {operation.Start.Time} failed: {error!.Message}"),
+            _ when !_mayFail && !WasFrozen => throw new RuleException(
+                "A request failed despite the failover guarantee.",
+                $"{operation.Kind} of {operation.Client} at {operation.Start.Time}: {error!.Message}"),
             CacheFailure.DeadlineExceeded or CacheFailure.OwnershipConflict => OperationOutcome.Failed,
+            CacheFailure.OwnerUnreachable when operation.IsUpdate => OperationOutcome.Failed,
             _ => OperationOutcome.Unknown,
         },
     };

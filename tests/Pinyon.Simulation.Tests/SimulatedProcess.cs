@@ -23,9 +23,6 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
     /// <summary>The request handler of the node.</summary>
     public IPeerHandler? Handler { get; set; }
 
-    /// <summary>Called when the node gives up on a silent member, even one that is no longer on its list.</summary>
-    public Action? GivesUp { get; init; }
-
     /// <summary>Receives a line for each completed call. Null disables tracing.</summary>
     public Action<string>? Trace { get; init; }
 
@@ -98,16 +95,16 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
             bool isWrite = request.Operation is PeerOperation.Set or PeerOperation.Delete
                 or PeerOperation.WriteTransaction or PeerOperation.UpdateTransaction;
             if (isWrite) process.Writes.Add((to.Name, request));
+            process.Trace?.Invoke($"{MessageText.Of(to, request)} is sent");
             try
             {
                 PeerReply reply = await inner.SendAsync(request, timeout, cancellationToken);
                 process.Trace?.Invoke(MessageText.Of(to, request, reply));
                 return reply;
             }
-            catch (PeerException fault) when (IsLoss(request, fault) || process.Trace is not null)
+            catch (PeerException fault) when (process.Trace is not null)
             {
-                process.Trace?.Invoke($"{MessageText.Of(to, request)} fails: {fault.Message}");
-                if (IsLoss(request, fault)) process.GivesUp?.Invoke();
+                process.Trace($"{MessageText.Of(to, request)} fails: {fault.Message}");
                 throw;
             }
             finally
@@ -117,10 +114,5 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
         }
 
         public void Dispose() => inner.Dispose();
-
-        // A leaving node does not log the loss, but still serves as fallback for the member.
-        private static bool IsLoss(PeerRequest request, PeerException fault) => fault.IsUnresponsive
-            || (request is { Operation: PeerOperation.RenewReadLease, Header.RingChecksum: 0 }
-                && fault.Failure is PeerFailure.TimedOut);
     }
 }

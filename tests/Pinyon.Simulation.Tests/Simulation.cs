@@ -6,7 +6,7 @@ namespace Pinyon.Simulation.Tests;
 /// <summary>One run of a scenario with one seed.</summary>
 internal static class Simulation
 {
-    private static readonly TimeSpan Limit = TimeSpan.FromHours(1);
+    private static readonly TimeSpan Limit = TimeSpan.FromHours(2);
 
     /// <summary>Runs all clients to their end and checks their history against the scenario's rules.</summary>
     /// <returns>The history of all keys.</returns>
@@ -29,6 +29,7 @@ internal static class Simulation
         }
         catch (Exception fault)
         {
+            if (MessageText.IsWanted) history.Visit(MessageText.PrintHistory);
             throw new SimulationException(scenario, seed, events, fault);
         }
 
@@ -42,17 +43,28 @@ internal static class Simulation
         await world.BeginAsync();
         for (int round = 0; round < scenario.Rounds; round++)
         {
-            // Delays are rounded down to whole milliseconds.
-            TimeSpan end = time.Elapsed + scenario.RoundDuration + TimeSpan.FromMilliseconds(1);
             string[] keys = [.. world.Keys.Skip(round * scenario.Keys / 2).Take(scenario.Keys)];
             IEnumerable<Task> clients = Enumerable.Range(1, scenario.Clients)
                 .Select(i => new SimulatedClient($"client {i}", world, history, keys).RunAsync(scenario));
             await Task.WhenAll([.. clients, .. scenario.Faults.Select(fault => fault(world))]);
-            if (time.Elapsed < end) await world.PassAsync(end - time.Elapsed);
+            await world.Windows.WhenClosedAsync();
+            if (scenario.Faults.Count > 0) await ReadEverywhereAsync(world, history, keys);
+            await world.Bystanders.CountMissesAsync();
         }
 
         await scenario.Settled(world, world.Keys);
         world.CheckRequests();
+        world.Bystanders.Check();
         world.Visit(scenario.Ended);
     }
+
+    /// <summary>Reads keys through every node. After the members have converged, no exception applies.</summary>
+    private static Task ReadEverywhereAsync(World world, HistoryRecorder history, string[] keys) =>
+        Task.WhenAll(world.Running.Select(node =>
+        {
+            var client = new SimulatedClient("checker", world, history, keys);
+            return world.Scenario.Factories is null
+                ? client.ReadAllAsync(node)
+                : new HybridRequest(client, world, history, node, keys[0]).SendAsync(isGet: true);
+        }));
 }

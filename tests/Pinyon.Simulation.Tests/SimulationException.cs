@@ -16,13 +16,26 @@ internal sealed class SimulationException : Exception
     public SimulationException(Scenario scenario, int seed, EventLog events, Exception fault)
         : base(
             $"""
-            Seed {seed} of '{scenario.Name}': {fault.Message}
+            Seed {seed} of '{scenario.Name}': {fault.Message}{StackOf(fault)}
             {string.Join('\n', events.Until(EndOf(fault)).TakeLast(MaxEvents))}
             Again: {Again(scenario, seed)}
             """,
-            fault) => Seed = seed;
+            fault)
+    {
+        Seed = seed;
+        Kind = scenario.Name;
+    }
 
     public int Seed { get; }
+
+    /// <summary>The name of the scenario.</summary>
+    public string Kind { get; }
+
+    /// <summary>The first line of the message, which names the seed, the scenario and the broken rule.</summary>
+    public string Headline => Message.Split([" These operations", "\n"], StringSplitOptions.None)[0];
+
+    private static string StackOf(Exception fault) =>
+        fault is HistoryException or RuleException ? "" : $"\n{fault.StackTrace}";
 
     private static TimeSpan EndOf(Exception fault) =>
         fault is HistoryException broken ? broken.Window.Max(operation => operation.End.Time) : TimeSpan.MaxValue;

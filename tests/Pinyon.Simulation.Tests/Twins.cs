@@ -41,7 +41,7 @@ internal static class Twins
             .Join(twinOperations, each => each.Start, each => each.Start, (first, second) => (first, second));
         foreach ((Operation first, Operation second) in transactions)
         {
-            second.ShouldBe(first, $"One transaction has found different values in '{key}' and its twin.");
+            if (second != first) throw new HistoryException($"{key} and its twin", "read atomically", [first, second]);
         }
 
         Operation[] merged =
@@ -52,7 +52,7 @@ internal static class Twins
         if (!consistency.Allows(merged))
         {
             IReadOnlyList<Operation> counterexample = CounterexampleFinder.Find(merged, consistency);
-            throw new HistoryException($"{key} and its twin", consistency, counterexample);
+            throw new HistoryException($"{key} and its twin", $"{consistency}", counterexample);
         }
     }
 

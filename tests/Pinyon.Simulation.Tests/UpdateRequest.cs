@@ -69,7 +69,8 @@ internal sealed class UpdateRequest(
         try
         {
             Operation answered = await send();
-            history.Add(key, answered with { End = history.Now() });
+            Operation ended = client.Ended(answered, error: null);
+            history.Add(key, ended.IsCertain ? ended with { Outcome = answered.Outcome } : ended);
         }
         catch (CacheException error)
         {

@@ -12,6 +12,8 @@ internal sealed class World : IAsyncDisposable
     /// <summary>The common prefix of all keys.</summary>
     public const string KeyPrefix = "hot-";
 
+    public const string DefaultGroup = PinyonNodeOptions.DefaultGroup;
+
     /// <summary>
     /// The max message delay with peer connections. A ping over a new connection takes six messages. With longer delays
     /// the ping would miss its one-second timeout, and every member would be considered lost.
@@ -48,10 +50,11 @@ internal sealed class World : IAsyncDisposable
         HasOneVersion = scenario.HasOneVersion;
         _time = time;
         _history = history;
-        TimeSpan slowest = scenario.MaxMessageDelay;
+        bool isTooSlow = UsesConnections && scenario.MaxMessageDelay > MaxConnectionDelay;
+        MaxMessageDelay = isTooSlow ? MaxConnectionDelay : scenario.MaxMessageDelay;
         _network = UsesConnections
-            ? new SimulatedNetwork(time, () => UpTo(slowest < MaxConnectionDelay ? slowest : MaxConnectionDelay))
-            : new InProcessTransport(time) { Latency = () => UpTo(slowest) };
+            ? new SimulatedNetwork(time, () => UpTo(MaxMessageDelay))
+            : new InProcessTransport(time) { Latency = () => UpTo(MaxMessageDelay) };
         _gossip = new SimulatedGossip(this);
         Member[] all =
             [.. Enumerable.Range(1, scenario.Nodes).Select(i =>
@@ -61,8 +64,9 @@ internal sealed class World : IAsyncDisposable
                     Zone = scenario.HasZones ? $"zone{i % 2}" : "",
                 })];
         _nodes = [.. all.Select(member => Start(member, all))];
-        Watch = new WorldMonitor(this, _nodes, history, time);
-        Changes = new MemberChanges(this, history);
+        Bystanders = new Bystanders(this, time);
+        Windows = new FailureWindows(this, [new KeySet(history, HistoryKeys, DefaultGroup), Bystanders.KeySet], time);
+        Changes = new MemberChanges(this);
     }
 
     public Scenario Scenario { get; }
@@ -70,7 +74,9 @@ internal sealed class World : IAsyncDisposable
     /// <summary>The latest process at each node index. A process may have stopped.</summary>
     public IReadOnlyList<SimulatedNode> Nodes => _nodes;
 
-    public WorldMonitor Watch { get; }
+    public FailureWindows Windows { get; }
+
+    public Bystanders Bystanders { get; }
 
     public MemberChanges Changes { get; }
 
@@ -83,11 +89,20 @@ internal sealed class World : IAsyncDisposable
     /// </summary>
     public bool UsesConnections { get; }
 
+    /// <summary>The longest delay of one message.</summary>
+    public TimeSpan MaxMessageDelay { get; }
+
+    /// <summary>The longest time that a ping takes in a healthy network, including a new connection.</summary>
+    public TimeSpan MaxPingTime => (UsesConnections ? 6 : 2) * MaxMessageDelay;
+
     /// <summary>The faults and member losses so far.</summary>
     public EventLog Events { get; }
 
     /// <summary>The keys of all rounds.</summary>
     public IReadOnlyList<string> Keys { get; }
+
+    /// <summary>The keys of all rounds, with their twins.</summary>
+    private string[] HistoryKeys => [.. Scenario.HasPipelines ? Keys.SelectMany(Twins.WithTwin) : Keys];
 
     /// <inheritdoc cref="Scenario.MaxFaultDuration"/>
     public TimeSpan MaxFaultDuration => Scenario.MaxFaultDuration;
@@ -106,6 +121,13 @@ internal sealed class World : IAsyncDisposable
 
     public IEnumerable<SimulatedNode> Running => _nodes.Where(node => !node.Process.IsStopped);
 
+    /// <summary>Returns a process that has joined and is not frozen, or null if there is none.</summary>
+    public SimulatedNode? FindServingNode()
+    {
+        SimulatedNode[] serving = [.. Running.Where(node => !node.Time.IsFrozen && !node.IsStarting)];
+        return serving.Length == 0 ? null : serving[Random.Next(serving.Length)];
+    }
+
     public SimulatedNode AnyNode(SimulatedNode? except = null)
     {
         SimulatedNode[] others = [.. Running.Where(node => node != except)];
@@ -116,9 +138,20 @@ internal sealed class World : IAsyncDisposable
     /// Waits until gossiping nodes have found each other, or until nodes with skewed clocks have exchanged them. A real
     /// host does not serve earlier either.
     /// </summary>
-    public Task BeginAsync() => Scenario.Gossips ? Watch.WhenSettledAsync()
-        : Scenario.ClockError == TimeSpan.Zero ? Task.CompletedTask
-        : Task.WhenAll(_nodes.SelectMany(node => node.Node.View.Links.Select(link => link.ProbeAsync())));
+    public async Task BeginAsync()
+    {
+        if (Scenario.Gossips)
+        {
+            await Windows.RunChangeAsync(() => Task.CompletedTask);
+            await Windows.WhenClosedAsync();
+        }
+        else if (Scenario.ClockError > TimeSpan.Zero)
+        {
+            await Task.WhenAll(_nodes.SelectMany(_ => _nodes, (from, to) => from.Node.PingAsync(to.Member.Name)));
+        }
+
+        await Bystanders.WriteAllAsync();
+    }
 
     /// <summary>Waits for a random time up to a maximum.</summary>
     public Task PauseAsync(TimeSpan max) => Task.Delay(UpTo(max), _time);
@@ -198,10 +231,7 @@ internal sealed class World : IAsyncDisposable
         var time = new NodeTimeProvider(_time, UpTo(2 * Scenario.ClockError) - Scenario.ClockError);
         var process = new SimulatedProcess(_network.CreateTransport(member, time))
         {
-            GivesUp = Events.NoteLoss,
-            Trace = MessageText.IsWanted
-                ? line => Console.WriteLine($"{_time.Elapsed.TotalSeconds,7:F3} s  {member.Name} {line}")
-                : null,
+            Trace = MessageText.IsWanted ? line => Events.Trace($"{member.Name} {line}") : null,
             Protocol = member.ProtocolVersion,
         };
         IMembershipProvider source = Scenario.Gossips
@@ -216,9 +246,10 @@ internal sealed class World : IAsyncDisposable
             Name = member.Name,
             Membership = source,
             Transport = process,
-            MemoryBytes = 1 << 20,
+            MemoryBytes = Scenario.GroupBytes * (Scenario.SecondGroupReplicas is null ? 1 : 2),
+            MemoryPlan = Scenario.MemoryPlan,
             TimeProvider = time,
-            LoggerFactory = new LossLog(member.Name, process, Events),
+            LoggerFactory = new NodeLogger(member.Name, process, Events),
             WaitForJoin = joins,
         };
         Scenario.Configure(options);
@@ -233,6 +264,11 @@ internal sealed class World : IAsyncDisposable
         {
             var loader = new SimulatedLoader(member.Name, this, origin, _history, time);
             foreach (GroupOptions group in options.Groups) loader.AddTo(group);
+        }
+
+        if (Scenario.SecondGroupReplicas is { } replicas)
+        {
+            options.Groups.Add(new GroupOptions { Name = Bystanders.SecondGroup, ReplicaCount = replicas });
         }
 
         var node = new PinyonNode(options);

@@ -1,6 +1,8 @@
+using static Pinyon.Simulation.Tests.ScenarioKinds;
+
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>Creates a scenario for every seed: one minute of virtual time, with faults every ten seconds.</summary>
+/// <summary>Creates a scenario for every seed: a few rounds of faults, each followed by the time to converge.</summary>
 /// <remarks>
 /// The seed determines the kind of scenario and every event in it. Clients work in rounds, each with faults, and half
 /// of a round's keys are those of the previous round. Each key's history therefore stays short enough to check, and the
@@ -8,22 +10,12 @@ namespace Pinyon.Simulation.Tests;
 /// </remarks>
 internal static class Worlds
 {
-    /// <summary>From this seed on, clients use HybridCache.</summary>
-    public const int FirstHybrid = 1_000_000;
+    private const int Rounds = 4;
 
-    /// <summary>From this seed on, members change while others are lost, in every round.</summary>
-    public const int FirstStorm = 2_000_000;
+    private const int MaxNodes = 8;
 
-    /// <summary>From this seed on, the kinds in which members change are repeated with zones.</summary>
-    public const int FirstWithZones = 3_000_000;
-
-    /// <summary>From this seed on, members differ in their group settings, as in a rolling deployment.</summary>
-    public const int FirstWithMixedSettings = 4_000_000;
-
-    /// <summary>From this seed on, clients send ordered batches and transactions.</summary>
-    public const int FirstWithPipelines = 5_000_000;
-
-    private const int Rounds = 6;
+    /// <summary>One in this many seeds is a storm.</summary>
+    private const int StormPeriod = 5;
 
     private static readonly Origin Origin = new()
     {
@@ -31,38 +23,6 @@ internal static class Worlds
         Hangs = 0.05,
         MaxTimeToLive = TimeSpan.FromMilliseconds(400),
     };
-
-    private static readonly (string Name, Func<Scenario, Scenario> Make)[] All =
-    [
-        ("registers", static basis => basis),
-        ("copies", ScenarioKinds.NearCaching),
-        ("replicas", ScenarioKinds.Replicas),
-        ("counters", static basis => ScenarioKinds.Updating(basis, Updates.Counting)),
-        ("appended values", static basis => ScenarioKinds.Updating(basis, Updates.Appending)),
-        ("expiring values", static basis => ScenarioKinds.Updating(basis, Updates.Expiring)),
-        ("loaders", static basis => ScenarioKinds.Loading(basis, Origin)),
-        ("loaders of many",
-            static basis => ScenarioKinds.Loading(basis, Origin with { TakesMany = true }) with { Keys = 6 }),
-        ("members", static basis => ScenarioKinds.Changing(basis, 1, replicas: 0)),
-        ("members and copies", static basis => ScenarioKinds.ChangingWithNearCache(basis, 1, replicas: 0)),
-        ("members and loaders", static basis => ScenarioKinds.ChangingWithLoaders(basis, 1, replicas: 0)),
-        ("members and replicas", static basis => ScenarioKinds.Changing(basis, 1, replicas: 1)),
-        ("members, replicas and copies", static basis => ScenarioKinds.ChangingWithNearCache(basis, 1, replicas: 1)),
-        ("gossip", ScenarioKinds.Gossiping),
-        ("members, replicas and loaders", static basis => ScenarioKinds.ChangingWithLoaders(basis, 1, replicas: 1)),
-        ("gossip and a rolling upgrade", ScenarioKinds.Upgrading),
-        ("gossip and two kills at once", ScenarioKinds.Killing),
-        ("gossip and a kill during a join", ScenarioKinds.KillingDuringJoins),
-        ("gossip and long splits", ScenarioKinds.Partitioning),
-        ("members and counters",
-            static basis => ScenarioKinds.Changing(ScenarioKinds.Updating(basis, Updates.Counting), 1, 1)),
-        ("members and a guest",
-            static basis => ScenarioKinds.ChangingWithNearCache(basis, 1, replicas: 0) with { LiteMembers = 1 }),
-        ("a frozen member", static basis => ScenarioKinds.Freezing(basis, replicas: 0)),
-        ("a frozen member with replicas", static basis => ScenarioKinds.Freezing(basis, replicas: 1)),
-        ("loads and a lost owner", ScenarioKinds.LoadingDuringLosses),
-        ("counters and a kill", ScenarioKinds.CountingDuringKills),
-    ];
 
     private static readonly Origin Factories = new()
     {
@@ -72,93 +32,131 @@ internal static class Worlds
         MaxTimeToLive = TimeSpan.FromSeconds(20),
     };
 
-    private static readonly (string Name, Func<Scenario, Scenario> Make)[] Hybrid =
+    private static readonly Kind[] Ordinary =
     [
-        ("hybrid", static basis => ScenarioKinds.Hybrid(basis, Factories)),
-        ("hybrid with replicas", static basis => ScenarioKinds.Hybrid(ScenarioKinds.Replicas(basis), Factories)),
-        ("hybrid with members",
-            static basis => ScenarioKinds.Hybrid(ScenarioKinds.ChangingWithNearCache(basis, 1, 0), Factories)),
-        ("hybrid with both",
-            static basis => ScenarioKinds.Hybrid(ScenarioKinds.ChangingWithNearCache(basis, 1, 1), Factories)),
+        new("registers", static basis => basis),
+        new("copies", WithNearCache),
+        new("replicas", Replicas),
+        new("counters", static basis => Updating(basis, Updates.Counting)),
+        new("appends", static basis => Updating(basis, Updates.Appending)),
+        new("expiry", static basis => Updating(basis, Updates.Expiring)),
+        new("loaders", static basis => WithLoaders(basis, Origin)),
+        new("batch-loaders", static basis => WithLoaders(basis, Origin with { TakesMany = true }) with { Keys = 6 }),
+        new("members", static basis => Changing(basis, 1, replicas: 0)),
+        new("members-copies", static basis => ChangingWithNearCache(basis, 1, replicas: 0)),
+        new("members-loaders", static basis => ChangingWithLoaders(basis, 1, replicas: 0)),
+        new("members-replicas", static basis => Changing(basis, 1, replicas: 1)),
+        new("members-replicas-copies", static basis => ChangingWithNearCache(basis, 1, replicas: 1)),
+        new("members-replicas-loaders", static basis => ChangingWithLoaders(basis, 1, replicas: 1)),
+        new("members-counters", static basis => Changing(Updating(basis, Updates.Counting), 1, replicas: 1)),
+        new("members-lite", static basis => ChangingWithNearCache(basis, 1, replicas: 0) with { LiteMembers = 1 }),
+        new("gossip", Gossiping),
+        new("upgrade", Upgrading),
+        new("two-kills", Killing),
+        new("kill-during-join", KillingDuringJoins),
+        new("kill-during-leave", KillingDuringLeaves),
+        new("kill-counters", CountingDuringKills),
+        new("splits", Partitioning),
+        new("freeze", static basis => Freezing(basis, replicas: 0)),
+        new("freeze-replicas", static basis => Freezing(basis, replicas: 1)),
+        new("waking-owner", static basis => Waking(basis, basis.SecondGroupReplicas ?? 0)),
+        new("reloads", LoadingDuringLosses),
+        new("small-queues", static basis => Overflowing(basis, basis.SecondGroupReplicas ?? 0)),
+        new("dropped-tombstones", static basis => DroppingTombstones(basis, basis.SecondGroupReplicas ?? 0)),
+        new("full-caches", static basis => Filling(basis, basis.SecondGroupReplicas ?? 0)),
+        new("long-outage", static basis => Outlasting(basis, basis.SecondGroupReplicas ?? 0)),
+        new("hybrid-copies", static basis => Hybrid(basis, Factories)),
+        new("hybrid-replicas", static basis => Hybrid(Replicas(basis), Factories)),
+        new("hybrid-members", static basis => Hybrid(ChangingWithNearCache(basis, 1, 0), Factories)),
+        new("hybrid-members-replicas", static basis => Hybrid(ChangingWithNearCache(basis, 1, 1), Factories)),
+        new("mixed-copies", static basis => Mix(WithNearCache(basis))),
+        new("mixed-members", static basis => Mix(Changing(basis, 1, replicas: 0))),
+        new("mixed-members-copies", static basis => Mix(ChangingWithNearCache(basis, 1, replicas: 0))),
+        new("mixed-members-lite", static basis => Mix(ChangingWithNearCache(basis, 1, 0) with { LiteMembers = 1 })),
+        new("mixed-upgrade", static basis => Mix(Upgrading(basis))),
+        new("pipelines-registers", static basis => Transact(basis)),
+        new("pipelines-copies", static basis => Transact(WithNearCache(basis))),
+        new("pipelines-replicas", static basis => Transact(Replicas(basis))),
+        new("pipelines-members", static basis => Transact(Changing(basis, 1, replicas: 0))),
+        new("pipelines-members-replicas", static basis => Transact(Changing(basis, 1, replicas: 1))),
+        new("pipelines-members-copies", static basis => Transact(ChangingWithNearCache(basis, 1, replicas: 1))),
+        new("pipelines-gossip", static basis => Transact(Gossiping(basis))),
+        new("pipelines-upgrade", static basis => Transact(Upgrading(basis))),
+        new("pipelines-kill", static basis => Transact(CountingDuringKills(basis))),
+
+        // No request may fail in these kinds, but an update fails if its owner fails while it is in flight.
+        new("pipelines-two-kills", static basis => Pipelining(Killing(basis), Updates.None)),
+        new("pipelines-kill-during-join", static basis => Pipelining(KillingDuringJoins(basis), Updates.None)),
+        new("pipelines-freeze", static basis => Pipelining(Freezing(basis, replicas: 1), Updates.None)),
     ];
 
-    private static readonly (string Name, Func<Scenario, Scenario> Make)[] Storms =
+    /// <summary>The kinds in which members change while others are lost, in every round.</summary>
+    private static readonly Kind[] Storms =
     [
-        ("storm", static basis => ScenarioKinds.Storm(ScenarioKinds.Changing(basis, 1, replicas: 0))),
-        ("storm with replicas", static basis => ScenarioKinds.Storm(ScenarioKinds.Changing(basis, 1, replicas: 1))),
-        ("storm with loaders",
-            static basis => ScenarioKinds.Storm(ScenarioKinds.ChangingWithLoaders(basis, 1, replicas: 0))),
-        ("storm with both",
-            static basis => ScenarioKinds.Storm(ScenarioKinds.ChangingWithLoaders(basis, 1, replicas: 1))),
-        ("storm with gossip", static basis => ScenarioKinds.Storm(ScenarioKinds.Gossiping(basis))),
-    ];
-
-    private static readonly (string Name, Func<Scenario, Scenario> Make)[] WithZones = [.. All.Where(kind =>
-        kind.Name.StartsWith("members", StringComparison.Ordinal)
-        || kind.Name.StartsWith("gossip", StringComparison.Ordinal))];
-
-    // These kinds do not expect a replica to have the entries of a lost owner.
-    private static readonly (string Name, Func<Scenario, Scenario> Make)[] WithMixedSettings = [.. All.Where(kind =>
-        kind.Name is "copies" or "members" or "members and copies" or "members and a guest"
-            or "gossip and a rolling upgrade")];
-
-    private static readonly (string Name, Func<Scenario, Scenario> Make)[] WithPipelines =
-    [
-        .. AddPipelines(
-            Updates.Swapping,
-            "registers", "copies", "replicas", "members", "members and replicas", "members, replicas and copies",
-            "gossip", "gossip and a rolling upgrade", "counters and a kill"),
-
-        // No request may fail in these kinds, but an update fails while the owner of its keys is down.
-        .. AddPipelines(
-            Updates.None,
-            "gossip and two kills at once", "gossip and a kill during a join", "a frozen member with replicas"),
+        new("storm-registers", static basis => Storm(Changing(basis, 1, replicas: 0))),
+        new("storm-replicas", static basis => Storm(Changing(basis, 1, replicas: 1))),
+        new("storm-loaders", static basis => Storm(ChangingWithLoaders(basis, 1, replicas: 0))),
+        new("storm-replicas-loaders", static basis => Storm(ChangingWithLoaders(basis, 1, replicas: 1))),
+        new("storm-gossip", static basis => Storm(Gossiping(basis))),
+        new("storm-counters", static basis => Storm(Changing(Updating(basis, Updates.Counting), 1, replicas: 1))),
     ];
 
     /// <summary>The names of the kinds.</summary>
-    public static IEnumerable<string> Names => All.Concat(Hybrid).Concat(Storms).Select(kind => kind.Name);
+    public static IEnumerable<string> Names => Ordinary.Concat(Storms).Select(kind => kind.Name);
+
+    /// <summary>Returns the name of the kind of world that a seed selects.</summary>
+    public static string KindOf(int seed) => Select(seed).Name;
+
+    /// <summary>Returns the kind with the given name or, if there is none, the kinds whose names contain it.</summary>
+    public static string[] FindKinds(string name) =>
+        Names.Contains(name) ? [name] : [.. Names.Where(each => each.Contains(name, StringComparison.Ordinal))];
+
+    /// <summary>Returns the seeds of the kinds that <see cref="FindKinds"/> finds, in ascending order.</summary>
+    public static IEnumerable<int> FindSeeds(int from, string name)
+    {
+        string[] kinds = FindKinds(name);
+        return Enumerable.Range(from, int.MaxValue - from).Where(seed => kinds.Contains(KindOf(seed)));
+    }
 
     /// <summary>Creates the scenario for a seed.</summary>
-    /// <param name="seed">The seed.</param>
-    /// <param name="kind">The name of a kind, or null to let the seed choose.</param>
-    public static Scenario Of(int seed, string? kind = null)
+    public static Scenario Of(int seed)
     {
-        // Odd seeds use peer connections and even seeds use single messages (see Simulation). Each kind gets both.
-        var kinds = seed switch
+        // The first numbers of Random are similar for similar seeds, so scramble the seed.
+        var random = new Random((int)((ulong)seed * 0x9E3779B97F4A7C15 >> 33));
+        Kind kind = Select(seed);
+        var basis = new Scenario(kind.Name)
         {
-            < FirstHybrid => All,
-            < FirstStorm => Hybrid,
-            < FirstWithZones => Storms,
-            < FirstWithMixedSettings => WithZones,
-            < FirstWithPipelines => WithMixedSettings,
-            _ => WithPipelines,
-        };
-        (string name, Func<Scenario, Scenario> make) =
-            kind is null ? kinds[seed / 2 % kinds.Length] : kinds.Single(each => each.Name == kind);
-        var random = new Random(seed);
-        var basis = new Scenario(name)
-        {
-            HasZones = seed is >= FirstWithZones and < FirstWithMixedSettings,
-            HasMixedSettings = seed is >= FirstWithMixedSettings and < FirstWithPipelines,
+            Nodes = random.Next(8) == 0 ? random.Next(5, MaxNodes + 1) : 3,
+            HasZones = random.Next(4) == 0,
+            SecondGroupReplicas = random.Next(2) == 0 ? random.Next(3) : null,
+            Bystanders = 24,
             Rounds = Rounds,
-            RoundDuration = TimeSpan.FromSeconds(10),
             Operations = 15,
-            MaxPause = TimeSpan.FromMilliseconds(random.Next(20, 200)),
+            MaxPause = TimeSpan.FromMilliseconds(random.Next(20, 400)),
             MaxMessageDelay = TimeSpan.FromMilliseconds(random.Next(2) == 0 ? 20 : random.Next(1, 500)),
             ClockError = TimeSpan.FromSeconds(random.Next(2) * 30),
             LargeValueShare = 0.05,
             Faults = random.Next(2) == 0 ? [Faults.AnyAsync] : [Faults.AnyAsync, Faults.AnyAsync],
         };
-        Scenario scenario = make(basis) with { Name = name };
-        return scenario.HasMixedSettings ? scenario with { HasOneVersion = false } : scenario;
+        return kind.Make(basis);
     }
 
-    private static IEnumerable<(string Name, Func<Scenario, Scenario> Make)> AddPipelines(
-        Updates updates, params string[] names)
+    // Odd seeds use peer connections and even seeds use single messages (see World). Each kind gets both.
+    private static Kind Select(int seed)
     {
-        foreach ((string name, Func<Scenario, Scenario> make) in All.IntersectBy(names, kind => kind.Name))
-        {
-            yield return (name, basis => ScenarioKinds.Pipelining(make(basis), updates));
-        }
+        (int period, int position) = Math.DivRem(seed / 2, StormPeriod);
+        return position == StormPeriod - 1
+            ? Storms[period % Storms.Length]
+            : Ordinary[((period * (StormPeriod - 1)) + position) % Ordinary.Length];
     }
+
+    private static Scenario Transact(Scenario scenario) => Pipelining(scenario, Updates.Swapping);
+
+    private static Scenario Mix(Scenario scenario) => scenario with
+    {
+        HasMixedSettings = true,
+        HasOneVersion = false,
+    };
+
+    private sealed record Kind(string Name, Func<Scenario, Scenario> Make);
 }

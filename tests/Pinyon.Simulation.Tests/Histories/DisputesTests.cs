@@ -19,15 +19,80 @@ public sealed class DisputesTests
         Allows(Set(1, 0, 50), Get(1, 5, 6), Set(2, 30, 31), Get(1, 40, 41)).ShouldBeFalse("no member was lost");
     }
 
-    [Fact]
-    public void Updates_AreCheckedUntilAMemberIsLost()
-    {
-        Operation update = Set(5, 11, 12) with { Kind = OperationKind.Increment, Argument = 5 };
-        Operation lost = Change(10, 20, OperationOutcome.Failed);
+    [Theory]
+    [InlineData(1, false)] // overwritten before the failure
+    [InlineData(2, true)]
+    [InlineData(3, true)]
+    [InlineData(4, false)] // written after the read
+    [InlineData(5, false)] // never written
+    public void Read_DuringAFailure_ReturnsOnlyAValueThatWasCurrentSinceItBegan(long value, bool isAllowed) =>
+        Allows(Set(1, 0, 1), Set(2, 2, 3), Failure(), Set(3, 11, 12), Get(value, 13, 14), Set(4, 15, 16))
+            .ShouldBe(isAllowed);
 
-        Allows(Set(1, 0, 1), lost, update, Get(9, 30, 31)).ShouldBeTrue();
-        Allows(Set(1, 0, 1), Get(9, 2, 3), lost, update).ShouldBeFalse();
+    [Fact]
+    public void Read_DuringAFailure_DoesNotReturnAKeyThatWasDeletedBeforeIt() =>
+        Allows(Set(1, 0, 1), Delete(2, 3), Failure(), Get(1, 13, 14)).ShouldBeFalse();
+
+    [Fact]
+    public void Read_DuringASecondFailure_DoesNotReturnTheWriteThatLostInTheFirst()
+    {
+        Operation second = Change(30, 40, OperationOutcome.Failed);
+        Operation[] history = [Failure(), Set(1, 11, 14), Set(2, 12, 13), Get(2, 21, 22), second];
+
+        Allows([.. history, Get(2, 31, 32)]).ShouldBeTrue();
+        Allows([.. history, Get(1, 31, 32)]).ShouldBeFalse();
     }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Read_DuringAFailure_MissesOnlyWithAnExcuse(bool mayMiss) =>
+        Allows(Set(1, 0, 1), Failure(new() { MayMiss = mayMiss }), Get(null, 13, 14)).ShouldBe(mayMiss);
+
+    [Theory]
+    [InlineData(14, true)]
+    [InlineData(16, false)]
+    public void Read_FromANearCacheDuringAChange_IsStaleOnlyForTheLease(int start, bool isAllowed)
+    {
+        Operation change = Failure(new() { MaxStaleness = TimeSpan.FromSeconds(2) });
+
+        Allows(Set(1, 0, 1), change, Set(2, 11, 12), Get(2, 13, 13), Get(1, start, 17)).ShouldBe(isAllowed);
+    }
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Write_ThatIsDeletedDuringAFailure_ReturnsOnlyIfClocksDiffer(bool mayReorder) =>
+        Allows(Failure(new() { MayReorderWrites = mayReorder }), Set(1, 11, 12), Delete(13, 14), Get(1, 21, 22))
+            .ShouldBe(mayReorder);
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Write_DuringAFailure_IsLostOnlyWithAnExcuse(bool mayLose) =>
+        Allows(Set(1, 0, 1), Failure(new() { MayLoseWrites = mayLose }), Set(2, 11, 12), Get(1, 21, 22))
+            .ShouldBe(mayLose);
+
+    [Theory]
+    [InlineData(100, true)] // both increments were lost
+    [InlineData(105, true)]
+    [InlineData(110, true)] // the first was repeated
+    [InlineData(135, true)]
+    [InlineData(101, false)]
+    [InlineData(1032, false)] // based on an overwritten value
+    public void Counter_AfterAFailure_HasAValueThatItsIncrementsCanProduce(long value, bool isAllowed)
+    {
+        Operation unanswered = Add(30, null, 13, 14) with { Outcome = OperationOutcome.Unknown };
+        Operation[] history = [Set(1002, 0, 1), Set(100, 2, 3), Failure(), Add(5, 105, 11, 12), unanswered];
+
+        Allows([.. history, Get(value, 21, 22), Add(7, value + 7, 23, 24)]).ShouldBe(isAllowed);
+        Allows([.. history, Get(value, 15, 16)]).ShouldBe(isAllowed);
+        Allows([.. history, Get(value, 21, 22), Add(7, value + 8, 23, 24)]).ShouldBeFalse();
+    }
+
+    [Fact]
+    public void Increment_DuringAFailure_IsNotBasedOnAValueThatWasOverwrittenBeforeIt() =>
+        Allows(Set(1002, 0, 1), Set(100, 2, 3), Failure(), Add(5, 1007, 11, 12)).ShouldBeFalse();
 
     [Fact]
     public void Removals_WithDifferentLatestEffectTimes_AreNotInterchangeable()
@@ -38,7 +103,7 @@ public sealed class DisputesTests
         Operation[] others = [Set(1, 0, 1), lost, Get(null, 21, 22), Set(2, 30, 31), Get(null, 40, 41)];
 
         Allows([slow, fast, .. others]).ShouldBeTrue();
-        Allows([slow, .. others]).ShouldBeFalse();
+        Allows([fast, .. others]).ShouldBeFalse();
     }
 
     [Fact]
@@ -52,7 +117,16 @@ public sealed class DisputesTests
     }
 
     private static bool Allows(params Operation[] operations) =>
-        Consistency.Register.Allows(Disputes.Relax(operations));
+        Consistency.Register.Allows(Disputes.Relax(operations, Consistency.Register))
+        && new DisputedReadRule(operations, Consistency.Register).FindViolation() is null;
+
+    private static Operation Failure(Excuse? excuse = null) =>
+        Change(10, 20, OperationOutcome.Failed) with { Excuse = excuse ?? new Excuse() };
+
+    private static Operation Delete(int start, int end) => Get(null, start, end) with { Kind = OperationKind.Delete };
+
+    private static Operation Add(long delta, long? result, int start, int end) =>
+        Get(result, start, end) with { Kind = OperationKind.Increment, Argument = delta };
 
     private static Operation Set(long value, int start, int end) => new()
     {

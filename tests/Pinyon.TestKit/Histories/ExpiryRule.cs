@@ -21,13 +21,14 @@ internal static class ExpiryRule
         from get in operations
         where get is { Kind: OperationKind.Get, IsCertain: true, Value: not null } && !IsDuringAChange(operations, get)
         where operations.Any(set => set.IsWrite && set.IsCertain && set.Value == get.Value
-            && operations.Any(expire => IsOver(set, expire, get, slack) && !MayHaveBeenUndone(operations, expire, get)))
+            && operations.Any(expire => IsOver(set, expire, get, slack)
+                && !IsDuringAChange(operations, expire)
+                && !MayHaveBeenUndone(operations, expire, get)))
         select get;
 
-    // A fallback node does not see an expire that was applied at the owner, as with any other write.
-    private static bool IsDuringAChange(IReadOnlyList<Operation> operations, Operation get) => operations.Any(change =>
-        change.Kind is OperationKind.Change
-        && change.Start.Order < get.End.Order && get.Start.Order < change.End.Order);
+    // An owner and its fallback node do not see each other's expires, as with any other write.
+    private static bool IsDuringAChange(IReadOnlyList<Operation> operations, Operation operation) =>
+        operations.Any(change => change.Kind is OperationKind.Change && change.Overlaps(operation));
 
     private static bool IsOver(Operation set, Operation expire, Operation get, TimeSpan slack) =>
         expire is { Kind: OperationKind.Expire, IsCertain: true }

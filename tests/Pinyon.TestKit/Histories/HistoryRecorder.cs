@@ -36,10 +36,17 @@ internal sealed class HistoryRecorder(TimeProvider time)
     {
         foreach ((string key, ConcurrentQueue<Operation> queue) in _operations.OrderBy(pair => pair.Key))
         {
-            Operation[] operations = Disputes.Relax([.. queue]);
+            Operation[] recorded = [.. queue];
+            Operation[] operations = Disputes.Relax(recorded, consistency);
             if (!consistency.Allows(operations))
             {
-                throw new HistoryException(key, consistency, CounterexampleFinder.Find(operations, consistency));
+                throw new HistoryException(key, $"{consistency}", CounterexampleFinder.Find(operations, consistency));
+            }
+
+            if (new DisputedReadRule(recorded, consistency).FindViolation() is { } violation)
+            {
+                string rule = violation[^1].Found is null ? "misses" : "values from before it";
+                throw new HistoryException(key, $"read during a failure without {rule}", violation);
             }
         }
     }

@@ -48,6 +48,9 @@ internal sealed record Operation
     /// </summary>
     public long Pipeline { get; init; }
 
+    /// <summary>The exceptions to the guarantees during this <see cref="OperationKind.Change"/>.</summary>
+    public Excuse Excuse { get; init; } = Excuse.Default;
+
     public bool IsWrite => Kind is not OperationKind.Get;
 
     /// <summary>Whether the written value depends on the previous value.</summary>
@@ -55,6 +58,20 @@ internal sealed record Operation
 
     /// <summary>Whether the operation reads and writes atomically.</summary>
     public bool IsUpdate => IsRelative || Kind is OperationKind.GetAndSet or OperationKind.GetAndRemove;
+
+    /// <summary>Whether <see cref="Value"/> is the key's value after this operation, if it took effect.</summary>
+    public bool HasKnownResult => !IsRelative || (Kind is OperationKind.Increment && IsCertain);
+
+    /// <summary>Whether the result shows the value that the operation found, which is <see cref="Found"/>.</summary>
+    public bool HasFoundValue => IsCertain && (Kind is OperationKind.Get || (IsUpdate && HasKnownResult));
+
+    /// <summary>The value that a get or an update has found, or null if the key was missing.</summary>
+    public long? Found => Kind switch
+    {
+        OperationKind.Get => Value,
+        OperationKind.Increment => Value == Argument ? null : Value - Argument,
+        _ => Before,
+    };
 
     /// <summary>The <see cref="Moment.Order"/> after which the operation can no longer take effect.</summary>
     public long Latest => (Kind, Outcome) switch
@@ -77,6 +94,9 @@ internal sealed record Operation
     /// </summary>
     public bool Precedes(Operation other) => Latest < other.Start.Order;
 
+    /// <summary>Returns whether this operation and <paramref name="other"/> were in progress at once.</summary>
+    public bool Overlaps(Operation other) => Start.Order <= other.End.Order && other.Start.Order <= End.Order;
+
     /// <summary>
     /// Returns whether this operation must take effect before <paramref name="other"/>, which started later, because
     /// both are in one pipeline. That does not apply to two gets, or to an operation that may take effect late.
@@ -94,6 +114,15 @@ internal sealed record Operation
     public long Applied(long? before) => Kind is OperationKind.Append
         ? ((before ?? 0) * 1000) + Argument
         : (before ?? 0) + Argument;
+
+    /// <summary>Finds the value from which this relative operation would produce <paramref name="after"/>.</summary>
+    /// <returns>False if there is no such value. Stored values are positive.</returns>
+    public bool TryUndo(long after, out long? before)
+    {
+        long rest = Kind is OperationKind.Append ? after / 1000 : after - Argument;
+        before = rest == 0 ? null : rest;
+        return rest >= 0 && Applied(before) == after;
+    }
 
     /// <summary>
     /// Returns whether this relative operation may have produced a value: the recorded result matches, or is uncertain.

@@ -169,15 +169,7 @@ internal sealed class RegisterSearch
     /// <summary>
     /// Returns the value that an operation must find. If that value is unknown, returns 0, which no register holds.
     /// </summary>
-    private static long? WantedBy(Operation operation) => operation switch
-    {
-        { Kind: OperationKind.Get } => operation.Value,
-        { Kind: OperationKind.Increment, IsCertain: true } => operation.Value == operation.Argument
-            ? null
-            : operation.Value - operation.Argument,
-        { IsUpdate: true, IsRelative: false, IsCertain: true } => operation.Before,
-        _ => 0,
-    };
+    private static long? WantedBy(Operation operation) => operation.HasFoundValue ? operation.Found : 0;
 
     /// <summary>Returns the values that the register may hold after a write.</summary>
     private IEnumerable<long?> ValuesAfter(long? value, Operation write)

@@ -3,9 +3,10 @@ using Microsoft.Extensions.Logging;
 namespace Pinyon.Simulation.Tests;
 
 /// <summary>
-/// Records the member losses that a node logs. Polling could miss them, because a member may be lost for only a moment.
+/// Adds the member losses that a node logs to the events, and prints the node's whole log in a trace. No check depends
+/// on the log.
 /// </summary>
-internal sealed class LossLog(string node, SimulatedProcess process, EventLog events) : ILoggerFactory, ILogger
+internal sealed class NodeLogger(string node, SimulatedProcess process, EventLog events) : ILoggerFactory, ILogger
 {
     /// <summary>The ID of the log event for an unreachable member.</summary>
     private const int Lost = 3;
@@ -19,7 +20,7 @@ internal sealed class LossLog(string node, SimulatedProcess process, EventLog ev
     public IDisposable? BeginScope<TState>(TState state)
         where TState : notnull => null;
 
-    public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Warning;
+    public bool IsEnabled(LogLevel logLevel) => logLevel >= LogLevel.Warning || MessageText.IsWanted;
 
     public void Log<TState>(
         LogLevel logLevel,
@@ -28,7 +29,9 @@ internal sealed class LossLog(string node, SimulatedProcess process, EventLog ev
         Exception? exception,
         Func<TState, Exception?, string> formatter)
     {
-        if (eventId.Id == Lost && !process.IsStopped) events.AddLoss($"{node}: {formatter(state, exception)}");
+        if (process.IsStopped) return;
+        if (eventId.Id == Lost) events.Add($"{node}: {formatter(state, exception).Split(". ")[0]}");
+        else process.Trace?.Invoke($"logs: {formatter(state, exception)} {exception}");
     }
 
     public void Dispose()

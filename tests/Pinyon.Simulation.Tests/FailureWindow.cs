@@ -1,0 +1,87 @@
+using Pinyon.TestKit.Histories;
+
+namespace Pinyon.Simulation.Tests;
+
+/// <summary>
+/// The faults and membership changes between two moments at which the cluster must be healthy, and the exceptions that
+/// <c>docs/guarantees.md</c> allows for them.
+/// </summary>
+/// <param name="scenario">The scenario of the world.</param>
+/// <param name="start">The start of the first fault or change, in each history.</param>
+internal sealed class FailureWindow(Scenario scenario, Moment[] start)
+{
+    /// <summary>The start of the first fault or change, in each history.</summary>
+    public Moment[] Start => start;
+
+    /// <summary>The number of faults and changes in progress.</summary>
+    public int Active { get; set; }
+
+    /// <summary>The time at which the last fault or change ended.</summary>
+    public TimeSpan LastEnd { get; set; }
+
+    /// <summary>Whether a fault was long enough for a member to count as down.</summary>
+    public bool IsDetectable { get; set; }
+
+    /// <summary>Whether an outage was longer than members remember deletes.</summary>
+    public bool OutlastsTombstones { get; set; }
+
+    /// <summary>The number of members that were frozen, or cut off from some other member.</summary>
+    public int Outages { get; set; }
+
+    public int Kills { get; set; }
+
+    /// <summary>The number of processes that replaced killed ones.</summary>
+    public int Restarts { get; set; }
+
+    /// <summary>Whether a process that replaced a killed one has other slots than that one.</summary>
+    public bool RestartMovesSlots { get; set; }
+
+    /// <summary>The number of joins, leaves and graceful restarts.</summary>
+    public int Changes { get; set; }
+
+    /// <summary>The keys whose owner was frozen, cut off or killed.</summary>
+    public HashSet<(string Group, string Key)> KeysOfVictims { get; } = [];
+
+    /// <summary>Returns the exceptions for a key, or null if clients must not notice anything.</summary>
+    public Excuse? GetExcuse(string group, string key, bool areClocksWrong)
+    {
+        if (!IsDetectable)
+        {
+            bool hasNearCache = group is World.DefaultGroup && scenario.NearCacheStaleWindow > TimeSpan.Zero;
+            return hasNearCache && Changes > 0 ? new Excuse { MaxStaleness = scenario.NearCacheStaleWindow } : null;
+        }
+
+        bool isAffected = IsAffected(group, key);
+        bool hasLiveCopy = Outages + Kills <= GetReplicas(group) && Changes == 0 && !RestartMovesSlots;
+
+        // An owner has no record of an entry that was evicted or has expired, so it accepts an older copy.
+        bool forgetsWrites = scenario.IsFull || (group is World.DefaultGroup && scenario.Updates is Updates.Expiring);
+        return new Excuse
+        {
+            MayMiss = isAffected && !hasLiveCopy,
+            MayReorderWrites = areClocksWrong,
+            MayLoseWrites = forgetsWrites || MayLoseInKill(group),
+            Reloads = Restarts + (isAffected ? Outages + Kills : 0),
+        };
+    }
+
+    /// <summary>Returns whether a key may be missing after the window.</summary>
+    public bool MayLoseEntry(string group, string key)
+    {
+        bool forgetsDeletes = OutlastsTombstones || (scenario.DropsTombstones && IsDetectable);
+        return forgetsDeletes || (MayLoseInKill(group) && IsAffected(group, key));
+    }
+
+    // A replica can have missed writes during an outage.
+    private bool MayLoseInKill(string group) => Kills > GetReplicas(group) || (Kills > 0 && Outages > 0);
+
+    // The failure of a single member affects only the keys that it owns.
+    private bool IsAffected(string group, string key) =>
+        Outages + Kills + Changes > 1 || KeysOfVictims.Contains((group, key));
+
+    private int GetReplicas(string group) => group switch
+    {
+        Bystanders.SecondGroup => scenario.SecondGroupReplicas!.Value,
+        _ => scenario.HasMixedSettings ? 0 : scenario.Replicas,
+    };
+}

@@ -1,0 +1,29 @@
+namespace Pinyon.Simulation.Tests;
+
+/// <summary>
+/// The documented times that the simulation enforces. They are repeated here on purpose: an implementation that becomes
+/// slower must fail, instead of moving its own deadline.
+/// </summary>
+internal static class Guarantees
+{
+    /// <summary>A member that answers a ping within this time does not count as down.</summary>
+    public static readonly TimeSpan DetectionTime = TimeSpan.FromSeconds(1);
+
+    /// <summary>
+    /// The time in which members converge after a failure or membership change has ended and their member lists agree,
+    /// without the time to transfer entries.
+    /// </summary>
+    public static readonly TimeSpan ConvergenceTime = TimeSpan.FromSeconds(5);
+
+    /// <summary>The time after the last fault in which gossip gives all members the same member list.</summary>
+    public static readonly TimeSpan GossipTime = TimeSpan.FromSeconds(60);
+
+    /// <summary>The time in which a member applies a new member list.</summary>
+    public static readonly TimeSpan ViewChangeTime = TimeSpan.FromSeconds(1);
+
+    /// <summary>The time that a server has to leave.</summary>
+    public static readonly TimeSpan MigrationTimeout = TimeSpan.FromSeconds(30);
+
+    /// <summary>The time for which members remember a delete.</summary>
+    public static readonly TimeSpan TombstoneLifetime = TimeSpan.FromMinutes(10);
+}

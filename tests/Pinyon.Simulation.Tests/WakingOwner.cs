@@ -1,0 +1,42 @@
+namespace Pinyon.Simulation.Tests;
+
+/// <summary>Checks that a fallback node accepts increments, and that a waking owner syncs before it serves.</summary>
+internal static class WakingOwner
+{
+    /// <summary>A time in which a request fails over.</summary>
+    private static readonly TimeSpan FailoverTime = TimeSpan.FromSeconds(3);
+
+    /// <summary>
+    /// Sets a counter to 5 and freezes its owner. Resets the counter through another node, and increments it there and
+    /// then at the woken owner.
+    /// </summary>
+    /// <exception cref="RuleException">An increment was refused, or was applied to the old value.</exception>
+    public static async Task RunAsync(World world)
+    {
+        string key = $"counter-{world.NextValue()}";
+        SimulatedNode owner = world.NodeOf(world.AnyNode().Group.GetOwner(key));
+        SimulatedNode other = world.AnyNode(except: owner);
+        await other.Group.IncrementAsync(key, 5);
+
+        Task freeze = Faults.FreezeAsync(world, owner, FailoverTime + world.UpTo(world.MaxFaultDuration));
+        await other.Group.SetAsync(key, new CacheValue("0"u8.ToArray()));
+        int increments = world.Random.Next(2);
+        if (increments > 0) await IncrementAsync(other, key, expected: 1, "A fallback node");
+        await freeze;
+        await IncrementAsync(owner, key, expected: increments + 1, "A waking owner");
+    }
+
+    private static async Task IncrementAsync(SimulatedNode node, string key, long expected, string subject)
+    {
+        try
+        {
+            long value = await node.Group.IncrementAsync(key);
+            if (value == expected) return;
+            throw new RuleException($"{subject} has incremented an old value.", $"'{key}' is {value}, not {expected}.");
+        }
+        catch (CacheException error)
+        {
+            throw new RuleException($"{subject} has refused an increment.", $"'{key}': {error.Message}");
+        }
+    }
+}

@@ -1,0 +1,34 @@
+namespace Pinyon.TestKit.Histories;
+
+/// <summary>
+/// The exceptions to the read-your-writes guarantee that apply to one key during an
+/// <see cref="OperationKind.Change"/>. Reads can always return a value that was current when the change began.
+/// </summary>
+internal sealed record Excuse
+{
+    /// <summary>The exceptions for a change about whose cause nothing is known.</summary>
+    public static Excuse Default { get; } = new()
+    {
+        MayMiss = true,
+        MayReorderWrites = true,
+    };
+
+    /// <summary>Whether reads can miss, because they reach only members that have no copy of the entry.</summary>
+    public bool MayMiss { get; init; }
+
+    /// <summary>Whether an earlier write can win against a later one, because the members' clocks differ.</summary>
+    public bool MayReorderWrites { get; init; }
+
+    /// <summary>
+    /// Whether an older value can survive an acknowledged write, because every copy of that write can be lost.
+    /// </summary>
+    public bool MayLoseWrites { get; init; }
+
+    /// <summary>
+    /// If not null, only near caches are affected: a read can be this much out of date, and writes have no exceptions.
+    /// </summary>
+    public TimeSpan? MaxStaleness { get; init; }
+
+    /// <summary>The number of times that the key may be loaded again.</summary>
+    public int Reloads { get; init; }
+}
