@@ -112,19 +112,22 @@ public sealed class FailoverTests(ITestOutputHelper output)
         using var client = new RestClient(cluster.Nodes[0].Http);
         string[] keys = [.. Enumerable.Range(0, 60).Select(i => $"counter-{i}")];
         await Task.WhenAll(keys.Select(key => SetAsync(key, "1")));
+        RestReply[] reports = await Task.WhenAll(
+            keys.Select(key => client.SendAsync($"GET /v1/groups/default/explain/{key}")));
+        string[] frozenNames = [cluster.Nodes[2].Name, cluster.Nodes[3].Name];
+        string counter = keys[Array.FindIndex(reports, report =>
+            frozenNames.Contains(report.Json.GetProperty("owner").GetString())
+            && frozenNames.Contains(report.Json.GetProperty("fallbackNodes")[0].GetString()))];
 
-        // For one key in six, these nodes are the owner and the first fallback node.
+        // Write only one key, because the writes of other keys would detect the frozen fallback node sooner.
         Signals.Freeze(cluster.Nodes[2].Process.Id);
         Signals.Freeze(cluster.Nodes[3].Process.Id);
         long frozen = TimeProvider.System.GetTimestamp();
-        await Task.WhenAll(keys.Select(key => SetAsync(key, "41")));
-        output.WriteLine($"longest write: {TimeProvider.System.GetElapsedTime(frozen).TotalMilliseconds:0} ms");
+        await SetAsync(counter, "41");
+        output.WriteLine($"first write: {TimeProvider.System.GetElapsedTime(frozen).TotalMilliseconds:0} ms");
 
-        await Task.WhenAll(keys.Select(async key =>
-        {
-            (await client.SendAsync($"POST /v1/groups/default/increment/{key}")).ShouldHaveStatus(200);
-            (await client.SendAsync($"GET /v1/groups/default/keys/{key}")).Body.ShouldBe("42"u8.ToArray());
-        }));
+        (await client.SendAsync($"POST /v1/groups/default/increment/{counter}")).ShouldHaveStatus(200);
+        (await client.SendAsync($"GET /v1/groups/default/keys/{counter}")).Body.ShouldBe("42"u8.ToArray());
         Signals.Thaw(cluster.Nodes[2].Process.Id);
         Signals.Thaw(cluster.Nodes[3].Process.Id);
 
