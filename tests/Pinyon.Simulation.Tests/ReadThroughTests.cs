@@ -87,7 +87,8 @@ public sealed class ReadThroughTests(ITestOutputHelper output)
         Simulation.Run(everything, seed).ShouldBe(Simulation.Run(everything, seed));
     }
 
-    private static Scenario With(string name, Origin origin) => ScenarioKinds.WithLoaders(Scenarios.Named(name), origin);
+    private static Scenario With(string name, Origin origin) =>
+        ScenarioKinds.WithLoaders(Scenarios.Named(name), origin);
 
     private static string Summarize(Operation[] operations) =>
         $"{operations.Length} operations: {operations.Count(operation => operation.Kind is OperationKind.Load)} loads, "
