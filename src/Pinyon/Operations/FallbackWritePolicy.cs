@@ -56,6 +56,17 @@ internal static class FallbackWritePolicy
         foreach (MemberLink link in GetLivePredecessors(view, request)) _ = link.ProbeAsync();
     }
 
+    /// <summary>Answers another member's <see cref="PeerOperation.ProbeMembers"/> without awaiting the pings.</summary>
+    public static PeerResult[] StartProbingMembers(ClusterView view, PeerRequest request)
+    {
+        foreach (string name in request.Items.Select(static item => item.Key.ToString()).Distinct())
+        {
+            if (view.FindLink(name) is { State: not LinkState.Down } link) _ = link.ProbeAsync();
+        }
+
+        return [.. request.Items.Select(static _ => new PeerResult(PeerStatus.Found))];
+    }
+
     /// <summary>
     /// Returns the refusal or redirect for a write that this node must not accept as a fallback node, or else null.
     /// </summary>

@@ -50,17 +50,6 @@ internal static class FallbackProber
         }
     }
 
-    /// <summary>Answers another member's <see cref="PeerOperation.ProbeMembers"/> without awaiting the pings.</summary>
-    public static PeerResult[] Handle(ClusterView view, PeerRequest request)
-    {
-        foreach (string name in request.Items.Select(static item => item.Key.ToString()).Distinct())
-        {
-            if (view.FindLink(name) is { State: not LinkState.Down } link) _ = link.ProbeAsync();
-        }
-
-        return [.. request.Items.Select(static _ => new PeerResult(PeerStatus.Found))];
-    }
-
     // Returns the owner and the fallback nodes of a slot, as far as they precede this node in the preference list.
     private static IEnumerable<MemberLink> GetCandidates(ClusterView view, int slot) =>
         view.GetPrecedingLinks(slot, ClusterView.MaxFallbackNodes + 1);

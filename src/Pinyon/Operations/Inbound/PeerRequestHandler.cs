@@ -79,7 +79,8 @@ internal sealed class PeerRequestHandler(
         (PeerResult[] results, BudgetReservation share) = request.Operation switch
         {
             PeerOperation.RenewReadLease => ([], BudgetReservation.None),
-            PeerOperation.ProbeMembers => (FallbackProber.Handle(view, request), BudgetReservation.None),
+            PeerOperation.ProbeMembers =>
+                (FallbackWritePolicy.StartProbingMembers(view, request), BudgetReservation.None),
             PeerOperation.ImportSlots => (
                 [await migrator.HandleImportRequestAsync(request) with { Version = importer.RunId }],
                 BudgetReservation.None),
