@@ -1,5 +1,4 @@
 using Pinyon.Messages;
-using Pinyon.PubSub;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.PubSub;

@@ -79,7 +79,7 @@ public sealed class FolderAllowListTests
             "Pinyon.Groups", $"{Reports}.MemberReporter",
             Root, Store, Cluster, Watermarks, Slots, Migration, NearCaching, ReadLeases, Operations, Membership,
             Routing, Messages, Budget, Entries, LargeValues, Loading, LoadLeases, Timing, Diagnostics,
-            "Pinyon.Requests.Broadcaster", PubSub, KeyEvents),
+            "Pinyon.Requests.Broadcaster", "Pinyon.Requests.FallbackProber", PubSub, KeyEvents),
         new("Pinyon", "Pinyon.*"),
 
         // The peer transport. Peer connections and bulk connections share the codecs and the port.

@@ -20,7 +20,7 @@ public sealed partial class TimeoutTableTests
     private static readonly string[] Omitted =
     [
         // Timers within one node.
-        "FileReloader", "GossipParameters.IdleTickInterval", "GossipParameters.TickInterval", "HotKeyTracker",
+        "FileReloader`1", "GossipParameters.IdleTickInterval", "GossipParameters.TickInterval", "HotKeyTracker",
         "MessageBudget.CheckInterval", "PeerListener.OverloadPause", "PeerListener.PollInterval", "PendingRequests",
         "ReadLoopWatchdog",
 
