@@ -240,8 +240,9 @@ def render_idle(page, data):
     page.prose(f"""
         {nodes} empty nodes find each other by gossip, and receive no requests. The rounds begin
         {data["settle_seconds"]:.0f} seconds after every node has connected to all others. The figures are means over
-        the nodes. Gossip probes one member per second, which briefly gives a few connections a thread.""")
-    page.table(["Nodes", "Peer connections per node", "Threads of these connections", "All threads", "CPU of one core"],
+        the nodes. Gossip probes one member per second, which keeps a few connection threads alive in a cluster
+        of any size.""")
+    page.table(["Nodes", "Peer connections per node", "Connection threads", "All threads", "CPU of one core"],
                [[f"{nodes}", f"{2 * (nodes - 1)}", f"{median(samples, 'connection_threads'):.1f}",
                  f"{median(samples, 'threads'):.0f}", f"{median(samples, 'cpu'):.2%}"]], text_columns=0)
     page.share_aim(f"CPU of an idle node among {nodes}", [sample["cpu"] for sample in samples], MAX_IDLE_CPU)

@@ -83,7 +83,7 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
         _connectionFactory = new EtcdConnectionFactory(options);
         _codec = new MemberRegistrationCodec(options.Cluster);
         _self = self.RunId != 0 ? self : self with { RunId = CreateRunId() };
-        _members = new DiscoveredMemberList(_self, probe, _leaseTime, _time);
+        _members = new DiscoveredMemberList(_self, probe, _leaseTime, _time, _logger);
         _running = Task.WhenAll(
             RunWithRetriesAsync("Registering this member", RegisterAsync),
             RunWithRetriesAsync("Watching the members", WatchMembersAsync));

@@ -87,7 +87,7 @@ internal sealed class PeerServer : IAsyncDisposable
             Verifier = options.Verifier,
         };
         _options = options;
-        _memberAddresses = new MemberAddressCache(() => Members(), options.TimeProvider);
+        _memberAddresses = new MemberAddressCache(() => Members(), options.TimeProvider, _context.Tasks);
         _connectionLimiter = new PeerPortLimiter<BulkConnection>(
             options.MaxConnections,
             connection => IsMember(connection.Context.RemoteEndPoint),

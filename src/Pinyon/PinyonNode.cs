@@ -97,11 +97,13 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         TimeProvider applicationClock = options.TimeProvider;
         options.TimeProvider = ApplicationClock.GetNodeClock(applicationClock);
         var logger = new NonThrowingLogger(options.LoggerFactory.CreateLogger<PinyonNode>());
+        var tasks = new BackgroundTasks(logger);
         try
         {
             NodeMeter meter = _components.Add(new NodeMeter(options.MeterFactory, options.Name, options.TimeProvider));
             _node = new NodeContext(options.TimeProvider, meter, logger)
             {
+                Tasks = tasks,
                 MemoryPlan = options.MemoryPlan,
                 MigrationRateLimiter = new ByteRateLimiter(options.MigrationBytesPerSecond, options.TimeProvider),
                 EntryTime = applicationClock == options.TimeProvider
@@ -176,13 +178,13 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                 ];
             _views.Start([_localGroups, log, .. migrationObservers, KeyEvents, KeyEvents.Notifier]);
             _components.Add(Ticker.Start(options.TimeProvider, TickInterval, Tick));
-            _components.Add(_node.Tasks);
+            _components.Add(tasks);
         }
         catch
         {
             // Dispose the components created so far. None has started any work, so this completes without being
             // awaited.
-            _ = _components.DisposeAsync().AsTask();
+            tasks.Observe(_components.DisposeAsync().AsTask());
             throw;
         }
     }

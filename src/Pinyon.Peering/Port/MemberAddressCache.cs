@@ -1,6 +1,7 @@
 using System.Collections.Frozen;
 using System.Net;
 using System.Net.Sockets;
+using Pinyon.Diagnostics;
 
 namespace Pinyon.Peering.Port;
 
@@ -10,7 +11,8 @@ namespace Pinyon.Peering.Port;
 /// </summary>
 /// <param name="members">Returns the current members.</param>
 /// <param name="time">The clock that determines when the host names are resolved again.</param>
-internal sealed class MemberAddressCache(Func<IEnumerable<Member>> members, TimeProvider time)
+/// <param name="tasks">The owner of the refreshes.</param>
+internal sealed class MemberAddressCache(Func<IEnumerable<Member>> members, TimeProvider time, BackgroundTasks tasks)
 {
     private static readonly TimeSpan RefreshInterval = TimeSpan.FromSeconds(10);
 
@@ -31,7 +33,7 @@ internal sealed class MemberAddressCache(Func<IEnumerable<Member>> members, Time
     public void Refresh()
     {
         Volatile.Write(ref _lastRefresh, time.GetTimestamp());
-        _ = ResolveAsync();
+        tasks.Observe(ResolveAsync());
     }
 
     private static IPAddress Normalize(IPAddress address) => address.IsIPv4MappedToIPv6 ? address.MapToIPv4() : address;

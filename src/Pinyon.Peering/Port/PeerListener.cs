@@ -239,11 +239,11 @@ internal sealed class PeerListener : IConnectionListener
             StartThread = StartThread,
         };
         if (_peerConnections.Admit(connection) is { } evicted) Close(evicted);
-        _ = connection.Completion.ContinueWith(
+        _context.Tasks.Observe(connection.Completion.ContinueWith(
             _ => _peerConnections.Release(connection),
             CancellationToken.None,
             TaskContinuationOptions.ExecuteSynchronously,
-            TaskScheduler.Default);
+            TaskScheduler.Default));
         Start(connection);
     }
 

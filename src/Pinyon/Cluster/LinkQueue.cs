@@ -62,7 +62,7 @@ internal sealed class LinkQueue(
             _isSending = true;
         }
 
-        if (!wasSending) _ = SendAllAsync();
+        if (!wasSending) node.Tasks.Run(SendAllAsync);
         return ticket;
     }
 
@@ -84,7 +84,6 @@ internal sealed class LinkQueue(
 
     private async Task SendAllAsync()
     {
-        await Task.Yield();
         while (TakeNext() is { } request)
         {
             PeerResult[]? results = await SendAsync(request);

@@ -166,6 +166,9 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// <summary>Pings the member, updates <see cref="State"/>, and returns true if the member is reachable.</summary>
     public Task<bool> ProbeAsync() => _prober.ProbeAsync();
 
+    /// <summary>Starts <see cref="ProbeAsync"/> in the background.</summary>
+    public void StartProbe() => _node.Tasks.Observe(ProbeAsync());
+
     /// <summary>
     /// Sends a request to the member and waits for the reply. Fails immediately while the member is marked as down.
     /// </summary>

@@ -59,7 +59,7 @@ internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, Nod
         ClusterView view = views.Current;
         foreach (Member member in view.Members)
         {
-            if (view.FindLink(member.Name) is { State: LinkState.Open } link) _ = link.ProbeAsync();
+            if (view.FindLink(member.Name) is { State: LinkState.Open } link) link.StartProbe();
         }
     }
 }

@@ -45,7 +45,7 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     public NodeCounters Counters { get; } = new();
 
     /// <summary>Owns the tasks that no caller awaits. It is stopped when the node's disposal begins.</summary>
-    public BackgroundTasks Tasks { get; } = new(Logger);
+    public BackgroundTasks Tasks { get; init; } = new(Logger);
 
     /// <summary>The procedures that front ends have registered for transactions.</summary>
     public ProcedureTable Procedures { get; } = new();

@@ -42,7 +42,11 @@ internal sealed class ReadReportSender(string group, PeerOperation operation, No
     /// <summary>Starts sending the added items. Not thread-safe.</summary>
     public void Flush(ulong ringChecksum)
     {
-        foreach ((MemberLink member, List<PeerItem> items) in _unsent) _ = SendAsync(member, items, ringChecksum);
+        foreach ((MemberLink member, List<PeerItem> items) in _unsent)
+        {
+            node.Tasks.Observe(SendAsync(member, items, ringChecksum));
+        }
+
         _unsent.Clear();
     }
 

@@ -21,11 +21,26 @@ internal sealed class BackgroundTasks(ILogger logger) : IDisposable
     /// </summary>
     public void Run(Func<Task> work) => Observe(RunDetachedAsync(work));
 
+    /// <summary>Does the same as <see cref="Run"/> for synchronous work.</summary>
+    public void Defer(Action work) => Run(() =>
+    {
+        work();
+        return Task.CompletedTask;
+    });
+
     /// <summary>Logs the failure of a task that has already been started.</summary>
     public void Observe(Task task)
     {
-        if (task.IsCompleted) LogIfFailed(task);
-        else task.GetAwaiter().UnsafeOnCompleted(() => LogIfFailed(task));
+        if (task.IsCompletedSuccessfully) return;
+
+        // Unlike an await, this schedules nothing on the caller's context, which may belong to a loader or be blocked.
+        // The continuation only logs, so it needs no observer itself.
+        _ = task.ContinueWith(
+            static (failed, tasks) => ((BackgroundTasks)tasks!).LogFailure(failed.Exception!.InnerException!),
+            this,
+            CancellationToken.None,
+            TaskContinuationOptions.OnlyOnFaulted | TaskContinuationOptions.ExecuteSynchronously,
+            TaskScheduler.Default);
     }
 
     /// <summary>Cancels <see cref="Stopping"/>. Does not wait for the tasks.</summary>
@@ -40,9 +55,8 @@ internal sealed class BackgroundTasks(ILogger logger) : IDisposable
         await work();
     }
 
-    private void LogIfFailed(Task task)
+    private void LogFailure(Exception exception)
     {
-        if (task.Exception?.InnerException is not { } exception) return;
         bool isCausedByShutdown = exception is ObjectDisposedException && _stopping.IsCancellationRequested;
         if (!isCausedByShutdown) NodeLog.BackgroundTaskFailed(logger, exception);
     }

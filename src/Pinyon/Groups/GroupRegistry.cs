@@ -136,7 +136,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
         LocalGroup? created = Create(name);
         // Tell the other members at once, so that their listings and dumps include the database.
-        if (created is not null && _node.StartGate.IsOpen) _ = ExchangeWithAllAsync();
+        if (created is not null && _node.StartGate.IsOpen) _node.Tasks.Observe(ExchangeWithAllAsync());
         return created;
     }
 
@@ -197,7 +197,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             _mustNotifyMembers = false;
         }
 
-        if (mustNotifyMembers) _ = ExchangeWithAllAsync();
+        if (mustNotifyMembers) _node.Tasks.Observe(ExchangeWithAllAsync());
     }
 
     /// <summary>Exchanges announcements with every member that replies within a second. Does not throw.</summary>
@@ -360,7 +360,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         while (_dropped.TryPeek(out var oldest) && now - oldest.DroppedAt > _views.OldViewTimeout.TotalMilliseconds)
         {
             // The disposal completes synchronously, because a group without a loader has no background work.
-            _ = _dropped.Dequeue().Group.DisposeAsync().AsTask();
+            _node.Tasks.Observe(_dropped.Dequeue().Group.DisposeAsync().AsTask());
         }
     }
 

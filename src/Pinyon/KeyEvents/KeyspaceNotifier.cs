@@ -33,7 +33,7 @@ internal sealed class KeyspaceNotifier : IViewObserver
         _channels = channels;
         _views = views;
         _node = node;
-        _ = channels.Subscribe(SettingChannel, ReceiveSettingAsync);
+        channels.Subscribe(SettingChannel, ReceiveSettingAsync);
     }
 
     /// <summary>Returns the database number of a group, or null. Only databases have notifications.</summary>
@@ -96,10 +96,11 @@ internal sealed class KeyspaceNotifier : IViewObserver
     public void RepeatSetting()
     {
         ImmutableArray<MemberLink> links = _views.Current.Links;
-        if (!links.IsEmpty && _node.StartGate.IsOpen) _ = SendSettingAsync(links[(int)(_repeats++ % links.Length)]);
+        if (links.IsEmpty || !_node.StartGate.IsOpen) return;
+        _node.Tasks.Observe(SendSettingAsync(links[(int)(_repeats++ % links.Length)]));
     }
 
-    void IViewObserver.OnLinkChanged(MemberLink link) => _ = SendSettingAsync(link);
+    void IViewObserver.OnLinkChanged(MemberLink link) => _node.Tasks.Observe(SendSettingAsync(link));
 
     private void Post(string group, string family, int database, ReadOnlySpan<byte> suffix, ReadOnlySpan<byte> payload)
     {

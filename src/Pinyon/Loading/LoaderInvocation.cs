@@ -158,6 +158,7 @@ internal sealed class LoaderInvocation
         if (Interlocked.Decrement(ref _permitReferences) == 0) _limiter.Release();
     }
 
-    private void ContinueSynchronously<T>(Task<T> task, Action<Task<T>, object?> next) => _ = task.ContinueWith(
-        next, this, CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default);
+    private void ContinueSynchronously<T>(Task<T> task, Action<Task<T>, object?> next) =>
+        _loader.Tasks.Observe(task.ContinueWith(
+            next, this, CancellationToken.None, TaskContinuationOptions.ExecuteSynchronously, TaskScheduler.Default));
 }

@@ -1,10 +1,12 @@
+using Pinyon.Diagnostics;
+
 namespace Pinyon.Loading;
 
 /// <summary>
 /// Invokes a group's user-supplied loader on the loader threads, and converts exceptions and invalid results into
 /// failed <see cref="LoadResult"/> values.
 /// </summary>
-internal sealed class LoaderInvoker(GroupOptions options, LoadFailureLog failures)
+internal sealed class LoaderInvoker(GroupOptions options, LoadFailureLog failures, BackgroundTasks tasks)
 {
     private readonly LoadContext _loadContext = new(options.Name, isRefresh: false);
     private readonly LoadContext _refreshContext = new(options.Name, isRefresh: true);
@@ -17,6 +19,9 @@ internal sealed class LoaderInvoker(GroupOptions options, LoadFailureLog failure
     public bool SupportsBatches => options.BatchLoader is not null;
 
     public TimeSpan Timeout => options.LoadTimeout;
+
+    /// <summary>The owner of the tasks that complete a load.</summary>
+    public BackgroundTasks Tasks => tasks;
 
     /// <summary>
     /// Starts the loader for the keys of <paramref name="flights"/> on a loader thread. Never throws.
@@ -47,7 +52,7 @@ internal sealed class LoaderInvoker(GroupOptions options, LoadFailureLog failure
     /// Cancels a loader invocation on a loader thread without waiting, because the user's cancellation callbacks can
     /// throw or block.
     /// </summary>
-    public void Cancel(CancellationTokenSource cancellation) => _ = Task.Factory.StartNew(
+    public void Cancel(CancellationTokenSource cancellation) => tasks.Observe(Task.Factory.StartNew(
         () =>
         {
             try
@@ -62,7 +67,7 @@ internal sealed class LoaderInvoker(GroupOptions options, LoadFailureLog failure
         },
         CancellationToken.None,
         TaskCreationOptions.DenyChildAttach,
-        Scheduler);
+        Scheduler));
 
     private async Task<LoadResult[]> InvokeAsync(
         IReadOnlyList<Flight> flights, LoadContext context, CancellationToken cancellationToken)

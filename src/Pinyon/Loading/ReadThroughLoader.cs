@@ -17,6 +17,7 @@ internal sealed class ReadThroughLoader(
     IFlightObserver observer,
     GroupCounters counters,
     LoadFailureLog failures,
+    BackgroundTasks tasks,
     TimeProvider time) : IAsyncDisposable
 {
     // A flight is the load in progress for one key. This class handles two races.
@@ -42,7 +43,7 @@ internal sealed class ReadThroughLoader(
     /// </summary>
     public const int MaxQueuedRefreshes = 1_024;
 
-    private readonly LoaderInvoker _loader = new(options, failures);
+    private readonly LoaderInvoker _loader = new(options, failures, tasks);
     private readonly LoadLimiter _limiter = new(options.MaxConcurrentLoads);
     private readonly ConcurrentDictionary<LoaderInvocation, bool> _invocations = new();
     private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);

@@ -1,3 +1,6 @@
+using Microsoft.Extensions.Logging;
+using Pinyon.Diagnostics;
+
 namespace Pinyon.Membership;
 
 /// <summary>
@@ -13,12 +16,14 @@ namespace Pinyon.Membership;
 /// <param name="probe">Checks whether members that disappeared from service discovery are still alive.</param>
 /// <param name="probeInterval">The time between two probes of such a member.</param>
 /// <param name="time">The time provider for the delays between probes.</param>
-internal sealed class DiscoveredMemberList(Member self, IMemberProbe probe, TimeSpan probeInterval, TimeProvider time)
+/// <param name="logger">Receives unexpected failures of the probing.</param>
+internal sealed class DiscoveredMemberList(
+    Member self, IMemberProbe probe, TimeSpan probeInterval, TimeProvider time, ILogger logger)
     : IMembershipProvider, IDisposable
 {
     private readonly Dictionary<string, Member> _members = new(StringComparer.Ordinal) { [self.Name] = self };
     private readonly MutableMembership _published = new([self]);
-    private readonly CancellationTokenSource _disposed = new();
+    private readonly BackgroundTasks _tasks = new(logger);
     private readonly Lock _lock = new();
     private bool _isSeparated;
 
@@ -74,7 +79,7 @@ internal sealed class DiscoveredMemberList(Member self, IMemberProbe probe, Time
             Publish();
         }
 
-        foreach (Member member in dropped) _ = MonitorSuspectAsync(member);
+        foreach (Member member in dropped) _tasks.Observe(MonitorSuspectAsync(member));
     }
 
     /// <summary>
@@ -100,7 +105,7 @@ internal sealed class DiscoveredMemberList(Member self, IMemberProbe probe, Time
     }
 
     /// <summary>Stops probing suspect members.</summary>
-    public void Dispose() => _disposed.Cancel();
+    public void Dispose() => _tasks.Dispose();
 
     /// <summary>
     /// Probes a suspect member periodically until service discovery lists it again. Removes the member if a probe gets
@@ -110,9 +115,8 @@ internal sealed class DiscoveredMemberList(Member self, IMemberProbe probe, Time
     {
         while (await IsAliveAsync(suspect))
         {
-            await Task.Delay(probeInterval, time, _disposed.Token).ConfigureAwait(
-                ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-            if (_disposed.IsCancellationRequested || !IsCurrent(suspect)) return;
+            await Task.Delay(probeInterval, time, _tasks.Stopping);
+            if (!IsCurrent(suspect)) return;
         }
 
         lock (_lock)
@@ -127,7 +131,7 @@ internal sealed class DiscoveredMemberList(Member self, IMemberProbe probe, Time
     {
         try
         {
-            return await probe.ProbeAsync(suspect.Address, _disposed.Token) is { } found
+            return await probe.ProbeAsync(suspect.Address, _tasks.Stopping) is { } found
                 && found.Name == suspect.Name
                 && (suspect.RunId == 0 || found.RunId == suspect.RunId);
         }

@@ -89,11 +89,7 @@ internal sealed class NearCacheInvalidator(
 
         Task invalidation = InvalidateInBackgroundAsync(key);
         _backgroundInvalidations[invalidation] = true;
-        _ = invalidation.ContinueWith(
-            completed => _backgroundInvalidations.TryRemove(completed, out _),
-            CancellationToken.None,
-            TaskContinuationOptions.ExecuteSynchronously,
-            TaskScheduler.Default);
+        node.Tasks.Observe(RemoveWhenCompletedAsync(invalidation));
     }
 
     public ValueTask DisposeAsync()
@@ -104,6 +100,18 @@ internal sealed class NearCacheInvalidator(
 
     private static PeerItem[] ToKeyItems(PeerItem[] items) =>
         [.. items.Select(item => new PeerItem(item.Key))];
+
+    private async Task RemoveWhenCompletedAsync(Task invalidation)
+    {
+        try
+        {
+            await invalidation;
+        }
+        finally
+        {
+            _backgroundInvalidations.TryRemove(invalidation, out _);
+        }
+    }
 
     private async Task InvalidateInBackgroundAsync(CacheKey key)
     {

@@ -53,7 +53,7 @@ internal static class FallbackWritePolicy
     /// </remarks>
     public static void StartProbingPredecessors(ClusterView view, PeerRequest request)
     {
-        foreach (MemberLink link in GetLivePredecessors(view, request)) _ = link.ProbeAsync();
+        foreach (MemberLink link in GetLivePredecessors(view, request)) link.StartProbe();
     }
 
     /// <summary>Answers another member's <see cref="PeerOperation.ProbeMembers"/> without awaiting the pings.</summary>
@@ -61,7 +61,7 @@ internal static class FallbackWritePolicy
     {
         foreach (string name in request.Items.Select(static item => item.Key.ToString()).Distinct())
         {
-            if (view.FindLink(name) is { State: not LinkState.Down } link) _ = link.ProbeAsync();
+            if (view.FindLink(name) is { State: not LinkState.Down } link) link.StartProbe();
         }
 
         return [.. request.Items.Select(static _ => new PeerResult(PeerStatus.Found))];
@@ -103,7 +103,7 @@ internal static class FallbackWritePolicy
             if (view.GetLinkAtRank(slot, rank) is not { CanAcceptSlots: true } next) continue;
             // Ping the next fallback node in the background, so that later writes are not redirected to it if it is
             // down too.
-            _ = next.ProbeAsync();
+            next.StartProbe();
             var redirect = new FallbackRedirect(rank, IsFinal: true);
             moved = new PeerResult(PeerStatus.Moved, Owner: next.Member) { Detail = redirect };
             return true;

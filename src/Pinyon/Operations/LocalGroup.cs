@@ -92,7 +92,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         _oversizedSlots = new OversizedSlotDetector(options, _store, node);
         _largeValues = new LargeValueStore(
             new LargeValueReader(_reader, node.TimeProvider),
-            new LargeValueWriter(_store, node.EntryTime, node.TimeProvider));
+            new LargeValueWriter(_store, node.EntryTime, node.TimeProvider, node.Tasks));
         _sweeper = new InvalidationSweeper(_store, _reader, _watermarks, node.Clock, node.EntryTime);
         _hotKeys = new HotKeyTracker(_store, options.NearCacheMinReadsPerSecond);
         var writer = new EntryWriter(_store, node.EntryTime)
@@ -114,7 +114,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             };
             _readThrough = new ReadThroughLoader(
                 options, loaded, flights, this, Counters, new LoadFailureLog(Name, node.Logger, node.Time),
-                node.TimeProvider);
+                node.Tasks, node.TimeProvider);
         }
 
         NearCache = hasNearCache

@@ -70,7 +70,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         //    watermarks with this node before this watermark was raised.
         PeerRequest late =
             WithRelay(request, RelayMode.Never) with { Header = header with { NotAfter = ulong.MaxValue } };
-        foreach (MemberLink link in second.Skipped) _ = link.TrySendAsync(late, views.OldViewTimeout);
+        foreach (MemberLink link in second.Skipped) node.Tasks.Observe(link.TrySendAsync(late, views.OldViewTimeout));
 
         ThrowIfAnyFailed([.. second.Failures.DistinctBy(each => each.Link).Where(IsRelevant)]);
         if (views.Current.SlotsWithOwnerDown.Count == KeySlot.Count)

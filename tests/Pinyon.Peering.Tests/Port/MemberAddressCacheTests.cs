@@ -1,4 +1,6 @@
 using System.Net;
+using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Diagnostics;
 using Pinyon.Peering.Port;
 
 namespace Pinyon.Peering.Tests.Port;
@@ -11,7 +13,9 @@ public sealed class MemberAddressCacheTests
     public void Refresh_WithAnAddressThatNoHostHas_FindsTheOthers(string address)
     {
         var known = new MemberAddressCache(
-            () => [new Member("liar", address), new Member("node1", "127.0.0.1:1")], TimeProvider.System);
+            () => [new Member("liar", address), new Member("node1", "127.0.0.1:1")],
+            TimeProvider.System,
+            new BackgroundTasks(NullLogger.Instance));
 
         known.Refresh();
 

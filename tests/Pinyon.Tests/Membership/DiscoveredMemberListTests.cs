@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Membership;
 using Pinyon.Testing.InProcess;
 
@@ -13,7 +14,8 @@ public sealed class DiscoveredMemberListTests : IMemberProbe
     {
         Member self = new("a", "a.test:7946");
         Member other = new("b", "b.test:7946");
-        using var source = new DiscoveredMemberList(self, this, TimeSpan.FromSeconds(5), new ManualTimeProvider());
+        using var source = new DiscoveredMemberList(
+            self, this, TimeSpan.FromSeconds(5), new ManualTimeProvider(), NullLogger.Instance);
         source.Replace([self, other]);
         source.Leave();
 

@@ -1,3 +1,5 @@
+using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Entries.LargeValues;
 using Pinyon.Messages;
@@ -19,7 +21,8 @@ internal sealed class TestEntries
         var times = new ExpirationPolicy(new GroupOptions { Name = PinyonNodeOptions.DefaultGroup }, seed: 0);
         _reader = new EntryReader(store, Watermarks, time);
         var largeValues = new LargeValueStore(
-            new LargeValueReader(_reader, TimeProvider.System), new LargeValueWriter(store, time, TimeProvider.System));
+            new LargeValueReader(_reader, TimeProvider.System),
+            new LargeValueWriter(store, time, TimeProvider.System, new BackgroundTasks(NullLogger.Instance)));
         var writer = new EntryWriter(store, time) { MaxValueBytes = maxValueBytes };
         _entries = new EntryMutator(_reader, largeValues, writer, times, clock, time);
     }

@@ -25,4 +25,24 @@ public sealed class TickerTests
 
         (isOfPool, endedEarly, ticks).ShouldBe((false, false, 2));
     }
+
+    [Fact]
+    public async Task Ticker_RescheduledWhileWaitingAndInItsTick_TicksAtTheNewTime()
+    {
+        var second = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        int ticks = 0;
+        ITimer? ticker = null;
+        ticker = Ticker.Create(TimeProvider.System, "test", () =>
+        {
+            if (++ticks == 1) ticker!.Change(TimeSpan.FromMilliseconds(1), Timeout.InfiniteTimeSpan);
+            else second.TrySetResult();
+        });
+
+        ticker.Change(TimeSpan.FromHours(1), Timeout.InfiniteTimeSpan);
+        ticker.Change(TimeSpan.Zero, Timeout.InfiniteTimeSpan);
+        await second.Task.WaitAsync(TimeSpan.FromSeconds(30), TestContext.Current.CancellationToken);
+        await ticker.DisposeAsync();
+
+        ticks.ShouldBe(2);
+    }
 }

@@ -29,6 +29,9 @@ internal sealed record PeerPortContext(
     /// <inheritdoc cref="MemoryPlan.WaitingRequestBytes"/>
     public long MaxWaitingRequestBytes { get; init; } = MemoryPlan.Largest.WaitingRequestBytes;
 
+    /// <summary>Logs the failures of the tasks that no caller awaits.</summary>
+    public BackgroundTasks Tasks { get; } = new(Logger);
+
     /// <summary>Detects that the thread pool is blocked, in which case all requests are rejected.</summary>
     public ThreadPoolMonitor ThreadPool { get; } = new(Time, Logger);
 

@@ -152,7 +152,7 @@ internal sealed class ServerConnection : IDisposable
         HelloMessage answer = _context.Verifier.AnswerClient(self, hello!);
         if (answer.RejectionReason.Length > 0)
         {
-            _ = RejectHandshakeAsync(answer, isLogged: false);
+            _context.Tasks.Observe(RejectHandshakeAsync(answer, isLogged: false));
             return false;
         }
 
@@ -203,10 +203,10 @@ internal sealed class ServerConnection : IDisposable
                 _writer.Add(frame.RequestId, FrameType.Pong);
                 break;
             case FrameType.PoolCheck:
-                _ = SendPoolStatusAsync();
+                _context.Tasks.Observe(SendPoolStatusAsync());
                 break;
             case FrameType.Cancel:
-                _ = CancelAsync(frame.RequestId);
+                _context.Tasks.Observe(CancelAsync(frame.RequestId));
                 break;
             case FrameType.Watermarks
                 when WatermarksCodec.Read(message, out GroupWatermarks? watermarks) is ProtocolError.None:
@@ -424,7 +424,8 @@ internal sealed class ServerConnection : IDisposable
     private void Reject(string reason)
     {
         if (Version > 0) return;
-        _ = RejectHandshakeAsync(_context.Verifier.CreateRejection(_context.Handler.Hello, reason), isLogged: true);
+        HelloMessage rejection = _context.Verifier.CreateRejection(_context.Handler.Hello, reason);
+        _context.Tasks.Observe(RejectHandshakeAsync(rejection, isLogged: true));
     }
 
     private async Task RejectHandshakeAsync(HelloMessage rejection, bool isLogged)

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Pinyon.Diagnostics;
 
 namespace Pinyon.Peering.Connections.Serving;
 
@@ -23,6 +24,7 @@ internal sealed class ThreadPoolMonitor(TimeProvider time, ILogger logger)
     public const int MinCompletedItems = 200;
 
     private readonly Lock _lock = new();
+    private readonly BackgroundTasks _tasks = new(logger);
     private TaskCompletionSource<bool>? _check;
     private long _intervalStartedAt;
     private long _completedBeforeInterval;
@@ -52,7 +54,7 @@ internal sealed class ThreadPoolMonitor(TimeProvider time, ILogger logger)
             if (hasJustBlocked) _isBlocked = true;
         }
 
-        if (isNew) _ = CompleteOnThreadPoolAsync(check);
+        if (isNew) _tasks.Defer(() => Complete(check));
         if (hasJustBlocked)
         {
             check.TrySetResult(false);
@@ -70,9 +72,9 @@ internal sealed class ThreadPoolMonitor(TimeProvider time, ILogger logger)
         _completedBeforeInterval = CountCompletedItems();
     }
 
-    private async Task CompleteOnThreadPoolAsync(TaskCompletionSource<bool> check)
+    /// <summary>Completes a check. Runs on the thread pool, which proves that the pool is not blocked.</summary>
+    private void Complete(TaskCompletionSource<bool> check)
     {
-        await Task.Yield();
         bool wasBlocked;
         lock (_lock)
         {

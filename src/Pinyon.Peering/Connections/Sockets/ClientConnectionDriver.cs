@@ -4,7 +4,7 @@ namespace Pinyon.Peering.Connections.Sockets;
 
 /// <summary>
 /// Drives a <see cref="ClientConnection"/> over a socket: a dedicated thread connects, reads replies and completes the
-/// pending requests. The thread exits while the connection is idle (see <see cref="ConnectionReader"/>).
+/// pending requests. The connection has no thread while it is idle (see <see cref="ConnectionReader"/>).
 /// </summary>
 /// <param name="connection">The connection's protocol state.</param>
 /// <param name="member">The member to connect to.</param>

@@ -2,7 +2,7 @@ namespace Pinyon.Peering.Connections.Sockets;
 
 /// <summary>
 /// Reads a peer connection on a dedicated thread while the connection is busy, and parks the connection in the
-/// <see cref="IdleSocketPoller"/> while it is idle, so that its thread can exit.
+/// <see cref="IdleSocketPoller"/> while it is idle, so that it needs no thread of its own.
 /// </summary>
 /// <remarks>
 /// Only a read can tell whether a TLS stream has buffered data, and a synchronous read cannot be suspended. Reads
@@ -12,10 +12,10 @@ namespace Pinyon.Peering.Connections.Sockets;
 internal sealed class ConnectionReader
 {
     /// <summary>
-    /// How long a connection keeps its thread without receiving data. The first message after that has to wait for a
-    /// thread to start.
+    /// How long a connection keeps its thread without receiving data. The first message after that costs an additional
+    /// thread switch, or the start of a thread.
     /// </summary>
-    public static readonly TimeSpan IdleTimeout = TimeSpan.FromMilliseconds(500);
+    public static readonly TimeSpan IdleTimeout = TimeSpan.FromMilliseconds(250);
 
     private readonly PollingSocketStream _socket;
     private Task<int>? _incompleteRead;

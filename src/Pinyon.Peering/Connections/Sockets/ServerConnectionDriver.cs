@@ -5,7 +5,7 @@ namespace Pinyon.Peering.Connections.Sockets;
 
 /// <summary>
 /// Drives a <see cref="ServerConnection"/> over a socket: a dedicated thread reads the requests and executes most of
-/// them inline. The thread exits while the connection is idle (see <see cref="ConnectionReader"/>).
+/// them inline. The connection has no thread while it is idle (see <see cref="ConnectionReader"/>).
 /// </summary>
 internal sealed class ServerConnectionDriver : IDisposable
 {

@@ -1,3 +1,4 @@
+using Pinyon.Diagnostics;
 using Pinyon.Store;
 using Pinyon.Timing;
 
@@ -6,7 +7,7 @@ namespace Pinyon.Entries.LargeValues;
 /// <summary>
 /// Receives large values from streams directly into uncommitted entries in the store, without an intermediate buffer.
 /// </summary>
-internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, TimeProvider time)
+internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, TimeProvider time, BackgroundTasks tasks)
 {
     // The store limits the memory for values that are being received. A slow transfer may continue while no other
     // transfer is waiting. Otherwise, the oldest transfer that is slower than MinBytesPerSecond is aborted.
@@ -110,7 +111,7 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
             _transfers
                 .Find(each => !each.IsAborted && time.GetElapsedTime(each.StartedAt) > RateGracePeriod
                     + TimeSpan.FromSeconds(each.Uncommitted.BytesWritten / (double)MinBytesPerSecond))
-                ?.Abort();
+                ?.Abort(tasks);
         }
     }
 
@@ -131,18 +132,18 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
 
         public bool IsAborted { get; private set; }
 
-        public void Abort()
+        public void Abort(BackgroundTasks tasks)
         {
             IsAborted = true;
-            _ = CancelAsync();
+
+            // Cancel in the background, so that the aborted transfer's continuations do not delay the waiting caller.
+            tasks.Defer(Cancel);
         }
 
         public void Dispose() => _cancellation.Dispose();
 
-        private async Task CancelAsync()
+        private void Cancel()
         {
-            // Cancel asynchronously, so that the aborted transfer's continuations do not delay the waiting caller.
-            await Task.Yield();
             try
             {
                 _cancellation.Cancel();

@@ -119,7 +119,8 @@ internal sealed class LoadLeaseTable(
     /// </summary>
     public void Wake(in CacheKey key, TaskCompletionSource<LoadLeaseRelease?> waiters)
     {
-        if (reader.Locks.GetLock(key.Hash).IsHeldByCurrentThread) _ = WakeLaterAsync(waiters);
+        bool holdsKeyLock = reader.Locks.GetLock(key.Hash).IsHeldByCurrentThread;
+        if (holdsKeyLock) node.Tasks.Defer(() => waiters.TrySetResult(null));
         else waiters.TrySetResult(null);
     }
 
@@ -250,11 +251,5 @@ internal sealed class LoadLeaseTable(
         TaskCompletionSource<LoadLeaseRelease?>? changed;
         lock (lease.Lock) changed = predicate(key, lease) ? RevokeLocked(key, lease) : null;
         if (changed is not null) Wake(key, changed);
-    }
-
-    private static async Task WakeLaterAsync(TaskCompletionSource<LoadLeaseRelease?> waiters)
-    {
-        await Task.Yield();
-        waiters.TrySetResult(null);
     }
 }

@@ -3,6 +3,7 @@ using Microsoft.Extensions.Logging;
 using Pinyon.Blocking;
 using Pinyon.Diagnostics;
 using Pinyon.Membership.Gossip.Messages;
+using Pinyon.Timing;
 
 namespace Pinyon.Membership.Gossip;
 
@@ -44,7 +45,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     private readonly ThrottledCounterLog _dropLog;
     private readonly ThrottledCounterLog _failureLog;
     private readonly TaskCompletionSource _joined = new(TaskCreationOptions.RunContinuationsAsynchronously);
-    private readonly CancellationTokenSource _disposed = new();
+    private readonly BackgroundTasks _tasks;
     private readonly ITimer _timer;
 
     /// <summary>The seeds to which the latest message could not be delivered.</summary>
@@ -92,6 +93,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
         _transport = transport;
         _time = time;
         _logger = new NonThrowingLogger(logger);
+        _tasks = new BackgroundTasks(_logger);
         _foreignNodes = foreignNodes ?? new ForeignNodeLog(logger, time);
         _initialIncarnation = WallMilliseconds;
         _dropLog =
@@ -104,11 +106,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
             new Random((int)options.Self.RunId),
             now: 0);
         _failureLog = new ThrottledCounterLog(count => GossipLog.GossipFailed(_logger, count, _lastTickException!));
-        _timer = time.CreateTimer(
-            static gossip => ((GossipMembership)gossip!).Tick(),
-            this,
-            Timeout.InfiniteTimeSpan,
-            Timeout.InfiniteTimeSpan);
+        _timer = Ticker.Create(time, "pinyon gossip", Tick);
         if (!options.WaitForJoin) Start();
     }
 
@@ -188,7 +186,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
 
         Step(static (node, now) => node.Leave(now));
         bool isAnnounced = Current.IndexOf(_options.Self.Name) < 0;
-        if (isAnnounced) await Task.Delay(LeaveDelay, _time, _disposed.Token).ConfigureAwait(SuppressExceptions);
+        if (isAnnounced) await Task.Delay(LeaveDelay, _time, _tasks.Stopping).ConfigureAwait(SuppressExceptions);
     }
 
     /// <summary>
@@ -198,7 +196,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     public async ValueTask DisposeAsync()
     {
         await _timer.DisposeAsync();
-        await _disposed.CancelAsync();
+        _tasks.Dispose();
     }
 
     /// <inheritdoc cref="DisposeAsync"/>
@@ -303,7 +301,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     /// </summary>
     private void Step(Func<GossipNode, long, IReadOnlyList<OutgoingGossip>> step)
     {
-        if (_disposed.IsCancellationRequested) return;
+        if (_tasks.Stopping.IsCancellationRequested) return;
         IReadOnlyList<OutgoingGossip> messages;
         lock (_lock)
         {
@@ -313,7 +311,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
             Schedule(isTick: false);
         }
 
-        foreach (OutgoingGossip outgoing in messages) _ = SendAsync(outgoing);
+        foreach (OutgoingGossip outgoing in messages) _tasks.Observe(SendAsync(outgoing));
         if (_node.ConflictingMember is { } conflictingMember) YieldName(conflictingMember);
         else if (_node.HasJoined) _joined.TrySetResult();
     }
@@ -342,7 +340,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
         byte[] bytes = GossipCodec.Write(outgoing.Message);
         try
         {
-            await _transport.SendAsync(outgoing.To, bytes, outgoing.UseNewConnection, _disposed.Token);
+            await _transport.SendAsync(outgoing.To, bytes, outgoing.UseNewConnection, _tasks.Stopping);
             RecordDelivery(outgoing.To, isDelivered: true);
         }
         catch (Exception error)
