@@ -29,4 +29,10 @@ public readonly record struct MigrationStatistics
     /// The total size of the keys and values that this node has sent during slot migrations, in bytes.
     /// </summary>
     public long Bytes { get; init; }
+
+    /// <summary>
+    /// The number of entries that this node has dropped or rejected after an outage, because they may have been removed
+    /// during the outage and the records of those removals no longer exist.
+    /// </summary>
+    public long EntriesDropped { get; init; }
 }

@@ -4,7 +4,6 @@ using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Pinyon.Blocking;
 using Pinyon.Cluster;
-using Pinyon.Cluster.Slots;
 using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Groups;
@@ -14,7 +13,6 @@ using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
 using Pinyon.Migration;
-using Pinyon.Migration.Transfer;
 using Pinyon.NearCaching;
 using Pinyon.Operations;
 using Pinyon.Operations.Inbound;
@@ -53,9 +51,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     private readonly SharedBudget _memory;
     private readonly ViewPublisher _views;
     private readonly ReadLeaseRenewer _renewals;
-    private readonly ActiveMigrations _migrations = new();
-    private readonly SlotImporter _importer;
-    private readonly SlotMigrator _migrator;
+    private readonly SlotCoordinator _slots;
     private readonly GroupRegistry _localGroups;
     private readonly LeaseWaiterLimiter _leaseWaiters;
     private readonly FrozenDictionary<string, CacheGroup> _groups;
@@ -114,6 +110,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             };
             UnixClock = new UnixClock(_node.EntryTime!, options.TimeProvider);
             SnapshotProcedures.Register(_node.Procedures, UnixClock);
+            Replication = new ReplicationContext(_node);
             var log = new ClusterEventLogger(_node);
             _views = _components.Add(new ViewPublisher(options, _node, log));
             _membershipMonitor = new MembershipMonitor(_views, options.MinMembers, _node);
@@ -137,24 +134,18 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                 localGroup => CreateCacheGroup(localGroup, options.RequestTimeout),
                 StringComparer.Ordinal);
             _createDatabaseGroup = localGroup => CreateCacheGroup(localGroup, options.RequestTimeout);
-            IEnumerable<IMigrationSource> sources = _localGroups.MigrationSources;
-            var resync = new ReplicaResync(_views, sources, _migrations, _node);
-            ResurrectionGuard = new ResurrectionGuard(_views, sources, ExpirationPolicy.TombstoneLifetime, _node);
-            _importer = new SlotImporter(_views, resync, ResurrectionGuard, _node, options.WaitForJoin);
-            var migratedSlots = new MigratedSlotTracker(_views);
-            _migrator = new SlotMigrator(_views, sources, _migrations, resync, ResurrectionGuard, _node)
-            {
-                MigratedSlots = migratedSlots,
-                RestartRecovery = new RestartRecovery(_views, sources, migratedSlots, _node),
-                Throttle = new MigrationThrottle(_node),
-            };
+            _slots = _components.Add(new SlotCoordinator(_views, _localGroups.SlotScanners, Replication, _node));
+            _views.Initialize(_slots, View.States);
+            if (!options.WaitForJoin) _slots.Found();
+            Array.ForEach(declared, group => group.UpdateStoredSlots());
+            _localGroups.OnReplicaCountsChanged = _slots.OnGroupsChanged;
             Channels = new PubSubService(_views, options.RequestTimeout, _node);
             KeyEvents = new KeyEventHub(Databases.FindNumber, Channels, _views, _node);
             _localGroups.OnCreated = KeyEvents.Add;
             Array.ForEach(declared, KeyEvents.Add);
-            Reporter = new MemberReporter(options, _localGroups, _views, _migrator, _migrations, _node);
+            Reporter = new MemberReporter(options, _localGroups, _views, _slots, _node);
             Reports = new ReportCollector(Reporter, _views, _node);
-            Handler = new PeerRequestHandler(_localGroups, _views, _migrator, _importer, Budgets.RepliesSent, _node)
+            Handler = new PeerRequestHandler(_localGroups, _views, _slots, Budgets.RepliesSent, _node)
             {
                 Channels = Channels,
                 KeyEvents = KeyEvents,
@@ -167,16 +158,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
 
             _monitor = new NodeHealthLogger(logger, this, options.DescribeOption);
             _components.Add(_node.Meter.CreateInstruments(this));
-            IViewObserver[] migrationObservers =
-                [
-                    ResurrectionGuard,
-                    _importer,
-                    _migrator.Throttle,
-                    _migrator,
-                    resync,
-                    new SpareReplicaRetainer(_views, sources, _node),
-                ];
-            _views.Start([_localGroups, log, .. migrationObservers, KeyEvents, KeyEvents.Notifier]);
+            _views.Start([_localGroups, log, _slots, KeyEvents, KeyEvents.Notifier]);
             _components.Add(Ticker.Start(options.TimeProvider, TickInterval, Tick));
             _components.Add(tasks);
         }
@@ -234,7 +216,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         MembershipErrors = _node.Counters.MembershipErrors.Value,
         Messages = Budgets.Statistics,
         PeerPort = ReadPeerPortStatistics?.Invoke() ?? default,
-        Migration = _migrator.Statistics,
+        Migration = _slots.Statistics,
         Gossip = (Membership as GossipMembership)?.Statistics ?? default,
     };
 
@@ -267,7 +249,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
 
     internal ViewPublisher Views => _views;
 
-    internal ResurrectionGuard ResurrectionGuard { get; }
+    internal ReplicationContext Replication { get; }
 
     /// <summary>The publish/subscribe service that broadcasts messages to all members.</summary>
     internal PubSubService Channels { get; }
@@ -356,9 +338,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     {
         if (Membership is not IJoinableMembershipProvider) await ThrowIfNameIsTakenAsync(cancellationToken);
         await _views.RefreshAsync();
-        await _importer.JoinAsync(cancellationToken);
+        await _slots.JoinAsync(cancellationToken);
 
-        // A node without slots sends no import requests, so it has not seen the other members' groups yet.
+        // A node without slots sends no slot status, so it has not seen the other members' groups yet.
         if (View.AssignedSlots.IsEmpty) await _localGroups.ExchangeWithAllAsync().WaitAsync(cancellationToken);
         _localGroups.CompleteJoin();
         _node.StartGate.Open();
@@ -372,7 +354,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// <param name="cancellationToken">
     /// Stops waiting for the migration. Entries that have not been migrated are lost when the node stops.
     /// </param>
-    public Task LeaveAsync(CancellationToken cancellationToken = default) => _migrator.LeaveAsync(cancellationToken);
+    public Task LeaveAsync(CancellationToken cancellationToken = default) => _slots.LeaveAsync(cancellationToken);
 
     /// <summary>Stops the node and frees its memory. Stop all code that uses the node first.</summary>
     public ValueTask DisposeAsync() => _components.DisposeAsync();
@@ -403,7 +385,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// </summary>
     internal bool HasImportedInitialSlots()
     {
-        if (!_hasImportedSlots && View.States.GetSlots(SlotState.Importing).IsEmpty) _hasImportedSlots = true;
+        if (!_hasImportedSlots && View.States.Importing.IsEmpty) _hasImportedSlots = true;
         return _hasImportedSlots;
     }
 
@@ -435,7 +417,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     }
 
     private LocalGroup CreateLocalGroup(GroupOptions group, bool hasShare, PinyonNodeOptions options) =>
-        new(group, _memory, hasShare, options.ReplicaTimeout, _views, _migrations, _node);
+        new(group, _memory, hasShare, options.ReplicaTimeout, _views, Replication, _node);
 
     private CacheGroup CreateCacheGroup(LocalGroup localGroup, TimeSpan requestTimeout)
     {
@@ -474,6 +456,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     {
         try
         {
+            _slots.Tick();
+            _views.Tick();
             _renewals.Tick();
             KeyEvents.Tick();
             foreach (LocalGroup localGroup in _localGroups.All) localGroup.Tick(MaxWorkPerTick);

@@ -29,6 +29,8 @@ internal static class DetailCodecs
         [15] = new ChangeReportCodec(),
         [16] = new ReadReportCodec(),
         [17] = new ReportRequestCodec(),
+        [32] = new SlotStatusCodec(),
+        [33] = new ForgottenRemovalsCodec(),
 
         // Details of results.
         [64] = new EntryMetadataCodec(),

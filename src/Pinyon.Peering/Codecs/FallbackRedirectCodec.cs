@@ -6,11 +6,10 @@ namespace Pinyon.Peering.Codecs;
 internal sealed class FallbackRedirectCodec : DetailCodec<FallbackRedirect>
 {
     public override FallbackRedirect? Read(ref MessageReader message) =>
-        new(Rank: message.ReadByte(), IsFinal: message.ReadBoolean());
+        new(Rank: message.ReadByte());
 
     protected override void Write(FallbackRedirect detail, ref MessageWriter message)
     {
         message.Write((byte)detail.Rank);
-        message.Write(detail.IsFinal);
     }
 }

@@ -27,7 +27,6 @@ internal static class RequestCodec
     /// <summary>The maximum length of a group name or member name, in characters.</summary>
     private const int MaxNameLength = 255;
 
-    private const int ReplicaCountShift = 2;
     private const int RingChecksumOffset = 2;
     private const int ClockOffset = RingChecksumOffset + sizeof(ulong);
     private const int NotAfterOffset = ClockOffset + sizeof(ulong);
@@ -41,13 +40,8 @@ internal static class RequestCodec
         None = 0,
         Final = 1,
         RequestsLease = 2,
-        ReplicaCountLow = 1 << ReplicaCountShift,
-        ReplicaCountHigh = 2 << ReplicaCountShift,
-
-        /// <summary>The two bits that hold <see cref="PeerHeader.ReplicaCount"/>.</summary>
-        ReplicaCount = ReplicaCountLow | ReplicaCountHigh,
-        UsesNearCache = 16,
-        All = Final | RequestsLease | ReplicaCount | UsesNearCache,
+        UsesNearCache = 4,
+        All = Final | RequestsLease | UsesNearCache,
     }
 
     /// <summary>
@@ -148,8 +142,7 @@ internal static class RequestCodec
     private static HeaderFlags FlagsOf(in PeerHeader header) =>
         (header.IsFinal ? HeaderFlags.Final : HeaderFlags.None)
         | (header.RequestsLease ? HeaderFlags.RequestsLease : HeaderFlags.None)
-        | (header.UsesNearCache ? HeaderFlags.UsesNearCache : HeaderFlags.None)
-        | ((HeaderFlags)(header.ReplicaCount << ReplicaCountShift) & HeaderFlags.ReplicaCount);
+        | (header.UsesNearCache ? HeaderFlags.UsesNearCache : HeaderFlags.None);
 
     private static PeerHeader ReadHeader(ReadOnlySpan<byte> fields)
     {
@@ -164,7 +157,6 @@ internal static class RequestCodec
             RequestsLease = flags.HasFlag(HeaderFlags.RequestsLease),
             UsesNearCache = flags.HasFlag(HeaderFlags.UsesNearCache),
             FallbackRank = fields[FallbackRankOffset],
-            ReplicaCount = (int)(flags & HeaderFlags.ReplicaCount) >> ReplicaCountShift,
         };
     }
 

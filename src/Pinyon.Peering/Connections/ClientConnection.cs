@@ -128,7 +128,7 @@ internal sealed class ClientConnection
         bool isBlocking = pending.IsBlocking = SynchronizationContext.Current is BlockingCall;
         ValueTask<PeerReply> replyTask = pending.ReplyTask;
         AnnounceGroups();
-        if (request.Operation is PeerOperation.MigrateSlots) Writer.Add(_observer?.Watermarks ?? []);
+        if (request.NeedsWatermarks) Writer.Add(_observer?.Watermarks ?? []);
         if (!Writer.TryAdd(pending.Id, FrameType.Request, request, RequestCodec.Write))
         {
             string reason = $"the request is longer than the frame limit of {FrameHeader.MaxMessageLength} bytes";

@@ -9,7 +9,7 @@ namespace Pinyon.Store.Removals;
 /// <param name="entries">
 /// The accessor for the shard's entries. A tombstone is stored as an entry without a value.
 /// </param>
-/// <param name="watermarks">The watermarks to raise when a tombstone is dropped before it expires.</param>
+/// <param name="watermarks">The watermarks to raise when a tombstone expires or is dropped early.</param>
 /// <param name="maxBytes">The maximum total size of the tombstones, in bytes.</param>
 internal sealed unsafe class TombstoneQueue(EntryMemory entries, TombstoneWatermarks watermarks, long maxBytes)
 {
@@ -17,7 +17,7 @@ internal sealed unsafe class TombstoneQueue(EntryMemory entries, TombstoneWaterm
     // is stored as an entry that readers do not see and that the timer wheel expires. The eviction policy does not
     // track tombstones, so this queue can reuse the policy's link fields in each entry.
     //
-    // If a tombstone is dropped early for lack of space, the key's tombstone watermark is raised to the tombstone's
+    // When a tombstone expires or is dropped for lack of space, the key's tombstone watermark is raised to its
     // version, and writes at or below that version are rejected. Many keys share one watermark, so it may reject more
     // writes than the tombstone would have, but never fewer.
     private readonly LinkedQueue _queue =

@@ -255,6 +255,7 @@ internal sealed unsafe class EntryRegistry : IDisposable
     public void Remove(uint entry, ulong hash, RemovalReason reason)
     {
         bool isTombstone = Memory.IsTombstone(entry);
+        if (isTombstone && reason is RemovalReason.Expired or RemovalReason.Evicted) Tombstones.RaiseWatermark(entry);
         if (isTombstone) Tombstones.Remove(entry);
         else Policy.Remove(entry, hash);
         bool isDropped = !isTombstone && reason is RemovalReason.Expired or RemovalReason.Evicted;
@@ -288,7 +289,6 @@ internal sealed unsafe class EntryRegistry : IDisposable
     {
         uint oldest = Tombstones.Oldest;
         if (oldest == 0) return false;
-        Tombstones.RaiseWatermark(oldest);
         Remove(oldest, Memory.ComputeHash(oldest), RemovalReason.Evicted);
         _counters.TombstonesDroppedEarly++;
         return true;

@@ -135,7 +135,7 @@ internal sealed class InProcessPeer(
 
         ExchangeGroups(handler);
         if (!_isOpen) Open(handler);
-        else if (request.Operation is PeerOperation.MigrateSlots) SendWatermarks(handler);
+        else if (request.NeedsWatermarks) SendWatermarks(handler);
         PeerReply reply = await handler.HandleAsync(request, cancellationToken);
         using BudgetReservation share = reply.Reservation;
         if (reply.IsStreamed) reply = await reply.ReadToEndAsync(cancellationToken);

@@ -30,6 +30,7 @@ internal sealed class ClusterView
     private readonly MembershipSnapshot _owners;
     private readonly ImmutableArray<MemberLink?> _links;
     private readonly int _selfIndex;
+    private SlotSet? _displacedSlots;
 
     /// <summary>Creates a view from a slot table and the links to the other members.</summary>
     /// <param name="self">This node. If the membership no longer lists this node, no slots are assigned to it.</param>
@@ -61,15 +62,12 @@ internal sealed class ClusterView
     public SlotTable Slots { get; }
 
     /// <summary>
-    /// The state of each slot on this node: served here, being imported, recently migrated, or remote.
+    /// The state of each slot on this node: which slots it serves and stores, and which members serve the others.
     /// </summary>
     public SlotStates States { get; }
 
-    /// <summary>
-    /// The delay before this node serves redirected requests for slots that it does not own, which gives a pending
-    /// membership change time to arrive. Null if the member list is static.
-    /// </summary>
-    public ConvergenceDelay? ConvergenceDelay { get; init; }
+    /// <summary>The component that decides which slots this node serves, or null in a view without one.</summary>
+    public ISlotCoordinator? Coordinator { get; init; }
 
     /// <summary>
     /// The ring checksum, a hash of the slot table. Members with the same checksum agree on the assigned owner of every
@@ -86,8 +84,8 @@ internal sealed class ClusterView
     /// <summary>The links to the lite members, which own no slots but may have near-cache entries.</summary>
     public ImmutableArray<MemberLink> LiteMemberLinks { get; }
 
-    /// <summary>The slots that this node currently serves, and for which it has all entries.</summary>
-    public SlotSet ServedSlots => States.GetSlots(SlotState.Serving);
+    /// <summary>The slots that this node currently serves.</summary>
+    public SlotSet ServedSlots => States.Served;
 
     /// <summary>
     /// The slots that the slot table assigns to this node. Some of them may not have been imported yet.
@@ -97,10 +95,8 @@ internal sealed class ClusterView
     /// <summary>Returns the number of links that are in the given state.</summary>
     public int CountLinks(LinkState state) => Links.Count(link => link.State == state);
 
-    /// <summary>
-    /// Returns true if this node currently serves the slot, which implies that it has all of the slot's entries.
-    /// </summary>
-    public bool IsServing(int slot) => States.IsServing(slot);
+    /// <summary>Returns true if this node currently serves the slot.</summary>
+    public bool IsServing(int slot) => States.Served.Contains(slot);
 
     /// <summary>
     /// Returns true if this node only stands in for the slot's owner, so that its entries may be incomplete or stale.
@@ -109,22 +105,39 @@ internal sealed class ClusterView
     public bool IsServingAsFallback(int slot) => !IsServing(slot) || GetOwnerLink(slot) is { State: LinkState.Down };
 
     /// <summary>
-    /// Returns true if a request for the slot must be redirected to another member instead of being served here. Every
-    /// request that is addressed to a slot's owner passes this check.
+    /// Returns true if a read of the slot must be redirected to another member instead of being served here. Writes are
+    /// checked by <c>FallbackWritePolicy</c>.
     /// </summary>
     /// <param name="slot">The slot of the requested key.</param>
-    /// <param name="header">
-    /// The request header, which states whether the request was already redirected once, and whether it addresses this
-    /// node as a fallback node.
-    /// </param>
+    /// <param name="header">The request header, which states whether it addresses this node as a fallback node.</param>
     /// <param name="moved">
     /// The <c>moved</c> reply, which names the member to contact. Set only if the method returns true.
     /// </param>
     public bool ShouldRedirect(int slot, in PeerHeader header, out PeerResult moved)
     {
-        bool shouldRedirect = !IsServing(slot) && !AcceptsAsFallback(slot, header) && !AcceptsAsLastHop(slot, header);
+        bool shouldRedirect = !IsServing(slot) && !ServesFallbackReads(slot, header.FallbackRank);
         moved = shouldRedirect ? CreateRedirect(slot, header) : default;
         return shouldRedirect;
+    }
+
+    /// <summary>Returns the <c>moved</c> reply to a request for a slot that this node does not serve.</summary>
+    public PeerResult CreateRedirect(int slot, in PeerHeader header)
+    {
+        // A caller that cannot reach the assigned owner goes to the member that will take the slot over.
+        Member? heir = header.FallbackRank > 0 && FindOtherOwner(slot) is null ? FindCompleteCopy(slot) : null;
+        int rank = ChooseTarget(slot, out MemberLink? link);
+        Member? unlisted = FindOtherOwner(slot) is { } other && FindLink(other.Name) is null ? other : null;
+        Member next = heir ?? unlisted ?? link?.Member ?? Self;
+        if (heir is not null) rank = GetFallbackRank(slot, FindLink(heir.Name));
+
+        // A caller that has already tried another member may know more than this node, for example of a failure.
+        if (header.IsFinal || header.FallbackRank > 0) Coordinator?.Recheck(unlisted ?? link?.Member ?? Self);
+        return new PeerResult(PeerStatus.Moved, Owner: next.Weight > 0 ? next : AsSlotOwner(next))
+        {
+            Detail = rank > 0 ? new FallbackRedirect(rank) : null,
+        };
+
+        static Member AsSlotOwner(Member lite) => new(lite.Name, $"{lite.Address}") { RunId = lite.RunId };
     }
 
     /// <summary>Returns the member to which the slot table assigns the slot.</summary>
@@ -146,7 +159,7 @@ internal sealed class ClusterView
     /// the assigned owner.
     /// </summary>
     public Member GetCurrentOwner(int slot) =>
-        IsServing(slot) ? Self : States.FindCurrentOwner(slot) ?? GetAssignedOwner(slot);
+        IsServing(slot) ? Self : FindOtherOwner(slot) ?? GetAssignedOwner(slot);
 
     /// <summary>Returns the link to the slot's assigned owner, or null if the slot is assigned to this node.</summary>
     public MemberLink? GetOwnerLink(int slot) => _links[Slots.OwnerOf(slot)];
@@ -164,22 +177,15 @@ internal sealed class ClusterView
     public int ChooseTarget(int slot, out MemberLink? link)
     {
         link = null;
-        if (IsServing(slot)) return 0;
-        MemberLink? currentOwner = States.FindCurrentOwner(slot) is { } known
-            ? FindLink(known.Name)
-            : GetOwnerLink(slot);
-        if (currentOwner is { State: LinkState.Down } && GetOwnerLink(slot) is { CanAcceptSlots: true } owner)
-        {
-            currentOwner = owner;
-        }
+        MemberLink? assigned = GetOwnerLink(slot);
+        bool isAssignedDown = assigned is { State: LinkState.Down };
+        if (IsServing(slot)) return isAssignedDown ? GetFallbackRank(slot, link: null) : 0;
 
-        // Choose this node if the slot is assigned to it and the member that still serves the slot is unreachable. This
-        // node is about to take the slot over.
-        bool isTakingOver = IsAssignedOwner(slot) && currentOwner is { State: LinkState.Down };
-        link = isTakingOver ? null : currentOwner;
-        if (link is not { State: LinkState.Down }) return 0;
-        int rank = FindFallbackRank(slot);
-        if (rank > 0) link = GetLinkAtRank(slot, rank);
+        link = FindOtherOwner(slot) is { } other ? FindLink(other.Name) : null;
+        if (link is { State: not LinkState.Down }) return isAssignedDown ? GetFallbackRank(slot, link) : 0;
+
+        int rank = isAssignedDown ? FindFallbackRank(slot) : 0;
+        link = GetLinkAtRank(slot, rank);
         return rank;
     }
 
@@ -223,105 +229,6 @@ internal sealed class ClusterView
         rank is > 0 and <= MaxFallbackNodes && _selfIndex >= 0 && Slots.MemberAt(slot, rank) == _selfIndex;
 
     /// <summary>
-    /// Returns true if this node should store the slot's entries: it serves the slot, is importing it, has just
-    /// migrated it, or is one of its first <paramref name="replicaCount"/> replicas.
-    /// </summary>
-    public bool StoresSlot(int slot, int replicaCount)
-    {
-        if (States[slot] is not SlotState.Remote || IsAssignedOwner(slot)) return true;
-        for (int rank = 1; rank <= replicaCount && rank < Members.Length; rank++)
-        {
-            if (Slots.MemberAt(slot, rank) == _selfIndex) return true;
-        }
-
-        return false;
-    }
-
-    /// <summary>
-    /// Returns the slots whose entries this node should store, as owner or as replica. See <see cref="StoresSlot"/>.
-    /// </summary>
-    public SlotSet GetStoredSlots(int replicaCount) =>
-        (SlotSet.All - States.GetSlots(SlotState.Remote)) | AssignedSlots | GetReplicaSlots(replicaCount);
-
-    /// <summary>
-    /// Returns the slots for which this node is a replica, given a replica count of <paramref name="replicaCount"/>.
-    /// </summary>
-    public SlotSet GetReplicaSlots(int replicaCount)
-    {
-        SlotSet stored = SlotSet.Empty;
-        for (int rank = 1; rank <= replicaCount && rank < Members.Length; rank++)
-        {
-            stored |= Slots.SlotsAtRank(_selfIndex, rank);
-        }
-
-        return stored;
-    }
-
-    /// <summary>
-    /// Returns true if a leaving member precedes this node in the slot's preference list, and may therefore be
-    /// migrating the slot to this node.
-    /// </summary>
-    public bool MayImportFromLeavingMember(int slot) => AnyPrecedingLink(slot, static link => link.IsLeaving);
-
-    /// <summary>
-    /// Returns <paramref name="slots"/> without the slots that a leaving member may be migrating to this node.
-    /// </summary>
-    public SlotSet ExceptImportsFromLeavingMembers(SlotSet slots) =>
-        Links.Any(static link => link.IsLeaving) ? slots.Where(slot => !MayImportFromLeavingMember(slot)) : slots;
-
-    /// <summary>
-    /// Returns true if any member that precedes this node in the slot's preference list satisfies
-    /// <paramref name="condition"/>. Does not allocate, because a view change calls it for thousands of slots.
-    /// </summary>
-    public bool AnyPrecedingLink(int slot, Func<MemberLink, bool> condition)
-    {
-        for (int rank = 0;
-            rank < MaxFallbackNodes && rank < Members.Length && GetLinkAtRank(slot, rank) is { } link;
-            rank++)
-        {
-            if (condition(link)) return true;
-        }
-
-        return false;
-    }
-
-    /// <summary>
-    /// Returns the links to the first <paramref name="count"/> members of the slot's preference list, skipping this
-    /// node. These members receive the writes that this node replicates.
-    /// </summary>
-    public List<MemberLink> GetReplicaLinks(int slot, int count)
-    {
-        List<MemberLink> others = [];
-        for (int rank = 0; others.Count < count && rank < Members.Length; rank++)
-        {
-            if (_links[Slots.MemberAt(slot, rank)] is { } link) others.Add(link);
-        }
-
-        return others;
-    }
-
-    /// <summary>
-    /// Returns the slots whose writes this node would replicate to the member behind <paramref name="link"/>, given
-    /// <paramref name="count"/> replicas. This is the inverse of <see cref="GetReplicaLinks"/>.
-    /// </summary>
-    public SlotSet GetSlotsReplicatedTo(MemberLink link, int count)
-    {
-        // Writes are replicated to the first `count` members of a slot's preference list other than this node. So take
-        // the slots in which the member is among the first `count`. Add the slots in which it comes directly after
-        // those and this node is one of them.
-        int member = _links.IndexOf(link);
-        SlotSet stored = SlotSet.Empty;
-        SlotSet own = SlotSet.Empty;
-        for (int rank = 0; rank < count && rank < Members.Length; rank++)
-        {
-            stored |= Slots.SlotsAtRank(member, rank);
-            own |= Slots.SlotsAtRank(_selfIndex, rank);
-        }
-
-        return stored | (own & Slots.SlotsAtRank(member, count));
-    }
-
-    /// <summary>
     /// Returns the link to the member with the given name, or null if the name is unknown or is this node's own.
     /// </summary>
     public MemberLink? FindLink(string name)
@@ -355,128 +262,53 @@ internal sealed class ClusterView
     /// <summary>
     /// Returns a copy of this view with different slot states. The members and the slot table are unchanged.
     /// </summary>
-    public ClusterView With(SlotStates states) =>
-        new(Self, Slots, _links, LiteMemberLinks, states) { ConvergenceDelay = ConvergenceDelay };
+    public ClusterView With(SlotStates states, ISlotCoordinator? coordinator) =>
+        new(Self, Slots, _links, LiteMemberLinks, states) { Coordinator = coordinator };
 
-    /// <summary>Returns the slots for which this node stands in for an owner that is down.</summary>
-    public SlotSet GetSlotsServedAsFallback() =>
-        (SlotsWithOwnerDown & States.GetSlots(SlotState.Remote)).Where(IsFirstReachable);
-
-    /// <summary>Computes this node's slot states for the next view, after a membership change.</summary>
-    /// <remarks>
-    /// A slot for which this node has been the fallback node needs special handling, because this node may have its
-    /// only remaining entries. If the new preference list puts a reachable member before this node, this node serves
-    /// the slot until it has migrated the entries to that member. If the slot is now assigned to this node, it is
-    /// marked as partly imported, so that its entries are also migrated if it is reassigned again.
-    /// </remarks>
-    /// <param name="slots">The slot table of the next view.</param>
-    /// <param name="self">This node's index in the next slot table, or a negative number if it owns no slots.</param>
-    /// <param name="replicaCount">The highest replica count of any group.</param>
-    public SlotStates ComputeNextStates(SlotTable slots, int self, int replicaCount)
+    // Returns the member that serves a slot instead of its assigned owner, as far as this node knows.
+    private Member? FindOtherOwner(int slot)
     {
-        SlotSet displaced = SlotSet.Empty;
-        SlotSet upToRank = slots.SlotsAtRank(self, rank: 0);
-        for (int rank = 1; self >= 0 && rank <= replicaCount; rank++)
-        {
-            upToRank |= slots.SlotsAtRank(self, rank);
-            displaced |= Slots.SlotsAtRank(_selfIndex, rank) - upToRank;
-        }
-
-        SlotSet servedAsFallback = GetSlotsServedAsFallback();
-        return States.WithSlotTable(slots, self, displaced)
-            .With(servedAsFallback.Where(slot => IsAnyAliveBefore(self, slots, slot)), SlotState.Serving)
-            .WithPartlyImported(servedAsFallback);
+        if (!(_displacedSlots ??= GetDisplacedSlots()).Contains(slot)) return null;
+        return States.Peers.First(peer => peer.Served.Contains(slot)).Member;
     }
 
-    /// <summary>
-    /// Returns true if this node is the first reachable member in the slot's preference list: either it is the assigned
-    /// owner, or all members before it are down.
-    /// </summary>
-    public bool IsFirstReachable(int slot)
+    private SlotSet GetDisplacedSlots()
     {
-        int rank = 0;
-        while (rank < MaxFallbackNodes
-            && rank < Members.Length
-            && GetLinkAtRank(slot, rank) is { State: LinkState.Down })
+        SlotSet served = SlotSet.Empty;
+        SlotSet servedByAssignedOwners = SlotSet.Empty;
+        foreach (PeerSlots peer in States.Peers)
         {
-            rank++;
+            served |= peer.Served;
+            servedByAssignedOwners |= peer.Served & Slots.SlotsAtRank(_owners.IndexOf(peer.Member.Name), rank: 0);
         }
 
-        return rank < Members.Length && Slots.MemberAt(slot, rank) == _selfIndex;
+        return served - servedByAssignedOwners;
     }
 
-    // Builds the `moved` reply that tells a caller which member to ask instead. A first request is sent to the slot's
-    // current owner. If the caller has already tried another member and this node sees the owner as down, the reply
-    // names the fallback node, because a caller with a different member list could not find that node by itself.
-    private PeerResult CreateRedirect(int slot, in PeerHeader header)
+    // Returns a reachable member, other than the assigned owner, with a complete copy of a slot that this node lacks.
+    private Member? FindCompleteCopy(int slot) => States.Complete.Contains(slot) ? null : States.Peers
+        .Where(peer => peer.Complete.Contains(slot))
+        .Select(peer => FindLink(peer.Member.Name))
+        .FirstOrDefault(link => link is { State: not LinkState.Down } && link != GetOwnerLink(slot))?.Member;
+
+    // A fallback node answers reads from its own entries even before it has noticed the owner's failure, unless another
+    // member serves the slot or has a better copy.
+    private bool ServesFallbackReads(int slot, int rank)
     {
-        if (header is { FallbackRank: 0, IsFinal: false })
+        if (rank == 0 || FindOtherOwner(slot) is { } other && FindLink(other.Name) is not { State: LinkState.Down })
         {
-            return new PeerResult(PeerStatus.Moved, Owner: GetCurrentOwner(slot));
+            return false;
         }
 
-        if (GetSuccessorFallbackRank(slot, header) is > 0 and var later)
-        {
-            var redirect = new FallbackRedirect(later, IsFinal: true);
-            return new PeerResult(PeerStatus.Moved, Owner: GetCurrentOwner(slot)) { Detail = redirect };
-        }
-
-        int rank = ChooseTarget(slot, out MemberLink? link);
-        // If the caller came here because it could not reach a member, ping the member to which it is now being
-        // redirected. It may be the same member, and this node may not have noticed its failure yet. With zones, the
-        // caller may also have come because the owner has failed and been removed (see AcceptsAsLastHop).
-        if (header.FallbackRank > 0 || Slots.UsesZones) _ = link?.ProbeAsync();
-        Member next = link?.Member ?? (rank > 0 ? Self : GetCurrentOwner(slot));
-        return new PeerResult(PeerStatus.Moved, Owner: next) { Detail = rank > 0 ? new FallbackRedirect(rank) : null };
+        return States.Complete.Contains(slot) || (IsFallbackNode(slot, rank) && FindCompleteCopy(slot) is null);
     }
 
-    // A fallback node that leaves the cluster migrates its slots to a member further down each slot's preference list.
-    // If this node has done that for the slot, returns that member's position in the list, so that requests can be
-    // redirected to it. Otherwise returns 0.
-    private int GetSuccessorFallbackRank(int slot, in PeerHeader header)
+    // Returns the rank at which a member, or this node if the link is null, is addressed as a slot's fallback node.
+    private int GetFallbackRank(int slot, MemberLink? link)
     {
-        if (header.FallbackRank == 0 || States[slot] is not SlotState.Migrated) return 0;
-        for (int rank = header.FallbackRank + 1; rank <= MaxFallbackNodes && rank < Members.Length; rank++)
-        {
-            if (GetLinkAtRank(slot, rank) is { CanAcceptSlots: true } link
-                && link.Member.Name == GetCurrentOwner(slot).Name)
-            {
-                return rank;
-            }
-        }
-
-        return 0;
-    }
-
-    private bool AcceptsAsFallback(int slot, in PeerHeader header) =>
-        IsFallbackNode(slot, header.FallbackRank) && GetSuccessorFallbackRank(slot, header) == 0;
-
-    // Returns true if this node serves a request for another member's slot because the request has already been
-    // redirected once. There are three exceptions. A leaving member may be migrating the slot here, in which case its
-    // last writes may not have arrived yet. With zones, this node may succeed a failed owner whose entries are on a
-    // fallback node in another zone. Or this node is still waiting briefly for a membership change that it may not have
-    // seen yet (see ConvergenceDelay).
-    private bool AcceptsAsLastHop(int slot, in PeerHeader header)
-    {
-        if (!header.IsFinal || States[slot] is not SlotState.Remote) return false;
-        if (AnyPrecedingLink(slot, static link => link is { IsLeaving: true, State: not LinkState.Down })) return false;
-        if (Slots.UsesZones && HasOtherFallbackNode(slot)) return false;
-        return ConvergenceDelay?.ShouldDefer() is not true;
-    }
-
-    private bool HasOtherFallbackNode(int slot) => ChooseTarget(slot, out MemberLink? link) > 0 && link is not null;
-
-    private bool IsAnyAliveBefore(int self, SlotTable next, int slot)
-    {
-        ImmutableArray<Member> members = next.Members.Members;
-        for (int rank = 0; rank < members.Length; rank++)
-        {
-            int index = next.MemberAt(slot, rank);
-            if (index == self) return false;
-            if (FindLink(members[index].Name) is not { State: LinkState.Down }) return true;
-        }
-
-        return false;
+        int rank = 1;
+        while (rank < Math.Min(MaxFallbackNodes, Members.Length - 1) && GetLinkAtRank(slot, rank) != link) rank++;
+        return rank;
     }
 
     /// <summary>

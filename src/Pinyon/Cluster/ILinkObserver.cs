@@ -15,20 +15,4 @@ internal interface ILinkObserver
 
     /// <summary>Called when a member becomes unreachable.</summary>
     void OnLinkDown(MemberLink link, PeerException reason);
-
-    /// <summary>
-    /// Called when a member must be sent all entries of some slots (a resync), because it missed writes that cannot be
-    /// delivered individually, for example after its hint queue overflowed.
-    /// </summary>
-    void OnResyncNeeded(MemberLink link)
-    {
-    }
-
-    /// <summary>
-    /// Called when a member that was unreachable has received all the writes that it missed, and has then stayed
-    /// reachable for a few seconds.
-    /// </summary>
-    void OnMemberRecovered(MemberLink link)
-    {
-    }
 }

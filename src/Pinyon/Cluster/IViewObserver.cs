@@ -20,19 +20,10 @@ internal interface IViewObserver
     }
 
     /// <summary>
-    /// Called when a member becomes reachable, becomes unreachable or needs a resync. Runs on the thread that detected
-    /// the change, and must not block or throw.
+    /// Called when a member becomes reachable or unreachable. Runs on the thread that detected the change, and must not
+    /// block or throw.
     /// </summary>
     void OnLinkChanged(MemberLink link)
-    {
-    }
-
-    /// <summary>
-    /// Called when the entries that this node stored on behalf of a member during an outage of that member have become
-    /// stale. That happens when the member has recovered, and when a new outage begins. Runs on the thread that
-    /// detected the change, and must not block or throw.
-    /// </summary>
-    void OnFallbackEntriesStale(ClusterView view, MemberLink link)
     {
     }
 }

@@ -16,12 +16,6 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
     /// <summary>How long to wait for the reply to a ping before the member is marked as down.</summary>
     public static readonly TimeSpan PingTimeout = TimeSpan.FromSeconds(1);
 
-    /// <summary>
-    /// How long a member must stay reachable after an outage before fallback nodes discard the entries that they stored
-    /// on its behalf.
-    /// </summary>
-    public static readonly TimeSpan RecoveryDelay = TimeSpan.FromSeconds(3);
-
     private static readonly TimeSpan MinInterval = TimeSpan.FromMilliseconds(50);
 
     private static readonly TimeSpan MaxInterval = TimeSpan.FromSeconds(1);
@@ -60,10 +54,7 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
         return await ping;
     }
 
-    /// <summary>
-    /// Pings the member with exponential backoff until it is reachable again. Then waits until it has received the
-    /// writes that it missed and <see cref="RecoveryDelay"/> has passed, and reports it as recovered.
-    /// </summary>
+    /// <summary>Pings the member with exponential backoff until it is reachable again.</summary>
     public async Task ProbeUntilRecoveredAsync()
     {
         // Clear the current activity, so that these background pings do not become part of the trace of the request
@@ -78,13 +69,7 @@ internal sealed class LinkProber(MemberLink link, TimeProvider time)
             if (IsDown()) await ProbeAsync();
         }
 
-        while (IsStillInState(LinkState.Open) && !link.Hints.IsCaughtUp) await Task.Delay(MaxInterval, time);
-        if (IsStillInState(LinkState.Open)) await Task.Delay(RecoveryDelay, time);
-        if (IsStillInState(LinkState.Open)) link.MarkRecovered();
-
-        bool IsDown() => IsStillInState(LinkState.Down);
-        bool IsStillInState(LinkState state) =>
-            link.State == state && !link.IsClosed && generation == Volatile.Read(ref _generation);
+        bool IsDown() => link.State is LinkState.Down && !link.IsClosed && generation == Volatile.Read(ref _generation);
     }
 
     private async Task<bool> PingAsync()

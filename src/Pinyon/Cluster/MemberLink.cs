@@ -1,16 +1,13 @@
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
-using Pinyon.Routing;
-using Pinyon.Timing;
 
 namespace Pinyon.Cluster;
 
 /// <summary>Holds this node's connections to one other member and all state about that member.</summary>
 /// <remarks>
-/// A link owns the peer and bulk connections, the read leases in both directions, the replication queue, the hint queue
-/// and the member's reachability. It is closed when the member leaves the cluster. A member that restarts with a new
-/// run ID gets a new link.
+/// A link owns the peer and bulk connections, the read leases in both directions and the member's reachability. It is
+/// closed when the member leaves the cluster. A member that restarts with a new run ID gets a new link.
 /// </remarks>
 internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
 {
@@ -25,11 +22,11 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     private readonly ILinkObserver _observer;
     private readonly LinkProber _prober;
     private PeerException? _lastFailure;
-    private ulong _lastFallbackVersion;
     private int _state;
     private PeerHello _hello = PeerHello.Unknown;
     private ulong _lastRingChecksum;
     private volatile bool _isClosed;
+    private volatile SlotStatus? _status;
 
     /// <summary>Creates the link to a member.</summary>
     /// <param name="member">The other member.</param>
@@ -51,8 +48,6 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         Member = member;
         GrantedLease = granted;
         HeldLeases = new HeldLeaseTracker(leaseCounters) { IsEndExpected = () => IsLeaving || node.IsLeaving };
-        ReplicationQueue = new ReplicationQueue(this, node.MemoryPlan);
-        Hints = new HintQueue(this, node.MemoryPlan, node.TimeProvider);
         _prober = new LinkProber(this, node.TimeProvider);
         granted.Link = this;
         try
@@ -81,43 +76,14 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// </summary>
     public HeldLeaseTracker HeldLeases { get; }
 
-    /// <summary>The queue of loaded entries that are waiting to be replicated to the member.</summary>
-    public ReplicationQueue ReplicationQueue { get; }
-
-    /// <summary>
-    /// The hint queue: writes that the member has not received yet, which are retried until it accepts them.
-    /// </summary>
-    public HintQueue Hints { get; }
-
-    /// <summary>
-    /// The run ID (which identifies one start of a process) that the member sent when it last asked this node for its
-    /// slots, or 0 if it has never asked.
-    /// </summary>
-    public ulong RunId { get; set; }
-
-    /// <summary>
-    /// The slots that no member was serving, as this node last reported them to the member in
-    /// <see cref="ImportRequest.OwnerlessSlots"/>, or null if none were reported.
-    /// </summary>
-    public SlotSet? ReportedOwnerlessSlots { get; set; }
-
-    /// <summary>
-    /// The number of times that the member has restarted without leaving gracefully. This node detects a restart when
-    /// the member asks for its slots again.
-    /// </summary>
-    public int RestartCount { get; set; }
+    /// <summary>The run ID in the member's latest slot status, or 0 if the member has sent none.</summary>
+    public ulong RunId => _status?.RunId ?? 0;
 
     /// <summary>
     /// Whether the member is leaving gracefully. A leaving member accepts no more slots, and its disconnection is not
     /// reported as a failure.
     /// </summary>
-    public bool IsLeaving { get; set; }
-
-    /// <summary>
-    /// Whether the member has just joined and has not asked for its slots yet. If so, its first request for slots must
-    /// not be mistaken for a restart in which it lost its data.
-    /// </summary>
-    public bool IsJoining { get; set; }
+    public bool IsLeaving => _status is { IsLeaving: true };
 
     /// <summary>
     /// Whether slots and replicas can be sent to the member now: it is not down, is not leaving, and is still in the
@@ -128,21 +94,10 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     public LinkState State => (LinkState)Volatile.Read(ref _state);
 
     /// <summary>
-    /// Whether the member has ever replied, on this link or on an earlier link that this one replaced.
-    /// </summary>
-    public bool HasReplied { get; private set; }
-
-    /// <summary>
     /// Whether the member is down because it no longer listens at its address, so its process has exited.
     /// </summary>
     public bool HasExited =>
         State is LinkState.Down && Volatile.Read(ref _lastFailure) is { IsConnectionRefused: true };
-
-    /// <summary>
-    /// The highest version among the writes that this node accepted on the member's behalf while the member was
-    /// unreachable. Reset to 0 when the member has recovered and has received them.
-    /// </summary>
-    public ulong LastFallbackVersion => Volatile.Read(ref _lastFallbackVersion);
 
     /// <summary>
     /// Whether the link has been retired or closed, typically because the member left the cluster. Calls already in
@@ -238,7 +193,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     void IPeerObserver.OnFailure(PeerException exception)
     {
         CountFailedCalls(1);
-        if (IsBrokenConnection(exception)) _ = ProbeAsync();
+        if (IsBrokenConnection(exception)) StartProbe();
         else if (exception.Failure is PeerFailure.Unreachable) MarkDown(exception);
     }
 
@@ -301,38 +256,22 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         }
     }
 
-    /// <summary>Asks a member that was removed from the cluster whether it still serves any slots.</summary>
-    /// <returns>True if it does. False if it serves none or is unreachable.</returns>
-    public async Task<bool> HasSlotsAsync(TimeSpan timeout)
-    {
-        PeerRequest request = new ImportRequest(SlotSet.All).ToRequest(ringChecksum: 0, _node.Clock.Now);
-        try
-        {
-            PeerReply reply = await _peer.SendAsync(request, timeout, CancellationToken.None);
-            return !SlotSet.FromBytes(reply.Results[0].Value.Span).IsEmpty;
-        }
-        catch (PeerException)
-        {
-            return false;
-        }
-    }
+    /// <summary>Records the member's latest slot status.</summary>
+    public void RecordStatus(SlotStatus status) => _status = status;
 
     /// <summary>
-    /// Copies the reachability and join state from the link to the member's previous process, after the member has
+    /// Copies the reachability from the link to the member's previous process, after the member has
     /// restarted. If that process was down, the member stays marked as down until the new process has joined, so that
     /// no request waits for it.
     /// </summary>
     /// <param name="previous">The link to the member's previous process.</param>
     public void InheritState(MemberLink previous)
     {
-        bool isSameProcess = Member.RunId != 0 && Member.RunId == previous.RunId;
-        IsJoining = previous.IsJoining || previous.IsLeaving || isSameProcess;
-        HasReplied = previous.HasReplied;
         _lastFailure = previous._lastFailure;
         Volatile.Write(ref _state, (int)previous.State);
         if (State is not LinkState.Down) return;
-        _ = ProbeAsync();
-        _ = _prober.ProbeUntilRecoveredAsync();
+        StartProbe();
+        _node.Tasks.Observe(_prober.ProbeUntilRecoveredAsync());
     }
 
     /// <summary>
@@ -343,37 +282,13 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         exception is { Failure: PeerFailure.Unreachable, IsUnresponsive: false, IsConnectionRefused: false };
 
     /// <summary>
-    /// Records the version of a write that this node accepted on the member's behalf while the member was unreachable.
+    /// Stops new work on the link because the member has left or restarted, and grants it no more read leases. The
+    /// connections stay open until <see cref="Close"/>.
     /// </summary>
-    public void RecordFallbackWrite(ulong version) => Atomic.Raise(ref _lastFallbackVersion, version);
-
-    /// <inheritdoc cref="ILinkObserver.OnResyncNeeded"/>
-    public void NotifyResyncNeeded() => _observer.OnResyncNeeded(this);
-
-    /// <summary>
-    /// Records that the member is reachable again and has received all writes that this node accepted on its behalf,
-    /// and notifies the observer.
-    /// </summary>
-    public void MarkRecovered()
-    {
-        Volatile.Write(ref _lastFallbackVersion, 0);
-        _observer.OnMemberRecovered(this);
-    }
-
-    /// <summary>
-    /// Stops new work on the link because the member has left or restarted: grants it no more read leases, and closes
-    /// its hint queue and replication queue. The connections stay open until <see cref="Close"/>.
-    /// </summary>
-    /// <param name="successor">
-    /// The link to the member's new process, which takes over the undelivered writes (hints), or null if the member has
-    /// left.
-    /// </param>
-    public Task RetireAsync(MemberLink? successor = null)
+    public void Retire()
     {
         _isClosed = true;
         GrantedLease.Retire();
-        Hints.Close(successor?.Hints);
-        return ReplicationQueue.CloseAsync();
     }
 
     /// <summary>Closes the connections to the member, which aborts the calls that are still in flight.</summary>
@@ -415,7 +330,6 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
 
     private void MarkOpen()
     {
-        HasReplied = true;
         if (Interlocked.Exchange(ref _state, (int)LinkState.Open) != (int)LinkState.Open && !_isClosed)
         {
             _observer.OnLinkOpened(this, Volatile.Read(ref _hello));
@@ -442,7 +356,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         if (Interlocked.Exchange(ref _state, (int)LinkState.Down) != (int)LinkState.Down && !_isClosed)
         {
             _observer.OnLinkDown(this, reason);
-            _ = _prober.ProbeUntilRecoveredAsync();
+            _node.Tasks.Observe(_prober.ProbeUntilRecoveredAsync());
         }
     }
 

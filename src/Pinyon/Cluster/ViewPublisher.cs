@@ -58,10 +58,9 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     private readonly ILinkObserver _linkObserver;
     private readonly ReadLeaseCounters _leaseCounters = new();
     private readonly CancellationTokenSource _disposed = new();
-    private readonly List<MemberLink> _retiredLinks = [];
+    private readonly List<(MemberLink Link, long RetiredAt)> _retiredLinks = [];
     private readonly Lock _retiredLinksLock = new();
     private readonly SemaphoreSlim _changeLock = new(1);
-    private readonly SlotState _initialSlotState;
     private IReadOnlyList<IViewObserver> _observers = [];
     private ClusterView _current;
     private Task _watchTask = Task.CompletedTask;
@@ -95,8 +94,6 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         }
 
         Snapshot = snapshot;
-        MaxReplicaCount = options.Groups.Max(group => group.ReplicaCount);
-        _initialSlotState = options.WaitForJoin ? SlotState.Importing : SlotState.Serving;
         _current = PrepareView(snapshot, snapshot.Members[self], before: null);
     }
 
@@ -108,9 +105,6 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// down. Comparing two readings shows whether routing may have changed in between.
     /// </summary>
     public long ChangeCount => Volatile.Read(ref _changeCount);
-
-    /// <summary>The highest replica count among the groups that this node stores.</summary>
-    public int MaxReplicaCount { get; set; }
 
     /// <summary>The membership provider that this publisher watches.</summary>
     public IMembershipProvider Membership => _membership;
@@ -159,7 +153,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         {
             lock (_retiredLinksLock)
             {
-                return [.. Current.Links, .. _retiredLinks.Where(link => link.State is not LinkState.Down)];
+                return [.. Current.Links, .. RetiredLinks.Where(link => link.State is not LinkState.Down)];
             }
         }
     }
@@ -172,6 +166,12 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
 
     /// <summary>Whether the publisher has been disposed, which means that the node is shutting down.</summary>
     public bool IsDisposed => _disposed.IsCancellationRequested;
+
+    private IEnumerable<MemberLink> RetiredLinks => _retiredLinks.Select(static retired => retired.Link);
+
+    /// <summary>Sets the coordinator and the slot states of the first view. Call it before <see cref="Start"/>.</summary>
+    public void Initialize(ISlotCoordinator coordinator, SlotStates states) =>
+        _current = _current.With(states, coordinator);
 
     /// <summary>Starts watching the membership provider for changes.</summary>
     /// <param name="observers">The observers to notify of every view change, in this order.</param>
@@ -190,23 +190,13 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     void ILinkObserver.OnLinkDown(MemberLink link, PeerException reason)
     {
         Interlocked.Increment(ref _changeCount);
-        // Discard any entries that this node stored on the member's behalf during an earlier outage. The member has
-        // been reachable since then, so they are stale. OnMemberRecovered is called only because it discards them.
-        ((ILinkObserver)this).OnMemberRecovered(link);
         _linkObserver.OnLinkDown(link, reason);
         NotifyLinkChanged(link);
     }
 
-    void ILinkObserver.OnResyncNeeded(MemberLink link) => NotifyLinkChanged(link);
-
     private void NotifyLinkChanged(MemberLink link)
     {
         foreach (IViewObserver observer in _observers) observer.OnLinkChanged(link);
-    }
-
-    void ILinkObserver.OnMemberRecovered(MemberLink link)
-    {
-        foreach (IViewObserver observer in _observers) observer.OnFallbackEntriesStale(Current, link);
     }
 
     /// <summary>
@@ -225,8 +215,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         await _watchTask.WaitAsync(ShutdownTimeout, _node.TimeProvider).ConfigureAwait(SuppressExceptions);
         if (!_watchTask.IsCompleted) NodeLog.MembershipStopTimedOut(_node.Logger, ShutdownTimeout);
         MemberLink[] links;
-        lock (_retiredLinksLock) links = [.. Current.Links, .. _retiredLinks];
-        await Task.WhenAll(links.Select(link => link.RetireAsync()));
+        lock (_retiredLinksLock) links = [.. Current.Links, .. RetiredLinks];
+        Array.ForEach(links, link => link.Retire());
         Array.ForEach(links, link => link.Close());
     }
 
@@ -272,7 +262,6 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// </summary>
     public async Task RefreshAsync()
     {
-        if (Current.Slots.UsesZones) await PingRemovedMembersAsync();
         using ChangeScope change = await BeginChangeAsync();
         ClusterView before = Current;
 
@@ -280,7 +269,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         // that the previous change applied.
         MembershipSnapshot snapshot = _membership.Current ?? Snapshot;
         Snapshot = snapshot;
-        if (MaxReplicaCount > 0) PingSuspects(snapshot);
+        PingSuspects(snapshot);
         if (snapshot.SlotOwners is not { } owners) return;
         bool isUnchanged = owners.Members.SequenceEqual(before.Members) && HasSameLiteMembers(before, snapshot);
         if (isUnchanged) return;
@@ -291,46 +280,22 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     }
 
     // Pings the members that the membership provider suspects of having failed, so that this node marks them as down
-    // even if it sends them no requests. When a failed owner is removed, this node preserves its replicas of that
-    // owner's entries only if it has marked the owner as down.
+    // even if it sends them no requests.
     private void PingSuspects(MembershipSnapshot snapshot)
     {
         foreach (Member suspect in snapshot.Members.Where(member => member.State is MemberState.Suspect))
         {
-            if (Current.FindLink(suspect.Name) is { State: not LinkState.Down } link) _ = link.ProbeAsync();
+            if (Current.FindLink(suspect.Name) is { State: not LinkState.Down } link) link.StartProbe();
         }
     }
 
-    // Finds out whether the members that the next view removes have failed. With zones, a failed owner's slots can be
-    // assigned to another member of its zone, which has none of their entries. This node passes its replicas on to that
-    // member only if it has marked the owner as down (see ClusterView.ComputeNextStates).
-    private async Task PingRemovedMembersAsync()
-    {
-        // Repeat, because the provider may remove more members while a ping waits for its reply.
-        HashSet<MemberLink> pinged = [];
-        while (FindRemovedOwners().Where(pinged.Add).ToArray() is [_, ..] removed)
-        {
-            await Task.WhenAll(removed.Select(link => link.ProbeAsync()));
-        }
-    }
-
-    private IEnumerable<MemberLink> FindRemovedOwners() => _membership.Current?.SlotOwners is { } owners
-        ? Current.Links
-            .Where(link => link is { Member.Weight: > 0, State: not LinkState.Down, IsLeaving: false })
-            .Where(link => owners.IndexOf(link.Member.Name) < 0)
-        : [];
-
-    /// <summary>Publishes a view with new slot states and the same members.</summary>
-    /// <param name="next">
-    /// Computes the new slot states from the current view. If it returns the view's own states, nothing is published.
-    /// </param>
-    public async Task UpdateSlotStatesAsync(Func<ClusterView, SlotStates> next)
+    /// <summary>Publishes a view with new slot states and the same members, unless the states are unchanged.</summary>
+    public async Task PublishStatesAsync(SlotStates states)
     {
         using ChangeScope change = await BeginChangeAsync();
         ClusterView before = Current;
-        SlotStates states = next(before);
         if (states == before.States || IsDisposed) return;
-        ClusterView after = before.With(states);
+        ClusterView after = before.With(states, before.Coordinator);
         foreach (IViewObserver observer in _observers) observer.OnViewChanging(before, after);
         await PublishAsync(before, after);
     }
@@ -360,13 +325,11 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
             ImmutableArray<MemberLink> liteMembers =
                 [.. GetLiteMembers(snapshot, self).Select(member => GetOrCreateLink(member, before, createdLinks))];
             int selfIndex = owners.IndexOf(self.Name);
-            SlotStates states = before?.ComputeNextStates(slots, selfIndex, MaxReplicaCount)
-                ?? new SlotStates(slots, selfIndex, _initialSlotState);
+            SlotStates states =
+                before?.States ?? new SlotStates(Served: SlotSet.Empty, Importing: slots.SlotsAtRank(selfIndex, rank: 0));
             var after = new ClusterView(self, slots, links, liteMembers, states)
             {
-                ConvergenceDelay = _membership is StaticMembership
-                    ? null
-                    : new ConvergenceDelay(_node.Time, OldViewTimeout),
+                Coordinator = before?.Coordinator,
             };
             foreach (IViewObserver observer in _observers) observer.OnViewChanging(before!, after);
             return after;
@@ -397,7 +360,6 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         var link = new MemberLink(member, _transport, ReadLeases.Add(member.Name), _leaseCounters, _node, this);
         createdLinks.Add(link);
         if (known is not null) link.InheritState(known);
-        else link.IsJoining = before is not null;
         return link;
     }
 
@@ -406,7 +368,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         MemberLink[] departed = [.. before.Links.Except(after.Links)];
         // Add the departed members to the retired links before publishing the view that omits them. Clears and tag
         // removals go to both sets of links, so they never miss a departed member that still serves slots.
-        lock (_retiredLinksLock) _retiredLinks.AddRange(departed);
+        lock (_retiredLinksLock) _retiredLinks.AddRange(departed.Select(link => (link, _node.Time.Now)));
         Volatile.Write(ref _current, after);
         // Count the view change. The interlocked increment is also the memory fence that SlotWriteBarrier requires
         // between publishing the view above and counting the writes in progress below.
@@ -426,39 +388,32 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         }
 
         if (!lostSlots.IsEmpty) ReadLeases.Renumber();
-        foreach (MemberLink link in departed) _ = RetireAsync(link);
+        foreach (MemberLink link in departed) link.Retire();
     }
 
-    // Stops new work on the link to a departed member, and closes the link later. The link stays open for the request
-    // timeout, because requests that started before the member left may still use it. The member's newest link also
-    // stays open while the member still serves slots, so that clears and tag removals reach it.
-    private async Task RetireAsync(MemberLink link)
+    /// <summary>
+    /// Closes the links to departed members. A link stays open for the request timeout, because earlier requests may
+    /// still use it. It also stays open while its member serves slots, so that clears and tag removals reach the member.
+    /// </summary>
+    public void Tick()
     {
-        Task retirement = link.RetireAsync(Current.FindLink(link.Member.Name));
-        do
-        {
-            await DelayAsync(OldViewTimeout);
-        }
-        while (!IsDisposed && IsNewestLinkOfDepartedMember(link) && await link.HasSlotsAsync(OldViewTimeout));
-
-        try
-        {
-            await retirement;
-        }
-        finally
-        {
-            link.Close();
-            lock (_retiredLinksLock) _retiredLinks.Remove(link);
-        }
-    }
-
-    private bool IsNewestLinkOfDepartedMember(MemberLink link)
-    {
+        (MemberLink Link, long RetiredAt)[] due;
         lock (_retiredLinksLock)
         {
-            return Current.FindLink(link.Member.Name) is null
-                && _retiredLinks.FindLast(other => other.Member.Name == link.Member.Name) == link;
+            if (_retiredLinks.Count == 0) return;
+            long retiredBefore = _node.Time.Now - (long)OldViewTimeout.TotalMilliseconds;
+            due = [.. _retiredLinks.Where(each => each.RetiredAt <= retiredBefore && !IsServingLocked(each.Link))];
+            _retiredLinks.RemoveAll(due.Contains);
         }
+
+        foreach ((MemberLink link, _) in due) link.Close();
+    }
+
+    private bool IsServingLocked(MemberLink retired)
+    {
+        string name = retired.Member.Name;
+        bool isNewest = Current.FindLink(name) is null && RetiredLinks.Last(link => link.Member.Name == name) == retired;
+        return isNewest && Current.States.FindPeer(name) is { Served.IsEmpty: false };
     }
 
     /// <summary>Waits for the given time. Completes early, without throwing, when the node shuts down.</summary>

@@ -18,6 +18,8 @@ internal sealed class NodeCounters
 
     public StripedCounter WritesPastDeadline { get; } = new();
 
+    public StripedCounter EntriesDroppedAfterOutage { get; } = new();
+
     public StripedCounter LeaseWaits { get; } = new();
 
     public StripedCounter MembershipErrors { get; } = new();

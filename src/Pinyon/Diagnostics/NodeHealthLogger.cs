@@ -24,6 +24,7 @@ internal sealed class NodeHealthLogger(
     private readonly ThrottledCounterLog _budgetTimeouts =
         new(count => NodeLog.MessageBudgetTimeouts(logger, count, describeOption("MaxInFlightBytes")));
     private readonly ThrottledCounterLog _ringMismatches = new(_ => NodeLog.RingMismatch(logger));
+    private readonly ThrottledCounterLog _entriesDropped = new(count => NodeLog.DroppedEntriesAfterOutage(logger, count));
     private readonly RingMismatchDetector _mismatchDetector = new();
     private long _lastMismatchCount;
     private long _checksWithMismatch;
@@ -53,6 +54,7 @@ internal sealed class NodeHealthLogger(
         _peerErrors.LogIfDue(node.PeerErrors, now);
         _writesPastDeadline.LogIfDue(node.WritesPastDeadline, now);
         _leasesLost.LogIfDue(node.LeasesLost, now);
+        _entriesDropped.LogIfDue(node.Migration.EntriesDropped, now);
         _clocksAhead.LogIfDue(node.ClocksAhead, now);
         _budgetTimeouts.LogIfDue(node.Messages.Rejected, now);
     }

@@ -80,6 +80,9 @@ internal sealed class NodeInstruments : IDisposable
         AddCounter("pinyon.migration.bytes", "By",
             "Bytes of keys and values sent to other members during slot migration.",
             node => node.Migration.Bytes);
+        AddCounter("pinyon.migration.entries.dropped", "{entry}",
+            "Entries dropped after a member's outage, because they may have been deleted during the outage.",
+            node => node.Migration.EntriesDropped);
         AddUpDownCounter("pinyon.migration.slots.migrating", "{slot}",
             "Slots that this node still has to migrate to other members.",
             node => node.Migration.SlotsMigrating);

@@ -90,9 +90,9 @@ internal static partial class NodeLog
     public static partial void MigrationTimedOut(ILogger logger, int slots, long missing, long entries, string option);
 
     [LoggerMessage(22, LogLevel.Warning,
-        "This node is dropping its entries that are older than ten minutes. It was missing from {Member}'s member list "
-        + "for longer than that, so it may have missed the removal of those entries.")]
-    public static partial void DroppedEntriesAfterOutage(ILogger logger, string member);
+        "Dropped {Count:N0} entries after a member's outage. They may have been deleted during the outage, and the "
+        + "records of those deletes have expired or did not fit in memory. The keys are now missing.")]
+    public static partial void DroppedEntriesAfterOutage(ILogger logger, long count);
 
     [LoggerMessage(23, LogLevel.Information,
         "Slot migration is in progress: {Entries:N0} entries, {Bytes:N0} bytes sent so far.")]

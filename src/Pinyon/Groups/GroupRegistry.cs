@@ -2,8 +2,8 @@ using System.Collections.Frozen;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
-using Pinyon.Migration.Transfer;
 using Pinyon.Operations;
+using Pinyon.Replication;
 
 namespace Pinyon.Groups;
 
@@ -94,18 +94,24 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     /// </summary>
     public Action<LocalGroup>? OnCreated { get; set; }
 
+    /// <summary>
+    /// Is called when a group's replica count on some member may have changed, with the members whose count has risen.
+    /// Runs under a lock, and must not block.
+    /// </summary>
+    public Action<string[]>? OnReplicaCountsChanged { get; set; }
+
     /// <inheritdoc/>
     public GroupAnnouncement Announcement => _announcement;
 
     /// <summary>A snapshot of the groups that this node stores.</summary>
     public IEnumerable<LocalGroup> All => _groups.Values;
 
-    /// <summary>The migration sources of all groups. Each enumeration reflects the groups at that time.</summary>
-    public IEnumerable<IMigrationSource> MigrationSources
+    /// <summary>The slot scanners of all groups. Each enumeration reflects the groups at that time.</summary>
+    public IEnumerable<SlotScanner> SlotScanners
     {
         get
         {
-            foreach (LocalGroup group in _groups.Values) yield return group.SlotStreamer;
+            foreach (LocalGroup group in _groups.Values) yield return group.SlotScanner;
         }
     }
 
@@ -233,11 +239,6 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         foreach (IViewObserver group in Observers) group.OnViewChanged(before, after);
     }
 
-    void IViewObserver.OnFallbackEntriesStale(ClusterView view, MemberLink link)
-    {
-        foreach (IViewObserver group in Observers) group.OnFallbackEntriesStale(view, link);
-    }
-
     private static FrozenDictionary<string, LocalGroup> ToFrozen(IEnumerable<LocalGroup> groups) =>
         groups.ToFrozenDictionary(group => group.Name, StringComparer.Ordinal);
 
@@ -265,6 +266,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             _lastDeclaredAt[group] = _node.Time.Now;
             OnCreated?.Invoke(group);
             PublishLocked([.. All, group]);
+            group.UpdateStoredSlots();
             if (!isDatabase) NodeLog.UndeclaredGroupCreated(_node.Logger, name);
             return group;
         }
@@ -318,8 +320,14 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         foreach (LocalGroup group in All) UpdateReplicaCountsLocked(group);
     }
 
-    private void UpdateReplicaCountsLocked(LocalGroup group) =>
-        group.Replicas.Sender.UpdateCounts(_directory.GetReplicaCounts(group.Options));
+    private void UpdateReplicaCountsLocked(LocalGroup group)
+    {
+        ReplicaCounts before = group.Replicas.Sender.Counts;
+        ReplicaCounts after = _directory.GetReplicaCounts(group.Options);
+        group.Replicas.Sender.Counts = after;
+        IEnumerable<string> members = _views.Current.Members.Select(member => member.Name);
+        OnReplicaCountsChanged?.Invoke([.. members.Where(name => after.GetCount(name) > before.GetCount(name))]);
+    }
 
     // Stops using the groups whose keys a member that joined earlier assigns to other slots than this node does.
     private void GiveUpConflictingGroupsLocked(GroupAnnouncement earlier)
@@ -377,10 +385,10 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     private void PublishLocked(IEnumerable<LocalGroup> groups)
     {
         FrozenDictionary<string, LocalGroup> next = ToFrozen(groups);
-        _views.MaxReplicaCount = next.Values.Select(group => group.Options.ReplicaCount).DefaultIfEmpty().Max();
         _announcement = CreateAnnouncement(_announcement.Sequence + 1, next.Values);
         _groups = next;
         _mustNotifyMembers = true;
+        OnReplicaCountsChanged?.Invoke([]);
     }
 
     private GroupAnnouncement CreateAnnouncement(ulong sequence, IEnumerable<LocalGroup> groups)

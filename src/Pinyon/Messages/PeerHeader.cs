@@ -8,10 +8,7 @@ namespace Pinyon.Messages;
 /// </param>
 /// <param name="Clock">The sender's hybrid logical clock.</param>
 /// <param name="IsFinal">
-/// Whether the receiver must serve the request without redirecting, even if its own slot table names another owner. The
-/// receiver grants no lease on such a request. If the receiver is a fallback node, it does not check whether the owner
-/// and the earlier fallback nodes are really down. In <see cref="PeerOperation.Replicate"/> the flag has a different
-/// meaning: the receiver accepts an entry only if it currently owns or is importing the entry's slot.
+/// Whether the request follows a redirect. The receiver grants no read lease on such a request.
 /// </param>
 /// <param name="NotAfter">
 /// The write deadline: the receiver rejects the write if its hybrid logical clock is past this value. Zero for reads.
@@ -29,12 +26,6 @@ internal readonly record struct PeerHeader(
     /// considers all members earlier in that list to be down.
     /// </summary>
     public int FallbackRank { get; init; }
-
-    /// <summary>
-    /// In <see cref="PeerOperation.Replicate"/>, the replica count that the sender assumes the receiver to have for the
-    /// group. Zero for other operations.
-    /// </summary>
-    public int ReplicaCount { get; init; }
 
     /// <summary>
     /// The name of the member that sent the request. Empty if the receiver does not need the name.

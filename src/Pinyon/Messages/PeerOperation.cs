@@ -71,17 +71,13 @@ internal enum PeerOperation : byte
     Scan,
 
     /// <summary>
-    /// Sent by a member that wants to import the slots assigned to it. The reply lists which of those slots the
-    /// receiver currently owns. The single item is an encoded <c>ImportRequest</c>.
+    /// Tells the receiver about the sender's slots. The item and the result each have a <see cref="SlotStatusMessage"/>.
+    /// A receiver that has not joined the cluster replies <see cref="PeerStatus.Busy"/>.
     /// </summary>
-    ImportSlots,
+    ExchangeSlotStatus,
 
-    /// <summary>
-    /// Offers slots to the receiver or, once the receiver has all their entries, transfers their ownership. The single
-    /// item is an encoded <c>MigrationRequest</c>. A receiver that is leaving the cluster declines with
-    /// <see cref="PeerStatus.NotFound"/>.
-    /// </summary>
-    MigrateSlots,
+    /// <summary>Drops the receiver's old entries in some slots. The item has <see cref="ForgottenRemovals"/>.</summary>
+    DropEntries,
 
     /// <summary>
     /// Delivers messages to the receiver's subscribers. Each item has a channel as its key, the message as its value,

@@ -55,7 +55,7 @@ internal static class PeerOperations
         },
         new(PeerOperation.Explain, ForOwner, [Found, NotFound, NotSent, Busy]),
         new(PeerOperation.Invalidate, Urgent, [Found]) { MinItems = 0 },
-        new(PeerOperation.Replicate, Writes | Urgent, [Stored, ConditionFailed, DeadlineExceeded, Moved, .. NoSpace])
+        new(PeerOperation.Replicate, Writes | Urgent, [Stored, ConditionFailed, DeadlineExceeded, .. NoSpace])
         {
             AppliedStatuses = [Stored],
             Detail = typeof(PeerEntryState),
@@ -76,9 +76,18 @@ internal static class PeerOperations
             MaxItems = 1,
             MaxKeyLength = 0,
         },
-        // The key is the sender's name, which is omitted if the sender only asks which slots the receiver serves.
-        new(PeerOperation.ImportSlots, Urgent, [Found]) { MaxItems = 1 },
-        new(PeerOperation.MigrateSlots, Urgent, [Found, NotFound]) { MaxItems = 1, MinKeyLength = 1 },
+        new(PeerOperation.ExchangeSlotStatus, Urgent, [Found, Busy])
+        {
+            Detail = typeof(SlotStatusMessage),
+            MaxItems = 1,
+            MaxKeyLength = 0,
+        },
+        new(PeerOperation.DropEntries, Urgent, [Stored])
+        {
+            Detail = typeof(ForgottenRemovals),
+            MaxItems = 1,
+            MaxKeyLength = 0,
+        },
         new(PeerOperation.Publish, Broadcast | BuffersValue, [Found, NotFound, TooLarge, Busy])
         {
             Detail = typeof(ChannelScope),

@@ -30,6 +30,14 @@ internal sealed record PeerRequest(
     /// </summary>
     public TimeSpan BudgetTimeout { get; set; }
 
+    /// <summary>
+    /// Whether the sender's invalidation watermarks must precede this request, because the receiver is taking over slots
+    /// or may have missed a clear.
+    /// </summary>
+    public bool NeedsWatermarks => Operation is PeerOperation.ExchangeSlotStatus
+        && Items is [{ Detail: SlotStatusMessage { Status: var status } }]
+        && (status.Transfer is not null || !status.Draining.IsEmpty);
+
     /// <summary>Creates a ping: a request to renew a read lease that asks for no lease.</summary>
     /// <param name="clock">The sender's hybrid logical clock.</param>
     public static PeerRequest CreatePing(ulong clock) => new(

@@ -143,9 +143,9 @@ internal sealed class KeyWriter(
 
         int slot = write.Item.Key.Slot;
         if (!views.WriteBarrier.IsCurrentEpoch(slot, write.Epoch)
-            && views.Current.ShouldRedirect(slot, request.Header, out PeerResult moved))
+            && FallbackWritePolicy.FindRefusal(views.Current, request, write.Item) is { } refusal)
         {
-            return moved;
+            return refusal;
         }
 
         return mutator.Apply(write);

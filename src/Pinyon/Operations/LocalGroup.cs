@@ -5,7 +5,6 @@ using Pinyon.Entries.LargeValues;
 using Pinyon.Loading;
 using Pinyon.Loading.Leases;
 using Pinyon.Messages;
-using Pinyon.Migration.Transfer;
 using Pinyon.NearCaching;
 using Pinyon.Replication;
 using Pinyon.Store;
@@ -50,6 +49,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     private readonly EntryWriter _writer;
     private readonly LargeValueStore _largeValues;
     private readonly InvalidationSweeper _sweeper;
+    private readonly SlotDropper _dropper;
+    private readonly ReplicationReceiver _receiver;
     private readonly HotKeyTracker _hotKeys;
     private readonly OversizedSlotDetector _oversizedSlots;
     private readonly ReadReporter _readReporter;
@@ -64,7 +65,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <param name="hasShare">False for a database, which gets its guaranteed share at its first write.</param>
     /// <param name="replicaTimeout">The time that a write waits for replicas.</param>
     /// <param name="views">The source of the current cluster view.</param>
-    /// <param name="migrations">The slot migrations from this node that are in progress.</param>
+    /// <param name="replication">The replication streams, which all groups share.</param>
     /// <param name="node">The node's shared clocks, counters and logger.</param>
     public LocalGroup(
         GroupOptions options,
@@ -72,7 +73,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         bool hasShare,
         TimeSpan replicaTimeout,
         ViewPublisher views,
-        ActiveMigrations migrations,
+        ReplicationContext replication,
         NodeContext node)
     {
         Name = options.Name;
@@ -121,7 +122,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             ? new NearCacheCoordinator(options.Name, _share, _hotKeys, _watermarks, views, node)
             : null;
         LoadLeases = new LoadLeaseTable(_reader, options.LoadTimeout, node.MemoryPlan.QueueBytes, views, node);
-        Invalidator = new GroupInvalidator(Name, _watermarks, flights, NearCache, options.ReplicaCount, node)
+        _dropper = new SlotDropper(_watermarks, views, node);
+        Invalidator = new GroupInvalidator(options, _watermarks, flights, NearCache, _dropper, node)
         {
             LoadLeases = LoadLeases,
         };
@@ -131,16 +133,17 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         var replicated = new ReplicaStore(_reader, _largeValues.Reader, writer, _watermarks, node.Clock, node.EntryTime)
         {
             UnstoredCopies = UnstoredCopies,
+            IsDraining = slot => views.Current.States.Draining.Contains(slot),
         };
-        Replicas = new GroupReplicator(options, replicated, views, migrations, node, replicaTimeout);
-        SlotStreamer = new SlotStreamer(_store, _watermarks, Replicas.Sender, node) { UsesHashTags = UsesHashTags };
-        _readReporter = new ReadReporter(_store, _reader, Replicas.Sender, views, migrations, node);
+        Replicas = new GroupReplicator(options, replicated, views, replication, node, replicaTimeout);
+        SlotScanner = new SlotScanner(_store, _reader, Replicas.Sender, replication.Outages, node);
+        _readReporter = new ReadReporter(_store, _reader, Replicas.Sender, views, node);
         _hitReporter = NearCache is null
             ? null
             : new NearCacheHitReporter(Name, NearCache, _reader, new ReadReportPeriod(_store), views, node);
         var entries = new EntryMutator(_reader, _largeValues, writer, times, node.Clock, node.EntryTime);
-        var intake = new ReplicationReceiver(replicated, _watermarks, Replicas, views);
-        KeyWriter = new KeyWriter(entries, intake, Invalidator, flights, _hotKeys, views)
+        _receiver = new ReplicationReceiver(replicated, _watermarks, Replicas, replication.Outages, views, node);
+        KeyWriter = new KeyWriter(entries, _receiver, Invalidator, flights, _hotKeys, views)
         {
             LoadLeases = LoadLeases,
             Locks = KeyLocks,
@@ -220,8 +223,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
 
     public FullGroupMonitor FullGroupMonitor { get; }
 
-    /// <summary>Streams this group's entries to another member during a slot migration.</summary>
-    public SlotStreamer SlotStreamer { get; }
+    /// <summary>Sends all of this group's entries in some slots to another member.</summary>
+    public SlotScanner SlotScanner { get; }
 
     /// <summary>Lists and counts the keys that this node owns in the group.</summary>
     public LocalKeyScanner KeyScanner { get; }
@@ -415,6 +418,12 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <inheritdoc cref="ReadReporter.Receive"/>
     public PeerResult[] ReceiveReadReport(PeerRequest request) => _readReporter.Receive(request);
 
+    /// <inheritdoc cref="ReplicationReceiver.DropEntriesAsync" path="/summary"/>
+    public ValueTask<PeerResult> DropEntriesAsync(PeerRequest request) => _receiver.DropEntriesAsync(request, SlotScanner);
+
+    /// <summary>Adopts the slots that the current view retains. Later views are reported to the invalidator.</summary>
+    public void UpdateStoredSlots() => _dropper.SetStoredSlots(_views.Current.States.Stored[Options.ReplicaCount]);
+
     private void RecordHit(in CacheKey key, in EntryLookupResult lookup) => RecordHit(key.Bytes.Span, lookup);
 
     private void RecordHit(ReadOnlySpan<byte> key, in EntryLookupResult lookup)
@@ -428,7 +437,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     public void ApplyChangedOptions()
     {
         Expiration.SetDefaults(Options);
-        Invalidator.SetReplicaCount(Options.ReplicaCount, _views.Current);
+        UpdateStoredSlots();
     }
 
     /// <summary>
@@ -477,6 +486,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <inheritdoc/>
     void IFlightObserver.OnStored(Flight flight)
     {
+        _dropper.OnLoaded(flight.Key.Slot);
         NearCache?.Invalidator.InvalidateAfterLoad(flight.Key);
         Observer?.OnChanged(flight.Key.Bytes.Span, KeyChange.Loaded);
     }
@@ -510,7 +520,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             LoadLeases.Tick();
             _oversizedSlots.Tick(_views.Current);
             FullGroupMonitor.Tick();
-            Invalidator.Tick(_views);
+            _dropper.Tick();
         }
         finally
         {

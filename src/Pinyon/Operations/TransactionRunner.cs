@@ -4,6 +4,7 @@ using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
 using Pinyon.NearCaching;
+using Pinyon.Replication;
 using Pinyon.Timing;
 using Pinyon.Transactions;
 
@@ -48,11 +49,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
         if (!request.Operation.IsWrite()) return await RunEachAsync(request, maxReplyBytes, [], refusals: null);
 
         // 1. Keep the keys' slots from migrating, and then find the transactions that this node must not run.
-        if (request.Header is { FallbackRank: > 0, IsFinal: false })
-        {
-            await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
-        }
-
+        if (request.Header.FallbackRank > 0) await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
         List<(int Slot, int Epoch)> barriers = EnterBarriers(request);
         try
         {
@@ -68,7 +65,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
             PeerResult[] results = await RunEachAsync(request, maxReplyBytes, writes, refusals);
 
             // 4. Send the written entries to the replicas and to the target of a migration.
-            if (writes.Count > 0) await group.Replicas.ReplicateAsync(request.Header, writes, []);
+            if (writes.Count > 0) await group.Replicas.ReplicateAsync(writes, []);
             return results;
         }
         finally
@@ -127,8 +124,8 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
         return mask;
     }
 
-    // Returns whether the keys share a slot, or this node is the owner of all their slots. A fallback node, or a node
-    // that serves a redirected request, has been chosen for the slot of the first key only.
+    // Returns whether the keys share a slot, or this node is the owner of all their slots. A fallback node has been
+    // chosen for the slot of the first key only.
     private static bool AreColocated(ClusterView view, CacheKey[] keys)
     {
         bool shareSlot = true;
@@ -157,6 +154,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
 
     private bool TryBeginWrites(Span<DeclaredKey> keys)
     {
+        if (views.Current.Coordinator!.IsResuming()) return false;
         for (int i = 0; i < keys.Length; i++)
         {
             if (!group.Writes.TryBegin(keys[i].Key, out int epoch))
@@ -198,8 +196,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
         int keyCount = 0;
         for (int i = 0; i < refusals.Length; i++)
         {
-            refusals[i] = FindRedirect(request, i)
-                ?? FallbackWritePolicy.FindRefusal(views.Current, request, i, node.IsLeaving);
+            refusals[i] = FindRedirect(request, i);
             if (refusals[i] is null) keyCount += request.Items[i].Transaction!.Keys.Length;
         }
 
@@ -218,13 +215,12 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
     {
         ClusterView view = views.Current;
         CacheKey[] keys = request.Items[index].Transaction!.Keys;
-        if (!view.ShouldRedirect(keys[0].Slot, request.Header, out PeerResult moved))
-        {
-            return AreColocated(view, keys) ? null : new PeerResult(PeerStatus.SeveralOwners);
-        }
+        PeerResult? refusal = null;
+        if (request.Operation.IsWrite()) refusal = FallbackWritePolicy.FindRefusal(view, request, request.Items[index]);
+        else if (view.ShouldRedirect(keys[0].Slot, request.Header, out PeerResult moved)) refusal = moved;
 
-        node.Counters.Redirects.Add(1);
-        return moved;
+        if (refusal is { Status: PeerStatus.Moved }) node.Counters.Redirects.Add(1);
+        return refusal ?? (AreColocated(view, keys) ? null : new PeerResult(PeerStatus.SeveralOwners));
     }
 
     private async ValueTask<PeerResult[]> RunEachAsync(

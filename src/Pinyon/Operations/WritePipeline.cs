@@ -42,7 +42,7 @@ internal sealed class WritePipeline(
     public bool TryWrite(in KeyWrite write, out PeerResult result)
     {
         CacheKey key = write.Item.Key;
-        if (!TryBegin(key, out int epoch))
+        if (MustResumeFirst(write.Operation, write.Item) || !TryBegin(key, out int epoch))
         {
             result = default;
             return false;
@@ -71,7 +71,8 @@ internal sealed class WritePipeline(
     /// <returns>False if the write needs a request. Nothing has then changed.</returns>
     public bool TryStartWrite(PeerOperation operation, in PeerItem item, out ValueTask<PeerResult> write)
     {
-        bool hasBegun = TryEnter(item.Key, out int epoch);
+        int epoch = NotAdmitted;
+        bool hasBegun = !MustResumeFirst(operation, item) && TryEnter(item.Key, out epoch);
         write = hasBegun ? ApplyAndReplicateAsync(operation, item, epoch) : default;
         return hasBegun;
     }
@@ -103,6 +104,9 @@ internal sealed class WritePipeline(
     /// </exception>
     public async ValueTask<PeerResult[]> WriteAsync(PeerRequest request, CancellationToken cancellationToken)
     {
+        // If the write was sent to this node as a fallback node, first ping the owner to see whether it is really down.
+        if (request.Header.FallbackRank > 0) await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
+
         // 0. If the value is a large stream, receive it into the store first. The later steps can block other
         //    operations, so they must not wait for a slow sender.
         if (request.Items is not [{ Stream: not null }])
@@ -119,14 +123,8 @@ internal sealed class WritePipeline(
     private async ValueTask<PeerResult[]> WriteAsync(
         PeerRequest request, ReceivedValue? received, CancellationToken cancellationToken)
     {
-        // 1. Check ownership. If the write was sent to this node as a fallback node, first ping the owner to see
-        //    whether it is really down. Then redirect each item that this node may not write, and register the others
-        //    in the write barrier, which keeps their slots from migrating until the write ends.
-        if (request.Header is { FallbackRank: > 0, IsFinal: false })
-        {
-            await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
-        }
-
+        // 1. Check ownership. Redirect each item that this node may not write, and register the others in the write
+        //    barrier, which keeps their slots from migrating until the write ends.
         var results = new PeerResult[request.Items.Length];
         int[] epochs = EnterBarrier(request, results, out bool isAnyAdmitted);
         if (!isAnyAdmitted) return results;
@@ -153,7 +151,7 @@ internal sealed class WritePipeline(
             //    value. Otherwise two owners that replicate large values to each other could each wait for the other's
             //    reservation.
             received?.Dispose();
-            if (replicas.NeedsReplication(request)) await replicas.ReplicateAsync(request, results);
+            if (replicas.HasRecipients) await replicas.ReplicateAsync(request, results);
             if (isCancelled) cancellationToken.ThrowIfCancellationRequested();
 
             // 5. Acknowledge the write by returning the results. Disposing writeScope then allows other members to put
@@ -184,6 +182,9 @@ internal sealed class WritePipeline(
         }
     }
 
+    private bool MustResumeFirst(PeerOperation operation, in PeerItem item) =>
+        operation.DependsOnEntry(item) && views.Current.Coordinator!.IsResuming();
+
     // Runs steps 1 and 2 for one key, unless this node does not serve the key or another member has cached it. As in
     // EnterBarrier, the view that decides is read after entering the barrier.
     private bool TryEnter(in CacheKey key, out int epoch)
@@ -213,9 +214,7 @@ internal sealed class WritePipeline(
             epochs[i] = views.WriteBarrier.Enter(slot);
             // Read the view only after entering the barrier. A concurrent view change is then either visible here, or
             // waits for this write to finish.
-            ClusterView view = views.Current;
-            bool isMoved = view.ShouldRedirect(slot, request.Header, out PeerResult moved);
-            PeerResult? refusal = isMoved ? moved : FallbackWritePolicy.FindRefusal(view, request, i, node.IsLeaving);
+            PeerResult? refusal = FallbackWritePolicy.FindRefusal(views.Current, request, request.Items[i]);
             if (refusal is null)
             {
                 isAnyAdmitted = true;
@@ -225,7 +224,7 @@ internal sealed class WritePipeline(
             results[i] = refusal.Value;
             views.WriteBarrier.Exit(slot, epochs[i]);
             epochs[i] = NotAdmitted;
-            if (isMoved) node.Counters.Redirects.Add(1);
+            if (results[i].Status is PeerStatus.Moved) node.Counters.Redirects.Add(1);
         }
 
         return epochs;

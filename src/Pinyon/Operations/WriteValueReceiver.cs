@@ -26,10 +26,9 @@ internal sealed class WriteValueReceiver(
     public async ValueTask<ReceivedValue> ReceiveAsync(PeerRequest request, CancellationToken cancellationToken)
     {
         PeerItem item = request.Items[0];
-        ClusterView view = views.Current;
-        if (request.Operation.IsForOwner() && view.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved))
+        if (request.Operation.IsForOwner() && FallbackWritePolicy.FindRefusal(views.Current, request, item) is { } refused)
         {
-            return new ReceivedValue(request, moved); // Redirect the write before reading any of the value.
+            return new ReceivedValue(request, refused); // Redirect the write before reading any of the value.
         }
 
         // For a replicated value, fail immediately instead of waiting for free store memory. The sending owner holds

@@ -1,10 +1,10 @@
 using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
+using Pinyon.Cluster.Slots;
 using Pinyon.Diagnostics;
 using Pinyon.Loading;
 using Pinyon.Messages;
-using Pinyon.Migration.Transfer;
 
 namespace Pinyon.Replication;
 
@@ -15,14 +15,14 @@ namespace Pinyon.Replication;
 /// <param name="options">The group's options.</param>
 /// <param name="entries">Reads the group's entries for replication.</param>
 /// <param name="views">Publishes the cluster view.</param>
-/// <param name="activeMigrations">The running slot migrations.</param>
+/// <param name="context">The replication streams of this node.</param>
 /// <param name="node">The shared services of this node.</param>
 /// <param name="timeout">How long to wait for a replica to accept a write.</param>
 internal sealed class GroupReplicator(
     GroupOptions options,
     ReplicaStore entries,
     ViewPublisher views,
-    ActiveMigrations activeMigrations,
+    ReplicationContext context,
     NodeContext node,
     TimeSpan timeout)
     : IDisposable
@@ -45,15 +45,15 @@ internal sealed class GroupReplicator(
     // origin before the replica's version was written.
 
     /// <summary>
-    /// How long a write is retried on a replica that has a different view before it is queued as a hint. Applies only
-    /// while that replica's hint queue is empty.
+    /// How long a write is retried on a new replica that does not know of its role yet. Applies only while the replica's
+    /// stream is empty.
     /// </summary>
-    private static readonly TimeSpan ViewMismatchTimeout = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan RefusalTimeout = TimeSpan.FromMilliseconds(250);
 
-    private static readonly TimeSpan ViewMismatchRetryDelay = TimeSpan.FromMilliseconds(20);
+    private static readonly TimeSpan RefusalRetryDelay = TimeSpan.FromMilliseconds(20);
 
     /// <summary>Sends this group's entries to other members.</summary>
-    public ReplicationSender Sender { get; } = new(options, entries, views, activeMigrations, node, timeout);
+    public ReplicationSender Sender { get; } = new(options, entries, views, context, node);
 
     /// <summary>
     /// The configured number of replicas for each entry, not counting the owner. A small cluster may have fewer.
@@ -70,8 +70,8 @@ internal sealed class GroupReplicator(
         FallbackReads = FallbackReads.Value,
     };
 
-    /// <summary>Whether the group has replicas, or a slot migration is running.</summary>
-    public bool HasRecipients => Sender.Counts.Highest > 0 || activeMigrations.Plan is not null;
+    /// <summary>Whether this node replicates any slot to another member.</summary>
+    public bool HasRecipients => views.Current.States.Recipients.Length > 0;
 
     /// <summary>Describes an applied set, delete or update for replication.</summary>
     public static ReplicaWrite ToReplicaWrite(PeerOperation operation, in PeerItem item, ulong version) => new(
@@ -80,28 +80,14 @@ internal sealed class GroupReplicator(
         IsRemoval: operation is PeerOperation.Delete || item.Update?.Has(UpdateTraits.Removes) == true);
 
     /// <summary>
-    /// Returns true if the request's writes may have to be sent to other members: the group has replicas, the request
-    /// is a fallback write, or a migration is running.
-    /// </summary>
-    public bool NeedsReplication(PeerRequest request) => HasRecipients || request.Header.FallbackRank > 0;
-
-    /// <summary>
-    /// Returns whether the owner's write to a slot must wait for a replica. Otherwise
+    /// Returns whether the owner's write to a slot must wait for another member. Otherwise
     /// <see cref="ForwardToReplicas"/> is enough.
     /// </summary>
-    /// <remarks>
-    /// Even without <see cref="GroupOptions.WaitForReplicas"/>, writers wait while a replica's hint queue is backed up,
-    /// so that no hints are dropped. They also wait during an unthrottled migration, which can finish only when the
-    /// hint queue is empty.
-    /// </remarks>
     public bool MustWait(int slot)
     {
-        ReplicaCounts counts = Sender.Counts;
-        for (int position = 0; position < counts.Highest; position++)
+        foreach (PeerSlots peer in views.Current.States.Recipients)
         {
-            if (counts.FindReplicaLink(views.Current, slot, position) is not { } replica) continue;
-            bool isMigrating = activeMigrations.Plan is not (null or { Throttle.IsActive: true });
-            if (options.WaitForReplicas || isMigrating || replica.Hints.IsBackedUp) return true;
+            if (Sender.IsRecipient(peer, slot) && IsAwaited(peer)) return true;
         }
 
         return false;
@@ -125,39 +111,18 @@ internal sealed class GroupReplicator(
                 .Select(static load => new Flight(load.First.Key, load.Second.Version) { IsStored = true })]);
         }
 
-        return ReplicateAsync(request.Header, GetAppliedWrites(request, results), results);
+        return ReplicateAsync(GetAppliedWrites(request, results), results);
     }
 
     /// <summary>Replicates applied writes. Completes when every replica has stored them or timed out.</summary>
-    /// <param name="header">The header of the request that made the writes.</param>
     /// <param name="applied">The writes.</param>
     /// <param name="results">
     /// The results that <see cref="ReplicaWrite.ItemIndex"/> refers to, or an empty array. The version of a reissued
     /// write is updated here.
     /// </param>
-    public ValueTask ReplicateAsync(in PeerHeader header, List<ReplicaWrite> applied, PeerResult[] results)
-    {
-        if (applied is [var only] && header.FallbackRank == 0) return ReplicateOneAsync(only, results);
-
-        ClusterView view = views.Current;
-        List<ReplicaWrite> pending = [];
-        foreach (ReplicaWrite write in applied)
-        {
-            int slot = write.Key.Slot;
-            bool isFallbackWrite = header.FallbackRank > 0 && !view.IsServing(slot);
-            if (!isFallbackWrite && !MustWait(slot))
-            {
-                ForwardToReplicas(write);
-                continue;
-            }
-
-            if (isFallbackWrite) view.GetOwnerLink(slot)?.RecordFallbackWrite(write.Version);
-            pending.Add(write with { IsFallbackWrite = isFallbackWrite });
-            SendToMigrationTarget(pending[^1]);
-        }
-
-        return ReplicateWithRetriesAsync(pending, results, Deadline.After(timeout, node.TimeProvider));
-    }
+    public ValueTask ReplicateAsync(List<ReplicaWrite> applied, PeerResult[] results) => applied is [var only]
+        ? ReplicateOneAsync(only, results)
+        : ReplicateWithRetriesAsync(applied, results, Deadline.After(timeout, node.TimeProvider));
 
     /// <summary>Replicates one write that this node has applied as the key's owner.</summary>
     /// <remarks>
@@ -175,39 +140,34 @@ internal sealed class GroupReplicator(
         }
 
         // 1. Send the entry to all replicas at once.
-        SendToMigrationTarget(write);
         var deadline = Deadline.After(timeout, node.TimeProvider);
-        InlineArray3<(MemberLink Replica, ValueTask<PeerReply> Reply)> calls = default;
-        bool isSmall = entries.TryRead(write, out PeerItem item);
-        int callCount = isSmall ? SendToReplicas(write, [item], calls) : 0;
+        InlineArray4<(string Replica, ValueTask<PeerReply> Reply)> calls = default;
+        bool needsResend = !entries.TryRead(write, out PeerItem item);
+        int callCount = needsResend ? 0 : SendToReplicas(write, [item], calls, out needsResend);
 
-        // 2. Collect the replies. A replica that does not reply gets a hint.
-        bool needsResend = !isSmall;
+        // 2. Collect the replies. A replica that does not reply gets the write through its stream.
         ulong conflictingVersion = 0;
         for (int i = 0; i < callCount; i++)
         {
             try
             {
                 PeerResult result = (await calls[i].Reply).Results[0];
-                switch (result.Status)
+                if (result.Status is PeerStatus.Stored or PeerStatus.TooLarge or PeerStatus.OutOfMemory)
                 {
-                    case PeerStatus.Stored:
-                        Sender.Replicated.Add(1);
-                        break;
-                    case PeerStatus.TooLarge or PeerStatus.OutOfMemory:
-                        Sender.Skipped.Add(1);
-                        break;
-                    case PeerStatus.ConditionFailed:
-                        conflictingVersion = Math.Max(conflictingVersion, result.Version);
-                        break;
-                    default:
-                        needsResend = true;
-                        break;
+                    Sender.Count(result);
+                }
+                else if (result.Status is PeerStatus.ConditionFailed)
+                {
+                    conflictingVersion = Math.Max(conflictingVersion, result.Version);
+                }
+                else
+                {
+                    needsResend = true;
                 }
             }
             catch (PeerException)
             {
-                Sender.QueueHints(calls[i].Replica, [write]);
+                Skip(calls[i].Replica, write);
             }
         }
 
@@ -226,29 +186,57 @@ internal sealed class GroupReplicator(
         UpdateVersion(results, write.ItemIndex, write.Version, version);
     }
 
-    // Starts one call to each replica that is not down, and returns the number of calls.
+    // Starts one call to each member that the write waits for, and returns the number of calls.
     [SuppressMessage("Reliability", "CA2012", Justification = "The caller awaits each call exactly once.")]
     private int SendToReplicas(
-        in ReplicaWrite write, PeerItem[] items, Span<(MemberLink Replica, ValueTask<PeerReply> Reply)> calls)
+        in ReplicaWrite write,
+        PeerItem[] items,
+        Span<(string Replica, ValueTask<PeerReply> Reply)> calls,
+        out bool hasMoreReplicas)
     {
         ClusterView view = views.Current;
-        ReplicaCounts counts = Sender.Counts;
+        PeerHeader header = ReplicationCall.CreateHeader(view, node.Clock.Now);
         int callCount = 0;
-        for (int position = 0; position < counts.Highest; position++)
+        hasMoreReplicas = false;
+        foreach (PeerSlots peer in view.States.Recipients)
         {
-            if (counts.FindReplicaLink(view, write.Key.Slot, position) is not { } replica) continue;
-            if (replica.State is LinkState.Down)
-            {
-                Sender.QueueHints(replica, [write]);
-                continue;
-            }
-
-            PeerHeader header = ReplicationCall.CreateHeader(view, node.Clock.Now, counts.GetCount(replica));
+            if (SelectOrMark(view, peer, write) is not { } replica) continue;
+            hasMoreReplicas = callCount == calls.Length;
+            if (hasMoreReplicas) break;
             var request = new PeerRequest(PeerOperation.Replicate, options.Name, header, items);
-            calls[callCount++] = (replica, replica.SendAsync(request, timeout, CancellationToken.None));
+            calls[callCount++] = (peer.Member.Name, replica.SendAsync(request, timeout, CancellationToken.None));
         }
 
         return callCount;
+    }
+
+    // Returns the link to a member for which the write must wait. Queues the write for any other recipient.
+    private MemberLink? SelectOrMark(ClusterView view, PeerSlots peer, in ReplicaWrite write)
+    {
+        if (!Sender.IsRecipient(peer, write.Key.Slot)) return null;
+        if (IsAwaited(peer) && view.FindLink(peer.Member.Name) is { } link) return link;
+        Mark(peer, write);
+        return null;
+    }
+
+    // Even without WaitForReplicas, writers wait while a member's stream is backed up, so that it does not overflow.
+    private bool IsAwaited(PeerSlots peer)
+    {
+        if (!peer.IsUp) return false;
+        bool isReplica = options.WaitForReplicas && Sender.Counts.GetCount(peer.Member.Name) > 0;
+        return isReplica || Sender.FindStream(peer.Member.Name) is { IsBackedUp: true };
+    }
+
+    private void Mark(PeerSlots peer, in ReplicaWrite write)
+    {
+        if (peer.IsUp) Sender.Mark(peer.Member.Name, write);
+        else Skip(peer.Member.Name, write);
+    }
+
+    private void Skip(string member, in ReplicaWrite write)
+    {
+        Sender.Skipped.Add(1);
+        Sender.Mark(member, write);
     }
 
     private static void UpdateVersion(PeerResult[] results, int index, ulong previousVersion, ulong version)
@@ -259,16 +247,16 @@ internal sealed class GroupReplicator(
         }
     }
 
-    // Sends the writes until no replica reports a conflict or a different view. If the caller has already made the
+    // Sends the writes until no replica reports a conflict or refuses them. If the caller has already made the
     // first attempt, it passes the outcomes.
     private async ValueTask ReplicateWithRetriesAsync(
         List<ReplicaWrite> pending, PeerResult[] results, Deadline deadline, ReplicationOutcome[]? outcomes = null)
     {
-        var viewMismatchDeadline =
-            Deadline.After(timeout < ViewMismatchTimeout ? timeout : ViewMismatchTimeout, node.TimeProvider);
+        var refusalDeadline =
+            Deadline.After(timeout < RefusalTimeout ? timeout : RefusalTimeout, node.TimeProvider);
         while (pending.Count > 0)
         {
-            outcomes ??= await ReplicateAsync(pending, viewMismatchDeadline.Remaining > TimeSpan.Zero, deadline);
+            outcomes ??= await ReplicateAsync(pending, refusalDeadline.Remaining > TimeSpan.Zero, deadline);
             List<ReplicaWrite> retries = [];
             for (int i = 0; i < outcomes.Length; i++)
             {
@@ -282,14 +270,14 @@ internal sealed class GroupReplicator(
                     UpdateVersion(results, pending[i].ItemIndex, previousVersion, version);
                     retries.Add(pending[i] with { Version = version });
                 }
-                else if (outcomes[i].HasViewMismatch)
+                else if (outcomes[i].IsRefused)
                 {
                     retries.Add(pending[i]);
                 }
             }
 
-            bool mustWait = Array.Exists(outcomes, static outcome => outcome.HasViewMismatch);
-            if (mustWait) await Task.Delay(ViewMismatchRetryDelay, node.TimeProvider);
+            bool mustWait = Array.Exists(outcomes, static outcome => outcome.IsRefused);
+            if (mustWait) await Task.Delay(RefusalRetryDelay, node.TimeProvider);
             pending = retries;
             outcomes = null;
         }
@@ -298,50 +286,28 @@ internal sealed class GroupReplicator(
     /// <summary>Queues the entries of completed loads for replication in the background.</summary>
     public void ReplicateLoads(IReadOnlyList<Flight> completedLoads)
     {
-        if (Sender.Counts.Highest == 0 && activeMigrations.Plan is null) return;
-        ClusterView view = views.Current;
-        Dictionary<MemberLink, List<ReplicaWrite>> writes = [];
+        // Entries that this node loaded as a fallback are not replicated, because the owner may have newer writes.
+        if (!HasRecipients) return;
         foreach (Flight flight in completedLoads)
         {
-            // Entries that this node loaded as a fallback are not replicated, because the owner may have newer writes.
-            CacheKey key = flight.Key;
-            if (!flight.IsStored) continue;
-            SendToMigrationTarget(new ReplicaWrite(key, flight.Version));
-            if (!view.IsServing(key.Slot)) continue;
-
-            foreach (MemberLink replica in Sender.Counts.GetReplicaLinks(view, key.Slot))
-            {
-                writes.TryAdd(replica, []);
-                writes[replica].Add(new ReplicaWrite(key, flight.Version));
-            }
-        }
-
-        foreach ((MemberLink replica, List<ReplicaWrite> loaded) in writes)
-        {
-            replica.ReplicationQueue.Add(Sender, loaded);
+            if (!flight.IsStored || views.Current.IsServingAsFallback(flight.Key.Slot)) continue;
+            ForwardToReplicas(new ReplicaWrite(flight.Key, flight.Version));
         }
     }
 
-    /// <summary>
-    /// Queues a write that this node has applied as the current owner for the slot's replicas and migration target.
-    /// </summary>
-    public void ForwardToReplicas(in ReplicaWrite write)
+    /// <summary>Queues a write that this node has applied as the owner for all members that receive its slot.</summary>
+    /// <param name="write">The write.</param>
+    /// <param name="except">The member from which this node has received the write, or null.</param>
+    public void ForwardToReplicas(in ReplicaWrite write, string? except = null)
     {
-        SendToMigrationTarget(write);
-        ClusterView view = views.Current;
-        ReplicaCounts counts = Sender.Counts;
-        for (int position = 0; position < counts.Highest; position++)
+        foreach (PeerSlots peer in views.Current.States.Recipients)
         {
-            counts.FindReplicaLink(view, write.Key.Slot, position)?.Hints.Add(Sender, [write]);
+            if (Sender.IsRecipient(peer, write.Key.Slot) && peer.Member.Name != except) Mark(peer, write);
         }
     }
 
     /// <summary>Cancels background replication. Calls for which a writer is waiting continue.</summary>
     public void Dispose() => Sender.Dispose();
-
-    // If the slot is migrating, queues the write for the migration target as well (see SlotMigrator).
-    private void SendToMigrationTarget(in ReplicaWrite write) =>
-        activeMigrations.FindTarget(write.Key.Slot)?.Hints.Add(Sender, [write]);
 
     private static List<ReplicaWrite> GetAppliedWrites(PeerRequest request, PeerResult[] results)
     {
@@ -361,11 +327,9 @@ internal sealed class GroupReplicator(
         var builder = new BatchBuilder<MemberLink>([.. writes.Select(static write => new PeerItem(write.Key))]);
         for (int i = 0; i < writes.Count; i++)
         {
-            MemberLink? downOwner = writes[i].IsFallbackWrite ? view.GetOwnerLink(writes[i].Key.Slot) : null;
-            if (downOwner is not null) Sender.QueueHints(downOwner, [writes[i] with { IsForCurrentOwner = true }]);
-            foreach (MemberLink replica in Sender.GetRecipients(view, writes[i]))
+            foreach (PeerSlots peer in view.States.Recipients)
             {
-                if (replica != downOwner) builder.Add(replica, i);
+                if (SelectOrMark(view, peer, writes[i]) is { } replica) builder.Add(replica, i);
             }
         }
 
@@ -375,8 +339,8 @@ internal sealed class GroupReplicator(
         var outcomes = new ReplicationOutcome[writes.Count];
         for (int i = 0; i < batches.Count; i++)
         {
-            MemberLink replica = batches[i].Target;
-            List<ReplicaWrite> missed = [];
+            string replica = batches[i].Target.Member.Name;
+            bool mayRetry = mayWait && Sender.FindStream(replica) is { IsEmpty: true };
             for (int j = 0; j < batches[i].Indexes.Count; j++)
             {
                 int index = batches[i].Indexes[j];
@@ -387,18 +351,15 @@ internal sealed class GroupReplicator(
                     outcome =
                         outcome with { ConflictingVersion = Math.Max(outcome.ConflictingVersion, conflictingVersion) };
                 }
-                else if (result is { Status: PeerStatus.Moved } && mayWait
-                    && replica.Hints.IsEmpty)
+                else if (result is { Status: PeerStatus.Busy } && mayRetry)
                 {
-                    outcome = outcome with { HasViewMismatch = true };
+                    outcome = outcome with { IsRefused = true };
                 }
                 else if (ReplicationSender.NeedsRetry(result))
                 {
-                    missed.Add(writes[index]);
+                    Skip(replica, writes[index]);
                 }
             }
-
-            Sender.QueueHints(replica, missed);
         }
 
         return outcomes;
@@ -408,8 +369,8 @@ internal sealed class GroupReplicator(
     /// <param name="ConflictingVersion">
     /// The highest conflicting version that any replica has, or 0 if there is none.
     /// </param>
-    /// <param name="HasViewMismatch">
-    /// Whether a replica rejected the write because it has a different view, so the write must be retried.
+    /// <param name="IsRefused">
+    /// Whether a replica was not ready for the write, so that the write must be retried.
     /// </param>
-    private readonly record struct ReplicationOutcome(ulong ConflictingVersion, bool HasViewMismatch);
+    private readonly record struct ReplicationOutcome(ulong ConflictingVersion, bool IsRefused);
 }

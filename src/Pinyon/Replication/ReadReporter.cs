@@ -1,7 +1,7 @@
 using Pinyon.Cluster;
+using Pinyon.Cluster.Slots;
 using Pinyon.Entries;
 using Pinyon.Messages;
-using Pinyon.Migration.Transfer;
 using Pinyon.Store;
 
 namespace Pinyon.Replication;
@@ -25,7 +25,6 @@ internal sealed class ReadReporter
     private readonly EntryReader _reader;
     private readonly ReplicationSender _entrySender;
     private readonly ViewPublisher _views;
-    private readonly ActiveMigrations _migrations;
     private readonly NodeContext _node;
     private readonly ReadReportPeriod _period;
     private readonly ReadReportSender _reportSender;
@@ -35,21 +34,18 @@ internal sealed class ReadReporter
     /// <param name="reader">Assigns the logged keys to their slots.</param>
     /// <param name="entrySender">Sends the entries that a replica lacks.</param>
     /// <param name="views">Publishes the cluster view.</param>
-    /// <param name="migrations">The running slot migrations.</param>
     /// <param name="node">The shared services of this node.</param>
     public ReadReporter(
         EntryStore store,
         EntryReader reader,
         ReplicationSender entrySender,
         ViewPublisher views,
-        ActiveMigrations migrations,
         NodeContext node)
     {
         _store = store;
         _reader = reader;
         _entrySender = entrySender;
         _views = views;
-        _migrations = migrations;
         _node = node;
         _period = new ReadReportPeriod(store);
         _reportSender = new ReadReportSender(entrySender.Group, PeerOperation.ReportReads, node)
@@ -64,7 +60,7 @@ internal sealed class ReadReporter
     /// <summary>Reports a batch of the reads that the store has logged. Not thread-safe.</summary>
     public void Tick()
     {
-        bool hasRecipients = HasReplicas || _migrations.Plan is not null;
+        bool hasRecipients = HasReplicas || _views.Current.States.Recipients.Length > 0;
         _store.SetReadLogging(hasRecipients);
         if (!hasRecipients || _reportSender.IsBackedUp) return;
 
@@ -105,29 +101,21 @@ internal sealed class ReadReporter
         {
             Detail = new ReadReport(read.Version, read.Usage.Frequency, read.Usage.IdleRemaining),
         };
-        List<MemberLink> members = _entrySender.GetRecipients(view, new ReplicaWrite(key, read.Version));
-        if (_migrations.FindTarget(key.Slot) is { } target && !members.Contains(target)) members.Add(target);
-        foreach (MemberLink member in members) _reportSender.Add(member, item);
+        foreach (PeerSlots peer in view.States.Recipients)
+        {
+            if (!_entrySender.IsRecipient(peer, key.Slot)) continue;
+            if (view.FindLink(peer.Member.Name) is { } member) _reportSender.Add(member, item);
+        }
     }
 
     private void ResendMissing(MemberLink member, PeerRequest request, PeerReply reply)
     {
-        // A member with a different member list may lack the entries because it does not consider itself their replica.
-        ClusterView view = _views.Current;
-        if (reply.RingChecksum != view.RingChecksum) return;
-
-        List<ReplicaWrite> missing = [];
         for (int i = 0; i < request.Items.Length; i++)
         {
             CacheKey key = request.Items[i].Key;
             var state = (ReadReport)request.Items[i].Detail!;
             if (reply.Results[i].Status is not PeerStatus.NotFound || !IsWorthResending(state)) continue;
-
-            // A fallback node's entry may be outdated, and a migration target receives the entry anyway.
-            if (!view.IsServing(key.Slot) || _migrations.FindTarget(key.Slot) == member) continue;
-            missing.Add(new ReplicaWrite(key, state.Version) { CarriesFrequency = true });
+            _entrySender.Mark(member.Member.Name, new ReplicaWrite(key, state.Version) { IsCopy = true });
         }
-
-        if (missing.Count > 0) member.ReplicationQueue.Add(_entrySender, missing);
     }
 }

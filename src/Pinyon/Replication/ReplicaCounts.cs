@@ -1,5 +1,3 @@
-using Pinyon.Cluster;
-
 namespace Pinyon.Replication;
 
 /// <summary>
@@ -13,38 +11,13 @@ namespace Pinyon.Replication;
 /// <param name="differing">The counts that differ from <paramref name="own"/>, by member name.</param>
 internal sealed class ReplicaCounts(int own, Dictionary<string, int>? differing = null)
 {
+    /// <summary>The lowest count of any member.</summary>
+    public int Lowest { get; } = differing is { Count: > 0 } ? Math.Min(own, differing.Values.Min()) : own;
+
     /// <summary>The highest count of any member. If it is 0, no member stores replicas of the group.</summary>
     public int Highest { get; } = differing is { Count: > 0 } ? Math.Max(own, differing.Values.Max()) : own;
 
-    /// <summary>Returns the replica count of the member behind <paramref name="link"/>.</summary>
-    public int GetCount(MemberLink link) =>
-        differing is { Count: > 0 } && differing.TryGetValue(link.Member.Name, out int count) ? count : own;
-
-    /// <summary>Returns the links to the members that must receive this node's writes to a slot.</summary>
-    public List<MemberLink> GetReplicaLinks(ClusterView view, int slot)
-    {
-        List<MemberLink> links = [];
-        for (int position = 0; position < Highest; position++)
-        {
-            if (FindReplicaLink(view, slot, position) is { } link) links.Add(link);
-        }
-
-        return links;
-    }
-
-    /// <summary>
-    /// Returns the link to the member at <paramref name="position"/> among the other members in a slot's preference
-    /// list. Returns null if there is no such member, or if its replica count is too low for it to store the slot.
-    /// </summary>
-    public MemberLink? FindReplicaLink(ClusterView view, int slot, int position)
-    {
-        int others = 0;
-        for (int rank = 0; rank < view.Members.Length; rank++)
-        {
-            if (view.GetLinkAtRank(slot, rank) is not { } link) continue;
-            if (others++ == position) return position < GetCount(link) ? link : null;
-        }
-
-        return null;
-    }
+    /// <summary>Returns the replica count of the member with the given name.</summary>
+    public int GetCount(string member) =>
+        differing is { Count: > 0 } && differing.TryGetValue(member, out int count) ? count : own;
 }

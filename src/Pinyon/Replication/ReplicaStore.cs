@@ -1,4 +1,3 @@
-using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Entries.LargeValues;
 using Pinyon.Messages;
@@ -39,11 +38,14 @@ internal sealed class ReplicaStore(
     /// <summary>Counts the unevictable entries for which this node had no space.</summary>
     public UnstoredCopyCounter? UnstoredCopies { get; init; }
 
+    /// <summary>Returns whether this node is draining a slot, so that only the slot's owner may accept its entries.</summary>
+    public Func<int, bool> IsDraining { get; init; } = static _ => false;
+
     /// <summary>Reads the state of a key for replication: the current entry, or a removal if there is none.</summary>
     /// <returns>False if the value is large and must be streamed with <see cref="OpenAsync"/> instead.</returns>
     public bool TryRead(in ReplicaWrite write, out PeerItem item)
     {
-        ulong knownUntil = GetKnownUntil(write);
+        ulong knownUntil = clock.Now;
         EntryInfo info = default;
         byte[]? stored = write.IsRemoval
             ? null
@@ -62,7 +64,7 @@ internal sealed class ReplicaStore(
     public async ValueTask<PeerItem?> OpenAsync(
         ReplicaWrite write, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        ulong knownUntil = GetKnownUntil(write);
+        ulong knownUntil = clock.Now;
         if (await largeValueReader.PinEntryAsync(write.Key, timeout, cancellationToken) is not { } pinned) return null;
         if (IsReplicable(write, pinned.Info, pinned.Prefix) && GetUsage(write, pinned.Info) is { } usage)
         {
@@ -140,7 +142,7 @@ internal sealed class ReplicaStore(
         ulong now = clock.Now;
         if (now > notAfter || (state.Version > now && !clock.IsPlausible(state.Version)))
         {
-            return new PeerResult(PeerStatus.DeadlineExceeded, Version: now);
+            return new PeerResult(PeerStatus.DeadlineExceeded) { Detail = new ClockRejection(now) };
         }
 
         // A removal counts as a change only once. Otherwise two members that both serve a slot would forward it to each
@@ -174,17 +176,23 @@ internal sealed class ReplicaStore(
     }
 
     /// <summary>Removes the local entry of a write, unless a later write has replaced it.</summary>
-    public void RemoveIfUnchanged(in ReplicaWrite write) => writer.Remove(
+    private void RemoveIfUnchanged(in ReplicaWrite write) => writer.Remove(
         write.Key, new WriteOptions(write.Version, When: Condition.IfVersion, ExpectedVersion: write.Version));
 
     /// <summary>
-    /// Returns true if the write's entry is provisional, meaning that it was loaded by a fallback node, or if the entry
-    /// no longer exists.
+    /// Returns whether an incoming entry may be one that was removed during an outage of its sender, by a removal whose
+    /// tombstone no longer exists.
     /// </summary>
-    public bool MayBeProvisional(in ReplicaWrite write)
+    /// <param name="item">The key and its replicated state.</param>
+    /// <param name="outageStart">The clock value from which the sender may have missed removals.</param>
+    public bool MayHaveBeenRemoved(in PeerItem item, ulong outageStart)
     {
-        ulong version = reader.Peek(write.Key, out EntryMetadata entry).Version;
-        return version == 0 || (version == write.Version && entry.IsProvisional);
+        // An earlier owner of the slot may have forgotten any removal that is older than the tombstone lifetime.
+        ulong expired = HybridClock.Subtract(clock.Now, TimeSpan.FromMilliseconds(ExpirationPolicy.TombstoneLifetime));
+        ulong forgottenUpTo = Math.Max(writer.GetTombstoneWatermark(item.Key), expired);
+        return !item.State!.IsRemoved
+            && forgottenUpTo >= Math.Max(outageStart, item.State.Version)
+            && writer.HasNoEntryOrTombstone(item.Key);
     }
 
     /// <summary>
@@ -204,16 +212,19 @@ internal sealed class ReplicaStore(
 
     // Creates the removal that is sent for a missing entry. If the entry was only dropped or evicted, the removal gets
     // the preceding version. It then removes older values on the receiver, but not this same entry, which may have
-    // arrived by another route.
-    private static PeerItem CreateRemovalItem(in ReplicaWrite write) =>
-        new(write.Key, TimeToLive: write.IsRemoval ? ExpirationPolicy.TombstoneLifetime : 0)
+    // arrived by another route. A missing copy gets the lowest version, which removes nothing.
+    private PeerItem CreateRemovalItem(in ReplicaWrite write)
+    {
+        ulong missingVersion = write.IsCopy ? 1 : write.Version - 1;
+        return new PeerItem(write.Key, TimeToLive: write.IsRemoval ? ExpirationPolicy.TombstoneLifetime : 0)
         {
-            State = new PeerEntryState(write.IsRemoval ? write.Version : write.Version - 1) { IsRemoved = true },
+            State = new PeerEntryState(write.IsRemoval ? write.Version : missingVersion)
+            {
+                IsRemoved = true,
+                IsForOwner = IsDraining(write.Key.Slot),
+            },
         };
-
-    // Returns the clock up to which the key is known not to have been removed. That is 0 for a fallback write, because
-    // a fallback node does not know the owner's removals.
-    private ulong GetKnownUntil(in ReplicaWrite write) => write.IsFallbackWrite ? 0 : clock.Now;
+    }
 
     // Returns true if the stored entry may be replicated. A cleared entry may not. Nor may a provisional load that took
     // the place of a lost fallback write, because it would lose against the value that the write replaced.
@@ -221,14 +232,14 @@ internal sealed class ReplicaStore(
     {
         EntryPrefix prefix = info.IsMarked ? EntryPrefix.Read(stored) : default;
         return info.Version != 0 && !watermarks.IsInvalidated(info.Version, write.Key, prefix.Tags)
-            && !(prefix.IsProvisional && write.IsFallbackWrite && info.Version != write.Version);
+            && !(prefix.IsProvisional && !write.IsCopy && info.Version != write.Version);
     }
 
     // Returns the access frequency and remaining idle time to send with an entry, or null if the entry has expired or
     // was removed since it was read.
     private EntryUsage? GetUsage(in ReplicaWrite write, in EntryInfo info)
     {
-        if (write.CarriesFrequency) return reader.GetUsage(write.Key);
+        if (write.IsCopy) return reader.GetUsage(write.Key);
         if (info.TimeToIdle == 0) return default(EntryUsage);
         return reader.GetUsage(write.Key) is { } usage ? usage with { Frequency = AccessFrequency.Unspecified } : null;
     }
@@ -241,8 +252,7 @@ internal sealed class ReplicaStore(
         long now = info.IsMarked || info.ExpiresAt != 0 ? time.Now : 0;
         long expiresAt = prefix.RefreshAt == 0 ? info.ExpiresAt : prefix.ExpiresAt;
         ReadOnlyMemory<byte> value = stored.AsMemory(info.IsMarked ? prefix.Length : 0);
-        return new PeerItem(
-            write.Key, value, info.Flags, ExpirationPolicy.ToRemaining(expiresAt, now), ExpectedVersion: knownUntil)
+        return new PeerItem(write.Key, value, info.Flags, ExpirationPolicy.ToRemaining(expiresAt, now))
         {
             TimeToIdle = info.TimeToIdle,
             Type = prefix.Type,
@@ -250,6 +260,8 @@ internal sealed class ReplicaStore(
             Tags = prefix.Tags.IsEmpty ? default : TagList.Decode(prefix.Tags),
             State = new PeerEntryState(info.Version)
             {
+                KnownUntil = knownUntil,
+                IsForOwner = IsDraining(write.Key.Slot),
                 IsNegative = prefix.IsNegative,
                 IsProvisional = prefix.IsProvisional,
                 Frequency = usage.Frequency,
@@ -290,7 +302,7 @@ internal sealed class ReplicaStore(
             expiresAt == 0 ? 0 : ExpirationPolicy.SaturatingAdd(expiresAt, state.StaleIfError),
             item.TimeToIdle,
             Condition.IfNewer,
-            item.ExpectedVersion)
+            state.KnownUntil)
         {
             Frequency = state.Frequency,
             IdleRemaining = state.IdleRemaining,
@@ -318,8 +330,8 @@ internal sealed class ReplicaStore(
             When: Condition.IfNewer));
 
     private bool IsRejectedByWatermark(in PeerItem item, ulong refusedBy) =>
-        item.ExpectedVersion != 0
-        && refusedBy >= item.ExpectedVersion
+        item.State!.KnownUntil != 0
+        && refusedBy >= item.State.KnownUntil
         && refusedBy == writer.GetTombstoneWatermark(item.Key);
 
     // Returns true if this node already has the same entry, which can arrive twice. A tombstone with the same version

@@ -39,11 +39,7 @@ internal sealed class ReplicationCall(string group, MemberLink replica, ViewPubl
     /// <summary>Whether the call runs in the background, with no writer waiting for it.</summary>
     public bool IsBackground { get; init; }
 
-    /// <summary>Whether the receiver may accept the entries only if it serves or is importing their slots.</summary>
-    public bool IsForCurrentOwner { get; init; }
-
-    /// <summary>The replica count that this node assumes the receiver to have.</summary>
-    public int ReplicaCount { get; init; }
+    public MemberLink Replica => replica;
 
     /// <summary>The total size of the keys and values sent so far, in bytes.</summary>
     public long BytesSent { get; private set; }
@@ -54,14 +50,13 @@ internal sealed class ReplicationCall(string group, MemberLink replica, ViewPubl
     /// <summary>Returns the header of a replication request.</summary>
     /// <param name="view">The current cluster view.</param>
     /// <param name="now">This node's hybrid logical clock.</param>
-    /// <param name="replicaCount">The replica count that this node assumes the receiver to have.</param>
     /// <param name="replicaClock">The receiver's clock, if it is known to be ahead.</param>
-    public static PeerHeader CreateHeader(ClusterView view, ulong now, int replicaCount, ulong replicaClock = 0)
+    public static PeerHeader CreateHeader(ClusterView view, ulong now, ulong replicaClock = 0)
     {
         // The replica accepts delayed entries, but only within the tombstone lifetime. After that, they could resurrect
         // removed keys.
         ulong notAfter = HybridClock.Add(Math.Max(now, replicaClock), TombstoneLifetime);
-        return new PeerHeader(view.RingChecksum, now, IsFinal: false, notAfter) { ReplicaCount = replicaCount };
+        return new PeerHeader(view.RingChecksum, now, IsFinal: false, notAfter) { Sender = view.Self.Name };
     }
 
     /// <summary>
@@ -112,7 +107,7 @@ internal sealed class ReplicationCall(string group, MemberLink replica, ViewPubl
                 result = (await SendAsync([item], GetDeadline(item), cancellationToken)).Results[0];
             }
 
-            bool hasNoSpace = result is { Status: PeerStatus.Busy, Version: 0 };
+            bool hasNoSpace = result.Status is PeerStatus.Busy;
             bool isExhausted = ReplyDeadline.Remaining == TimeSpan.Zero || attempt >= PeerRequest.MaxDeadlineRejections;
 
             // A replica that did not know the group has been sent its definition by now, but needs the value again.
@@ -148,11 +143,10 @@ internal sealed class ReplicationCall(string group, MemberLink replica, ViewPubl
     private ValueTask<PeerReply> SendAsync(
         PeerItem[] items, Deadline deadline, CancellationToken cancellationToken)
     {
-        PeerHeader header = CreateHeader(views.Current, node.Clock.Now, ReplicaCount, _replicaClock);
+        PeerHeader header = CreateHeader(views.Current, node.Clock.Now, _replicaClock);
         _notAfter = header.NotAfter;
         foreach (ref readonly PeerItem item in items.AsSpan()) BytesSent += item.Key.Bytes.Length + item.Length;
-        var request =
-            new PeerRequest(PeerOperation.Replicate, group, header with { IsFinal = IsForCurrentOwner }, items);
+        var request = new PeerRequest(PeerOperation.Replicate, group, header, items);
         return replica.SendAsync(request, deadline.Remaining, cancellationToken);
     }
 
@@ -161,8 +155,8 @@ internal sealed class ReplicationCall(string group, MemberLink replica, ViewPubl
     // An entry that was rejected because of its version is never retried.
     private bool ShouldRetry(in PeerResult result)
     {
-        bool isReplicaClockAhead = result.Status is PeerStatus.DeadlineExceeded && result.Version > _notAfter;
-        if (isReplicaClockAhead) _replicaClock = Math.Max(_replicaClock, result.Version);
+        bool isReplicaClockAhead = result.Status is PeerStatus.DeadlineExceeded && result.RejectionClock > _notAfter;
+        if (isReplicaClockAhead) _replicaClock = Math.Max(_replicaClock, result.RejectionClock);
         return isReplicaClockAhead;
     }
 }

@@ -1,7 +1,9 @@
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
+using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Messages;
+using Pinyon.Routing;
 using Pinyon.Store;
 
 namespace Pinyon.Replication;
@@ -13,26 +15,22 @@ namespace Pinyon.Replication;
 /// <param name="entries">Applies replicated entries to the group's store.</param>
 /// <param name="watermarks">The group's invalidation watermarks.</param>
 /// <param name="replicator">Forwards accepted entries to other members.</param>
+/// <param name="outages">Tells whether a sender may have missed removals.</param>
 /// <param name="views">Publishes the cluster view.</param>
+/// <param name="node">The shared services of this node.</param>
 internal sealed class ReplicationReceiver(
-    ReplicaStore entries, InvalidationWatermarks watermarks, GroupReplicator replicator, ViewPublisher views)
+    ReplicaStore entries,
+    InvalidationWatermarks watermarks,
+    GroupReplicator replicator,
+    OutageHistory outages,
+    ViewPublisher views,
+    NodeContext node)
 {
-    // This node normally accepts an entry from any member, and keeps whichever version is higher. That works even
-    // across membership changes, because a slot's new owner issues higher versions than the previous owner. An entry is
-    // refused in only three cases:
+    // The owner of a slot accepts entries from any member, and replicates them like its own writes. Any other node
+    // accepts entries only from a member that has announced that it replicates the slot here. The higher version wins.
     //
-    // 1. This node is not the slot's owner, replica or fallback node, and no leaving member may be migrating the slot
-    //    here. The sender has a different view, or this node has not received the view change yet.
-    // 2. The slot still contains invalidated entries from when this node stored it before. Until they are removed, the
-    //    slot's invalidation watermark would also hide the incoming entries.
-    // 3. A fallback node is returning a write to the slot's owner, but this node neither serves nor is importing the
-    //    slot. If this node accepted the write, it would never reach the real owner.
-
-    /// <summary>
-    /// A result flag that means that this node is still importing the slot. The sender may have to keep serving as the
-    /// fallback node, so it retains the entry.
-    /// </summary>
-    public const uint SlotImportingFlag = 1;
+    // A refused entry is sent again. That also happens while the slot still contains invalidated entries, because the
+    // slot's invalidation watermark would hide the incoming entries too.
 
     /// <summary>Applies one entry that another member has replicated or migrated to this node.</summary>
     /// <param name="request">The request that contains the entry.</param>
@@ -41,73 +39,79 @@ internal sealed class ReplicationReceiver(
     /// The uncommitted entry that holds the value, if the value was received directly into the store.
     /// </param>
     /// <returns>
-    /// <c>Stored</c>; <c>ConditionFailed</c> if this node has a higher version; <c>TooLarge</c>;
-    /// <c>DeadlineExceeded</c>; or <c>Moved</c> or <c>Busy</c> if the sender should retry.
+    /// <c>Stored</c>; <c>ConditionFailed</c> if this replica has a higher version; <c>TooLarge</c>;
+    /// <c>DeadlineExceeded</c>; or <c>Busy</c> if the sender should retry.
     /// </returns>
     public PeerResult Receive(PeerRequest request, in PeerItem item, UncommittedEntry? received)
     {
-        ClusterView view = views.Current;
+        // Like a write, the entry must be forwarded before the slot can be sealed.
         int slot = item.Key.Slot;
-        if (!AcceptsSlot(request, view, slot))
+        int epoch = views.WriteBarrier.Enter(slot);
+        try
         {
-            return new PeerResult(PeerStatus.Moved, Owner: view.GetCurrentOwner(slot));
+            SlotStates states = views.Current.States;
+            bool isOwner = states.Served.Contains(slot);
+            bool isAccepted = isOwner || IsReplica(states, request.Header.Sender, item);
+            if (!isAccepted || watermarks.HasSlotWatermark(slot)) return new PeerResult(PeerStatus.Busy);
+            if (!entries.ResolveProvisional(item)) return new PeerResult(PeerStatus.Stored);
+
+            ulong outageStart = isOwner ? outages.GetStart(request.Header.Sender) : 0;
+            if (outageStart != 0 && entries.MayHaveBeenRemoved(item, outageStart))
+            {
+                node.Counters.EntriesDroppedAfterOutage.Add(1);
+                return new PeerResult(PeerStatus.Stored);
+            }
+
+            PeerResult result = entries.Apply(item, request.Header.NotAfter, received, out bool hasChanged);
+            var write = new ReplicaWrite(item.Key, item.State!.Version, item.State.IsRemoved)
+            {
+                IsCopy = item.State.IsProvisional,
+            };
+            if (isOwner && hasChanged) replicator.ForwardToReplicas(write, except: request.Header.Sender);
+
+            // Report no conflict if the higher version may be this node's own write. The sender would reissue its older
+            // value above that version, and so undo the write.
+            bool hasOwnWrites = isOwner || states.Draining.Contains(slot);
+            return hasOwnWrites && result.Status is PeerStatus.ConditionFailed ? new(PeerStatus.Stored) : result;
         }
-
-        if (watermarks.HasSlotWatermark(slot)) return new PeerResult(PeerStatus.Busy);
-
-        uint flags = view.States[slot] is SlotState.Importing ? SlotImportingFlag : 0;
-        if (!entries.ResolveProvisional(item)) return new(PeerStatus.Stored, Flags: flags);
-
-        // If this node serves the slot, it may have made removals that the sender does not know of, so the entry must
-        // not bypass the tombstone watermark.
-        PeerResult result = view.IsServing(slot)
-            ? entries.Apply(item with { ExpectedVersion = 0 }, request.Header.NotAfter, received, out bool hasChanged)
-            : entries.Apply(item, request.Header.NotAfter, received, out hasChanged);
-        if (hasChanged) Forward(request, view, new ReplicaWrite(item.Key, item.State!.Version, item.State.IsRemoved));
-        if (IsForCurrentOwner(request) && !AcceptsSlot(request, views.Current, slot))
+        finally
         {
-            // The slot was migrated while the entry was being applied.
-            return new PeerResult(PeerStatus.Moved, Owner: views.Current.GetCurrentOwner(slot));
+            views.WriteBarrier.Exit(slot, epoch);
         }
-
-        // If the higher local version is a fallback write that is still on its way to the owner, reply Busy instead of
-        // reporting a conflict. On a conflict, the owner would reissue its older value above that version and undo the
-        // fallback write.
-        bool conflictsWithFallbackWrite = result.Status is PeerStatus.ConditionFailed && !view.IsServing(slot)
-            && view.GetOwnerLink(slot) is { } owner && result.Version <= owner.LastFallbackVersion;
-        if (conflictsWithFallbackWrite) return new PeerResult(PeerStatus.Busy, Version: result.Version);
-        return result with { Flags = flags };
     }
 
-    // Forwards an accepted entry. If this node serves the slot, the entry goes to its replicas. A fallback write for an
-    // importing slot goes to the current owner too, because the import may never complete.
-    private void Forward(PeerRequest request, ClusterView view, in ReplicaWrite write)
+    /// <summary>Drops the entries that a member may have removed while it could not reach this node.</summary>
+    /// <param name="request">A <see cref="PeerOperation.DropEntries"/> request.</param>
+    /// <param name="scanner">Counts the dropped entries.</param>
+    public async ValueTask<PeerResult> DropEntriesAsync(PeerRequest request, SlotScanner scanner)
     {
-        if (view.IsServing(write.Key.Slot))
-        {
-            replicator.ForwardToReplicas(write);
-        }
-        else if (IsForCurrentOwner(request)
-            && view.FindLink(view.GetCurrentOwner(write.Key.Slot).Name) is { } currentOwner)
-        {
-            replicator.Sender.QueueForCurrentOwner(currentOwner, write with { IsFallbackWrite = true });
-        }
+        var removals = (ForgottenRemovals)request.Items[0].Detail!;
+        if (!node.Clock.IsPlausible(removals.Version)) return new PeerResult(PeerStatus.Stored);
+
+        await Task.Yield(); // Leave the connection's thread, because counting scans the whole store.
+        SlotStates states = views.Current.States;
+        SlotSet served = removals.Slots & states.Served;
+        long dropped = served.IsEmpty ? 0 : scanner.CountEntries(served, removals.Version);
+        node.Clock.Next(removals.Version);
+        watermarks.RaiseSlots(removals.Slots, removals.Version);
+        if (dropped == 0) return new PeerResult(PeerStatus.Stored);
+
+        // Remove the dropped entries from near caches and replicas too.
+        node.Counters.EntriesDroppedAfterOutage.Add(dropped);
+        views.ReadLeases.Renumber();
+        await Task.WhenAll(states.Recipients
+            .Where(replica => replica.Member.Name != request.Header.Sender)
+            .Select(replica => replicator.Sender.TrySendAsync(
+                replica.Member.Name, removals with { Slots = served & replica.Outgoing.Any })));
+        return new PeerResult(PeerStatus.Stored);
     }
 
-    // Returns true if this node accepts entries for the slot. Entries for a new replica are refused until this node has
-    // the new view too, because the view change invalidates the slot's local entries, and the sender would not send
-    // them again.
-    private bool AcceptsSlot(PeerRequest request, ClusterView view, int slot) => IsForCurrentOwner(request)
-        ? view.States[slot] is SlotState.Serving or SlotState.Importing
-        : view.StoresSlot(slot, replicator.ReplicaCount)
-            || view.MayImportFromLeavingMember(slot)
-            || view.IsFirstReachable(slot)
-            || (HasSameAssumptions(request.Header, view) && view.StoresSlot(slot, ClusterView.MaxFallbackNodes));
-
-    // Returns true if the sender has this node's member list, and does not overestimate this node's replica count. A
-    // sender that does would stop updating its entries here as soon as it learned the real count.
-    private bool HasSameAssumptions(in PeerHeader header, ClusterView view) =>
-        header.RingChecksum == view.RingChecksum && header.ReplicaCount <= replicator.ReplicaCount;
-
-    private static bool IsForCurrentOwner(PeerRequest request) => request.Header.IsFinal;
+    private bool IsReplica(SlotStates states, string sender, in PeerItem item)
+    {
+        int slot = item.Key.Slot;
+        if (item.State!.IsForOwner || states.Sealed.Contains(slot)) return false;
+        int replicaCount = replicator.ReplicaCount;
+        return states.Stored[replicaCount].Contains(slot)
+            && states.FindPeer(sender)?.Incoming[replicaCount].Contains(slot) is true;
+    }
 }

@@ -1,21 +1,23 @@
 using System.Runtime.InteropServices;
 using Pinyon.Cluster;
-using Pinyon.Migration.Transfer;
 
 namespace Pinyon.Replication;
 
 /// <summary>
 /// Splits the keys that a slot scan finds for one member into batches, and limits the bytes in flight to that member.
 /// </summary>
-/// <param name="send">Sends one batch. Must not throw.</param>
-/// <param name="throttle">The migration throttle, or null to send at full speed.</param>
+/// <param name="send">Sends one batch.</param>
+/// <param name="scan">The scan that finds the keys.</param>
 /// <param name="node">The shared services of this node.</param>
-internal sealed class SendWindow(Func<ReplicaWrite[], Task> send, MigrationThrottle? throttle, NodeContext node)
+internal sealed class SendWindow(Func<ReplicaWrite[], Task> send, SlotScan scan, NodeContext node)
 {
     // Each batch is small enough to be sent on the TCP connection for small requests. Batches of several megabytes were
     // several times slower, and their buffers caused full garbage collections that delayed clients. The limit on
     // unacknowledged bytes (the send window) is low too, because replies to clients share the connection and the CPU.
     // Only a leaving node uses a high limit, because it loses the entries that it does not migrate in time.
+    //
+    // At full speed, a scan saturates one core on both nodes, and delays client requests by milliseconds. A scan to a
+    // joining member is not urgent, because the previous owner keeps serving, so it is throttled.
 
     /// <summary>The maximum size of a batch in bytes, unless it consists of a single larger entry.</summary>
     private const int MaxBatchBytes = 60 << 10;
@@ -26,32 +28,31 @@ internal sealed class SendWindow(Func<ReplicaWrite[], Task> send, MigrationThrot
     private const int WindowBytes = 2 * MaxBatchBytes;
     private const int WindowBytesWhileLeaving = 2 << 20;
 
+    /// <summary>The maximum number of entries in a throttled batch: about a quarter of a millisecond of work.</summary>
+    private const int MaxThrottledEntries = 64;
+
+    /// <summary>The bytes that each entry adds to a throttled batch, because of the time that it takes to process.</summary>
+    private const int ThrottledEntryCost = 2 << 10;
+
     private readonly List<ReplicaWrite> _pending = [];
     private readonly Queue<(Task Call, long Bytes)> _inFlight = [];
     private long _bytesInFlight;
 
     public void Add(in ReplicaWrite write) => _pending.Add(write);
 
-    /// <summary>Sends all full batches, waiting whenever the send window is full.</summary>
-    public Task SendFullBatchesAsync() => SendAsync(isLast: false);
+    /// <summary>Waits for the batches in flight.</summary>
+    public Task WhenSentAsync() => Task.WhenAll(_inFlight.Select(static each => each.Call));
 
-    /// <summary>Sends all remaining entries, and waits for all batches in flight to complete.</summary>
-    public async Task FlushAsync()
-    {
-        await SendAsync(isLast: true);
-        await Task.WhenAll(_inFlight.Select(static each => each.Call));
-    }
-
-    private async Task SendAsync(bool isLast)
+    /// <summary>Sends all full batches, and the rest too if the scan is over. Waits while the window is full.</summary>
+    public async Task SendBatchesAsync(bool isLast)
     {
         int first = 0;
         while (first < _pending.Count)
         {
-            bool isThrottled = throttle is { IsActive: true };
-            int count = MeasureNextBatch(
-                first, isThrottled ? MigrationThrottle.MaxEntriesPerCall : int.MaxValue, out long bytes);
+            bool isThrottled = scan.IsThrottled();
+            int count = MeasureNextBatch(first, isThrottled ? MaxThrottledEntries : int.MaxValue, out long bytes);
             if (first + count == _pending.Count && !isLast) break;
-            if (isThrottled) await throttle!.WaitAsync(count, bytes);
+            if (isThrottled) await scan.Throttle.ThrottleAsync(bytes + count * ThrottledEntryCost, scan.CancellationToken);
             while (_inFlight.Count > 0
                 && _bytesInFlight + bytes > (node.IsLeaving ? WindowBytesWhileLeaving : WindowBytes))
             {

@@ -4,9 +4,8 @@ using Pinyon.Groups;
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
 using Pinyon.Migration;
-using Pinyon.Migration.Transfer;
 using Pinyon.Operations;
-using Pinyon.Routing;
+using Pinyon.Replication;
 using Pinyon.Text;
 using Pinyon.Timing;
 
@@ -16,15 +15,13 @@ namespace Pinyon.Reports;
 /// <param name="options">The node's options.</param>
 /// <param name="groups">The groups that this node stores.</param>
 /// <param name="views">The source of the current cluster view.</param>
-/// <param name="migrator">Provides the statistics of slot migration.</param>
-/// <param name="migrations">Provides the running migration.</param>
+/// <param name="slots">Provides the statistics of slot migration.</param>
 /// <param name="node">The shared services of this node.</param>
 internal sealed class MemberReporter(
     PinyonNodeOptions options,
     GroupRegistry groups,
     ViewPublisher views,
-    SlotMigrator migrator,
-    ActiveMigrations migrations,
+    SlotCoordinator slots,
     NodeContext node)
 {
     /// <summary>The maximum number of other members' requests for a report that this node handles at a time.</summary>
@@ -66,8 +63,8 @@ internal sealed class MemberReporter(
             RingChecksum = view.RingChecksum,
             UptimeMs = node.Time.Now,
             ServedSlots = view.ServedSlots.Count,
-            Migration = migrator.Statistics,
-            MigrationProgress = migrations.Plan is { } plan ? EstimateProgress(plan, view) : null,
+            Migration = slots.Statistics,
+            MigrationProgress = EstimateProgress([.. slots.MigrationScans], view),
             BudgetBytes = options.MemoryBytes,
             UsedBytes = groupReports.Sum(group => group.Totals.UsedBytes),
             ProcessBytes = Environment.WorkingSet,
@@ -150,11 +147,12 @@ internal sealed class MemberReporter(
 
     // Counting the entries of the migrating slots would scan the whole store, so this method assumes that each group's
     // entries are spread evenly over the slots that the node stores.
-    private double EstimateProgress(MigrationPlan plan, ClusterView view)
+    private double? EstimateProgress(SlotScan[] scans, ClusterView view)
     {
+        if (scans.Length == 0) return null;
         double entriesPerSlot = groups.All.Sum(group =>
-            (double)group.Statistics.Entries / Math.Max(view.GetStoredSlots(group.Options.ReplicaCount).Count, 1));
-        double expectedEntries = entriesPerSlot * plan.Migrations.Sum(migration => migration.Slots.Count);
-        return Math.Min(plan.GetSentTotals(SlotSet.All).Entries / Math.Max(expectedEntries, 1), 1);
+            (double)group.Statistics.Entries / Math.Max(view.States.Stored[group.Options.ReplicaCount].Count, 1));
+        double expectedEntries = entriesPerSlot * scans.Sum(scan => scan.Slots.Count);
+        return Math.Min(scans.Sum(scan => scan.Entries) / Math.Max(expectedEntries, 1), 1);
     }
 }

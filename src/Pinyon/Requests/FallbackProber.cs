@@ -33,7 +33,7 @@ internal static class FallbackProber
             .Distinct()];
         if (slots.Length == 0) return;
 
-        Dictionary<MemberLink, Task<bool>> probes = GetPredecessors(view, slots).ToDictionary(
+        var probes = GetPredecessors(view, slots).ToDictionary(
             static fallback => fallback.Key,
             fallback => call.Operation.IsWrite()
                 ? PrepareForWritesAsync(fallback.Key, fallback.Value, node)

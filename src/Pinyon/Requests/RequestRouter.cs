@@ -17,17 +17,15 @@ internal sealed class RequestRouter(
     LocalGroup localGroup, MessageBudget reassemblyBudget, ViewPublisher views, TimeSpan timeout, NodeContext node)
 {
     // Redirects. Members can disagree about who owns a key: briefly during a membership change, or permanently if their
-    // member lists differ. A member never forwards a request. It redirects the caller, and the caller's second request
-    // is marked final, so two nodes that each consider the other to be the owner cannot loop:
+    // member lists differ. A member never forwards a request. It redirects the caller to the member that serves the
+    // slot, which it knows from that member's slot status (see SlotStateMachine):
     //
     //   A                                    B
     //   B is the owner: send ─────────────►  not the owner: change nothing
-    //   retry at A, marked final  ◄────────  "moved to A" (by B's ring)
-    //   final: serve it, whatever A's view says
+    //   retry at C                ◄────────  "moved to C"
     //
-    // A final request is redirected again in only two cases: while the slot is migrating (SlotMigrator) and the
-    // receiver no longer has it or does not have it yet, and for one second while the receiver may be waiting for
-    // membership to converge (ConvergenceDelay). The caller then keeps following redirects until its deadline.
+    // While a slot changes its owner, no member serves it for a few milliseconds. The caller then keeps following
+    // redirects until its deadline.
     //
     // Failover. While the link to the owner is down, the next member in the slot's preference list is the fallback
     // node:

@@ -11,7 +11,7 @@ namespace Pinyon.Requests;
 /// A member that a redirect named but that is not in this node's view; otherwise null.
 /// </param>
 /// <param name="IsFinal">
-/// Whether the request follows a redirect, so that the target must serve it even if its own view names another owner.
+/// Whether the request follows a redirect.
 /// </param>
 /// <param name="Rank">
 /// The target's position in the slot's preference list: 0 for the owner, higher for a fallback node.
@@ -23,8 +23,7 @@ internal readonly record struct RequestTarget(
     public int OutcomeRank => IsFinal || UnknownMember is not null ? -1 : Rank;
 
     /// <summary>
-    /// Returns this target with <see cref="IsFinal"/> set, which tells the member to serve the request instead of
-    /// redirecting it again. The flag is cleared instead if the target is a fallback node or is down.
+    /// Returns this target with <see cref="IsFinal"/> set, unless the target is a fallback node or is down.
     /// </summary>
     public RequestTarget AsFinal() => this with { IsFinal = Rank == 0 && Link is not { State: LinkState.Down } };
 
@@ -34,7 +33,7 @@ internal readonly record struct RequestTarget(
     /// </summary>
     public RequestTarget WithFallbackRank(in PeerResult moved) =>
         moved.Detail is FallbackRedirect { Rank: > 0 and <= ClusterView.MaxFallbackNodes } redirect
-            ? this with { IsFinal = redirect.IsFinal, Rank = redirect.Rank }
+            ? this with { IsFinal = false, Rank = redirect.Rank }
             : this;
 
     public bool IsLocal => Link is null && UnknownMember is null;

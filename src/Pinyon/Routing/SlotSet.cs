@@ -4,7 +4,7 @@ using System.Runtime.InteropServices;
 namespace Pinyon.Routing;
 
 /// <summary>An immutable set of hash slots, stored as a bitmap.</summary>
-internal sealed class SlotSet
+internal sealed class SlotSet : IEquatable<SlotSet>
 {
     /// <summary>The length in bytes of the bitmap that <see cref="ToBytes"/> returns.</summary>
     public const int ByteLength = KeySlot.Count / 8;
@@ -41,9 +41,14 @@ internal sealed class SlotSet
     {
         if (left.IsEmpty) return right;
         if (right.IsEmpty) return left;
-        var bits = new ulong[WordCount];
-        for (int i = 0; i < WordCount; i++) bits[i] = left._bits[i] | right._bits[i];
-        return new SlotSet(bits);
+        Span<ulong> bits = stackalloc ulong[WordCount];
+        for (int i = 0; i < WordCount; i += Vector<ulong>.Count)
+        {
+            (new Vector<ulong>(left._bits, i) | new Vector<ulong>(right._bits, i)).CopyTo(bits[i..]);
+        }
+
+        if (bits.SequenceEqual(left._bits)) return left;
+        return bits.SequenceEqual(right._bits) ? right : new SlotSet(bits.ToArray());
     }
 
     /// <summary>Returns the slots that are in <paramref name="left"/> but not in <paramref name="right"/>.</summary>
@@ -56,9 +61,9 @@ internal sealed class SlotSet
     /// <summary>Creates a set that contains the given slots.</summary>
     public static SlotSet Of(IEnumerable<int> slots)
     {
-        var bits = new ulong[WordCount];
-        foreach (int slot in slots) bits[slot >> 6] |= 1UL << (slot & 63);
-        return new SlotSet(bits);
+        var builder = new Builder();
+        foreach (int slot in slots) builder.Add(slot);
+        return builder.ToSet();
     }
 
     /// <summary>
@@ -97,6 +102,13 @@ internal sealed class SlotSet
 
     public Enumerator GetEnumerator() => new(_bits);
 
+    public bool Equals(SlotSet? other) =>
+        other == this || (other?.Count == Count && _bits.AsSpan().SequenceEqual(other._bits));
+
+    public override bool Equals(object? obj) => Equals(obj as SlotSet);
+
+    public override int GetHashCode() => Count;
+
     // Returns the slots of this set that are in mask (if flip is 0) or that are not in mask (if flip has all bits set).
     // If the result is empty or equals this set, as it usually does, an existing instance is returned to avoid an
     // allocation.
@@ -111,6 +123,17 @@ internal sealed class SlotSet
 
         if (!bits.ContainsAnyExcept(0UL)) return Empty;
         return bits.SequenceEqual(_bits) ? this : new SlotSet(bits.ToArray());
+    }
+
+    /// <summary>Collects slots for a new <see cref="SlotSet"/>.</summary>
+    public sealed class Builder
+    {
+        private readonly ulong[] _bits = new ulong[WordCount];
+
+        public void Add(int slot) => _bits[slot >> 6] |= 1UL << (slot & 63);
+
+        /// <summary>Returns the set of the added slots. The builder must not be used afterwards.</summary>
+        public SlotSet ToSet() => new(_bits);
     }
 
     /// <summary>Enumerates the slots of a <see cref="SlotSet"/> in ascending order without allocating.</summary>

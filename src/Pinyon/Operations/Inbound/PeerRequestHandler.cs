@@ -18,15 +18,13 @@ namespace Pinyon.Operations.Inbound;
 /// </summary>
 /// <param name="groups">The groups that this node stores.</param>
 /// <param name="views">The source of the current cluster view.</param>
-/// <param name="migrator">Migrates slots from this node to their new owners.</param>
-/// <param name="importer">Imports the slots that are assigned to this node.</param>
+/// <param name="slots">Decides which slots this node serves.</param>
 /// <param name="budget">The message budget from which a reply's bytes are reserved before values are copied.</param>
 /// <param name="node">The node's shared clocks, counters and logger.</param>
 internal sealed class PeerRequestHandler(
     GroupRegistry groups,
     ViewPublisher views,
-    SlotMigrator migrator,
-    SlotImporter importer,
+    SlotCoordinator slots,
     MessageBudget budget,
     NodeContext node)
     : IPeerHandler
@@ -81,11 +79,7 @@ internal sealed class PeerRequestHandler(
             PeerOperation.RenewReadLease => ([], BudgetReservation.None),
             PeerOperation.ProbeMembers =>
                 (FallbackWritePolicy.StartProbingMembers(view, request), BudgetReservation.None),
-            PeerOperation.ImportSlots => (
-                [await migrator.HandleImportRequestAsync(request) with { Version = importer.RunId }],
-                BudgetReservation.None),
-            PeerOperation.MigrateSlots =>
-                ([await importer.HandleMigrationRequestAsync(request)], BudgetReservation.None),
+            PeerOperation.ExchangeSlotStatus => ([await slots.HandleAsync(request)], BudgetReservation.None),
             PeerOperation.Publish => (await Channels.HandleAsync(request), BudgetReservation.None),
             PeerOperation.CountSubscribers => (Channels.Collector.HandleCount(request), BudgetReservation.None),
             PeerOperation.ListSubscriptions =>
@@ -98,6 +92,7 @@ internal sealed class PeerRequestHandler(
                 await _readHandler.HandleAsync(group, view, request, readLease, cancellationToken),
             PeerOperation.Invalidate => (InvalidateNearCache(group, request), BudgetReservation.None),
             PeerOperation.ReportReads => (group.ReceiveReadReport(request), BudgetReservation.None),
+            PeerOperation.DropEntries => ([await group.DropEntriesAsync(request)], BudgetReservation.None),
             PeerOperation.Explain or PeerOperation.Touch =>
                 await ReadMetadataAsync(group, view, request, cancellationToken),
             PeerOperation.Scan => await ScanAsync(group, view, request, cancellationToken),
@@ -120,7 +115,7 @@ internal sealed class PeerRequestHandler(
         if (watch is not null) watch.Result = RequestMeasurement.Answered;
         // Reply with a ring checksum of 0, which means "not joined yet", until this node has started to join the
         // cluster. Other members then keep sending the requests for this node's slots to fallback nodes.
-        ulong ring = importer.HasStarted ? view.RingChecksum : 0;
+        ulong ring = slots.HasStarted ? view.RingChecksum : 0;
         return new PeerReply(ring, node.Clock.Now, results, lease.Number, lease.Milliseconds)
         {
             Reservation = share,

@@ -1,0 +1,108 @@
+using Pinyon.Messages;
+using Pinyon.Routing;
+
+namespace Pinyon.Peering.Codecs;
+
+/// <summary>
+/// Wire format: sender's name, address, weight u16 and run ID u64 | sequence u64 | outage start u64 | the properties of
+/// <see cref="SlotStatus"/>, in the order of their declaration. A set of slots is a flag, followed by a bitmap unless
+/// the set is empty.
+/// </summary>
+internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
+{
+    public override SlotStatusMessage? Read(ref MessageReader message)
+    {
+        string name = message.ReadName();
+        string address = message.ReadText();
+        int weight = message.ReadUInt16();
+        ulong memberRunId = message.ReadUInt64();
+        ulong sequence = message.ReadUInt64();
+        ulong outageStart = message.ReadUInt64();
+        SlotStatus? status = ReadStatus(ref message);
+        bool isValidMember = Member.IsValidName(name) && HostPort.TryParse(address, out _) && weight <= Member.MaxWeight;
+        if (status is null || !isValidMember) return null;
+        var sender = new Member(name, address, weight) { RunId = memberRunId };
+        return new SlotStatusMessage(status, sequence, sender, outageStart);
+    }
+
+    protected override void Write(SlotStatusMessage detail, ref MessageWriter message)
+    {
+        message.Write(detail.Sender.Name);
+        message.Write(detail.Sender.Address.ToString());
+        message.Write((ushort)detail.Sender.Weight);
+        message.Write(detail.Sender.RunId);
+        message.Write(detail.Sequence);
+        message.Write(detail.OutageStart);
+
+        SlotStatus status = detail.Status;
+        message.Write(status.RunId);
+        message.Write(status.RingChecksum);
+        message.Write(status.IsLeaving);
+        WriteSlots(status.Wanted, ref message);
+        WriteSlots(status.Owned, ref message);
+        WriteSlots(status.Draining, ref message);
+        WriteSlots(status.Complete, ref message);
+        message.Write(status.Round);
+        for (int count = 0; count <= GroupOptions.MaxReplicaCount; count++)
+        {
+            // Each set contains the previous one, so send only the difference.
+            WriteSlots(status.Replicated[count] - (count == 0 ? SlotSet.Empty : status.Replicated[count - 1]), ref message);
+        }
+
+        WriteSlots(status.Synced, ref message);
+        message.Write(status.Transfer?.Id ?? 0);
+        WriteSlots(status.Transfer?.Slots ?? SlotSet.Empty, ref message);
+        message.Write(status.Generation);
+        message.Write(status.AcknowledgedRunId);
+        message.Write(status.AcknowledgedGeneration);
+        message.Write(status.AcknowledgedRound);
+        message.Write(status.AcknowledgedTransferId);
+    }
+
+    private static SlotStatus? ReadStatus(ref MessageReader message)
+    {
+        var status = new SlotStatus(message.ReadUInt64())
+        {
+            RingChecksum = message.ReadUInt64(),
+            IsLeaving = message.ReadBoolean(),
+            Wanted = ReadSlots(ref message),
+            Owned = ReadSlots(ref message),
+            Draining = ReadSlots(ref message),
+            Complete = ReadSlots(ref message),
+            Round = message.ReadInt64(),
+            Replicated = ReadReplicaSlots(ref message),
+            Synced = ReadSlots(ref message),
+            Transfer = ReadTransfer(ref message),
+            Generation = message.ReadInt64(),
+            AcknowledgedRunId = message.ReadUInt64(),
+            AcknowledgedGeneration = message.ReadInt64(),
+            AcknowledgedRound = message.ReadInt64(),
+            AcknowledgedTransferId = message.ReadInt64(),
+        };
+        return message.IsMalformed ? null : status;
+    }
+
+    private static ReplicaSlots ReadReplicaSlots(ref MessageReader message)
+    {
+        var added = new SlotSet[GroupOptions.MaxReplicaCount + 1];
+        for (int count = 0; count < added.Length; count++) added[count] = ReadSlots(ref message);
+        int maxCount = Math.Max(Array.FindLastIndex(added, static slots => !slots.IsEmpty), 0);
+        return ReplicaSlots.Create(maxCount, count => added[count]);
+    }
+
+    private static SlotTransfer? ReadTransfer(ref MessageReader message)
+    {
+        long id = message.ReadInt64();
+        SlotSet slots = ReadSlots(ref message);
+        return id == 0 ? null : new SlotTransfer(id, slots);
+    }
+
+    private static SlotSet ReadSlots(ref MessageReader message) =>
+        message.ReadBoolean() ? message.ReadSlots() : SlotSet.Empty;
+
+    private static void WriteSlots(SlotSet slots, ref MessageWriter message)
+    {
+        message.Write(!slots.IsEmpty);
+        if (!slots.IsEmpty) message.Write(slots);
+    }
+}

@@ -1,0 +1,17 @@
+namespace Pinyon.Cluster;
+
+/// <summary>The operations that the request path needs from the component that decides which slots are served.</summary>
+internal interface ISlotCoordinator
+{
+    /// <summary>
+    /// Returns whether this process has just resumed after a pause, and fallback nodes may have writes for its slots.
+    /// That lasts until those writes have arrived, and for one second at most.
+    /// </summary>
+    bool IsResuming();
+
+    /// <summary>Asks a member for its slots again, because a request suggests that they have changed.</summary>
+    void Recheck(Member member);
+
+    /// <summary>Publishes the slot states that follow from the events so far, such as a member's failure.</summary>
+    Task PublishAsync();
+}

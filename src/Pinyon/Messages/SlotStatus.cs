@@ -1,0 +1,60 @@
+using Pinyon.Routing;
+
+namespace Pinyon.Messages;
+
+/// <summary>
+/// Everything that one member tells another about its slots. A status is a complete snapshot, so the latest one
+/// replaces all earlier ones, and a status can be lost or repeated.
+/// </summary>
+/// <param name="RunId">The run ID of the sender's process.</param>
+internal sealed record SlotStatus(ulong RunId)
+{
+    // These properties are the same for every receiver.
+
+    /// <summary>The checksum of the sender's member list.</summary>
+    public ulong RingChecksum { get; init; }
+
+    /// <summary>Whether the sender is leaving the cluster, and therefore wants no slots and no replicas.</summary>
+    public bool IsLeaving { get; init; }
+
+    /// <summary>The slots that the sender should own according to its member list and the reachable members.</summary>
+    public SlotSet Wanted { get; init; } = SlotSet.Empty;
+
+    /// <summary>The slots that the sender serves, or is transferring to another member.</summary>
+    public SlotSet Owned { get; init; } = SlotSet.Empty;
+
+    /// <summary>The slots whose entries the sender is sending to their owner, because the owner may lack them.</summary>
+    public SlotSet Draining { get; init; } = SlotSet.Empty;
+
+    /// <summary>The slots of which the sender has a complete copy.</summary>
+    public SlotSet Complete { get; init; } = SlotSet.Empty;
+
+    /// <summary>The number of the sender's latest request for a fresh status from every member.</summary>
+    public long Round { get; init; }
+
+    // These properties concern one receiver.
+
+    /// <summary>The slots whose entries the sender replicates to the receiver, which must store them.</summary>
+    public ReplicaSlots Replicated { get; init; } = ReplicaSlots.Empty;
+
+    /// <summary>The subset of <see cref="Replicated"/> whose existing entries the receiver has all been sent.</summary>
+    public SlotSet Synced { get; init; } = SlotSet.Empty;
+
+    /// <summary>The slots whose ownership passes to the receiver, or null.</summary>
+    public SlotTransfer? Transfer { get; init; }
+
+    /// <summary>A number that changes whenever the sender may have dropped entries that the receiver sent.</summary>
+    public long Generation { get; init; }
+
+    /// <summary>The run ID of the process whose status the following properties acknowledge.</summary>
+    public ulong AcknowledgedRunId { get; init; }
+
+    /// <summary>The receiver's latest <see cref="Generation"/> that the sender has seen.</summary>
+    public long AcknowledgedGeneration { get; init; }
+
+    /// <summary>The receiver's latest <see cref="Round"/> that the sender has seen.</summary>
+    public long AcknowledgedRound { get; init; }
+
+    /// <summary>The ID of the receiver's latest <see cref="Transfer"/> that the sender has accepted.</summary>
+    public long AcknowledgedTransferId { get; init; }
+}

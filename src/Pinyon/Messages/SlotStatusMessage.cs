@@ -1,0 +1,11 @@
+namespace Pinyon.Messages;
+
+/// <summary>The request and the reply of <see cref="PeerOperation.ExchangeSlotStatus"/>.</summary>
+/// <param name="Status">The sender's status.</param>
+/// <param name="Sequence">A number that is higher in each later status of the same process.</param>
+/// <param name="Sender">The sender, so that a receiver whose member list lacks the sender can reach it.</param>
+/// <param name="OutageStart">
+/// The clock value from which the sender may have missed the receiver's removals, or 0 if there was no recent outage.
+/// </param>
+internal sealed record SlotStatusMessage(SlotStatus Status, ulong Sequence, Member Sender, ulong OutageStart)
+    : PeerDetail;

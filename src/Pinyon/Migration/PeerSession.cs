@@ -1,0 +1,162 @@
+using Pinyon.Cluster;
+using Pinyon.Messages;
+
+namespace Pinyon.Migration;
+
+/// <summary>
+/// Delivers this node's latest <see cref="SlotStatus"/> to one member, whose reply carries the member's own status.
+/// This class is thread-safe.
+/// </summary>
+/// <param name="member">The member.</param>
+/// <param name="coordinator">Receives the member's status and failures.</param>
+/// <param name="views">Provides the link to the member.</param>
+/// <param name="node">The shared services of this node.</param>
+internal sealed class PeerSession(Member member, SlotCoordinator coordinator, ViewPublisher views, NodeContext node)
+    : IDisposable
+{
+    /// <summary>The number of failed exchanges with a reachable member after which no round waits for it.</summary>
+    private const int MaxAttempts = 3;
+
+    /// <summary>How long to wait for a member's status. The reply can wait for the member's write barrier.</summary>
+    private static readonly TimeSpan ReplyTimeout = TimeSpan.FromSeconds(2);
+
+    private readonly Lock _lock = new();
+    private SlotStatus? _status;
+    private ulong _sequence;
+    private bool _mustSend;
+    private bool _isSending;
+    private bool _isDisposed;
+    private (ulong RunId, ulong Sequence)? _received;
+    private ulong? _previousRunId;
+
+    /// <summary>The member, as last seen in the member list or in its own status.</summary>
+    public Member Member { get; set; } = member;
+
+    /// <summary>The monotonic time at which the member became unreachable, or null while it is reachable.</summary>
+    public long? DownSince { get; set; }
+
+    /// <summary>Sends entries to the member.</summary>
+    public required PeerSynchronizer Synchronizer { get; init; }
+
+    /// <summary>Replaces the status, and sends it if it has changed and <paramref name="send"/> is set.</summary>
+    public void SetStatus(SlotStatus status, ulong sequence, bool send)
+    {
+        lock (_lock)
+        {
+            if (status == _status) return;
+            _status = status;
+            _sequence = sequence;
+        }
+
+        if (send) Send();
+    }
+
+    /// <summary>Sends the status even if the member has it, in order to get the member's current status.</summary>
+    public void Send()
+    {
+        lock (_lock)
+        {
+            _mustSend = true;
+            if (_isSending || _status is null) return;
+            _isSending = true;
+        }
+
+        node.Tasks.Run(SendAllAsync);
+    }
+
+    /// <summary>Returns the status for a reply. It then needs no request, because the member repeats a failed one.</summary>
+    public SlotStatusMessage? CreateReply()
+    {
+        lock (_lock) return TakeMessageLocked();
+    }
+
+    /// <summary>Returns false for a message that a later one of the member has overtaken.</summary>
+    public bool TryAccept(SlotStatusMessage message)
+    {
+        ulong runId = message.Status.RunId;
+        lock (_lock)
+        {
+            if (runId == _previousRunId || (runId == _received?.RunId && message.Sequence < _received?.Sequence))
+            {
+                return false;
+            }
+
+            if (runId != _received?.RunId) _previousRunId = _received?.RunId;
+            _received = (runId, message.Sequence);
+            return true;
+        }
+    }
+
+    public void Dispose()
+    {
+        lock (_lock) _isDisposed = true;
+        Synchronizer.Dispose();
+    }
+
+    private SlotStatusMessage? TakeMessageLocked()
+    {
+        if (_status is null) return null;
+        _mustSend = false;
+        return new SlotStatusMessage(_status, _sequence, views.Current.Self, coordinator.GetOutageStart(Member.Name));
+    }
+
+    private SlotStatusMessage? TakeNextMessage()
+    {
+        lock (_lock)
+        {
+            _isSending = _mustSend && !_isDisposed && !views.IsDisposed;
+            return _isSending ? TakeMessageLocked() : null;
+        }
+    }
+
+    // A member that is down gets the status when its link opens again.
+    private async Task SendAllAsync()
+    {
+        int failures = 0;
+        while (TakeNextMessage() is { } message)
+        {
+            MemberLink? link = views.Current.FindLink(Member.Name);
+            try
+            {
+                if (await ExchangeAsync(link, message) is { } reply) await coordinator.OnStatusAsync(reply);
+                else coordinator.OnPeerDown(Member.Name, hasExited: false); // The member has not joined yet.
+                failures = 0;
+            }
+            catch (Exception exception) when (exception is PeerException or ObjectDisposedException)
+            {
+                if (link is { State: not LinkState.Down }) await link.ProbeAsync();
+                if (link?.State is LinkState.Down || (link is null && IsUnreachable(exception)))
+                {
+                    bool hasExited = link?.HasExited ?? exception is PeerException { IsConnectionRefused: true };
+                    if (views.Current.FindLink(Member.Name) == link) coordinator.OnPeerDown(Member.Name, hasExited);
+                    else Send();
+                }
+                else if (++failures < MaxAttempts)
+                {
+                    Send();
+                }
+                else
+                {
+                    coordinator.OnPeerSilent(Member.Name);
+                }
+            }
+        }
+
+        static bool IsUnreachable(Exception exception) => exception is PeerException
+        {
+            Failure: PeerFailure.Unreachable or PeerFailure.TimedOut,
+        };
+    }
+
+    // A process that is not in the member list is reached over a temporary connection.
+    private async Task<SlotStatusMessage?> ExchangeAsync(MemberLink? link, SlotStatusMessage message)
+    {
+        var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
+        var request = new PeerRequest(
+            PeerOperation.ExchangeSlotStatus, PinyonNodeOptions.DefaultGroup, header, [new PeerItem { Detail = message }]);
+        using IPeer? temporary = link is null ? views.Connect(Member) : null;
+        PeerReply reply = await (link?.SendAsync(request, ReplyTimeout, CancellationToken.None)
+            ?? temporary!.SendAsync(request, ReplyTimeout, CancellationToken.None));
+        return reply.Results[0].Detail is SlotStatusMessage status && status.Sender.Name == Member.Name ? status : null;
+    }
+}

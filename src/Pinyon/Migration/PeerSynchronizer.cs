@@ -1,0 +1,139 @@
+using Pinyon.Cluster;
+using Pinyon.Diagnostics;
+using Pinyon.Replication;
+
+namespace Pinyon.Migration;
+
+/// <summary>
+/// Runs the scan and the flush that <see cref="SlotStateMachine"/> requests for one member, and logs their progress.
+/// Calls must not run concurrently.
+/// </summary>
+/// <param name="name">The member's name.</param>
+/// <param name="stream">The replication stream to the member.</param>
+/// <param name="scanners">The scanners of all groups.</param>
+/// <param name="coordinator">Receives the completions.</param>
+/// <param name="node">The shared services of this node.</param>
+internal sealed class PeerSynchronizer(
+    string name,
+    ReplicationStream stream,
+    IEnumerable<SlotScanner> scanners,
+    SlotCoordinator coordinator,
+    NodeContext node)
+    : IDisposable
+{
+    /// <summary>How long sealed slots may stay unserved while their last writes are being sent.</summary>
+    private static readonly TimeSpan SealTimeout = TimeSpan.FromSeconds(1);
+
+    private static readonly TimeSpan LogInterval = TimeSpan.FromSeconds(5);
+
+    private PeerState _peer = new(name);
+    private CancellationTokenSource? _scanCancellation;
+    private CancellationTokenSource? _flushCancellation;
+    private volatile SlotScan? _migrationScan;
+    private (long Entries, long Bytes) _unlogged;
+
+    /// <summary>The latest scan of the running migration to the member, or null.</summary>
+    public SlotScan? MigrationScan => _migrationScan;
+
+    /// <summary>Starts and stops work to match the member's state, which the cluster view must already reflect.</summary>
+    public void Update(PeerState peer, bool canSend)
+    {
+        PeerState before = _peer;
+        _peer = peer;
+        LogMigration(before, peer);
+        stream.SetPaused(!canSend);
+        if (!canSend && peer.Synced.IsEmpty) stream.Clear();
+        if (peer.Scan != before.Scan) Restart(ref _scanCancellation, peer.Scan, StartScan);
+        if (peer.Flush != before.Flush) Restart(ref _flushCancellation, peer.Flush, StartFlush);
+    }
+
+    public void Dispose()
+    {
+        _scanCancellation?.Cancel();
+        _flushCancellation?.Cancel();
+        stream.SetPaused(true);
+    }
+
+    private static void Restart(
+        ref CancellationTokenSource? cancellation, SyncRequest? request, Action<SyncRequest, CancellationToken> start)
+    {
+        cancellation?.Cancel();
+        cancellation = request is null ? null : new CancellationTokenSource();
+        if (request is not null) start(request, cancellation!.Token);
+    }
+
+    private void StartScan(SyncRequest request, CancellationToken cancellationToken)
+    {
+        bool isJoining = _peer.Owned.IsEmpty;
+        long startedAt = node.Time.Now;
+        var scan = new SlotScan(name, request.Slots, node.TimeProvider, cancellationToken)
+        {
+            IsThrottled = () => isJoining && coordinator.MayThrottle(startedAt),
+        };
+        if (request.IsMigration)
+        {
+            coordinator.CountMigrated(TakeMigrationScan());
+            _migrationScan = scan;
+        }
+
+        node.Tasks.Run(() => ScanAsync(request, scan));
+    }
+
+    private async Task ScanAsync(SyncRequest request, SlotScan scan)
+    {
+        using ITimer progress = node.TimeProvider.CreateTimer(
+            _ => NodeLog.MigrationProgress(node.Logger, scan.Entries, scan.Bytes), null, LogInterval, LogInterval);
+        await Task.WhenAll(scanners.Select(scanner => scanner.SendAsync(scan)));
+        if (!request.IsMigration && scan.Entries > 0)
+        {
+            NodeLog.ReplicaResynced(node.Logger, name, scan.Slots.Count, scan.Entries, scan.Bytes);
+        }
+
+        await coordinator.ApplyAsync(machine => machine.OnScanCompleted(name, request));
+    }
+
+    private void StartFlush(SyncRequest request, CancellationToken cancellationToken)
+    {
+        Task flush = stream.FlushAsync(request.Slots);
+        node.Tasks.Run(async () =>
+        {
+            try
+            {
+                TimeSpan timeout = request.IsMigration ? SealTimeout : Timeout.InfiniteTimeSpan;
+                await flush.WaitAsync(timeout, node.TimeProvider, cancellationToken);
+                await coordinator.ApplyAsync(machine => machine.OnFlushCompleted(name, request));
+            }
+            catch (TimeoutException)
+            {
+                await coordinator.ApplyAsync(machine => machine.OnFlushTimedOut(name, request));
+            }
+        });
+    }
+
+    private void LogMigration(PeerState before, PeerState peer)
+    {
+        if (before.Migrating.IsEmpty && !peer.Migrating.IsEmpty)
+        {
+            NodeLog.MigrationStarted(node.Logger, peer.Migrating.Count, name);
+        }
+
+        long migratedSlots = peer.MigratedSlotCount - before.MigratedSlotCount;
+        bool isIdle = peer.Migrating.IsEmpty && peer.Scan?.IsMigration is not true;
+        if (isIdle) coordinator.CountMigrated(TakeMigrationScan());
+        if (migratedSlots > 0)
+        {
+            coordinator.CountMigrated(new MigrationStatistics { SlotsMigrated = migratedSlots });
+            NodeLog.MigrationCompleted(node.Logger, (int)migratedSlots, name, _unlogged.Entries, _unlogged.Bytes);
+        }
+
+        if (isIdle || migratedSlots > 0) _unlogged = default;
+    }
+
+    private MigrationStatistics TakeMigrationScan()
+    {
+        var sent = new MigrationStatistics { Entries = _migrationScan?.Entries ?? 0, Bytes = _migrationScan?.Bytes ?? 0 };
+        _migrationScan = null;
+        _unlogged = (_unlogged.Entries + sent.Entries, _unlogged.Bytes + sent.Bytes);
+        return sent;
+    }
+}

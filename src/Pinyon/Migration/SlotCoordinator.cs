@@ -1,0 +1,451 @@
+using System.Collections.Concurrent;
+using Pinyon.Cluster;
+using Pinyon.Cluster.Slots;
+using Pinyon.Diagnostics;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Replication;
+using Pinyon.Routing;
+using Pinyon.Timing;
+
+namespace Pinyon.Migration;
+
+/// <summary>
+/// Drives <see cref="SlotStateMachine"/>: turns membership changes, link changes, messages and time into its events, and
+/// carries out its decisions. This class is thread-safe.
+/// </summary>
+/// <param name="views">Publishes the cluster view.</param>
+/// <param name="scanners">The scanners of all groups. Each enumeration reflects the groups at that time.</param>
+/// <param name="replication">The replication streams and the history of outages.</param>
+/// <param name="node">The shared services of this node.</param>
+internal sealed class SlotCoordinator(
+    ViewPublisher views, IEnumerable<SlotScanner> scanners, ReplicationContext replication, NodeContext node)
+    : ISlotCoordinator, IViewObserver, IDisposable
+{
+    /// <summary>The maximum number of processes outside the member list whose slots this node tracks.</summary>
+    public const int MaxUnlistedPeers = 256;
+
+    /// <summary>The run ID in the status of all members that start a cluster together, without joining.</summary>
+    private const ulong FoundingRunId = 0;
+
+    /// <summary>How long a member may be down before it is replaced as a replica, and no leave waits for it.</summary>
+    private static readonly TimeSpan AbsenceTimeout = TimeSpan.FromSeconds(10);
+
+    /// <summary>The interval at which the status is sent again while slots are moving, which detects failures.</summary>
+    private static readonly TimeSpan RepeatInterval = TimeSpan.FromSeconds(1);
+
+    /// <summary>The shortest pause of this process after which other members may have considered it down.</summary>
+    private static readonly TimeSpan MinPause = TimeSpan.FromMilliseconds(900);
+
+    /// <summary>How long updates wait after a pause for the writes that fallback nodes have accepted.</summary>
+    private static readonly TimeSpan ResumeTimeout = TimeSpan.FromSeconds(1);
+
+    /// <summary>How long a scan stays throttled, and how long after a member's loss no scan is throttled.</summary>
+    private static readonly TimeSpan ThrottleWindow = TimeSpan.FromMinutes(1);
+
+    private readonly Lock _lock = new();
+    private readonly SemaphoreSlim _publishLock = new(1);
+    private readonly ConcurrentDictionary<string, PeerSession> _sessions = new(StringComparer.Ordinal);
+    private volatile SlotStateMachine? _machine;
+    private TaskCompletionSource _published = new();
+    private MigrationStatistics _totals;
+    private bool _hasChanged;
+    private ulong _sequence = node.Clock.Now;
+    private long _repeatedAt;
+    private long _lastLossAt = int.MinValue;
+    private long _runningAt = node.Time.Now;
+    private long _resumingUntil;
+
+    /// <summary>Whether this node takes part in the cluster. Until then, it neither sends nor accepts a status.</summary>
+    public bool HasStarted => _machine is not null;
+
+    /// <summary>The slots that are migrating and importing now, and the totals since the node started.</summary>
+    public MigrationStatistics Statistics
+    {
+        get
+        {
+            SlotStates states = views.Current.States;
+            lock (_lock)
+            {
+                return _totals with
+                {
+                    SlotsMigrating = states.Migrating.Count,
+                    SlotsImporting = states.Importing.Count,
+                    Entries = _totals.Entries + MigrationScans.Sum(scan => scan.Entries),
+                    Bytes = _totals.Bytes + MigrationScans.Sum(scan => scan.Bytes),
+                    EntriesDropped = node.Counters.EntriesDroppedAfterOutage.Value,
+                };
+            }
+        }
+    }
+
+    /// <summary>The latest scan of each running migration.</summary>
+    public IEnumerable<SlotScan> MigrationScans =>
+        _sessions.Values.Select(session => session.Synchronizer.MigrationScan).OfType<SlotScan>();
+
+    /// <summary>Starts serving the assigned slots at once. Call this before the node handles requests.</summary>
+    public void Found()
+    {
+        SlotStateMachine machine = CreateMachine(FoundingRunId);
+        machine.OnFounding();
+        _machine = machine;
+        Decisions decisions = TakeDecisionsLocked(machine);
+        views.Initialize(this, decisions.States);
+        CarryOut(decisions, sendsStatus: false);
+    }
+
+    /// <summary>Starts importing, and completes when every member has answered or is down.</summary>
+    public async Task JoinAsync(CancellationToken cancellationToken)
+    {
+        lock (_lock)
+        {
+            SlotStateMachine machine = _machine ?? CreateMachine(node.RunId);
+            machine.OnRoundRequested();
+            _machine = machine;
+            _hasChanged = true;
+        }
+
+        await WaitUntilAsync(static machine => !machine.IsInRound, cancellationToken);
+    }
+
+    /// <summary>Hands over all slots and replicas, for a graceful leave.</summary>
+    public async Task LeaveAsync(CancellationToken cancellationToken)
+    {
+        bool isFirst = !node.IsLeaving;
+        node.IsLeaving = true;
+        if (!HasStarted) return;
+        try
+        {
+            Apply(static machine => machine.OnLeaving());
+            await WaitUntilAsync(static machine => machine.CanExit, cancellationToken);
+
+            // Deliver the final status, so that no member takes this node's exit for a loss of slots.
+            Apply(static machine => machine.OnRoundRequested());
+            await WaitUntilAsync(static machine => machine.CanExit, cancellationToken);
+        }
+        catch (OperationCanceledException) when (isFirst)
+        {
+            LogUnmigratedSlots();
+            throw;
+        }
+    }
+
+    /// <summary>Handles a <see cref="PeerOperation.ExchangeSlotStatus"/> request.</summary>
+    public async ValueTask<PeerResult> HandleAsync(PeerRequest request)
+    {
+        var message = (SlotStatusMessage)request.Items[0].Detail!;
+        ClusterView view = views.Current;
+        MemberLink? link = view.FindLink(message.Sender.Name);
+        bool isFull = link is null && _sessions.Count >= view.Links.Length + MaxUnlistedPeers;
+        if (!HasStarted || message.Sender.Name == view.Self.Name || isFull) return new PeerResult(PeerStatus.Busy);
+
+        // Wait for the link to reopen, so that the reply already reflects the member's return.
+        if (link?.State is LinkState.Down)
+        {
+            await link.ProbeAsync().CompletesWithinAsync(LinkProber.PingTimeout / 2, node.TimeProvider, default);
+        }
+
+        await OnStatusAsync(message);
+        return new PeerResult(PeerStatus.Found)
+        {
+            Detail = _sessions.GetValueOrDefault(message.Sender.Name)?.CreateReply(),
+        };
+    }
+
+    /// <summary>Runs the periodic work: detects pauses and absent members, and repeats the status.</summary>
+    public void Tick()
+    {
+        IsResuming();
+        long now = node.Time.Now;
+        if (now - _repeatedAt < RepeatInterval.TotalMilliseconds || _machine is not { } machine) return;
+        _repeatedAt = now;
+        lock (_lock)
+        {
+            foreach (PeerState peer in machine.Peers.ToArray())
+            {
+                if (_sessions.TryGetValue(peer.Name, out PeerSession? session)) CheckPeerLocked(peer, session, now);
+            }
+        }
+    }
+
+    /// <summary>Handles a change of the groups, or of their replica counts on any member.</summary>
+    /// <param name="membersWithMoreReplicas">The members whose replica count for some group has risen.</param>
+    public void OnGroupsChanged(string[] membersWithMoreReplicas) => Apply(machine =>
+    {
+        machine.OnReplicaCountsChanged(GetReplicaCounts());
+        Array.ForEach(membersWithMoreReplicas, machine.OnWritesDropped);
+    });
+
+    /// <inheritdoc/>
+    public bool IsResuming()
+    {
+        long now = node.Time.Now;
+        long pause = now - Volatile.Read(ref _runningAt);
+        if (pause >= MinPause.TotalMilliseconds) BeginResuming(now);
+        else if (pause > 0) Volatile.Write(ref _runningAt, now);
+        return now < Volatile.Read(ref _resumingUntil);
+    }
+
+    /// <inheritdoc/>
+    public void Recheck(Member member) => _sessions.GetValueOrDefault(member.Name)?.Send();
+
+    /// <inheritdoc/>
+    public async Task PublishAsync()
+    {
+        await _publishLock.WaitAsync();
+        TaskCompletionSource published;
+        try
+        {
+            Decisions decisions;
+            lock (_lock)
+            {
+                if (!_hasChanged || views.IsDisposed) return;
+                decisions = TakeDecisionsLocked(_machine!);
+            }
+
+            // Publishing waits for the writes to the slots that this node no longer serves. Only then may a flush start.
+            await views.PublishStatesAsync(decisions.States);
+            CarryOut(decisions, sendsStatus: true);
+            published = Interlocked.Exchange(ref _published, new TaskCompletionSource());
+        }
+        finally
+        {
+            _publishLock.Release();
+        }
+
+        published.TrySetResult();
+    }
+
+    public void Dispose()
+    {
+        foreach (PeerSession session in _sessions.Values) session.Dispose();
+        _published.TrySetResult();
+    }
+
+    void IViewObserver.OnViewChanged(ClusterView before, ClusterView after)
+    {
+        if (before.Slots == after.Slots) return;
+        Apply(machine => machine.OnMembersChanged(after.Slots));
+        foreach (MemberLink link in before.Links.Except(after.Links)) Recheck(link.Member);
+    }
+
+    void IViewObserver.OnLinkChanged(MemberLink link)
+    {
+        if (link.State is LinkState.Down) OnPeerDown(link.Member.Name, link.HasExited);
+        else if (_sessions.GetValueOrDefault(link.Member.Name) is { DownSince: not null } session) session.Send();
+    }
+
+    // The following members are for PeerSession and PeerSynchronizer.
+
+    internal Task OnStatusAsync(SlotStatusMessage message) => ApplyAsync(machine =>
+    {
+        PeerSession session = GetSessionLocked(message.Sender);
+        if (!session.TryAccept(message)) return;
+        string name = session.Member.Name;
+        MemberLink? link = views.Current.FindLink(name);
+        bool isReachable = link?.State is not LinkState.Down;
+        session.Member = link?.Member ?? message.Sender;
+        link?.RecordStatus(message.Status);
+        if (message.Status.IsLeaving) _lastLossAt = node.Time.Now;
+        if (isReachable)
+        {
+            session.DownSince = null;
+            replication.Outages.End(name, message.Status.RunId, message.OutageStart);
+        }
+
+        machine.OnStatus(name, message.Status, isReachable);
+    });
+
+    internal void OnPeerDown(string name, bool hasExited) => Apply(machine =>
+    {
+        if (machine.FindPeer(name) is not { } peer || !_sessions.TryGetValue(name, out PeerSession? session)) return;
+        session.DownSince ??= node.Time.Now;
+        if (peer.Status is { } status)
+        {
+            _lastLossAt = node.Time.Now;
+            replication.Outages.Begin(name, status.RunId);
+        }
+
+        machine.OnPeerDown(name, isAbsent: hasExited);
+        if (hasExited) machine.OnWritesDropped(name);
+    });
+
+    internal void OnPeerSilent(string name) => Apply(machine => machine.OnPeerSilent(name));
+
+    internal ulong GetOutageStart(string member) => replication.Outages.GetOwnStart(member);
+
+    /// <summary>
+    /// Returns whether a scan to a joining member is throttled. It is not while entries have fewer copies than usual.
+    /// </summary>
+    internal bool MayThrottle(long scanStartedAt)
+    {
+        long windowStart = node.Time.Now - (long)ThrottleWindow.TotalMilliseconds;
+        return !node.IsLeaving && scanStartedAt > windowStart && Volatile.Read(ref _lastLossAt) < windowStart;
+    }
+
+    internal void CountMigrated(MigrationStatistics more)
+    {
+        lock (_lock)
+        {
+            _totals = _totals with
+            {
+                SlotsMigrated = _totals.SlotsMigrated + more.SlotsMigrated,
+                Entries = _totals.Entries + more.Entries,
+                Bytes = _totals.Bytes + more.Bytes,
+            };
+        }
+    }
+
+    /// <summary>Passes an event to the state machine, and completes when its decisions have been published.</summary>
+    internal Task ApplyAsync(Action<SlotStateMachine> raise)
+    {
+        Raise(raise);
+        return PublishAsync();
+    }
+
+    // Passes an event to the state machine, and publishes its decisions in the background. The caller may hold locks.
+    private void Apply(Action<SlotStateMachine> raise)
+    {
+        if (Raise(raise)) node.Tasks.Run(PublishAsync);
+    }
+
+    private bool Raise(Action<SlotStateMachine> raise)
+    {
+        lock (_lock)
+        {
+            if (_machine is not { } machine) return false;
+
+            // A node that is refused while it joins is leaving too (see GroupRegistry).
+            if (node.IsLeaving && !machine.IsLeaving) machine.OnLeaving();
+            raise(machine);
+            _hasChanged = true;
+            return true;
+        }
+    }
+
+    private void BeginResuming(long now) => Apply(machine =>
+    {
+        if (now - _runningAt < MinPause.TotalMilliseconds) return;
+        machine.OnRoundRequested();
+        if (!machine.HasAllWrites) Volatile.Write(ref _resumingUntil, now + (long)ResumeTimeout.TotalMilliseconds);
+        Volatile.Write(ref _runningAt, now);
+    });
+
+    private void CheckPeerLocked(PeerState peer, PeerSession session, long now)
+    {
+        var downtime = TimeSpan.FromMilliseconds(now - (session.DownSince ?? now));
+        MemberLink? link = views.Current.FindLink(peer.Name);
+        if (peer.Presence is Presence.Down && downtime >= AbsenceTimeout)
+        {
+            Apply(machine => machine.OnPeerDown(peer.Name, isAbsent: true));
+        }
+
+        if (link is null && downtime.TotalMilliseconds >= ExpirationPolicy.TombstoneLifetime)
+        {
+            Apply(machine => machine.OnWritesDropped(peer.Name));
+        }
+
+        bool isReachable = link is null ? peer.IsUp : link.State is not LinkState.Down;
+        if (isReachable && !(_machine!.IsSettled && peer.IsUp)) session.Send();
+    }
+
+    private SlotStateMachine CreateMachine(ulong runId) =>
+        new(views.Current.Self.Name, runId, views.Current.Slots, GetReplicaCounts(), SlotSet.All);
+
+    private (int Min, int Max) GetReplicaCounts()
+    {
+        ReplicaCounts[] counts = [.. scanners.Select(scanner => scanner.Counts).DefaultIfEmpty(new ReplicaCounts(0))];
+        return (counts.Min(each => each.Lowest), counts.Max(each => each.Highest));
+    }
+
+    private Decisions TakeDecisionsLocked(SlotStateMachine machine)
+    {
+        _hasChanged = false;
+        if (machine.HasAllWrites) Volatile.Write(ref _resumingUntil, 0);
+        ClusterView view = views.Current;
+        foreach (PeerState peer in machine.Peers)
+        {
+            Member? listed = view.FindLink(peer.Name)?.Member ?? machine.FindListedMember(peer.Name);
+            if (listed is not null) GetSessionLocked(listed).Member = listed;
+        }
+
+        PeerSession[] forgotten = [.. _sessions.Values.Where(session => machine.FindPeer(session.Member.Name) is null)];
+        foreach (string name in forgotten.Select(session => session.Member.Name))
+        {
+            _sessions.TryRemove(name, out _);
+            replication.Streams.TryRemove(name, out _);
+        }
+
+        return new Decisions(
+            machine.GetStates(peer => _sessions[peer.Name].Member),
+            [.. machine.Peers.Select(peer => (_sessions[peer.Name], peer.Clone(), machine.GetStatus(peer)))],
+            forgotten,
+            ++_sequence);
+    }
+
+    private void CarryOut(Decisions decisions, bool sendsStatus)
+    {
+        foreach (PeerSession session in decisions.Forgotten) session.Dispose();
+        foreach ((PeerSession session, PeerState peer, SlotStatus status) in decisions.Peers)
+        {
+            session.SetStatus(status, decisions.Sequence, sendsStatus);
+            session.Synchronizer.Update(peer, canSend: peer.IsUp && views.Current.FindLink(peer.Name) is not null);
+        }
+    }
+
+    private PeerSession GetSessionLocked(Member member)
+    {
+        string name = member.Name;
+        if (_sessions.TryGetValue(name, out PeerSession? known)) return known;
+        var stream = new ReplicationStream(name, node, onOverflow: () => OnOverflow(name));
+        replication.Streams[name] = stream;
+        return _sessions[name] = new PeerSession(member, this, views, node)
+        {
+            Synchronizer = new PeerSynchronizer(name, stream, scanners, this, node),
+        };
+    }
+
+    // The dropped keys may include removals, so an overflow counts as an outage even if the member is reachable.
+    private void OnOverflow(string name) => Apply(machine =>
+    {
+        if (machine.FindPeer(name)?.Status is { } status) replication.Outages.Begin(name, status.RunId);
+        machine.OnWritesDropped(name);
+    });
+
+    // Publishes pending events first, so that the condition holds for the published view too.
+    private async Task WaitUntilAsync(Func<SlotStateMachine, bool> condition, CancellationToken cancellationToken)
+    {
+        while (!views.IsDisposed)
+        {
+            bool isMet;
+            Task nextChange;
+            lock (_lock)
+            {
+                isMet = condition(_machine!);
+                nextChange = Volatile.Read(ref _published).Task;
+            }
+
+            await PublishAsync().WaitAsync(cancellationToken);
+            if (isMet) break;
+            await nextChange.WaitAsync(cancellationToken);
+        }
+
+        await Task.Yield(); // Do not run the caller's code on a connection's thread.
+    }
+
+    private void LogUnmigratedSlots()
+    {
+        SlotSet slots = views.Current.States.Migrating;
+        long entries = scanners.Sum(scanner => scanner.CountEntries(slots));
+        long missing = entries - MigrationScans.Sum(scan => scan.Entries);
+        if (missing <= 0) return;
+        NodeLog.MigrationTimedOut(node.Logger, slots.Count, missing, entries, node.DescribeOption("MigrationTimeout"));
+    }
+
+    /// <summary>A copy of the state machine's outputs, which is carried out without the lock.</summary>
+    private sealed record Decisions(
+        SlotStates States,
+        (PeerSession Session, PeerState State, SlotStatus Status)[] Peers,
+        PeerSession[] Forgotten,
+        ulong Sequence);
+}

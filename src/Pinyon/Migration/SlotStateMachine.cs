@@ -1,0 +1,608 @@
+using Pinyon.Cluster.Slots;
+using Pinyon.Messages;
+using Pinyon.Routing;
+
+namespace Pinyon.Migration;
+
+/// <summary>
+/// Decides which slots this node serves, stores and sends to other members. Joins, leaves, failures, restarts and
+/// network partitions are all handled by the same transitions.
+/// </summary>
+/// <remarks>
+/// The state machine has no clock, lock or task, and is not thread-safe. Its driver, <see cref="SlotCoordinator"/>,
+/// passes events to the methods whose names start with "On". It then publishes <see cref="GetStates"/>, sends each
+/// member <see cref="GetStatus"/>, and runs each member's <see cref="PeerState.Scan"/> and
+/// <see cref="PeerState.Flush"/>.
+/// </remarks>
+internal sealed class SlotStateMachine
+{
+    // Each slot is in one of five states on this node:
+    //
+    //                 an owner replicates the slot here
+    //        None ───────────────────────────────────────► Replica ◄──────────────────────┐
+    //          │  ◄───────────────────────────────────────  │  │ ▲                        │
+    //          │      the slot's owner no longer does       │  │ │ flushed to the owner   │ transfer
+    //          │                                            │  ▼ │                        │ acknowledged
+    //          │ takeover or transfer ┌─────────────────────┘ Draining ◄──────────────┐   │
+    //          │                      │    ┌─────────────────────┘ ▲     target down  │   │
+    //          ▼                      ▼    ▼                       │                  │   │
+    //          └───────────────────►  Owner ───────────────────────┘                  │   │
+    //                                  │ ▲     the preferred member owns the slot too │   │
+    //   the preferred member is synced ▼ │ the target is lost before the transfer     │   │
+    //                                 Sealed ─────────────────────────────────────────┴───┘
+    //
+    //   Owner      Serves the slot, and keeps the first members of its preference list synced.
+    //   Sealed     Has stopped serving, flushes its last writes to the preferred member, and transfers the slot.
+    //   Replica    Stores the entries that an owner sends. If that owner is lost, a complete copy starts draining.
+    //   Draining   Has entries that the slot's owner may lack, and sends them to that owner.
+    //   None       Stores no entries. Leftover entries are dropped (see GroupInvalidator).
+    //
+    // The preferred member of a slot is the first one in its preference list that is neither leaving nor unreachable
+    // (see Placement). A slot that no reachable member owns is taken over by its heir: the first member with a complete
+    // copy, or else the preferred member. A fallback node is simply the owner of a slot that it has taken over.
+    //
+    // The heir takes over at once if the owner was lost. Otherwise it first asks all members for their status twice,
+    // because one round could miss a slot that is moving between two of them.
+    //
+    // A slot has two owners only after a member was considered down while it was running. Both then have writes, so the
+    // one that is not preferred drains to the other, and the higher version of each key wins.
+    //
+    // All rules are written as operations on sets of slots, but treat each slot on its own.
+
+    private readonly string _name;
+    private readonly ulong _runId;
+    private readonly SlotSet _slots;
+    private OrderedDictionary<string, PeerState> _peers = new(StringComparer.Ordinal);
+    private SlotTable _table;
+    private (int Min, int Max) _replicaCounts;
+    private Placement? _placement;
+    private Dictionary<string, SlotSet> _heirs = [];
+    private long _lastId;
+
+    /// <summary>Creates the state machine of a node that has no entries, and has not heard from any member.</summary>
+    /// <param name="name">This node's name.</param>
+    /// <param name="runId">The run ID of this process.</param>
+    /// <param name="table">The slot table of the member list.</param>
+    /// <param name="replicaCounts">The lowest and the highest replica count of any group on any member.</param>
+    /// <param name="slots">The slots to manage: all slots, or fewer in a test.</param>
+    public SlotStateMachine(string name, ulong runId, SlotTable table, (int Min, int Max) replicaCounts, SlotSet slots)
+    {
+        _name = name;
+        _runId = runId;
+        _table = table;
+        _replicaCounts = replicaCounts;
+        _slots = slots;
+        AddMembers();
+    }
+
+    /// <summary>The slots in the Owner state.</summary>
+    public SlotSet Owned { get; private set; } = SlotSet.Empty;
+
+    /// <summary>The slots in the Draining state.</summary>
+    public SlotSet Draining { get; private set; } = SlotSet.Empty;
+
+    /// <summary>The slots in any state but None.</summary>
+    public ReplicaSlots Stored { get; private set; } = ReplicaSlots.Empty;
+
+    /// <summary>The stored slots of which this node has received all entries.</summary>
+    public SlotSet Complete { get; private set; } = SlotSet.Empty;
+
+    /// <summary>The slots whose owner became unreachable, until another owner is known.</summary>
+    public SlotSet Lost { get; private set; } = SlotSet.Empty;
+
+    /// <summary>The slots that this node would take over, and that have had no owner since the round began.</summary>
+    public SlotSet OwnerlessInThisRound { get; private set; } = SlotSet.Empty;
+
+    /// <summary>The slots that this node would take over, and that have had no owner for a whole round.</summary>
+    public SlotSet OwnerlessInLastRound { get; private set; } = SlotSet.Empty;
+
+    /// <inheritdoc cref="SlotStatus.Round"/>
+    public long Round { get; private set; }
+
+    public bool IsLeaving { get; private set; }
+
+    /// <summary>The other members, and the processes that are not in the member list but may still have slots.</summary>
+    public IEnumerable<PeerState> Peers => _peers.Values;
+
+    /// <summary>Whether a member that is not down has yet to answer the current round.</summary>
+    public bool IsInRound =>
+        Peers.Any(peer => peer.Presence is Presence.Unknown || (peer.IsUp && peer.AnsweredRound < Round));
+
+    /// <summary>Whether this leaving node has handed over all entries, or no member could accept them.</summary>
+    public bool CanExit => !IsInRound && (Stored.Any.IsEmpty || !Peers.Any(CouldAcceptSlots));
+
+    /// <summary>Whether no reachable member has writes for the slots that this node serves.</summary>
+    public bool HasAllWrites =>
+        !IsInRound && (Owned & Union(UpPeers, peer => peer.Owned | peer.Status!.Draining)).IsEmpty;
+
+    /// <summary>Whether every slot is in its final state, so that this node waits for no other member.</summary>
+    public bool IsSettled { get; private set; }
+
+    private IEnumerable<PeerState> UpPeers => Peers.Where(peer => peer.IsUp);
+
+    /// <summary>The slots in the Owner and Sealed states, which other members must not take over.</summary>
+    private SlotSet Claimed => Owned | Union(Peers, peer => peer.Sealed);
+
+    private SlotSet Wanted => _placement!.GetPreferred(_name);
+
+    public PeerState? FindPeer(string name) => _peers.GetValueOrDefault(name);
+
+    /// <summary>Returns the member with the given name, or null if it is missing from the list or is a lite member.</summary>
+    public Member? FindListedMember(string name) =>
+        _table.Members.IndexOf(name) is >= 0 and var index ? _table.Members.Members[index] : null;
+
+    /// <summary>
+    /// Starts a node whose members all start now, empty and with the same list and run ID, so that they can serve their
+    /// slots without exchanging a status.
+    /// </summary>
+    public void OnFounding()
+    {
+        UpdatePlacement();
+        Owned = Wanted;
+        foreach (PeerState peer in Peers)
+        {
+            SlotSet owned = _placement!.GetPreferred(peer.Name);
+            ReplicaSlots replicated = GetCopies(_name, owned);
+            peer.Presence = Presence.Up;
+            peer.Generation = 0;
+            peer.Replicated = GetCopies(peer.Name, Owned);
+            peer.Synced = peer.Replicated.Any;
+            peer.Status = new SlotStatus(_runId)
+            {
+                RingChecksum = _table.RingChecksum,
+                Wanted = owned,
+                Owned = owned,
+                Complete = GetCopies(peer.Name, _slots).Any,
+                Replicated = replicated,
+                Synced = replicated.Any,
+            };
+        }
+
+        Step();
+    }
+
+    /// <summary>Starts handing over all slots and replicas.</summary>
+    public void OnLeaving()
+    {
+        IsLeaving = true;
+        OnRoundRequested();
+    }
+
+    /// <summary>Asks every member for a fresh status. This is also the first event of a node that joins.</summary>
+    public void OnRoundRequested()
+    {
+        Round++;
+        Step();
+    }
+
+    public void OnMembersChanged(SlotTable table)
+    {
+        _table = table;
+        AddMembers();
+        Step();
+    }
+
+    /// <summary>Handles a change of the lowest or highest replica count of any group on any member.</summary>
+    public void OnReplicaCountsChanged((int Min, int Max) replicaCounts)
+    {
+        if (replicaCounts == _replicaCounts) return;
+        _replicaCounts = replicaCounts;
+        Step();
+    }
+
+    /// <summary>Handles a member's status. The driver discards a status that is older than an earlier one.</summary>
+    /// <param name="name">The member's name.</param>
+    /// <param name="status">The member's status.</param>
+    /// <param name="isReachable">Whether this node can send to the member too.</param>
+    public void OnStatus(string name, SlotStatus status, bool isReachable)
+    {
+        // 1. Another run ID means that the previous process, and everything that it stored, is gone.
+        PeerState? peer = _peers.GetValueOrDefault(name);
+        if (peer is null || (peer.Status is { } known && known.RunId != status.RunId))
+        {
+            if (peer is not null) MarkDown(peer, Presence.Absent);
+            peer = AddPeer(name, Presence.Absent);
+        }
+
+        // 2. Ignore the parts of the status that are meant for an earlier process of this node.
+        if (status.AcknowledgedRunId != _runId)
+        {
+            status = status with { Synced = SlotSet.Empty, Transfer = null, Generation = 0 };
+        }
+        else
+        {
+            peer.AnsweredRound = Math.Max(peer.AnsweredRound, status.AcknowledgedRound);
+            if (peer.Transfer?.Id == status.AcknowledgedTransferId) CompleteTransfer(peer);
+        }
+
+        // 3. Start over if either node has dropped entries that the other had sent.
+        if (status.Generation != peer.Status?.Generation)
+        {
+            peer.Transfer = null;
+            ClearSynced(peer, _slots);
+        }
+
+        if (status.AcknowledgedGeneration != peer.Generation)
+        {
+            status = status with { Synced = SlotSet.Empty, Transfer = null };
+        }
+
+        // 4. Accept a transfer. Its sender claims the slots until it has seen the acknowledgement.
+        if (status.Transfer is { } transfer)
+        {
+            if (transfer.Id > peer.AcceptedTransferId) AcceptTransfer(peer, transfer);
+            status = status with { Owned = status.Owned - transfer.Slots };
+        }
+
+        peer.Status = status;
+        if (isReachable) peer.Presence = Presence.Up;
+        Step();
+    }
+
+    /// <summary>Handles a member that has become unreachable, or has been so for long enough to be replaced.</summary>
+    public void OnPeerDown(string name, bool isAbsent)
+    {
+        if (!_peers.TryGetValue(name, out PeerState? peer)) return;
+        bool staysAbsent = peer.Presence is Presence.Absent or Presence.Unknown;
+        MarkDown(peer, isAbsent || staysAbsent ? Presence.Absent : Presence.Down);
+        Step();
+    }
+
+    /// <summary>Stops waiting for the status of a member that is reachable, but does not send its status.</summary>
+    public void OnPeerSilent(string name)
+    {
+        if (!_peers.TryGetValue(name, out PeerState? peer)) return;
+        peer.AnsweredRound = Round;
+        if (peer.Presence is Presence.Unknown) peer.Presence = Presence.Absent;
+        Step();
+    }
+
+    /// <summary>Handles the loss of writes that were queued for a member, which must then be sent all entries.</summary>
+    public void OnWritesDropped(string name)
+    {
+        if (_peers.TryGetValue(name, out PeerState? peer)) ClearSynced(peer, _slots);
+        Step();
+    }
+
+    public void OnScanCompleted(string name, SyncRequest scan)
+    {
+        if (_peers.GetValueOrDefault(name) is not { } peer || peer.Scan != scan) return;
+        peer.Synced |= peer.Scanning;
+        peer.Scanning = SlotSet.Empty;
+        Step();
+    }
+
+    public void OnFlushCompleted(string name, SyncRequest flush)
+    {
+        if (_peers.GetValueOrDefault(name) is not { } peer || peer.Flush != flush) return;
+        Draining -= flush.Slots;
+        if (flush.IsMigration) peer.Transfer = new SlotTransfer(++_lastId, peer.Sealed);
+        Step();
+    }
+
+    /// <summary>Resumes serving the sealed slots of a flush that takes too long, and starts their migration over.</summary>
+    public void OnFlushTimedOut(string name, SyncRequest flush)
+    {
+        if (_peers.GetValueOrDefault(name) is not { } peer || peer.Flush != flush) return;
+        ClearSynced(peer, peer.Sealed);
+        Step();
+    }
+
+    /// <summary>Returns the status to send to a member.</summary>
+    public SlotStatus GetStatus(PeerState peer)
+    {
+        SlotSet claimed = Claimed;
+        return new SlotStatus(_runId)
+        {
+            RingChecksum = _table.RingChecksum,
+            IsLeaving = IsLeaving,
+            Wanted = Wanted,
+            Owned = claimed,
+            Draining = Draining,
+            Complete = Complete,
+            Round = Round,
+            Replicated = peer.Replicated & claimed,
+            Synced = peer.Synced & claimed,
+            Transfer = peer.Transfer,
+            Generation = peer.Generation,
+            AcknowledgedRunId = peer.Status?.RunId ?? 0,
+            AcknowledgedGeneration = peer.Status?.Generation ?? 0,
+            AcknowledgedRound = peer.Status?.Round ?? 0,
+            AcknowledgedTransferId = peer.AcceptedTransferId,
+        };
+    }
+
+    /// <summary>Returns the snapshot by which requests are served, redirected and replicated.</summary>
+    /// <param name="getMember">Returns the address and identity of a peer.</param>
+    public SlotStates GetStates(Func<PeerState, Member> getMember) => new(Owned, Wanted - Owned)
+    {
+        Sealed = Claimed - Owned,
+        Draining = Draining,
+        Migrating = Union(Peers, peer => peer.Migrating | peer.Sealed) | Draining,
+        Stored = Stored,
+        Complete = Complete,
+        Peers = [.. Peers.Select(peer => new PeerSlots(getMember(peer), peer.IsUp)
+        {
+            Served = peer.IsUp ? peer.Owned | peer.Sealed | _heirs.GetValueOrDefault(peer.Name, SlotSet.Empty)
+                : SlotSet.Empty,
+            Complete = peer.IsUp ? peer.Status!.Complete : SlotSet.Empty,
+            Outgoing = peer.Replicated,
+            Incoming = peer.Status?.Replicated ?? ReplicaSlots.Empty,
+        })],
+    };
+
+    /// <summary>Returns an independent copy, with which a test can explore several orders of events.</summary>
+    public SlotStateMachine Clone()
+    {
+        var clone = (SlotStateMachine)MemberwiseClone();
+        clone._peers = new(Peers.Select(peer => KeyValuePair.Create(peer.Name, peer.Clone())), StringComparer.Ordinal);
+        return clone;
+    }
+
+    // Applies the transitions that follow from the current state, whichever event has caused it.
+    private void Step()
+    {
+        // 1. Take over the slots that have no owner.
+        UpdatePlacement();
+        SlotSet ownedElsewhere = Union(UpPeers, peer => peer.Owned);
+        SlotSet ownerless = _slots - Claimed - ownedElsewhere;
+        TakeOver(ownerless);
+
+        // 2. Hand over the slots that another member should own.
+        foreach (PeerState peer in Peers) HandOver(peer);
+
+        // 3. Choose the members that receive this node's writes, and send them the entries that they lack.
+        SlotSet claimed = Claimed;
+        ChooseReplicas(claimed);
+        foreach (PeerState peer in Peers) RequestScanAndFlush(peer);
+
+        // 4. Drop the slots in which this node has no role.
+        UpdateStored(claimed | Draining, ownedElsewhere);
+
+        // 5. Forget the processes that are neither members nor reachable, unless writes are queued for them.
+        foreach (PeerState peer in Peers.Where(peer => !IsListed(peer) && !peer.IsUp).ToArray())
+        {
+            if (peer.Synced.IsEmpty) _peers.Remove(peer.Name);
+        }
+
+        bool isMoving = !(ownerless | Draining | (Wanted - Owned)).IsEmpty;
+        IsSettled = !isMoving && !IsLeaving && !IsInRound && UpPeers.All(IsAtRest);
+    }
+
+    private void TakeOver(SlotSet ownerless)
+    {
+        Lost &= ownerless;
+        _heirs = _placement!.SelectFirstCopies(ownerless, GetComplete);
+        SlotSet uncopied = ownerless - Union(_heirs.Values, slots => slots);
+        foreach (PeerState peer in UpPeers) AddHeir(peer.Name, uncopied);
+        AddHeir(_name, uncopied);
+
+        SlotSet inherited = _heirs[_name];
+        SlotSet candidates = inherited | (uncopied & GetUnwantedSlots());
+        SlotSet taken = inherited & Lost;
+        OwnerlessInThisRound &= candidates;
+        OwnerlessInLastRound &= candidates;
+        while (!IsInRound && !(candidates - taken).IsEmpty)
+        {
+            taken |= OwnerlessInThisRound & OwnerlessInLastRound;
+            OwnerlessInLastRound = OwnerlessInThisRound - taken;
+            OwnerlessInThisRound = candidates - taken;
+            if (!OwnerlessInThisRound.IsEmpty) Round++;
+        }
+
+        Owned |= taken;
+        Draining -= taken;
+        Lost -= taken;
+
+        void AddHeir(string name, SlotSet slots) =>
+            _heirs[name] = _heirs.GetValueOrDefault(name, SlotSet.Empty) | (_placement.GetPreferred(name) & slots);
+    }
+
+    // Returns the slots that no member would take over otherwise: all members are leaving, or the preferred member has
+    // a different member list and prefers another. Of two such members, the one with the lower name takes the slot.
+    private SlotSet GetUnwantedSlots()
+    {
+        if (!IsListed(_name)) return SlotSet.Empty;
+        if (!_placement!.HasPreferredOwners) return _slots;
+        IEnumerable<PeerState> disagreeing = UpPeers.Where(peer =>
+            peer.Status!.RingChecksum != _table.RingChecksum && string.CompareOrdinal(_name, peer.Name) < 0);
+        return IsLeaving
+            ? SlotSet.Empty
+            : Union(disagreeing, peer => _placement.GetPreferred(peer.Name) - peer.Status!.Wanted);
+    }
+
+    private void HandOver(PeerState peer)
+    {
+        // Unless this node is leaving, the member must agree. Otherwise two members with different member lists could
+        // pass a slot back and forth.
+        SlotSet due = peer.IsUp ? _placement!.GetPreferred(peer.Name) : SlotSet.Empty;
+        if (!IsLeaving && peer.IsUp) due &= peer.Status!.Wanted;
+
+        // Owner → Draining
+        SlotSet ownedTwice = Owned & due & peer.Owned;
+        Owned -= ownedTwice;
+        Draining |= ownedTwice;
+
+        // Owner → Sealed, or back if the conditions no longer hold. A transfer that was sent cannot be withdrawn.
+        if (peer.Transfer is null)
+        {
+            SlotSet candidates = Owned | peer.Sealed;
+            peer.Sealed = candidates & due & peer.Synced & peer.Replicated[_replicaCounts.Min];
+            Owned = candidates - peer.Sealed;
+        }
+
+        peer.Migrating = (Owned & due) | peer.Sealed;
+    }
+
+    private void ChooseReplicas(SlotSet claimed)
+    {
+        // A former replica remains a spare replica until the members that replace it have been synced.
+        var desired = Peers.ToDictionary(peer => peer, peer => GetCopies(peer.Name, claimed));
+        var incomplete = new SlotSet[_replicaCounts.Max + 1];
+        for (int count = 0; count < incomplete.Length; count++)
+        {
+            incomplete[count] = Union(Peers, peer => desired[peer][count] - (peer.Synced & peer.Replicated[count]));
+        }
+
+        foreach (PeerState peer in Peers)
+        {
+            ReplicaSlots before = peer.Replicated;
+            ReplicaSlots inSync = before & peer.Synced;
+            if (peer.IsUp && IsListed(peer))
+            {
+                ReplicaSlots spare = Create(count => inSync[count] & incomplete[count]);
+                SlotSet handedOver = peer.Sealed | (Draining & peer.Owned);
+                peer.Replicated = Create(count => desired[peer][count] | spare[count] | handedOver);
+            }
+            else
+            {
+                // Keep queuing the writes that the member misses (hinted handoff), so that it needs no scan later.
+                peer.Replicated = inSync & (peer.IsUp ? claimed & peer.Owned : claimed | Lost);
+            }
+
+            ClearSynced(peer, (before.Any - peer.Replicated.Any) | peer.Replicated.GetSlotsMissingFrom(before));
+        }
+    }
+
+    private void RequestScanAndFlush(PeerState peer)
+    {
+        bool canSend = peer.IsUp && IsListed(peer);
+        if (!canSend) peer.Scanning = SlotSet.Empty;
+        if (peer.Scanning.IsEmpty)
+        {
+            // Send the slots that the member is to own before its replicas, so that it can start serving earlier.
+            SlotSet missing = canSend ? peer.Replicated.Any - peer.Synced : SlotSet.Empty;
+            SlotSet migrating = missing & (peer.Migrating | Draining);
+            peer.Scanning = migrating.IsEmpty ? missing : migrating;
+            peer.Scan = missing.IsEmpty ? null : new SyncRequest(peer.Scanning, isMigration: !migrating.IsEmpty);
+        }
+
+        SlotSet toTransfer = peer.Transfer is null ? peer.Sealed : SlotSet.Empty;
+        SlotSet toFlush = canSend ? toTransfer | (Draining & peer.Synced) : SlotSet.Empty;
+        bool isRunning = peer.Flush is { } flush && flush.Slots.Equals(toFlush) && flush.IsMigration != toTransfer.IsEmpty;
+        if (!isRunning) peer.Flush = toFlush.IsEmpty ? null : new SyncRequest(toFlush, !toTransfer.IsEmpty);
+    }
+
+    // This is the one rule for retaining entries. A slot's entries stay while this node has a role in the slot, while
+    // an owner replicates it here, or until it has an owner again.
+    private void UpdateStored(SlotSet held, SlotSet ownedElsewhere)
+    {
+        ReplicaSlots before = Stored;
+        Stored = UpPeers.Aggregate((before - ownedElsewhere) | held, (all, peer) => all | peer.Status!.Replicated);
+        Complete = (Complete | held | Union(UpPeers, peer => peer.Status!.Synced)) & Stored.Any;
+
+        SlotSet dropped = before.GetSlotsMissingFrom(Stored);
+        foreach (PeerState peer in Peers.Where(peer => peer is { IsUp: false, Status: not null }))
+        {
+            if (!(dropped & peer.Status!.Replicated.Any).IsEmpty) peer.Generation = ++_lastId;
+        }
+    }
+
+    private void MarkDown(PeerState peer, Presence presence)
+    {
+        bool wasUp = peer.IsUp;
+        peer.Presence = presence;
+
+        // Sealed → Draining, because the member may have accepted the transfer and passed the slots on. Without a
+        // transfer, Sealed → Owner.
+        SlotSet transferred = peer.Transfer?.Slots ?? SlotSet.Empty;
+        Owned |= peer.Sealed - transferred;
+        Draining |= transferred;
+        Lost |= transferred;
+        peer.Sealed = SlotSet.Empty;
+        peer.Transfer = null;
+        if (!wasUp) return;
+
+        // The member has all of this node's entries in the slots that it owns, so it will need only the later writes.
+        SlotSet held = Claimed | Draining;
+        Lost |= peer.Owned;
+        AssumeSynced(peer, peer.Owned - held);
+
+        // Replica → Draining
+        SlotSet stillReplicated = Union(UpPeers, other => other.Status!.Replicated.Any);
+        Draining |= (peer.Status!.Replicated.Any & Complete) - stillReplicated - held;
+    }
+
+    private void AcceptTransfer(PeerState source, SlotTransfer transfer)
+    {
+        source.AcceptedTransferId = transfer.Id;
+        SlotSet gained = (transfer.Slots & _slots) - Claimed;
+        foreach (PeerState peer in Peers) ClearSynced(peer, gained);
+        AssumeSynced(source, gained - Draining);
+        Owned |= gained;
+        Draining -= gained;
+    }
+
+    // Sealed → Replica
+    private static void CompleteTransfer(PeerState target)
+    {
+        target.MigratedSlotCount += target.Sealed.Count;
+        target.Sealed = SlotSet.Empty;
+        target.Transfer = null;
+    }
+
+    private void AssumeSynced(PeerState peer, SlotSet slots)
+    {
+        peer.Replicated |= Create(_ => slots);
+        peer.Synced |= slots;
+    }
+
+    private static void ClearSynced(PeerState peer, SlotSet slots)
+    {
+        peer.Synced -= slots;
+        peer.Scanning -= slots;
+    }
+
+    private void UpdatePlacement()
+    {
+        Presence[] presences = [.. _table.Members.Members.Select(member => GetPresence(member.Name))];
+        if (_placement?.Matches(_table, presences) is not true) _placement = new Placement(_slots, _table, presences);
+
+        Presence GetPresence(string name)
+        {
+            PeerState? peer = _peers.GetValueOrDefault(name);
+            bool isLeaving = name == _name ? IsLeaving : peer is { IsLeaving: true };
+            if (isLeaving) return Presence.Absent;
+            return peer is null or { Presence: Presence.Unknown } ? Presence.Up : peer.Presence;
+        }
+    }
+
+    // A lite member has no peers, unless it has been an owner before.
+    private void AddMembers()
+    {
+        if (!IsListed(_name) && Stored.Any.IsEmpty) return;
+        foreach (Member member in _table.Members.Members)
+        {
+            if (member.Name != _name && !_peers.ContainsKey(member.Name)) AddPeer(member.Name, Presence.Unknown);
+        }
+    }
+
+    private PeerState AddPeer(string name, Presence presence) =>
+        _peers[name] = new PeerState(name) { Presence = presence, Generation = ++_lastId };
+
+    private bool IsListed(string name) => FindListedMember(name) is not null;
+
+    private bool IsListed(PeerState peer) => IsListed(peer.Name);
+
+    private bool CouldAcceptSlots(PeerState peer) =>
+        IsListed(peer) && !peer.IsLeaving && peer.Presence is not Presence.Absent;
+
+    private bool IsAtRest(PeerState peer) =>
+        IsListed(peer) && !peer.IsLeaving && peer.Migrating.IsEmpty && peer.Status!.RingChecksum == _table.RingChecksum;
+
+    private SlotSet GetComplete(string name)
+    {
+        if (name == _name) return Complete;
+        return _peers.GetValueOrDefault(name) is { IsUp: true } peer ? peer.Status!.Complete : SlotSet.Empty;
+    }
+
+    private ReplicaSlots GetCopies(string name, SlotSet slots) =>
+        Create(count => _placement!.GetCopies(name, slots, count));
+
+    // Creates the sets for the replica counts that groups have. The sets of lower counts are empty.
+    private ReplicaSlots Create(Func<int, SlotSet> getSlots) =>
+        ReplicaSlots.Create(_replicaCounts.Max, count => count < _replicaCounts.Min ? SlotSet.Empty : getSlots(count));
+
+    private static SlotSet Union<T>(IEnumerable<T> items, Func<T, SlotSet> getSlots) =>
+        items.Aggregate(SlotSet.Empty, (all, item) => all | getSlots(item));
+}

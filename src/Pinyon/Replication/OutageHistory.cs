@@ -1,0 +1,112 @@
+using Pinyon.Cluster;
+using Pinyon.Entries;
+using Pinyon.Timing;
+
+namespace Pinyon.Replication;
+
+/// <summary>
+/// Records from which time this node and another member may have missed each other's removals, so that neither brings
+/// removed entries back (data resurrection). This class is thread-safe.
+/// </summary>
+/// <param name="node">The shared services of this node.</param>
+internal sealed class OutageHistory(NodeContext node)
+{
+    // A removal normally reaches a member as a queued key or as a tombstone. But streams overflow, and tombstones expire
+    // or are dropped early. The store then remembers only the highest version of the forgotten removals in each slot:
+    // its tombstone watermark. If that version is from the time of an outage, any older entry of the other side may be
+    // one of the removed keys, so it is dropped:
+    //
+    // * The owner rejects such an entry when the other member sends it (ReplicationReceiver).
+    // * Before a scan, the sender tells the other member to drop such entries (SlotScanner).
+
+    /// <summary>The maximum number of recorded outages. When it is reached, the oldest outage is discarded.</summary>
+    public const int MaxOutages = 1_024;
+
+    /// <summary>How long other members may have served a member's slots before this node detects the outage.</summary>
+    private static readonly TimeSpan MaxDetectionDelay = TimeSpan.FromSeconds(30);
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<string, Outage> _outages = new(StringComparer.Ordinal);
+
+    /// <summary>The number of recorded outages.</summary>
+    public int Count
+    {
+        get
+        {
+            lock (_lock) return _outages.Count;
+        }
+    }
+
+    /// <summary>Records that a member's process is missing writes from now on.</summary>
+    public void Begin(string member, ulong runId)
+    {
+        ulong start = HybridClock.Subtract(node.Clock.Now, MaxDetectionDelay);
+        lock (_lock)
+        {
+            Outage known = FindLocked(member) ?? new Outage();
+            ulong missedSince = known.RunId == runId ? Earliest(known.MissedSince, start) : start;
+            SetLocked(member, new Outage(runId, missedSince, Earliest(known.Start, start)));
+        }
+    }
+
+    /// <summary>Records that a member is reachable, and when it says that its outage began (0 if it had none).</summary>
+    public void End(string member, ulong runId, ulong reportedStart)
+    {
+        lock (_lock)
+        {
+            Outage? known = FindLocked(member);
+            if (known is null && reportedStart == 0) return;
+            known ??= new Outage();
+            SetLocked(member, known with
+            {
+                MissedSince = known.RunId == runId ? known.MissedSince : 0,
+                ReportedStart = reportedStart,
+                EndedAt = known.EndedAt ?? node.Time.Now,
+            });
+        }
+    }
+
+    /// <summary>Returns when this node lost contact with a member, or 0 if there was no recent outage.</summary>
+    public ulong GetOwnStart(string member) => Find(member)?.Start ?? 0;
+
+    /// <summary>Returns when either node lost contact with the other, or 0 if there was no recent outage.</summary>
+    public ulong GetStart(string member) => Find(member) is { } each ? Earliest(each.Start, each.ReportedStart) : 0;
+
+    /// <summary>Returns since when a member's current process may have missed this node's removals, or 0.</summary>
+    public ulong GetMissedSince(string member) => Find(member)?.MissedSince ?? 0;
+
+    private static ulong Earliest(ulong one, ulong other) =>
+        one == 0 || other == 0 ? Math.Max(one, other) : Math.Min(one, other);
+
+    private Outage? Find(string member)
+    {
+        lock (_lock) return FindLocked(member);
+    }
+
+    // An outage stays relevant for the tombstone lifetime after its end, which leaves time to exchange all entries.
+    private Outage? FindLocked(string member)
+    {
+        if (!_outages.TryGetValue(member, out Outage? outage)) return null;
+        if (outage.EndedAt is not { } end || node.Time.Now - end < ExpirationPolicy.TombstoneLifetime) return outage;
+        _outages.Remove(member);
+        return null;
+    }
+
+    private void SetLocked(string member, Outage outage)
+    {
+        _outages[member] = outage;
+        if (_outages.Count > MaxOutages) _outages.Remove(_outages.MinBy(each => each.Value.Start).Key);
+    }
+
+    /// <summary>The clock values at which an outage began. Each is 0 if it does not apply.</summary>
+    /// <param name="RunId">The process that became unreachable.</param>
+    /// <param name="MissedSince">The start for that process. A restarted member has no entries to drop.</param>
+    /// <param name="Start">The start for any process with the member's name.</param>
+    private sealed record Outage(ulong RunId = 0, ulong MissedSince = 0, ulong Start = 0)
+    {
+        public ulong ReportedStart { get; init; }
+
+        /// <summary>The monotonic time at which the member became reachable again, or null.</summary>
+        public long? EndedAt { get; init; }
+    }
+}

@@ -1,0 +1,23 @@
+namespace Pinyon.Replication;
+
+/// <summary>
+/// Describes a write or removal that must be replicated to another member. It identifies the key but does not hold the
+/// value.
+/// </summary>
+/// <param name="Key">The key that was written or removed.</param>
+/// <param name="Version">The version that the write was assigned.</param>
+/// <param name="IsRemoval">
+/// True if the key was removed. Otherwise the replica receives the entry as it is stored at the time of sending.
+/// </param>
+/// <param name="ItemIndex">The index of the corresponding item in the original request.</param>
+internal readonly record struct ReplicaWrite(CacheKey Key, ulong Version, bool IsRemoval = false, int ItemIndex = 0)
+{
+    /// <summary>
+    /// Whether an existing entry is being copied, instead of a new write. A copy is sent with its access frequency, and
+    /// changes nothing at the receiver if the entry no longer exists.
+    /// </summary>
+    public bool IsCopy { get; init; }
+
+    /// <summary>The size of a scanned entry's key and value in bytes, or 0 for a tombstone.</summary>
+    public int Bytes { get; init; }
+}

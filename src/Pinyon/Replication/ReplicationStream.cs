@@ -1,0 +1,194 @@
+using Pinyon.Cluster;
+using Pinyon.Routing;
+
+namespace Pinyon.Replication;
+
+/// <summary>
+/// Queues the keys, of all groups, whose current state one member lacks, and sends them in the background until the
+/// member has accepted them.
+/// </summary>
+/// <param name="member">The name of the receiving member.</param>
+/// <param name="node">The shared services of this node.</param>
+/// <param name="onOverflow">Called, under the stream's lock, before the queued keys are dropped for lack of space.</param>
+internal sealed class ReplicationStream(string member, NodeContext node, Action onOverflow)
+{
+    // One stream carries loaded entries, writes for which no caller waits, writes to a migrating slot, and the writes
+    // that a member misses while it is unreachable (hinted handoff). Existing entries are sent by a scan (SlotScan).
+    //
+    // The stream stores each key once, without its value. The source decides how to send a key's state, so it could
+    // also send only the changed parts of a large value. Each key is copied, because it is usually a slice of a request
+    // that also contains the value. If the keys do not fit, the stream drops them all, and a scan replaces them.
+
+    private const int MaxKeysPerBatch = 512;
+
+    /// <summary>The total key size, in bytes, at which no more keys are added to a batch.</summary>
+    private const long MaxKeyBytesPerBatch = 1 << 20;
+
+    /// <summary>The first delay after a member has refused a whole batch. It doubles with each further refusal.</summary>
+    private static readonly TimeSpan MinRetryDelay = TimeSpan.FromMilliseconds(10);
+
+    private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMilliseconds(200);
+
+    private readonly Lock _lock = new();
+    private readonly Dictionary<(IReplicationSource Source, CacheKey Key), ReplicaWrite> _writes = [];
+    private readonly Queue<(IReplicationSource Source, CacheKey Key)> _order = [];
+    private (SlotSet Slots, TaskCompletionSource Completion)? _flush;
+    private long _keyBytes;
+    private bool _isSending;
+    private bool _isPaused;
+    private volatile bool _isBackedUp;
+
+    /// <summary>Whether the stream has reached one sixteenth of its capacity, so that writers should slow down.</summary>
+    public bool IsBackedUp => _isBackedUp;
+
+    /// <summary>Whether no key is queued or being sent.</summary>
+    public bool IsEmpty
+    {
+        get
+        {
+            lock (_lock) return !_isSending && _writes.Count == 0;
+        }
+    }
+
+    /// <summary>Returns the delay before the next attempt, after the given number of consecutive refusals.</summary>
+    public static TimeSpan GetRetryDelay(int refusals)
+    {
+        TimeSpan delay = MinRetryDelay * Math.Pow(2, Math.Min(refusals - 1, 10));
+        return delay < MaxRetryDelay ? delay : MaxRetryDelay;
+    }
+
+    /// <summary>Queues a key. The caller may hold the key's lock, because nothing is sent on the caller's stack.</summary>
+    public void Mark(IReplicationSource source, in ReplicaWrite write)
+    {
+        lock (_lock)
+        {
+            MarkLocked(source, write);
+            StartSendingLocked();
+        }
+    }
+
+    /// <summary>Stops or resumes sending. A paused stream still queues keys.</summary>
+    public void SetPaused(bool isPaused)
+    {
+        lock (_lock)
+        {
+            _isPaused = isPaused;
+            StartSendingLocked();
+        }
+    }
+
+    /// <summary>Drops the queued keys.</summary>
+    public void Clear()
+    {
+        lock (_lock) ClearLocked();
+    }
+
+    /// <summary>
+    /// Completes when the member has accepted all queued keys of the given slots, which must receive no more writes.
+    /// The task of an earlier flush never completes after this call.
+    /// </summary>
+    public Task FlushAsync(SlotSet slots)
+    {
+        lock (_lock)
+        {
+            var completion = new TaskCompletionSource();
+            _flush = (slots, completion);
+            return !_isSending && TakeCompletedFlushLocked() is not null ? Task.CompletedTask : completion.Task;
+        }
+    }
+
+    private void MarkLocked(IReplicationSource source, in ReplicaWrite write)
+    {
+        if (_writes.TryGetValue((source, write.Key), out ReplicaWrite queued))
+        {
+            // Concurrent writers can mark a key out of order, so keep the higher version.
+            if (write.Version > queued.Version) _writes[(source, write.Key)] = write with { Key = queued.Key };
+            return;
+        }
+
+        MemoryPlan memory = node.MemoryPlan;
+        if (_writes.Count >= memory.QueueKeys || _keyBytes + write.Key.Bytes.Length > memory.QueueBytes)
+        {
+            onOverflow();
+            ClearLocked();
+            return;
+        }
+
+        CacheKey key = write.Key.Copy();
+        _writes.Add((source, key), write with { Key = key });
+        _order.Enqueue((source, key));
+        AddKeyBytesLocked(key.Bytes.Length);
+    }
+
+    private void ClearLocked()
+    {
+        _writes.Clear();
+        _writes.TrimExcess();
+        _order.Clear();
+        _order.TrimExcess();
+        AddKeyBytesLocked(-_keyBytes);
+    }
+
+    private void AddKeyBytesLocked(long bytes)
+    {
+        _keyBytes += bytes;
+        _isBackedUp = _writes.Count >= node.MemoryPlan.QueueKeys / 16 || _keyBytes >= node.MemoryPlan.QueueBytes / 16;
+    }
+
+    private void StartSendingLocked()
+    {
+        if (_isSending || _isPaused || _writes.Count == 0) return;
+        _isSending = true;
+        node.Tasks.Run(SendAllAsync);
+    }
+
+    private async Task SendAllAsync()
+    {
+        int refusals = 0;
+        while (TakeBatch() is { Count: > 0 } batch)
+        {
+            int refusedCount = 0;
+            foreach (var group in batch.GroupBy(each => each.Source, each => each.Write))
+            {
+                IReadOnlyList<ReplicaWrite> refused = await group.Key.SendAsync(member, [.. group]);
+                refusedCount += refused.Count;
+                foreach (ReplicaWrite write in refused) Mark(group.Key, write);
+            }
+
+            refusals = refusedCount == batch.Count ? refusals + 1 : 0;
+            if (refusals > 0) await Task.Delay(GetRetryDelay(refusals), node.TimeProvider, node.Tasks.Stopping);
+        }
+    }
+
+    // Also completes the flush, because no key is in flight between two batches.
+    private List<(IReplicationSource Source, ReplicaWrite Write)> TakeBatch()
+    {
+        List<(IReplicationSource Source, ReplicaWrite Write)> batch = [];
+        TaskCompletionSource? flush;
+        lock (_lock)
+        {
+            flush = TakeCompletedFlushLocked();
+            long bytes = 0;
+            while (!_isPaused && _order.Count > 0 && batch.Count < MaxKeysPerBatch && bytes < MaxKeyBytesPerBatch)
+            {
+                (IReplicationSource Source, CacheKey Key) next = _order.Dequeue();
+                _writes.Remove(next, out ReplicaWrite write);
+                batch.Add((next.Source, write));
+                bytes += next.Key.Bytes.Length;
+            }
+
+            AddKeyBytesLocked(-bytes);
+            _isSending = batch.Count > 0;
+        }
+
+        flush?.SetResult();
+        return batch;
+    }
+
+    private TaskCompletionSource? TakeCompletedFlushLocked()
+    {
+        if (_flush is not { } flush || _order.Any(queued => flush.Slots.Contains(queued.Key.Slot))) return null;
+        _flush = null;
+        return flush.Completion;
+    }
+}

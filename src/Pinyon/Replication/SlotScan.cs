@@ -1,0 +1,42 @@
+using Pinyon.Routing;
+using Pinyon.Timing;
+
+namespace Pinyon.Replication;
+
+/// <summary>The transfer of all entries of some slots to one member, which all groups take part in.</summary>
+/// <param name="member">The name of the receiving member.</param>
+/// <param name="slots">The slots whose entries are sent.</param>
+/// <param name="time">The time provider for the throttle.</param>
+/// <param name="cancellationToken">Stops the scan.</param>
+internal sealed class SlotScan(string member, SlotSet slots, TimeProvider time, CancellationToken cancellationToken)
+{
+    /// <summary>The throttled rate, which allows 15,000 small entries per second, or 28 MB of 10 KB entries.</summary>
+    private const long ThrottledBytesPerSecond = 32 << 20;
+
+    private long _entries;
+    private long _bytes;
+
+    public string Member => member;
+
+    public SlotSet Slots => slots;
+
+    public CancellationToken CancellationToken => cancellationToken;
+
+    /// <summary>Returns whether the scan must currently keep to the rate for a joining member.</summary>
+    public Func<bool> IsThrottled { get; init; } = static () => false;
+
+    /// <summary>Limits the rate of all groups together while <see cref="IsThrottled"/> returns true.</summary>
+    public ByteRateLimiter Throttle { get; } = new(ThrottledBytesPerSecond, time);
+
+    /// <summary>The number of entries that the member has accepted so far.</summary>
+    public long Entries => Interlocked.Read(ref _entries);
+
+    /// <summary>The total size of the keys and values of <see cref="Entries"/>, in bytes.</summary>
+    public long Bytes => Interlocked.Read(ref _bytes);
+
+    public void CountSent(ReplicaWrite[] writes)
+    {
+        Interlocked.Add(ref _entries, writes.Count(static write => write.Bytes > 0));
+        Interlocked.Add(ref _bytes, writes.Sum(static write => (long)write.Bytes));
+    }
+}

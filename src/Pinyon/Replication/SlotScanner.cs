@@ -1,0 +1,143 @@
+using Pinyon.Cluster;
+using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.Routing;
+using Pinyon.Store;
+
+namespace Pinyon.Replication;
+
+/// <summary>
+/// Sends all of one group's entries in a set of slots to another member, in a single scan of the group's store. Slot
+/// migration, replica resync and the merge after a network partition all use it.
+/// </summary>
+/// <param name="store">The group's store.</param>
+/// <param name="reader">Assigns the scanned keys to their slots.</param>
+/// <param name="sender">Sends the batches of entries.</param>
+/// <param name="outages">Tells whether the member may have missed removals.</param>
+/// <param name="node">The shared services of this node.</param>
+internal sealed class SlotScanner(
+    EntryStore store, EntryReader reader, ReplicationSender sender, OutageHistory outages, NodeContext node)
+{
+    // The scan collects keys, and a SendWindow sends them in batches. Each entry is read when its batch is sent, so the
+    // member receives the latest state.
+    //
+    // The most frequently read keys are sent first, so that they survive even if the migration times out. Each
+    // entry carries its access frequency, so that a full member evicts the entries that were never read.
+
+    private const int KeysPerStep = 512;
+    private const int MaxHotKeys = 4_096;
+
+    /// <inheritdoc cref="ReplicationSender.Counts"/>
+    public ReplicaCounts Counts => sender.Counts;
+
+    /// <summary>Returns the number of entries in some slots whose versions are at most the given one.</summary>
+    public long CountEntries(SlotSet slots, ulong maxVersion = ulong.MaxValue)
+    {
+        var counter = new EntryCounter(slots, maxVersion, reader);
+        ulong position = 0;
+        do position = store.Scan(position, KeysPerStep, node.EntryTime.Now, ref counter, ref counter);
+        while (position != 0);
+        return counter.Entries;
+    }
+
+    /// <summary>Sends the group's entries, and retries until the member has accepted them all.</summary>
+    /// <exception cref="OperationCanceledException">The scan was stopped.</exception>
+    public async Task SendAsync(SlotScan scan)
+    {
+        SlotSet slots = scan.Slots & sender.GetSlotsReplicatedTo(scan.Member);
+        if (slots.IsEmpty) return;
+        await ReportForgottenRemovalsAsync(scan, slots);
+
+        var window = new SendWindow(batch => SendBatchAsync(scan, batch), scan, node);
+        var collector = new KeyCollector(slots, window, reader);
+        CollectHotKeys(slots, window);
+        try
+        {
+            ulong position = 0;
+            do
+            {
+                // Do not scan on a peer connection's thread, where that would delay replies to clients.
+                await Task.Yield();
+                scan.CancellationToken.ThrowIfCancellationRequested();
+                if (sender.IsDisposed) return;
+                position = store.Scan(position, KeysPerStep, node.EntryTime.Now, ref collector, ref collector);
+                await window.SendBatchesAsync(isLast: position == 0);
+            }
+            while (position != 0);
+        }
+        finally
+        {
+            await window.WhenSentAsync();
+        }
+    }
+
+    // Makes the member drop the entries that may have been removed during its outage (see OutageHistory).
+    private async Task ReportForgottenRemovalsAsync(SlotScan scan, SlotSet slots)
+    {
+        ulong missedSince = outages.GetMissedSince(scan.Member);
+        SlotSet affected = missedSince == 0 ? SlotSet.Empty : slots.Where(slot => GetWatermark(slot) >= missedSince);
+        if (affected.IsEmpty) return;
+
+        var removals = new ForgottenRemovals(affected, affected.Slots().Max(GetWatermark));
+        for (int refusals = 1; !await sender.TrySendAsync(scan.Member, removals); refusals++)
+        {
+            await Task.Delay(ReplicationStream.GetRetryDelay(refusals), node.TimeProvider, scan.CancellationToken);
+        }
+
+        ulong GetWatermark(int slot) => store.GetWatermark(slot % store.WatermarkCount);
+    }
+
+    private void CollectHotKeys(SlotSet slots, SendWindow window)
+    {
+        foreach (HotKey hot in store.GetHotKeys(MaxHotKeys, node.EntryTime.Now))
+        {
+            CacheKey key = reader.CreateKey(hot.Key.Span);
+            if (!slots.Contains(key.Slot)) continue;
+            if (!store.TryPin(key.StoreKey, node.EntryTime.Now, out EntryPin? pin, isAccess: false)) continue;
+            using (pin) window.Add(new ReplicaWrite(key, pin.Info.Version) { IsCopy = true });
+        }
+    }
+
+    private async Task SendBatchAsync(SlotScan scan, ReplicaWrite[] batch)
+    {
+        await Task.Yield(); // Yield so that this batch is read and sent while the scan collects the next keys.
+        IReadOnlyList<ReplicaWrite> writes = await sender.SendScannedAsync(scan, batch);
+        for (int refusals = 1; writes.Count > 0; refusals++)
+        {
+            await Task.Delay(ReplicationStream.GetRetryDelay(refusals), node.TimeProvider, scan.CancellationToken);
+            writes = await sender.SendScannedAsync(scan, writes);
+        }
+
+        scan.CountSent(batch);
+    }
+
+    /// <summary>A scan filter that counts the entries in some slots without reading them.</summary>
+    private sealed class EntryCounter(SlotSet slots, ulong maxVersion, EntryReader reader) : IEntryFilter, IScanSink
+    {
+        public long Entries { get; private set; }
+
+        public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info)
+        {
+            if (!info.IsTombstone && info.Version <= maxVersion && slots.Contains(reader.GetSlot(key))) Entries++;
+            return 0;
+        }
+
+        public void Visit(scoped in ScannedEntry entry)
+        {
+        }
+    }
+
+    /// <summary>A scan filter and sink that adds the keys and tombstones of some slots to a send window.</summary>
+    private sealed class KeyCollector(SlotSet slots, SendWindow window, EntryReader reader) : IEntryFilter, IScanSink
+    {
+        public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info) =>
+            slots.Contains(reader.GetSlot(key)) ? 1u : 0u;
+
+        public void Visit(scoped in ScannedEntry entry) =>
+            window.Add(new ReplicaWrite(reader.CreateKey(entry.Key), entry.Info.Version, entry.Info.IsTombstone)
+            {
+                IsCopy = true,
+                Bytes = entry.Info.IsTombstone ? 0 : entry.Key.Length + (int)entry.Info.Length,
+            });
+    }
+}
