@@ -29,7 +29,7 @@ internal sealed class SendWindow(Func<ReplicaWrite[], Task> send, SlotScan scan,
     private const int WindowBytesWhileLeaving = 2 << 20;
 
     /// <summary>The maximum number of entries in a throttled batch: about a quarter of a millisecond of work.</summary>
-    private const int MaxThrottledEntries = 64;
+    public const int MaxThrottledEntries = 64;
 
     /// <summary>The bytes that each entry adds to a throttled batch, because of the time that it takes to process.</summary>
     private const int ThrottledEntryCost = 2 << 10;

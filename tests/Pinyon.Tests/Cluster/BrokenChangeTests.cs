@@ -1,5 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
+using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Diagnostics;
 using Pinyon.Tests.Operations;
@@ -32,8 +33,7 @@ public sealed class BrokenChangeTests
 
         await world.SetAsync(PublisherWorld.MembersOf("abcde"));
         world.Views.Current.FindLink("b")!.GrantedLease.GrantOrRenew(world.Node.Time.Now, newNumber: 7);
-        await world.Views.UpdateSlotStatesAsync(
-            view => view.States.With(view.States.GetSlots(SlotState.Serving), SlotState.Migrated));
+        await world.Views.PublishStatesAsync(new SlotStates(SlotSet.Empty, SlotSet.Empty));
         world.Views.Current.FindLink("b")!.GrantedLease.GetGrantableNumber(world.Node.Time.Now)
             .ShouldNotBe(7ul, "slots moved away");
     });

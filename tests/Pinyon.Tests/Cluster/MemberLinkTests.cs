@@ -64,7 +64,7 @@ public sealed class MemberLinkTests : ILinkObserver, IPeerTransport
     public async Task Member_OffTheListWhoseConnectionsOnlyBreak_IsNotDown()
     {
         MemberLink link = Make(Links.NodeAt(_time));
-        await link.RetireAsync();
+        link.Retire();
 
         (await link.PingAsync(TimeSpan.FromSeconds(1))).ShouldBeFalse();
 

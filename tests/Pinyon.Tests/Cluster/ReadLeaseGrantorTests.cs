@@ -23,7 +23,7 @@ public sealed class ReadLeaseGrantorTests
     {
         MemberLink left = LinkTo("b");
         left.GrantedLease.GrantOrRenew(_node.Time.Now, newNumber: 7);
-        _ = left.RetireAsync();
+        left.Retire();
 
         _grants.Add("c");
         _grants.GetActiveLeases(left.GrantedLease.HolderBit, _node.Time.Now).ShouldBe([left.GrantedLease]);
@@ -39,7 +39,7 @@ public sealed class ReadLeaseGrantorTests
     public void Lease_OfALeaseHolderThatLeft_IsNotGrantedAgain()
     {
         MemberLink left = LinkTo("b");
-        _ = left.RetireAsync();
+        left.Retire();
 
         left.GrantedLease.GrantOrRenew(_node.Time.Now, newNumber: 7).ShouldBe(default);
         left.GrantedLease.GetGrantableNumber(_node.Time.Now).ShouldBe(0ul);
@@ -52,7 +52,7 @@ public sealed class ReadLeaseGrantorTests
     {
         MemberLink b = LinkTo("b");
         MemberLink c = LinkTo("c");
-        _ = b.RetireAsync();
+        b.Retire();
 
         GrantedLease d = _grants.Add("d");
 

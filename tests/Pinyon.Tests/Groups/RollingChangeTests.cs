@@ -85,7 +85,7 @@ public sealed class RollingChangeTests
         PeerRequest request = cluster.RequestOf(cluster.Replica, item);
 
         PeerReply reply = await cluster[cluster.Replica].Handler.HandleAsync(
-            request with { Header = request.Header with { ReplicaCount = 1 } }, TestContext.Current.CancellationToken);
+            request with { Header = request.Header with { Sender = "a" } }, TestContext.Current.CancellationToken);
 
         reply.Results[0].Status.ShouldBe(PeerStatus.Moved);
     }

@@ -1,6 +1,5 @@
-using Pinyon.Cluster.Slots;
 using Pinyon.Messages;
-using Pinyon.Routing;
+using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Migration;
 
 namespace Pinyon.Tests.Interleavings;
@@ -70,8 +69,12 @@ public sealed class DifferentViewsTests
     public void Write_WhenTheNewOwnerHasMigratedTheSlotAgainAndIsLost_FindsTheOwner() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
-            await cluster['c'].Views.UpdateSlotStatesAsync(
-                view => view.States.With(SlotSet.Of([Lost.Slot]), SlotState.Migrated, cluster['b'].Self));
+            await cluster['a'].LeaveAsync();
+            await cluster.StopAsync('a');
+            cluster.SetLinks("c", "ab", InProcessLinkState.Held); // c still believes that b owns the slot
+            cluster.Start("a", "abc");
+            while (!cluster['a'].View.IsServing(Lost.Slot)) await cluster.PassAsync(10);
+            cluster.SetLinks("c", "a", InProcessLinkState.Up);
             await cluster.StopAsync('b');
 
             await cluster.SetAsync('c', Lost, "written");

@@ -1,6 +1,5 @@
 using Pinyon.Entries;
-using Pinyon.Messages;
-using Pinyon.Routing;
+using Pinyon.Replication;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Migration;
 
@@ -92,26 +91,6 @@ public sealed class LongOutageTests
         });
 
     [Fact]
-    public void ResurrectionWarning_Received_IsAppliedOnceAndIgnoredByANewerProcess() =>
-        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
-        {
-            await cluster.StopAsync('c');
-            await cluster.ChangeAsync("ab");
-            await cluster.PassAsync(5_000);
-            cluster.Start("c", "abc");
-            var warning = new MigrationRequest(SlotSet.All, "a")
-            {
-                OutageMilliseconds = 4_000,
-                PartitionRank = 2 << 16,
-            };
-
-            cluster['c'].ResurrectionGuard.AcceptWarning(warning, SlotSet.All).IsEmpty.ShouldBeTrue();
-            cluster['b'].ResurrectionGuard.AcceptWarning(warning, SlotSet.All).IsEmpty.ShouldBeFalse();
-            cluster['b'].ResurrectionGuard.AcceptWarning(warning, SlotSet.All).IsEmpty
-                .ShouldBeTrue("others may have migrated entries here");
-        });
-
-    [Fact]
     public void Partition_IntoEqualHalves_DropsEntriesOnOneSideOnly() =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(), async cluster =>
         {
@@ -129,14 +108,12 @@ public sealed class LongOutageTests
     public void Members_ThatAreGoneInGreatNumbers_AreRememberedUpToALimit() =>
         ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
         {
-            var liteMembers = Enumerable.Range(0, 1_100).Select(i => new Member($"guest{i}", $"guest{i}:1", weight: 0));
-            ((MutableMembership)cluster['a'].Membership).Set([cluster['a'].Self, .. liteMembers]);
+            OutageHistory outages = cluster['a'].Replication.Outages;
+
+            for (int i = 0; i < 1_100; i++) outages.Begin($"member{i}", runId: 1);
             await cluster.PassAsync(1);
 
-            cluster.Set("a");
-            await cluster.PassAsync(1);
-
-            cluster['a'].ResurrectionGuard.Count.ShouldBe(1_024);
+            outages.Count.ShouldBe(OutageHistory.MaxOutages);
         });
 
     private static async Task FloodAsync(ChangingCluster cluster, char name)

@@ -98,7 +98,7 @@ public sealed class MovingSlotsTests
             var asksAgain = new TaskCompletionSource();
             int asked = 0;
             cluster.Transport.BeforeDelivery = (member, request) => new ValueTask(
-                request.Operation is PeerOperation.ImportSlots && member.Name == "a" && ++asked > 1
+                request.Operation is PeerOperation.ExchangeSlotStatus && member.Name == "a" && ++asked > 1
                     ? asksAgain.Task
                     : Task.CompletedTask);
 
@@ -130,7 +130,7 @@ public sealed class MovingSlotsTests
             // The last migration request arrives after a has forgotten its entries of the slot.
             var isForgotten = new TaskCompletionSource();
             cluster.Transport.BeforeDelivery = (_, request) => new ValueTask(
-                request.Operation is PeerOperation.MigrateSlots && request.Items[0].ExpectedVersion != 0
+                ChangingCluster.IsTransfer(request)
                     ? isForgotten.Task
                     : Task.CompletedTask);
             Task leaves = cluster['c'].LeaveAsync();
@@ -153,7 +153,7 @@ public sealed class MovingSlotsTests
             await cluster['d'].LeaveAsync();
             var isReplica = new TaskCompletionSource();
             cluster.Transport.BeforeDelivery = (_, request) => new ValueTask(
-                request.Operation is PeerOperation.MigrateSlots && request.Items[0].ExpectedVersion != 0
+                ChangingCluster.IsTransfer(request)
                     ? isReplica.Task
                     : Task.CompletedTask);
 

@@ -38,10 +38,9 @@ public sealed class NextMemberTests : IAsyncDisposable
     });
 
     [Fact]
-    public void Request_ThatOvertakesTheMigrationFromALeavingMember_IsRedirectedBack() => _cluster.Run(async () =>
+    public void Request_RedirectedToAMemberThatDoesNotOwnTheSlot_IsRedirectedBack() => _cluster.Run(async () =>
     {
         PinyonNode next = _cluster[_cluster.Replica];
-        next.View.FindLink(_cluster.Owner)!.IsLeaving = true;
         var header = new PeerHeader(next.RingChecksum, Clock: 0, IsFinal: true, NotAfter: 0);
         var get = new PeerRequest(PeerOperation.Get, ReplicaCluster.Group.Name, header, [new PeerItem(_cluster.Key)]);
 

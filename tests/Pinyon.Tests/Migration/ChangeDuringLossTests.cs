@@ -1,6 +1,4 @@
-using Pinyon.Cluster.Slots;
 using Pinyon.Messages;
-using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 using Pinyon.Tests.Loading;
@@ -138,11 +136,9 @@ public sealed class ChangeDuringLossTests
             await cluster.ChangeAsync("abc");
             await cluster.CutOffAsync('c', "ab");
             await cluster.SetAsync('c', key, "instead");
-            cluster['c'].View.States.SpareSlots.Contains(key.Slot).ShouldBeTrue();
 
             cluster.SetLinks("c", "b", InProcessLinkState.Up);
             await cluster.PassAsync(5_000);
-            cluster['c'].View.States.SpareSlots.Contains(key.Slot).ShouldBeFalse();
             cluster.StoredAt('c', key).ShouldBe("instead");
             cluster.SetLinks("c", "a", InProcessLinkState.Up);
             await cluster.PassAsync(10_000);
@@ -312,10 +308,6 @@ public sealed class ChangeDuringLossTests
             await cluster.StopAsync('a');
             cluster.Start("a", "abc", isReady: false);
 
-            // Simulate that `b` has just joined, and that `c` took over the slot in order to migrate it to `b`.
-            cluster['b'].View.FindLink("a")!.IsJoining = true;
-            await cluster['c'].Views.UpdateSlotStatesAsync(
-                view => view.States.With(SlotSet.Of([key.Slot]), SlotState.Serving));
             await cluster['a'].JoinAsync();
             await cluster.PassAsync(10_000);
 

@@ -1,6 +1,7 @@
 using System.Text;
 using Pinyon.Cluster;
 using Pinyon.Entries;
+using Pinyon.Messages;
 using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Diagnostics;
@@ -19,6 +20,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
     private readonly Dictionary<string, MutableMembership> _lists = [];
     private readonly Dictionary<char, ulong> _runIds = [];
     private readonly Dictionary<char, string> _zones = [];
+    private readonly Dictionary<char, NodeTimeProvider> _clocks = [];
     private readonly HashSet<char> _moved = [];
 
     private readonly Func<string, TimeSpan> _ahead;
@@ -95,6 +97,10 @@ internal sealed class ChangingCluster : IAsyncDisposable
             string.Concat(order.Select((_, rank) => table.Members.Members[table.MemberAt(key.Slot, rank)].Name));
     }
 
+    /// <summary>Returns whether a request transfers the ownership of slots.</summary>
+    public static bool IsTransfer(PeerRequest request) =>
+        request.Items is [{ Detail: SlotStatusMessage { Status.Transfer: not null } }];
+
     public CacheGroup On(char name) => this[name].GetGroup(PinyonNodeOptions.DefaultGroup);
 
     /// <summary>Starts a node that the other nodes do not know yet.</summary>
@@ -121,6 +127,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
             WaitForJoin = joins,
             MigrationBytesPerSecond = MigrationBytesPerSecond,
         });
+        _clocks[name[0]] = time;
         _lists[name] = list;
         _nodes[name] = node;
         Transport.Listen(member, node.Handler);
@@ -180,6 +187,19 @@ internal sealed class ChangingCluster : IAsyncDisposable
             Transport.SetLink(one, other, link);
             Transport.SetLink(other, one, link);
         }
+    }
+
+    /// <summary>Pauses a process: its timers stop, and its messages are held.</summary>
+    public void Freeze(char name)
+    {
+        _clocks[name].Freeze();
+        SetLinks($"{name}", string.Concat(_nodes.Keys.Except([$"{name}"])), InProcessLinkState.Held);
+    }
+
+    public void Thaw(char name)
+    {
+        SetLinks($"{name}", string.Concat(_nodes.Keys.Except([$"{name}"])), InProcessLinkState.Up);
+        _clocks[name].Thaw();
     }
 
     /// <summary>Cuts a node off from others, and waits until all of them know it.</summary>

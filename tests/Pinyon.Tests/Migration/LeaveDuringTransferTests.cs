@@ -1,6 +1,3 @@
-using Pinyon.Cluster.Slots;
-using Pinyon.Messages;
-
 namespace Pinyon.Tests.Migration;
 
 public sealed class LeaveDuringTransferTests
@@ -14,8 +11,7 @@ public sealed class LeaveDuringTransferTests
             bool hasLeft = false;
             cluster.Transport.BeforeDelivery = async (_, request) =>
             {
-                if (hasLeft || request.Operation is not PeerOperation.MigrateSlots) return;
-                if (cluster['a'].View.States[key.Slot] is not SlotState.Migrated) return;
+                if (hasLeft || !ChangingCluster.IsTransfer(request)) return;
                 hasLeft = true;
                 await cluster['b'].LeaveAsync();
                 cluster.Set("a");

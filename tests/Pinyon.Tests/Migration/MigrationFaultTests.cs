@@ -1,4 +1,3 @@
-using Pinyon.Cluster.Slots;
 using Pinyon.Messages;
 using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
@@ -19,7 +18,7 @@ public sealed class MigrationFaultTests
     public void Node_ThatStopsDuringAMigration_LeavesTheSentEntriesAtTheTarget() => Run("abc", async cluster =>
     {
         await FillAsync(cluster);
-        cluster.Transport.BeforeDelivery = (_, request) => IsMigrationCommit(request)
+        cluster.Transport.BeforeDelivery = (_, request) => ChangingCluster.IsTransfer(request)
             ? throw new PeerException(PeerFailure.TimedOut, "It takes too long.")
             : default;
         _ = cluster['b'].LeaveAsync();
@@ -33,20 +32,20 @@ public sealed class MigrationFaultTests
     });
 
     [Fact]
-    public void MigrationRequest_RepeatedToAMemberThatHasBegunToLeave_IsConfirmedAgain() => Run("abc", async cluster =>
+    public void Transfer_RepeatedAfterItsTargetHasLeft_IsIgnored() => Run("abc", async cluster =>
     {
         PeerRequest? commit = null;
         cluster.Transport.BeforeDelivery = (to, request) =>
         {
-            if (to.Name is "b" && IsMigrationCommit(request)) commit = request;
+            if (to.Name is "b" && ChangingCluster.IsTransfer(request)) commit = request;
             return default;
         };
         await cluster['a'].LeaveAsync();
-        _ = cluster['b'].LeaveAsync();
+        await cluster['b'].LeaveAsync();
 
-        PeerReply again = await cluster['b'].Handler.HandleAsync(commit!, Cancellation);
+        await cluster['b'].Handler.HandleAsync(commit!, Cancellation);
 
-        again.Results[0].Value.ToArray().ShouldBe(commit!.Items[0].Value.ToArray());
+        cluster['b'].View.ServedSlots.Count.ShouldBe(0);
     });
 
     [Fact]
@@ -100,27 +99,13 @@ public sealed class MigrationFaultTests
     });
 
     [Fact]
-    public void Member_ThatAcceptsMoreSlotsThanOffered_GetsNoOtherSlots() => Run("abc", async cluster =>
-    {
-        await FillAsync(cluster);
-        cluster.Start("d", "abcde");
-        cluster.Start("e", "abcde");
-        cluster.Transport.Listen(TestCluster.MemberNamed("d"), new Greedy(cluster['d'].Handler));
-
-        cluster.Set("abcde");
-        await cluster.PassAsync(10_000);
-
-        await ShouldHaveAllAsync(cluster, "e");
-    });
-
-    [Fact]
     public void Slots_MigratingWhenMembersChange_AreNotForgotten() => Run("abc", async cluster =>
     {
         await FillAsync(cluster);
         var held = new TaskCompletionSource();
         cluster.Start("d", "abcd");
         cluster.Transport.BeforeDelivery = (to, request) =>
-            to.Name == "d" && IsMigrationCommit(request) ? new ValueTask(held.Task) : default;
+            to.Name == "d" && ChangingCluster.IsTransfer(request) ? new ValueTask(held.Task) : default;
         cluster.Set("abcd");
         await cluster.PassAsync(500);
         cluster.Start("e", "abcde");
@@ -136,14 +121,14 @@ public sealed class MigrationFaultTests
     });
 
     [Fact]
-    public void MigrationRequest_ThatArrivesAfterItsSourceWithdrewIt_IsRejected() => Run("ab", async cluster =>
+    public void Transfer_ThatArrivesLate_GivesNoSlotTwoOwners() => Run("ab", async cluster =>
     {
         await FillAsync(cluster);
         var late = new TaskCompletionSource();
         bool isOver = false;
         cluster.Start("c", "abc");
         cluster.Transport.BeforeDelivery = (_, request) =>
-            request.Operation is not PeerOperation.MigrateSlots || (!isOver && !IsMigrationCommit(request)) ? default
+            request.Operation is not PeerOperation.ExchangeSlotStatus || (!isOver && !ChangingCluster.IsTransfer(request)) ? default
                 : new ValueTask(isOver ? new TaskCompletionSource().Task : late.Task);
         cluster.Set("abc");
         await cluster.PassAsync(500);
@@ -167,14 +152,14 @@ public sealed class MigrationFaultTests
         cluster.Start("d", "abcde");
         cluster.Start("e", "abcde");
         cluster.Transport.BeforeDelivery = (to, request) =>
-            to.Name == "d" && request.Operation is PeerOperation.MigrateSlots or PeerOperation.ImportSlots
+            to.Name == "d" && request.Operation is PeerOperation.ExchangeSlotStatus
                 ? new ValueTask(new TaskCompletionSource().Task)
                 : default;
 
         cluster.Set("abcde");
         await cluster.PassAsync(30_000);
 
-        cluster['e'].View.States.GetSlots(SlotState.Importing).IsEmpty.ShouldBeTrue();
+        cluster['e'].View.States.Importing.IsEmpty.ShouldBeTrue();
         await ShouldHaveAllAsync(cluster, "abce");
     });
 
@@ -218,26 +203,6 @@ public sealed class MigrationFaultTests
     });
 
     [Fact]
-    public void Slot_MigratedToAMemberThatNoLongerOwnsIt_IsMigratedOnToItsOwner() => Run("ab", async cluster =>
-    {
-        // Simulate that b was lost and has just returned.
-        var offer = new MigrationRequest(
-            SlotSet.Of([ChangingCluster.KeyOf(("ab", 'b')).Slot]), Sender: "c", TargetRunId: 0, IsLeaving: true);
-        PeerResult answer = await SendAsync(offer);
-        await SendAsync(offer with { TargetRunId = answer.Version });
-        await cluster.PassAsync(1_000);
-
-        cluster.ShouldBeSettled("ab");
-
-        async Task<PeerResult> SendAsync(MigrationRequest migration)
-        {
-            PeerRequest request =
-                migration.ToRequest(ringChecksum: 0, clock: migration.TargetRunId, notAfter: ulong.MaxValue);
-            return (await cluster['a'].Handler.HandleAsync(request, CancellationToken.None)).Results[0];
-        }
-    });
-
-    [Fact]
     public void Removal_OfTheLastEntryWhileThePendingOwnerIsSilent_ReachesItBeforeTheNodeStops() =>
         Run("ab", async cluster =>
         {
@@ -260,9 +225,6 @@ public sealed class MigrationFaultTests
             (await cluster.GetAsync('b', key)).ShouldBeNull();
         });
 
-    private static bool IsMigrationCommit(PeerRequest request) =>
-        request.Operation is PeerOperation.MigrateSlots && request.Items[0].ExpectedVersion != 0;
-
     private static void Run(string names, Func<ChangingCluster, Task> test, int replicas = 0) =>
         ChangingCluster.Run(names, ChangingCluster.Group(replicas), test);
 
@@ -280,18 +242,6 @@ public sealed class MigrationFaultTests
             IReadOnlyList<BatchGetResult> found = await cluster.On(name).GetManyAsync(
                 [.. Enumerable.Range(0, Count).Select(KeyAt)], Cancellation);
             found.Count(result => result.Entry is null).ShouldBe(0, $"missing through {name}");
-        }
-    }
-
-    /// <summary>A member that claims to accept every slot.</summary>
-    private sealed class Greedy(IPeerHandler member) : IPeerHandler
-    {
-        public async ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
-        {
-            PeerReply reply = await member.HandleAsync(request, cancellationToken);
-            if (request.Operation is not PeerOperation.MigrateSlots || IsMigrationCommit(request)) return reply;
-            byte[] all = SlotSet.All.ToBytes();
-            return reply with { Results = [reply.Results[0] with { Value = all }] };
         }
     }
 }

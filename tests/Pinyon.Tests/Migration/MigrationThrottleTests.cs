@@ -1,5 +1,5 @@
 using Pinyon.Messages;
-using Pinyon.Migration.Transfer;
+using Pinyon.Replication;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
 
@@ -216,9 +216,9 @@ public sealed class MigrationThrottleTests
             await BeginJoinAsync(cluster, valueLength: 800);
 
             await cluster.PassAsync(58_000);
-            largestCall.ShouldBe(MigrationThrottle.MaxEntriesPerCall);
+            largestCall.ShouldBe(SendWindow.MaxThrottledEntries);
             await cluster.PassAsync(5_000);
-            largestCall.ShouldBeGreaterThan(MigrationThrottle.MaxEntriesPerCall);
+            largestCall.ShouldBeGreaterThan(SendWindow.MaxThrottledEntries);
         });
 
     [Fact]

@@ -68,7 +68,7 @@ public sealed class OverflowTests
         await HealAsync(cluster);
 
         (await cluster.GetAsync('b', key)).ShouldBe(value);
-        cluster['a'].View.Links[0].Hints.ResyncGeneration.ShouldBePositive();
+        cluster['a'].Statistics.Migration.Entries.ShouldBePositive("only a scan is counted");
     });
 
     [Fact]
@@ -125,7 +125,7 @@ public sealed class OverflowTests
         cluster.Transport.BeforeDelivery = (to, request) => to.Name is "a" ? Refuse(request) : default;
         await HealAsync(cluster);
 
-        cluster['a'].View.Links[0].Hints.IsCaughtUp.ShouldBeTrue();
+        cluster['a'].View.States.Draining.IsEmpty.ShouldBeTrue();
         cluster.StoredAt('b', key).ShouldBeNull();
     });
 

@@ -78,22 +78,6 @@ public sealed class ReplicaRecoveryTests
     });
 
     [Fact]
-    public void Write_SentLateByAMemberThatHasDroppedIt_DoesNotRemoveItself() => Run("abc", async cluster =>
-    {
-        CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
-        await cluster.SetAsync('a', key, "kept");
-        var write = new ReplicaWrite(key, (await cluster.On('a').GetIfPresentAsync(key))!.Value.Version)
-        {
-            IsFallbackWrite = true,
-        };
-
-        await cluster['c'].GetLocalGroup(PinyonNodeOptions.DefaultGroup).Replicas.Sender
-            .SendHintsAsync(cluster['c'].View.FindLink("a")!, [write]);
-
-        (await cluster.GetAsync('a', key)).ShouldBe("kept");
-    });
-
-    [Fact]
     public void Owner_SuspectedOnlyByTheMembershipProvider_IsConsideredLost() => Run("ab", async cluster =>
     {
         Member suspect = cluster['b'].Self with { State = MemberState.Suspect };

@@ -13,8 +13,7 @@ public sealed class ReturningOwnerTests
     {
         await cluster.SetAsync('a', Key, "instead");
         cluster.Transport.BeforeDelivery = async (_, request) =>
-            await cluster.PassAsync(
-                request is { Operation: PeerOperation.MigrateSlots, Items: [{ ExpectedVersion: > 0 }] } ? 400 : 0);
+            await cluster.PassAsync(ChangingCluster.IsTransfer(request) ? 400 : 0);
         cluster.Transport.BeforeReply = async (to, request) =>
         {
             if (to.Name is not "b" || request.Operation is not PeerOperation.Replicate) return;

@@ -43,16 +43,12 @@ public sealed class SlotMigrationTests
 
         list.Set([a, b]); // the provider may now detect a name conflict
         await cluster.PassAsync(5_000);
-        cluster.Transport.GetRequestCount(a, PeerOperation.ImportSlots).ShouldBe(0);
+        cluster.Transport.GetRequestCount(a, PeerOperation.ExchangeSlotStatus).ShouldBe(0);
 
         _ = node.JoinAsync(CancellationToken.None);
         await cluster.PassAsync(100);
-        cluster.Transport.GetRequestCount(a, PeerOperation.ImportSlots).ShouldBePositive();
+        cluster.Transport.GetRequestCount(a, PeerOperation.ExchangeSlotStatus).ShouldBePositive();
     });
-
-    [Fact]
-    public void Member_ThatIsAskedWhetherItHasSlots_ReportsThatItHas() => Run("ab", async cluster =>
-        (await cluster['a'].View.Links[0].HasSlotsAsync(TimeSpan.FromSeconds(1))).ShouldBeTrue());
 
     [Fact]
     public void Node_ThatLeaves_LosesNothing() => Run("abc", async cluster =>

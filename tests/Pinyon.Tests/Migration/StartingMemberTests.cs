@@ -1,5 +1,4 @@
 using Pinyon.Cluster;
-using Pinyon.Cluster.Slots;
 using Pinyon.Messages;
 
 namespace Pinyon.Tests.Migration;
@@ -13,38 +12,6 @@ public sealed class StartingMemberTests
     private const int StartTime = 4_000;
 
     private static CacheKey Key { get; } = ChangingCluster.KeyOf(("abc", 'b'));
-
-    [Fact]
-    public void SecondImportRequest_DuringAMigration_CausesNoSecondPass() =>
-        ChangingCluster.Run("a", ChangingCluster.Group(replicas: 1), async cluster =>
-        {
-            await cluster.SetAsync('a', ChangingCluster.KeyInOrder("ba"), "value");
-            bool hasMet = false;
-            var closing = new TaskCompletionSource();
-            cluster.Transport.BeforeDelivery = async (_, request) =>
-            {
-                if (request.Operation is PeerOperation.ImportSlots
-                    && ImportRequest.FromRequest(request).OwnerlessSlots is not null)
-                {
-                    await closing.Task;
-                    hasMet |= !cluster['a'].View.States.GetSlots(SlotState.Migrated).IsEmpty;
-                }
-                else if (request.Operation is PeerOperation.MigrateSlots
-                    && !MigrationRequest.FromRequest(request).IsOffer)
-                {
-                    closing.TrySetResult();
-                    await cluster.PassAsync(100);
-                }
-            };
-
-            cluster.Start("b", "ab");
-            await cluster.ChangeAsync("ab");
-            await cluster.PassAsync(10_000);
-
-            hasMet.ShouldBeTrue();
-            cluster.ShouldBeSettled("ab");
-            cluster['a'].View.Links[0].Hints.ResyncGeneration.ShouldBe(0);
-        });
 
     [Theory]
     [InlineData(true)]
@@ -76,7 +43,7 @@ public sealed class StartingMemberTests
     });
 
     [Fact]
-    public void Fallback_ThatSendsItsHintBeforeTheImportRequest_StillServesTheWrite() => Run("ab", async cluster =>
+    public void Fallback_OfARestartedOwnerWhoseStatusIsSlow_StillServesTheWrite() => Run("ab", async cluster =>
     {
         CacheKey key = ChangingCluster.KeyOf(("ab", 'b'));
         await cluster.SetAsync('a', ChangingCluster.KeyOf(("ab", 'a')), "own");
@@ -84,7 +51,7 @@ public sealed class StartingMemberTests
         await cluster.SetAsync('a', key, "written");
         cluster.Transport.BeforeDelivery = async (_, request) =>
             await cluster.PassAsync(
-                request.Operation is PeerOperation.ImportSlots or PeerOperation.MigrateSlots ? 500 : 0);
+                request.Operation is PeerOperation.ExchangeSlotStatus ? 500 : 0);
 
         cluster.Start("b", "ab");
 

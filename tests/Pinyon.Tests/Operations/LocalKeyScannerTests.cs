@@ -34,7 +34,7 @@ public sealed class LocalKeyScannerTests : IDisposable
         var reader = new EntryReader(_store, new InvalidationWatermarks(bytes: 1 << 16), monotonic);
         var scan = new LocalKeyScanner(_store, reader, new EntryWriter(_store, monotonic), monotonic);
         var table = new SlotTable(new([TestCluster.MemberNamed("a")]));
-        var states = new SlotStates(table, self: 0, SlotState.Serving);
+        var states = new SlotStates(table.SlotsAtRank(0, rank: 0), Importing: SlotSet.Empty);
         var view = new ClusterView(TestCluster.MemberNamed("a"), table, [null], [], states);
 
         PeerScanPage page = scan.ScanNextPage(view, new PeerScan(0, Count, CountOnly: true));

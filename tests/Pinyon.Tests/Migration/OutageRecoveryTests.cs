@@ -1,0 +1,121 @@
+using Pinyon.Testing.InProcess;
+
+namespace Pinyon.Tests.Migration;
+
+/// <summary>The cluster restores its replicas after a failure, and an owner that returns loses no write.</summary>
+public sealed class OutageRecoveryTests
+{
+    private static readonly CacheKey[] Keys = [.. Enumerable.Range(0, 1_000).Select(i => new CacheKey($"key-{i}"))];
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(10)]
+    [InlineData(30)]
+    [InlineData(100)]
+    public void Leave_WhileAnotherNodeIsKilled_LosesNothing(int killAfterMilliseconds) =>
+        ChangingCluster.Run("abcd", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            foreach (CacheKey key in Keys) await cluster.SetAsync('a', key, "kept");
+            cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(5);
+            Task leave = cluster['c'].LeaveAsync();
+            await cluster.PassAsync(killAfterMilliseconds);
+
+            await cluster.StopAsync('d');
+            await leave;
+            await cluster.StopAsync('c');
+
+            foreach (CacheKey key in Keys) (await cluster.GetAsync('a', key)).ShouldBe("kept", $"{key}");
+        });
+
+    [Theory]
+    [InlineData(true, 1_000)]
+    [InlineData(false, 15_000)]
+    public void Member_ThatStaysDownInAStaticList_IsReplacedAsAReplica(bool hasExited, int milliseconds) =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            foreach (CacheKey key in Keys) await cluster.SetAsync('a', key, "kept");
+            cluster.SetLinks("c", "ab", hasExited ? InProcessLinkState.Refused : InProcessLinkState.Silent);
+            await Task.WhenAll("ab".Select(name => cluster[name].PingAsync("c")));
+
+            await cluster.PassAsync(milliseconds);
+
+            Keys.ShouldAllBe(key => cluster.StoredAt('a', key) == "kept" && cluster.StoredAt('b', key) == "kept");
+        });
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void Increment_AtAnOwnerThatHasJustResumed_FollowsTheWriteOfItsFallback(int replicas) =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(replicas), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyInOrder("ab");
+            await cluster.On('a').IncrementAsync(key, 5);
+            cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(5);
+            cluster.Freeze('a');
+            await cluster.SetAsync('b', key, "0");
+            await cluster.PassAsync(3_000);
+
+            cluster.Thaw('a');
+
+            (await cluster.On('a').IncrementAsync(key, 1)).ShouldBe(1);
+        });
+
+    [Fact]
+    public void Increment_AtAResumedOwnerWhoseFallbackIsSilent_WaitsOnlyASecond() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyInOrder("ab");
+            cluster.Freeze('a');
+            await cluster.PassAsync(3_000);
+            cluster.Thaw('a');
+            cluster.Freeze('b');
+            TimeSpan start = cluster.Time.Elapsed;
+
+            await cluster.On('a').IncrementAsync(key, 1);
+
+            (cluster.Time.Elapsed - start).ShouldBeLessThan(TimeSpan.FromSeconds(1.1));
+        });
+
+    [Theory]
+    [InlineData("abc")]
+    [InlineData("ab")]
+    public void Freeze_WhileMoreKeysAreRemovedThanTombstonesFit_LosesNoOtherKey(string listOfOthers) =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            await RemoveDuringFreezeAsync(cluster, listOfOthers, removals: 20_000);
+
+            Keys[1..].ShouldAllBe(key => cluster.StoredAt(cluster['a'].GetOwner(key).Name[0], key) == "kept");
+            cluster['c'].Statistics.Migration.EntriesDropped.ShouldBe(0);
+        });
+
+    [Fact]
+    public void Freeze_WhileMoreKeysAreRemovedThanTheStreamHolds_ReportsTheLostEntries() =>
+        ChangingCluster.Run("ac", ChangingCluster.Group(), async cluster =>
+        {
+            await RemoveDuringFreezeAsync(cluster, "ac", removals: 150_000);
+
+            int lost = Keys.Count(key => cluster.StoredAt(cluster['a'].GetOwner(key).Name[0], key) is null);
+            cluster['c'].Statistics.Migration.EntriesDropped.ShouldBe(lost);
+            cluster.Log.Texts.ShouldContain(line => line.StartsWith($"Dropped {lost:N0} entries after a member's outage"));
+        });
+
+    // Removes the first key and many others while c is frozen, and checks that the first key stays removed.
+    private static async Task RemoveDuringFreezeAsync(ChangingCluster cluster, string listOfOthers, int removals)
+    {
+        string members = string.Concat(cluster['a'].Members.Select(member => member.Name));
+        foreach (CacheKey key in Keys) await cluster.SetAsync('a', key, "kept");
+        cluster.Freeze('c');
+        foreach (char name in members.Trim('c')) await cluster[name].PingAsync("c");
+        foreach (char name in members.Trim('c')) cluster.SetAt(name, listOfOthers);
+        await cluster.On('a').RemoveAsync(Keys[0]);
+        for (int i = 0; i < removals; i++) await cluster.On('a').RemoveAsync($"gone-{i}");
+        cluster.On('a').Statistics.Store.TombstonesDroppedEarly.ShouldBePositive();
+        await cluster.PassAsync(8_000);
+
+        cluster.Thaw('c');
+        await cluster.ChangeAsync(members);
+        await cluster.PassAsync(10_000);
+
+        (await cluster.GetAsync('a', Keys[0])).ShouldBeNull();
+    }
+}
