@@ -26,7 +26,7 @@ internal sealed class PeerSynchronizer(
 
     private static readonly TimeSpan LogInterval = TimeSpan.FromSeconds(5);
 
-    private PeerState _peer = new(name);
+    private volatile PeerState _peer = new(name);
     private CancellationTokenSource? _scanCancellation;
     private CancellationTokenSource? _flushCancellation;
     private volatile SlotScan? _migrationScan;
@@ -64,11 +64,10 @@ internal sealed class PeerSynchronizer(
 
     private void StartScan(SyncRequest request, CancellationToken cancellationToken)
     {
-        bool isJoining = _peer.Owned.IsEmpty;
         long startedAt = node.Time.Now;
         var scan = new SlotScan(name, request.Slots, node.TimeProvider, cancellationToken)
         {
-            IsThrottled = () => isJoining && coordinator.MayThrottle(startedAt),
+            IsThrottled = () => _peer.Owned.IsEmpty && coordinator.MayThrottle(startedAt),
         };
         if (request.IsMigration)
         {

@@ -161,6 +161,7 @@ internal sealed class SlotCoordinator(
         _repeatedAt = now;
         lock (_lock)
         {
+            if (!machine.IsSettled) Apply(static machine => machine.OnTick());
             foreach (PeerState peer in machine.Peers.ToArray())
             {
                 if (_sessions.TryGetValue(peer.Name, out PeerSession? session)) CheckPeerLocked(peer, session, now);
@@ -415,7 +416,7 @@ internal sealed class SlotCoordinator(
     // Publishes pending events first, so that the condition holds for the published view too.
     private async Task WaitUntilAsync(Func<SlotStateMachine, bool> condition, CancellationToken cancellationToken)
     {
-        while (!views.IsDisposed)
+        while (!node.Tasks.Stopping.IsCancellationRequested)
         {
             bool isMet;
             Task nextChange;

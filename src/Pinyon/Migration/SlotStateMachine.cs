@@ -35,17 +35,18 @@ internal sealed class SlotStateMachine
     //   Sealed     Has stopped serving, flushes its last writes to the preferred member, and transfers the slot.
     //   Replica    Stores the entries that an owner sends. If that owner is lost, a complete copy starts draining.
     //   Draining   Has entries that the slot's owner may lack, and sends them to that owner.
-    //   None       Stores no entries. Leftover entries are dropped (see GroupInvalidator).
+    //   None       Stores no entries. Leftover entries are dropped (see SlotDropper).
     //
     // The preferred member of a slot is the first one in its preference list that is neither leaving nor unreachable
     // (see Placement). A slot that no reachable member owns is taken over by its heir: the first member with a complete
     // copy, or else the preferred member. A fallback node is simply the owner of a slot that it has taken over.
     //
     // The heir takes over at once if the owner was lost. Otherwise it first asks all members for their status twice,
-    // because one round could miss a slot that is moving between two of them.
+    // because one round could miss a slot that is moving between two of them. While member lists differ, the owner may
+    // be a member that the heir does not know yet, so the rounds are a second apart.
     //
-    // A slot has two owners only after a member was considered down while it was running. Both then have writes, so the
-    // one that is not preferred drains to the other, and the higher version of each key wins.
+    // A slot has two owners only if a running member was considered down, or stayed unknown to another for a second.
+    // Both then have writes, so the one that is not preferred drains to the other, and the higher version of a key wins.
     //
     // All rules are written as operations on sets of slots, but treat each slot on its own.
 
@@ -108,7 +109,7 @@ internal sealed class SlotStateMachine
     public bool IsInRound =>
         Peers.Any(peer => peer.Presence is Presence.Unknown || (peer.IsUp && peer.AnsweredRound < Round));
 
-    /// <summary>Whether this leaving node has handed over all entries, or no member could accept them.</summary>
+    /// <summary>Whether this leaving node has handed over all entries, or all other members are leaving or absent.</summary>
     public bool CanExit => !IsInRound && (Stored.Any.IsEmpty || !Peers.Any(CouldAcceptSlots));
 
     /// <summary>Whether no reachable member has writes for the slots that this node serves.</summary>
@@ -174,6 +175,9 @@ internal sealed class SlotStateMachine
         Round++;
         Step();
     }
+
+    /// <summary>Handles the passing of a second while this node is not <see cref="IsSettled"/>.</summary>
+    public void OnTick() => Step(isTick: true);
 
     public void OnMembersChanged(SlotTable table)
     {
@@ -340,13 +344,13 @@ internal sealed class SlotStateMachine
     }
 
     // Applies the transitions that follow from the current state, whichever event has caused it.
-    private void Step()
+    private void Step(bool isTick = false)
     {
         // 1. Take over the slots that have no owner.
         UpdatePlacement();
         SlotSet ownedElsewhere = Union(UpPeers, peer => peer.Owned);
         SlotSet ownerless = _slots - Claimed - ownedElsewhere;
-        TakeOver(ownerless);
+        TakeOver(ownerless, mayStartRound: isTick || UpPeers.All(HasSameMembers));
 
         // 2. Hand over the slots that another member should own.
         foreach (PeerState peer in Peers) HandOver(peer);
@@ -369,7 +373,7 @@ internal sealed class SlotStateMachine
         IsSettled = !isMoving && !IsLeaving && !IsInRound && UpPeers.All(IsAtRest);
     }
 
-    private void TakeOver(SlotSet ownerless)
+    private void TakeOver(SlotSet ownerless, bool mayStartRound)
     {
         Lost &= ownerless;
         _heirs = _placement!.SelectFirstCopies(ownerless, GetComplete);
@@ -382,12 +386,13 @@ internal sealed class SlotStateMachine
         SlotSet taken = inherited & Lost;
         OwnerlessInThisRound &= candidates;
         OwnerlessInLastRound &= candidates;
-        while (!IsInRound && !(candidates - taken).IsEmpty)
+        while (!IsInRound)
         {
             taken |= OwnerlessInThisRound & OwnerlessInLastRound;
-            OwnerlessInLastRound = OwnerlessInThisRound - taken;
-            OwnerlessInThisRound = candidates - taken;
-            if (!OwnerlessInThisRound.IsEmpty) Round++;
+            OwnerlessInLastRound = (OwnerlessInLastRound | OwnerlessInThisRound) - taken;
+            OwnerlessInThisRound = mayStartRound ? candidates - taken : SlotSet.Empty;
+            if (OwnerlessInThisRound.IsEmpty) break;
+            Round++;
         }
 
         Owned |= taken;
@@ -405,7 +410,7 @@ internal sealed class SlotStateMachine
         if (!IsListed(_name)) return SlotSet.Empty;
         if (!_placement!.HasPreferredOwners) return _slots;
         IEnumerable<PeerState> disagreeing = UpPeers.Where(peer =>
-            peer.Status!.RingChecksum != _table.RingChecksum && string.CompareOrdinal(_name, peer.Name) < 0);
+            !HasSameMembers(peer) && string.CompareOrdinal(_name, peer.Name) < 0);
         return IsLeaving
             ? SlotSet.Empty
             : Union(disagreeing, peer => _placement.GetPreferred(peer.Name) - peer.Status!.Wanted);
@@ -588,7 +593,9 @@ internal sealed class SlotStateMachine
         IsListed(peer) && !peer.IsLeaving && peer.Presence is not Presence.Absent;
 
     private bool IsAtRest(PeerState peer) =>
-        IsListed(peer) && !peer.IsLeaving && peer.Migrating.IsEmpty && peer.Status!.RingChecksum == _table.RingChecksum;
+        IsListed(peer) && !peer.IsLeaving && peer.Migrating.IsEmpty && HasSameMembers(peer);
+
+    private bool HasSameMembers(PeerState peer) => peer.Status!.RingChecksum == _table.RingChecksum;
 
     private SlotSet GetComplete(string name)
     {

@@ -287,11 +287,14 @@ internal sealed class GroupReplicator(
     public void ReplicateLoads(IReadOnlyList<Flight> completedLoads)
     {
         // Entries that this node loaded as a fallback are not replicated, because the owner may have newer writes.
-        if (!HasRecipients) return;
-        foreach (Flight flight in completedLoads)
+        ClusterView view = views.Current;
+        foreach (PeerSlots peer in view.States.Recipients)
         {
-            if (!flight.IsStored || views.Current.IsServingAsFallback(flight.Key.Slot)) continue;
-            ForwardToReplicas(new ReplicaWrite(flight.Key, flight.Version));
+            ReplicaWrite[] loaded = [.. completedLoads
+                .Where(flight => flight.IsStored && Sender.IsRecipient(peer, flight.Key.Slot))
+                .Where(flight => !view.IsServingAsFallback(flight.Key.Slot))
+                .Select(flight => new ReplicaWrite(flight.Key, flight.Version))];
+            if (loaded.Length > 0) Sender.Mark(peer.Member.Name, loaded);
         }
     }
 

@@ -69,8 +69,14 @@ internal sealed class OutageHistory(NodeContext node)
     /// <summary>Returns when this node lost contact with a member, or 0 if there was no recent outage.</summary>
     public ulong GetOwnStart(string member) => Find(member)?.Start ?? 0;
 
-    /// <summary>Returns when either node lost contact with the other, or 0 if there was no recent outage.</summary>
-    public ulong GetStart(string member) => Find(member) is { } each ? Earliest(each.Start, each.ReportedStart) : 0;
+    /// <summary>Returns the period in which either node had no contact with the other, or null if there is none.</summary>
+    public (ulong Start, ulong End)? FindPeriod(string member)
+    {
+        if (Find(member) is not { } outage) return null;
+        ulong start = Earliest(outage.Start, outage.ReportedStart);
+        var sinceEnd = TimeSpan.FromMilliseconds(node.Time.Now - outage.EndedAt ?? 0);
+        return start == 0 ? null : (start, HybridClock.Subtract(node.Clock.Now, sinceEnd));
+    }
 
     /// <summary>Returns since when a member's current process may have missed this node's removals, or 0.</summary>
     public ulong GetMissedSince(string member) => Find(member)?.MissedSince ?? 0;

@@ -184,14 +184,14 @@ internal sealed class ReplicaStore(
     /// tombstone no longer exists.
     /// </summary>
     /// <param name="item">The key and its replicated state.</param>
-    /// <param name="outageStart">The clock value from which the sender may have missed removals.</param>
-    public bool MayHaveBeenRemoved(in PeerItem item, ulong outageStart)
+    /// <param name="outage">The clock values between which the sender may have missed removals.</param>
+    public bool MayHaveBeenRemoved(in PeerItem item, (ulong Start, ulong End) outage)
     {
         // An earlier owner of the slot may have forgotten any removal that is older than the tombstone lifetime.
-        ulong expired = HybridClock.Subtract(clock.Now, TimeSpan.FromMilliseconds(ExpirationPolicy.TombstoneLifetime));
+        ulong expired = HybridClock.Subtract(outage.End, TimeSpan.FromMilliseconds(ExpirationPolicy.TombstoneLifetime));
         ulong forgottenUpTo = Math.Max(writer.GetTombstoneWatermark(item.Key), expired);
         return !item.State!.IsRemoved
-            && forgottenUpTo >= Math.Max(outageStart, item.State.Version)
+            && forgottenUpTo >= Math.Max(outage.Start, item.State.Version)
             && writer.HasNoEntryOrTombstone(item.Key);
     }
 

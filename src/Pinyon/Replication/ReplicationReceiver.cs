@@ -55,8 +55,8 @@ internal sealed class ReplicationReceiver(
             if (!isAccepted || watermarks.HasSlotWatermark(slot)) return new PeerResult(PeerStatus.Busy);
             if (!entries.ResolveProvisional(item)) return new PeerResult(PeerStatus.Stored);
 
-            ulong outageStart = isOwner ? outages.GetStart(request.Header.Sender) : 0;
-            if (outageStart != 0 && entries.MayHaveBeenRemoved(item, outageStart))
+            if (isOwner && outages.FindPeriod(request.Header.Sender) is { } outage
+                && entries.MayHaveBeenRemoved(item, outage))
             {
                 node.Counters.EntriesDroppedAfterOutage.Add(1);
                 return new PeerResult(PeerStatus.Stored);

@@ -64,8 +64,8 @@ internal sealed class ReplicationSender(
     /// <summary>Returns the replication stream to a member, or null if the member has just been forgotten.</summary>
     public ReplicationStream? FindStream(string member) => context.Streams.GetValueOrDefault(member);
 
-    /// <summary>Queues a write in the replication stream to a member.</summary>
-    public void Mark(string member, in ReplicaWrite write) => FindStream(member)?.Mark(this, write);
+    /// <summary>Queues writes in the replication stream to a member.</summary>
+    public void Mark(string member, params ReadOnlySpan<ReplicaWrite> writes) => FindStream(member)?.Mark(this, writes);
 
     /// <summary>Sends writes to a replica while the writer waits.</summary>
     /// <returns>One result for each write, which is null if there was no reply in time.</returns>

@@ -57,12 +57,12 @@ internal sealed class ReplicationStream(string member, NodeContext node, Action 
         return delay < MaxRetryDelay ? delay : MaxRetryDelay;
     }
 
-    /// <summary>Queues a key. The caller may hold the key's lock, because nothing is sent on the caller's stack.</summary>
-    public void Mark(IReplicationSource source, in ReplicaWrite write)
+    /// <summary>Queues keys. The caller may hold a key's lock, because nothing is sent on the caller's stack.</summary>
+    public void Mark(IReplicationSource source, params ReadOnlySpan<ReplicaWrite> writes)
     {
         lock (_lock)
         {
-            MarkLocked(source, write);
+            foreach (ref readonly ReplicaWrite write in writes) MarkLocked(source, write);
             StartSendingLocked();
         }
     }
@@ -152,7 +152,7 @@ internal sealed class ReplicationStream(string member, NodeContext node, Action 
             {
                 IReadOnlyList<ReplicaWrite> refused = await group.Key.SendAsync(member, [.. group]);
                 refusedCount += refused.Count;
-                foreach (ReplicaWrite write in refused) Mark(group.Key, write);
+                Mark(group.Key, [.. refused]);
             }
 
             refusals = refusedCount == batch.Count ? refusals + 1 : 0;

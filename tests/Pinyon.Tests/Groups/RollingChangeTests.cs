@@ -85,9 +85,9 @@ public sealed class RollingChangeTests
         PeerRequest request = cluster.RequestOf(cluster.Replica, item);
 
         PeerReply reply = await cluster[cluster.Replica].Handler.HandleAsync(
-            request with { Header = request.Header with { Sender = "a" } }, TestContext.Current.CancellationToken);
+            request, TestContext.Current.CancellationToken);
 
-        reply.Results[0].Status.ShouldBe(PeerStatus.Moved);
+        reply.Results[0].Status.ShouldBe(PeerStatus.Busy);
     }
 
     [Fact]

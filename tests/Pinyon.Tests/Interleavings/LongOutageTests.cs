@@ -91,7 +91,7 @@ public sealed class LongOutageTests
         });
 
     [Fact]
-    public void Partition_IntoEqualHalves_DropsEntriesOnOneSideOnly() =>
+    public void Partition_WithoutRemovals_DropsNoEntryOnEitherSide() =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(), async cluster =>
         {
             CacheKey[] keys = [.. "abcd".Select(name => ChangingCluster.KeyOf(("abcd", name)))];
@@ -101,7 +101,7 @@ public sealed class LongOutageTests
 
             await HealAsync(cluster, "ad", "bc", "abcd");
 
-            string.Concat(await Task.WhenAll(keys.Select(key => cluster.GetAsync('a', key)))).ShouldBeOneOf("ad", "bc");
+            string.Concat(await Task.WhenAll(keys.Select(key => cluster.GetAsync('a', key)))).ShouldBe("abcd");
         });
 
     [Fact]

@@ -61,9 +61,12 @@ public sealed class LeaveTests
 
     [Fact]
     public void Leave_OfAnEmptyNode_WaitsOnlyASecondForAMemberThatNeverAnswered() =>
-        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        ChangingCluster.Run("", ChangingCluster.Group(), async cluster =>
         {
-            await cluster.CutOffAsync('a', "b");
+            cluster.Start("b", "ab", isReady: false);
+            cluster.SetLinks("a", "b", InProcessLinkState.Silent);
+            cluster.Start("a", "ab");
+            await cluster['a'].JoinAsync();
 
             Task leave = cluster['a'].LeaveAsync();
             await cluster.PassAsync(1_100);

@@ -88,7 +88,7 @@ public sealed class MigrationThrottleTests
         });
 
     [Fact]
-    public void Slots_OfAMemberThatMustDropItsOldEntries_ReturnAtFullSpeed() =>
+    public void Slots_OfAMemberThatMissedManyRemovals_ReturnAtFullSpeed() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(hashTags: true), async cluster =>
         {
             CacheKey[] keys = [.. ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(10_000)];
@@ -104,7 +104,7 @@ public sealed class MigrationThrottleTests
             await cluster.ChangeAsync("abc");
             await cluster.PassAsync(200);
 
-            cluster['a'].Statistics.Migration.Entries.ShouldBe(10_000);
+            cluster.On('c').Statistics.Store.Entries.ShouldBe(10_000);
         });
 
     [Fact]
@@ -162,7 +162,7 @@ public sealed class MigrationThrottleTests
             if (listOfOwner != "ac") cluster.SetAt('c', "ac");
             await cluster.PassAsync(200);
 
-            cluster['a'].Statistics.Migration.Entries.ShouldBe(10_000);
+            cluster.On('c').Statistics.Store.Entries.ShouldBe(10_000);
         });
 
     [Theory]

@@ -45,9 +45,7 @@ public sealed class MovingFlightTests
     public void Flight_BegunBeforeTheSlotWasGained_IsNeitherJoinedNorStored() => Run("abc", async cluster =>
     {
         CacheKey key = ChangingCluster.KeyOf(("abc", 'a'), ("bc", 'b'));
-        (await LoadFinallyAsync(cluster, 'b', key)).Results[0].Status.ShouldBe(PeerStatus.Moved);
-        await cluster.PassAsync(1000); // the view change has not arrived
-        Task<PeerReply> redirected = LoadFinallyAsync(cluster, 'b', key);
+        Task<PeerReply> redirected = LoadAsFallbackAsync(cluster, 'b', key);
         await CalledAsync(cluster, 1);
         await cluster.SetAsync('a', key, "written");
         await cluster.ChangeAsync("bc");
@@ -93,10 +91,13 @@ public sealed class MovingFlightTests
         while (_loader.Calls.Count < times) await cluster.PassAsync(1);
     }
 
-    private static Task<PeerReply> LoadFinallyAsync(ChangingCluster cluster, char node, CacheKey key)
+    private static Task<PeerReply> LoadAsFallbackAsync(ChangingCluster cluster, char node, CacheKey key)
     {
         var header = new PeerHeader(
-            cluster[node].RingChecksum, Clock: 0, IsFinal: true, NotAfter: 0, WaitMilliseconds: 2000);
+            cluster[node].RingChecksum, Clock: 0, IsFinal: false, NotAfter: 0, WaitMilliseconds: 2000)
+        {
+            FallbackRank = 1,
+        };
         return cluster[node].Handler.HandleAsync(
             new PeerRequest(PeerOperation.Load, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(key)]),
             TestContext.Current.CancellationToken).AsTask();

@@ -5,7 +5,11 @@ namespace Pinyon.Tests.Migration;
 /// <summary>The cluster restores its replicas after a failure, and an owner that returns loses no write.</summary>
 public sealed class OutageRecoveryTests
 {
-    private static readonly CacheKey[] Keys = [.. Enumerable.Range(0, 1_000).Select(i => new CacheKey($"key-{i}"))];
+    private static readonly CacheKey[] Keys =
+    [
+        ChangingCluster.KeyOf(("abc", 'c'), ("ac", 'c')),
+        .. Enumerable.Range(0, 1_000).Select(i => new CacheKey($"entry-{i}")),
+    ];
 
     [Theory]
     [InlineData(0)]

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Messages;
+using Pinyon.Operations;
 using Pinyon.Messages.Budget;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Cluster;
@@ -75,13 +76,10 @@ internal sealed class TestCluster : IAsyncDisposable
         .Where(key => node.GetOwner(key).Name == owner);
 
     /// <summary>The entry of a key at one node, owner or not.</summary>
-    public async Task<PeerResult> StoredAtAsync(string name, CacheKey key)
+    public Task<PeerResult> StoredAtAsync(string name, CacheKey key)
     {
-        var header = new PeerHeader(_nodes[name].RingChecksum, Clock: 0, IsFinal: true, NotAfter: 0);
-        var request = new PeerRequest(
-            PeerOperation.Get, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(key)]);
-        PeerReply reply = await _nodes[name].Handler.HandleAsync(request, TestContext.Current.CancellationToken);
-        return reply.Results[0];
+        LocalGroup group = _nodes[name].GetLocalGroup(PinyonNodeOptions.DefaultGroup);
+        return Task.FromResult(PeerResultMapper.ToResult(group.Lookup(key.WithHashTags(group.UsesHashTags))));
     }
 
     /// <summary>Makes every node ping its members now, instead of a moment later.</summary>

@@ -189,7 +189,7 @@ public sealed class ReplicaLoadTests : IAsyncDisposable
     {
         cluster ??= _cluster;
         PeerRequest request = cluster.RequestOf(name, new PeerItem(cluster.Key));
-        PeerHeader header = request.Header with { IsFinal = true, WaitMilliseconds = 10_000 };
+        PeerHeader header = request.Header with { FallbackRank = 1, WaitMilliseconds = 10_000 };
         return cluster[name].Handler
             .HandleAsync(request with { Operation = operation, Header = header }, Cancellation)
             .AsTask();

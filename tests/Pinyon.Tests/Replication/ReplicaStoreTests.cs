@@ -96,7 +96,7 @@ public sealed class ReplicaStoreTests : IDisposable
         foreach (ulong version in (ulong[])[ulong.MaxValue, ulong.MaxValue - 1, AfterDays(1.001)])
         {
             PeerResult taken = Receive(version, value);
-            (taken.Status, taken.Version).ShouldBe((PeerStatus.DeadlineExceeded, _clock.Now));
+            (taken.Status, taken.RejectionClock).ShouldBe((PeerStatus.DeadlineExceeded, _clock.Now));
         }
 
         Value.ShouldBe("here");
@@ -112,7 +112,9 @@ public sealed class ReplicaStoreTests : IDisposable
 
         _time.Advance(TimeSpan.FromMinutes(10));
 
-        Receive(6, "older").Status.ShouldBe(PeerStatus.Stored);
+        // An entry is accepted again if its sender still had it after the removal.
+        var older = new PeerItem("k", "older"u8.ToArray()) { State = new PeerEntryState(6) { KnownUntil = 8 } };
+        _entries.Apply(older, notAfter: ulong.MaxValue, received: null, out _).Status.ShouldBe(PeerStatus.Stored);
     }
 
     private ulong AfterDays(double days) => HybridClock.Add(_clock.Now, TimeSpan.FromDays(days));
