@@ -138,10 +138,10 @@ internal sealed record MemoryPlan
     /// <summary>The total size of one member's requests of one kind that are waiting at this node.</summary>
     public long WaitingRequestBytes => Math.Clamp(WorkingBytes / 8, 8 * Megabyte, 256 * Megabyte);
 
-    /// <summary>The total key size of one hint queue or replication queue, and the memory for load leases.</summary>
+    /// <summary>The total key size of one replication stream, and the memory for load leases.</summary>
     public long QueueBytes => Math.Min(WorkingBytes / 32, MaxQueueBytes);
 
-    /// <summary>The number of keys in one hint queue or replication queue, and of watched missing keys.</summary>
+    /// <summary>The number of keys in one replication stream, and of watched missing keys.</summary>
     public int QueueKeys => (int)(QueueBytes / BytesPerQueuedKey);
 
     /// <summary>The memory for one group's records of removed key prefixes (invalidation watermarks).</summary>

@@ -2,7 +2,7 @@ using Pinyon.Messages;
 
 namespace Pinyon.Peering.Codecs;
 
-/// <summary>Wire format: rank u8 | is final u8.</summary>
+/// <summary>Wire format: rank u8.</summary>
 internal sealed class FallbackRedirectCodec : DetailCodec<FallbackRedirect>
 {
     public override FallbackRedirect? Read(ref MessageReader message) =>

@@ -22,14 +22,13 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     // afterwards.
     //
     // 1. Create links, not yet connected, for new members. Members that stay keep their links.
-    // 2. Notify the observers that the view is changing. In each slot that this node gains, groups invalidate local
-    //    entries that may differ from the previous owner's.
+    // 2. Notify the observers that the view is changing. In each slot that this node stores again, groups drop the
+    //    entries that are left over from an earlier role.
     // 3. Publish the view. A failure before this step undoes the change, which is retried. After this step, the
     //    remaining steps run even if an observer fails.
     // 4. Wait at the write barrier for in-flight writes to the slots that this node has lost. Each one either completes
     //    or is answered with `moved`.
-    // 5. Notify the observers that the view has changed. Groups detach the in-flight loads of those slots, and
-    //    invalidate the entries that this node no longer stores.
+    // 5. Notify the observers that the view has changed. Groups detach the in-flight loads of those slots.
     // 6. If slots were lost, give the read leases new numbers. Other members then drop their near-cache copies of this
     //    node's entries when they get the next reply, or when their lease expires.
     // 7. Retire the links of departed members. They are closed once no request that uses the old view can still be

@@ -51,16 +51,15 @@ public sealed class FolderAllowListTests
             Root, Store, Cluster, ReadLeases, Membership, Routing, Messages, Budget, Entries, Loading, Timing,
             Diagnostics),
         new(ReadLeases, Messages, Timing, Diagnostics),
-        new(Transfer, Root, Cluster, Slots, Membership, Routing, Messages, Timing, Diagnostics),
         new(Replication,
-            Root, Store, Cluster, Slots, Transfer, Membership, Routing, Messages, Budget, Entries, LargeValues,
+            Root, Store, Cluster, Slots, Membership, Routing, Messages, Budget, Entries, LargeValues,
             Loading, Timing, Diagnostics),
         new(Migration,
-            Root, Cluster, Slots, Transfer, ReadLeases, Membership, Routing, Messages, Timing, Diagnostics,
-            "Pinyon.Replication.ReplicaResync"),
+            Root, Cluster, Slots, Replication, Membership, Routing, Messages, Timing, Diagnostics,
+            "Pinyon.Entries.ExpirationPolicy"),
         new(Operations,
             Transactions,
-            Root, Store, Eviction, Cluster, Watermarks, Slots, Transfer, NearCaching, ReadLeases, Replication,
+            Root, Store, Eviction, Cluster, Watermarks, Slots, NearCaching, ReadLeases, Replication,
             Membership, Routing, Messages, Budget, Entries, LargeValues, Loading, LoadLeases, Timing, Diagnostics),
         new(Requests,
             Root, Store, Cluster, Slots, NearCaching, ReadLeases, Replication, Operations, Membership, Routing,
@@ -70,11 +69,11 @@ public sealed class FolderAllowListTests
             Root, Store, Cluster, NearCaching, ReadLeases, Operations, PubSub, Routing, Messages, Entries, Timing,
             Diagnostics, "Pinyon.Membership.Member"),
         new("Pinyon.Groups",
-            Root, Eviction, Cluster, Watermarks, Transfer, Replication, Operations, Membership, Messages, Timing,
+            Root, Eviction, Cluster, Watermarks, Replication, Operations, Membership, Messages, Timing,
             Diagnostics, Text, EvictionScope),
         new(Reports,
-            Root, Store, Cluster, Slots, Transfer, Migration, Operations, Membership, Routing, Messages, Budget, Timing,
-            Diagnostics, Text, "Pinyon.Groups"),
+            Root, Store, Cluster, Slots, Replication, Migration, Operations, Membership, Routing, Messages, Budget,
+            Timing, Diagnostics, Text, "Pinyon.Groups"),
         new("Pinyon.Operations.Inbound",
             "Pinyon.Groups", $"{Reports}.MemberReporter",
             Root, Store, Cluster, Watermarks, Slots, Migration, NearCaching, ReadLeases, Operations, Membership,
@@ -291,7 +290,6 @@ public sealed class FolderAllowListTests
     private const string LargeValues = "Pinyon.Entries.LargeValues";
     private const string Replication = "Pinyon.Replication";
     private const string Migration = "Pinyon.Migration";
-    private const string Transfer = "Pinyon.Migration.Transfer";
     private const string Operations = "Pinyon.Operations";
     private const string Transactions = "Pinyon.Transactions";
     private const string Snapshots = "Pinyon.Transactions.Snapshots";

@@ -347,14 +347,6 @@ internal static class LimitTable
         },
         new()
         {
-            Resource = "Loaded entries that are queued for a replica",
-            Bound = QueueBound,
-            WhenFull = "Further entries are recorded as missed by the replica",
-            Shown = ["groups.*.replicas.skipped"],
-            Test = "ReplicationQueueTests.Add_BeyondItsBound_CountsAsMissed",
-        },
-        new()
-        {
             Resource = "Reads that are waiting to be reported to replicas or, from the near cache, to owners",
             Bound = "For each group and each near cache: {ReadLog.MaxHits} hits, {ReadLog.MaxIdleRestarts} restarts of "
                 + "a time to idle, and a filter of {ReadLog.FilterBytes:bytes} for each shard",
@@ -379,18 +371,19 @@ internal static class LimitTable
         },
         new()
         {
-            Resource = "Hints: writes that an unreachable replica or owner has missed",
+            Resource = "Keys in the replication stream to one member: loads, background writes and missed writes",
             Bound = QueueBound,
-            Time = "Until the member has received the writes or has left the cluster",
-            WhenFull = "The member receives a full resync of the affected slots",
+            Time = "Until the member has accepted the keys or has exited, or {ExpirationPolicy.TombstoneLifetime:ms} "
+                + "after its removal from the member list",
+            WhenFull = "The keys are dropped, and the member receives a full resync",
             Shown = ["groups.*.replicas.skipped"],
-            Test = "HintQueueTests.Add_OfLongKeys_IsBoundedByTheirBytes",
+            Test = "ReplicationStreamTests.Mark_OfLongKeys_IsBoundedByTheirBytes",
         },
         new()
         {
-            Resource = "Entries of a slot migration that the target has not acknowledged",
-            Bound = "{SendWindow.WindowBytes:bytes} for each group, or {SendWindow.WindowBytesWhileLeaving:bytes} "
-                + "while this node is leaving",
+            Resource = "Entries of a slot migration or resync that the receiver has not acknowledged",
+            Bound = "{SendWindow.WindowBytes:bytes} for each group and receiver, or "
+                + "{SendWindow.WindowBytesWhileLeaving:bytes} while this node is leaving",
             Time = "{ReplicationSender.BackgroundTimeout} for each call",
             WhenFull = "The migration pauses",
             Shown = ["node.migration.bytes"],
@@ -399,10 +392,18 @@ internal static class LimitTable
         new()
         {
             Resource = "Records of member outages, which prevent data resurrection",
-            Bound = "{ResurrectionGuard.MaxTrackedOutages}",
-            Time = "Until {ResurrectionGuard.ReportWindow:ms} after the member returns",
+            Bound = "{OutageHistory.MaxOutages}",
+            Time = "Until {ExpirationPolicy.TombstoneLifetime:ms} after the member returns",
             WhenFull = "The oldest outage is forgotten, so that member retains its old entries if it returns",
             Test = "LongOutageTests.Members_ThatAreGoneInGreatNumbers_AreRememberedUpToALimit",
+        },
+        new()
+        {
+            Resource = "Processes outside the member list whose slot status this node tracks",
+            Bound = "{SlotCoordinator.MaxUnlistedPeers}",
+            Time = "Until the process is unreachable, and no writes are queued for it",
+            WhenFull = "The status of a further process is refused as busy",
+            Test = "UnlistedPeerTests.Status_OfMoreUnlistedProcessesThanTheLimit_IsRefused",
         },
         new()
         {

@@ -25,7 +25,7 @@ internal static class PubSubRows
         {
             Resource = "Channels in one `PUBSUB` command",
             Bound = "{SubscriptionCollector.MaxCountedChannels} to count; from each other member, a list as large as "
-                + "a hint queue",
+                + "a replication stream",
             Time = "The request timeout",
             WhenFull = "The command fails",
             Test = "PubSubTests.PubSub_OfTooManyChannels_Fails",
@@ -33,7 +33,7 @@ internal static class PubSubRows
         new()
         {
             Resource = "Keyspace notifications that wait for one member",
-            Bound = "As much memory as a hint queue, at most {MemoryPlan.MaxQueueBytes:bytes}",
+            Bound = "As much memory as a replication stream, at most {MemoryPlan.MaxQueueBytes:bytes}",
             Time = "The request timeout",
             WhenFull = "The member misses further notifications, which are counted",
             Test = "KeyspaceNotificationTests.Events_BeyondAMembersQueue_AreDroppedAndCounted",

@@ -12,8 +12,8 @@ public sealed partial class TimeoutTableTests
     private static readonly string[] Namespaces =
     [
         "Pinyon.Cluster", "Pinyon.Groups", "Pinyon.KeyEvents", "Pinyon.Loading.Leases", "Pinyon.Membership",
-        "Pinyon.Messages", "Pinyon.NearCaching", "Pinyon.Operations.Inbound", "Pinyon.Peering", "Pinyon.PubSub",
-        "Pinyon.Reports", "Pinyon.Requests",
+        "Pinyon.Messages", "Pinyon.Migration", "Pinyon.NearCaching", "Pinyon.Operations.Inbound", "Pinyon.Peering",
+        "Pinyon.PubSub", "Pinyon.Replication", "Pinyon.Reports", "Pinyon.Requests",
     ];
 
     /// <summary>The types and durations in those namespaces that the table omits.</summary>
@@ -22,16 +22,13 @@ public sealed partial class TimeoutTableTests
         // Timers within one node.
         "FileReloader`1", "GossipParameters.IdleTickInterval", "GossipParameters.TickInterval", "HotKeyTracker",
         "MessageBudget.CheckInterval", "PeerListener.OverloadPause", "PeerListener.PollInterval", "PendingRequests",
-        "ReadLoopWatchdog",
+        "PeerSynchronizer.LogInterval", "ReadLoopWatchdog", "UnstoredCopyCounter", "ViewPublisher",
 
         // The ranges of timers and numbers.
         "BulkCallTimeouts.MaxTimeout", "ItemMapper.MaxMilliseconds", "MessageBudget.MaxTimeout",
 
         // Copies of a listed constant in another unit.
-        "GossipMembership.JoinTimeout", "LoadLeaseClient.MaxDuration",
-
-        // Migration, replication and the probing of links.
-        "HintQueue", "LinkProber", "ViewPublisher",
+        "GossipMembership.JoinTimeout", "LoadLeaseClient.MaxDuration", "ReplicationCall.TombstoneLifetime",
     ];
 
     private static string PagePath => Path.Combine(SourceTree.Current.Root, "docs/protocols/peer.md");

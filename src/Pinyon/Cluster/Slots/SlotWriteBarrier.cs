@@ -25,8 +25,7 @@ internal sealed class SlotWriteBarrier
     // counts, with a full fence in between on both sides. So either the write sees the new view, or the view change
     // sees the write.
     //
-    // Only the writes of the previous epoch are awaited. Later writes may keep arriving indefinitely, because requests
-    // that another member has redirected here are served regardless of this node's view.
+    // Only the writes of the previous epoch are awaited. Later writes are redirected, and must not delay the change.
     //
     // A write costs two interlocked operations. Each of the 16,384 slots has one 64-bit word (128 KiB in total):
     //
