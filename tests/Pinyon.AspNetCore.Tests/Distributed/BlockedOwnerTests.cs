@@ -68,7 +68,8 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
         Node.Statistics.LinksDown.ShouldBe(1);
 
         File.Delete(_signalFile);
-        await Wait.UntilAsync(() => Node.Statistics.LinksDown == 0 && Node.View.Links[0].Hints.IsCaughtUp);
+        await Wait.UntilAsync(() => Node.Statistics is { LinksDown: 0, Migration.SlotsMigrating: 0 }
+            && Node.View.ServedSlots.Equals(Node.View.AssignedSlots));
 
         (await Cache.GetAsync(keys[0], Token)).ShouldBe(newValue);
         (await Cache.GetAsync(keys[1], Token)).ShouldNotBeNull();

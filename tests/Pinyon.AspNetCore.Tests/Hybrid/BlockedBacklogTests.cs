@@ -85,8 +85,9 @@ public sealed class BlockedBacklogTests
     private static async Task WaitForAllMembersAsync(params WebApplication[] apps)
     {
         PinyonNode[] nodes = [.. apps.Select(app => app.Services.GetRequiredService<PinyonNode>())];
-        await Wait.UntilAsync(() =>
-            nodes.All(node => node.Statistics.LinksDown == 0 && node.View.Links.All(link => link.Hints.IsCaughtUp)));
+        await Wait.UntilAsync(() => nodes.All(node =>
+            node.Statistics is { LinksDown: 0, Migration.SlotsMigrating: 0 }
+            && node.View.ServedSlots.Equals(node.View.AssignedSlots)));
     }
 
     private static WebApplication Build(int number, string[] ports)

@@ -52,10 +52,27 @@ public sealed class DetailCodecsTests
         Validate(PeerOperation.Publish, new ChannelScope(SubscriptionKind.Channel)).ShouldBe(ProtocolError.None);
         Validate(PeerOperation.Publish, detail: null).ShouldBe(ProtocolError.WrongDetail);
         Validate(PeerOperation.WatchKeys, detail: null).ShouldBe(ProtocolError.WrongDetail);
+        Validate(PeerOperation.ExchangeSlotStatus, detail: null).ShouldBe(ProtocolError.WrongDetail);
+        Validate(PeerOperation.DropEntries, detail: null).ShouldBe(ProtocolError.WrongDetail);
         Validate(PeerOperation.SetWithLoadLease, new LoadLeaseRenewal(1)).ShouldBe(ProtocolError.WrongDetail);
         Validate(PeerOperation.Set, new LoadLeaseWrite(1, IsNegative: true)).ShouldBe(ProtocolError.WrongDetail);
         Validate(PeerOperation.Load, new CachedCopy(1, 0)).ShouldBe(ProtocolError.WrongDetail);
         Validate(PeerOperation.Get, new ClockRejection(1)).ShouldBe(ProtocolError.WrongDetail);
+    }
+
+    [Fact]
+    public void Read_SlotStatusOfAnInvalidSender_IsRejected()
+    {
+        var message = new SlotStatusMessage(new SlotStatus(1), 2, new Member("sender", "host:1"), 0);
+        byte[] bytes = BytesOf(PeerOperation.ExchangeSlotStatus, message);
+        int name = bytes.AsSpan().IndexOf("sender"u8);
+        int port = bytes.AsSpan().IndexOf(":1"u8) + 1;
+        int highByteOfWeight = port + 2;
+
+        RequestCodec.Read(bytes, out _).ShouldBe(ProtocolError.None);
+        RequestCodec.Read(Damage.Put(bytes, name, (byte)'\n'), out _).ShouldBe(ProtocolError.BadDetail);
+        RequestCodec.Read(Damage.Put(bytes, port, (byte)'x'), out _).ShouldBe(ProtocolError.BadDetail);
+        RequestCodec.Read(Damage.Put(bytes, highByteOfWeight, 255), out _).ShouldBe(ProtocolError.BadDetail);
     }
 
     [Fact]

@@ -40,8 +40,8 @@ internal static class Messages
         {
             PeerOperation.RenewReadLease => 0,
             _ when operation.IsTransaction() => random.Next(1, 5),
-            PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.ImportSlots
-                or >= PeerOperation.MigrateSlots => 1,
+            PeerOperation.Clear or PeerOperation.Update or PeerOperation.Scan or PeerOperation.ExchangeSlotStatus
+                or >= PeerOperation.DropEntries => 1,
             PeerOperation.Invalidate => random.Next(10),
             _ => random.Next(1, 10),
         };
@@ -153,12 +153,14 @@ internal static class Messages
         PeerOperation.ReportReads =>
             new ReadReport(AnyNumber(random) | 1, AnyOf<AccessFrequency>(random), AnyTime(random)),
         PeerOperation.GetReport => new ReportRequest(IsYes(random)),
+        PeerOperation.ExchangeSlotStatus => AnySlotStatus(random),
+        PeerOperation.DropEntries => new ForgottenRemovals(AnySlots(random), AnyNumber(random)),
         _ => null,
     };
 
-    private static PeerDetail AnyResultDetail(Random random) => random.Next(9) switch
+    private static PeerDetail AnyResultDetail(Random random) => random.Next(10) switch
     {
-        0 => new FallbackRedirect(random.Next(256), IsYes(random)),
+        0 => new FallbackRedirect(random.Next(256)),
         1 => new ClockRejection(AnyNumber(random)),
         2 => new PeerError(AnyText(random, 0, 300)),
         3 => new KeyUsage(IsYes(random), [.. Enumerable.Range(0, random.Next(4)).Select(_ => AnyText(random, 1, 20))]),
@@ -166,6 +168,7 @@ internal static class Messages
         5 => new LoadLeaseGrant(AnyNumber(random), IsYes(random), IsYes(random)),
         6 => new SubscriberCount(random.Next()),
         7 => AnyNames(random),
+        8 => AnySlotStatus(random),
         _ => new WatchLeaseGrant(AnyNumber(random)),
     };
 
@@ -177,8 +180,47 @@ internal static class Messages
         WatchLeaseRenewal renewal => ListsOf(renewal.Prefixes),
         PeerScan scan => $"{scan.Type} {HexOf(scan.FallbackSlots?.ToBytes())}",
         PeerScanPage page => $"{page.IsFromFallback}",
+        ForgottenRemovals removals => TextOf(removals.Slots),
+        SlotStatusMessage message => $"{message.Sender.RunId} {string.Join(',', SetsOf(message.Status).Select(TextOf))}",
         _ => "",
     };
+
+    private static string TextOf(SlotSet slots) => string.Join(' ', slots.Slots());
+
+    private static SlotSet[] SetsOf(SlotStatus status) =>
+    [
+        status.Wanted, status.Owned, status.Draining, status.Complete, status.Synced,
+        status.Transfer?.Slots ?? SlotSet.Empty,
+        .. Enumerable.Range(0, GroupOptions.MaxReplicaCount + 1).Select(count => status.Replicated[count]),
+    ];
+
+    private static SlotStatusMessage AnySlotStatus(Random random)
+    {
+        var status = new SlotStatus(AnyNumber(random))
+        {
+            RingChecksum = AnyNumber(random),
+            IsLeaving = IsYes(random),
+            Wanted = AnySlots(random),
+            Owned = AnySlots(random),
+            Draining = AnySlots(random),
+            Complete = AnySlots(random),
+            Round = AnyTime(random),
+            Replicated = ReplicaSlots.Create(random.Next(GroupOptions.MaxReplicaCount + 1), _ => AnySlots(random)),
+            Synced = AnySlots(random),
+            Transfer = IsYes(random) ? null : new SlotTransfer(AnyTime(random) | 1, AnySlots(random)),
+            Generation = AnyTime(random),
+            AcknowledgedRunId = AnyNumber(random),
+            AcknowledgedGeneration = AnyTime(random),
+            AcknowledgedRound = AnyTime(random),
+            AcknowledgedTransferId = AnyTime(random),
+        };
+        var sender = new Member(AnyText(random, 1, 255), "node2:1", random.Next(101)) { RunId = AnyNumber(random) };
+        return new SlotStatusMessage(status, AnyNumber(random), sender, AnyNumber(random));
+    }
+
+    private static SlotSet AnySlots(Random random) => IsYes(random)
+        ? SlotSet.Empty
+        : SlotSet.Of([.. Enumerable.Range(0, random.Next(1, 9)).Select(_ => random.Next(KeySlot.Count))]);
 
     private static NameList AnyNames(Random random) =>
         NameList.Of([.. AnyByteStrings(random, random.Next(4)).Select(bytes => new CacheKey(bytes))]);
@@ -218,6 +260,8 @@ internal static class Messages
         IsRemoved = IsYes(random),
         IsNegative = IsYes(random),
         IsProvisional = IsYes(random),
+        IsForOwner = IsYes(random),
+        KnownUntil = AnyNumber(random),
         RefreshIn = AnyTime(random),
         StaleIfError = AnyTime(random),
         IdleRemaining = AnyTime(random),

@@ -53,10 +53,10 @@ public sealed class RequestCodecTests
         Enum.GetNames<PeerOperation>().ShouldBe(
         [
             "Get", "Load", "Set", "Delete", "Clear", "RemoveTag", "Explain", "Invalidate", "Replicate",
-            "RenewReadLease", "Update", "Touch", "Scan", "ImportSlots", "MigrateSlots", "Publish", "AcquireLoadLease",
-            "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease", "ReportReads", "RemovePrefix", "GetReport",
-            "ReadTransaction", "WriteTransaction", "UpdateTransaction", "CountSubscribers", "ListSubscriptions",
-            "WatchKeys", "ReportChanges", "ProbeMembers",
+            "RenewReadLease", "Update", "Touch", "Scan", "ExchangeSlotStatus", "DropEntries", "Publish",
+            "AcquireLoadLease", "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease", "ReportReads", "RemovePrefix",
+            "GetReport", "ReadTransaction", "WriteTransaction", "UpdateTransaction", "CountSubscribers",
+            "ListSubscriptions", "WatchKeys", "ReportChanges", "ProbeMembers",
         ]);
         Enum.GetNames<PeerUpdateKind>().ShouldBe(
         [
@@ -168,8 +168,8 @@ public sealed class RequestCodecTests
         Validate(Of(PeerOperation.RenewReadLease, two[0])).ShouldBe(ProtocolError.TooManyItems);
         Validate(Of(PeerOperation.Clear, default, default)).ShouldBe(ProtocolError.TooManyItems);
         Validate(Of(PeerOperation.Scan, default, default)).ShouldBe(ProtocolError.TooManyItems);
-        Validate(Of(PeerOperation.ImportSlots, two)).ShouldBe(ProtocolError.TooManyItems);
-        Validate(Of(PeerOperation.MigrateSlots, two)).ShouldBe(ProtocolError.TooManyItems);
+        Validate(Of(PeerOperation.ExchangeSlotStatus, two)).ShouldBe(ProtocolError.TooManyItems);
+        Validate(Of(PeerOperation.DropEntries, two)).ShouldBe(ProtocolError.TooManyItems);
         Validate(Of(PeerOperation.ListSubscriptions, two)).ShouldBe(ProtocolError.TooManyItems);
         Validate(Of(PeerOperation.Update, [.. two.Select(item => item with { Update = append })]))
             .ShouldBe(ProtocolError.TooManyItems);
@@ -187,7 +187,6 @@ public sealed class RequestCodecTests
     [InlineData("RemovePrefix", 255, ProtocolError.None)]
     [InlineData("RemovePrefix", 256, ProtocolError.KeyTooLong)]
     [InlineData("Get", 0, ProtocolError.None)]
-    [InlineData(nameof(PeerOperation.ImportSlots), 0, ProtocolError.None)]
     [InlineData("Explain", 65_535, ProtocolError.None)]
     internal void Read_KeyOfAnOperation_IsAsItMustBe(string operation, int length, ProtocolError expected) =>
         Validate(Of(

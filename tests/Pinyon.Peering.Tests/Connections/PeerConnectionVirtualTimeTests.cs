@@ -3,6 +3,7 @@ using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Tests.Hosting;
+using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Network;
 
@@ -132,12 +133,12 @@ public sealed class PeerConnectionVirtualTimeTests
     });
 
     [Fact]
-    public void Migrate_OnAnOpenConnection_SendsNewWatermarksFirst() => Run(async world =>
+    public void SlotTransfer_OnAnOpenConnection_SendsNewWatermarksFirst() => Run(async world =>
     {
         await world.SendAsync(PeerOperation.Get, 0);
 
         world.OfClient = [new GroupWatermarks("pine", 7, 0, [])];
-        await world.SendAsync(PeerOperation.MigrateSlots, 0);
+        await world.SendAsync(new SlotStatus(1) { Transfer = new SlotTransfer(1, SlotSet.All) });
 
         _events.ShouldBe(["server: pine 7", "asked", "answered"]);
     });
@@ -225,6 +226,17 @@ public sealed class PeerConnectionVirtualTimeTests
             PeerRequest request = PeerRequests.Get("k"u8) with { Operation = operation };
             request = request with { Header = request.Header with { WaitMilliseconds = milliseconds } };
             return await _client.SendAsync(request, LongTimeout, cancellationToken);
+        }
+
+        public async Task<PeerReply> SendAsync(SlotStatus status)
+        {
+            var message = new SlotStatusMessage(status, Sequence: 1, new Member("node2", "127.0.0.1:2"), OutageStart: 0);
+            PeerRequest request = PeerRequests.Get("k"u8) with
+            {
+                Operation = PeerOperation.ExchangeSlotStatus,
+                Items = [new PeerItem { Detail = message }],
+            };
+            return await _client.SendAsync(request, LongTimeout, CancellationToken.None);
         }
 
         public Task EndAsync()

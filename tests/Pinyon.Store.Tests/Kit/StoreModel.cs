@@ -1,13 +1,26 @@
 namespace Pinyon.Store.Tests.Kit;
 
 /// <summary>The expected behaviour in its simplest form: a dictionary without a limit.</summary>
-internal sealed class StoreModel
+/// <param name="getWatermark">
+/// Returns the store's tombstone watermark. The model cannot predict it, because the store may reclaim an expired
+/// tombstone at any time.
+/// </param>
+internal sealed class StoreModel(Func<ulong> getWatermark)
 {
     private readonly Dictionary<string, ModelEntry> _entries = [];
     private readonly Dictionary<string, ModelEntry> _tombstones = [];
 
-    /// <summary>The model's single tombstone watermark, which either the test or the store has raised.</summary>
-    public ulong Watermark { get; set; }
+    /// <summary>The version to which the test has raised the tombstone watermark.</summary>
+    public ulong RaisedWatermark { get; set; }
+
+    /// <summary>The highest version among the tombstones that have expired.</summary>
+    public ulong ExpiredWatermark { get; private set; }
+
+    public void AdvanceTo(long now) => ExpiredWatermark = _tombstones.Values
+        .Where(tombstone => tombstone.EndsAt <= now)
+        .Select(tombstone => tombstone.Options.Version)
+        .Append(ExpiredWatermark)
+        .Max();
 
     public int Count(long now) => Keys(now).Count();
 
@@ -74,7 +87,8 @@ internal sealed class StoreModel
     private WriteResult? Refusal(string key, WriteOptions options, long now, ModelEntry? entry, bool winsTie)
     {
         ulong version = entry?.Options.Version ?? 0;
-        ulong watermark = entry is null && Watermark >= options.ExpectedVersion ? Watermark : 0;
+        ulong forgotten = Math.Max(getWatermark(), GetExpiredRemoval(key, now));
+        ulong watermark = entry is null && forgotten >= options.ExpectedVersion ? forgotten : 0;
         ulong bar = Math.Max(watermark, entry is not null ? 0 : Find(_tombstones, key, now)?.Options.Version ?? 0);
         if (options.When == Condition.IfNewer && bar > 0 && options.Version <= bar)
         {
@@ -84,6 +98,9 @@ internal sealed class StoreModel
         bool holds = Holds(options, entry?.Options.Version, winsTie);
         return holds ? null : new WriteResult(WriteStatus.ConditionFailed, version);
     }
+
+    private ulong GetExpiredRemoval(string key, long now) =>
+        _tombstones.GetValueOrDefault(key) is { } tombstone && tombstone.EndsAt <= now ? tombstone.Options.Version : 0;
 
     private WriteResult RemoveAbsent(string key, WriteOptions options, long now)
     {

@@ -66,7 +66,7 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
-    public void Write_WhenTheTombstonesTimeIsOver_IsAsIfItHadNeverBeen()
+    public void Write_AfterTheTombstoneHasExpired_IsRejectedByTheWatermark()
     {
         EntryStore store = Create();
         long empty = store.Statistics.Bytes;
@@ -75,7 +75,9 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
 
         store.Put("one", "value", new WriteOptions(1, When: Condition.IfNewer), End - 1).Status
             .ShouldBe(WriteStatus.ConditionFailed);
-        store.Put("one", "value", new WriteOptions(1, When: Condition.IfNewer), End).Status
+        store.Put("one", "value", new WriteOptions(10, When: Condition.IfNewer), End)
+            .ShouldBe(new WriteResult(WriteStatus.ConditionFailed, 10));
+        store.Put("one", "value", new WriteOptions(11, When: Condition.IfNewer), End).Status
             .ShouldBe(WriteStatus.Stored);
         store.Delete("one", now: End);
         store.RemoveExpired(End, int.MaxValue);
@@ -84,6 +86,22 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
         store.Statistics.Bytes.ShouldBe(empty);
         store.Statistics.Expired.ShouldBe(0);
         store.Statistics.TombstonesDroppedEarly.ShouldBe(0);
+    }
+
+    [Fact]
+    public void RemoveExpired_Tombstone_RaisesTheWatermarkToItsVersion()
+    {
+        EntryStore store = Create();
+        store.Delete("removed", Removal);
+        store.Delete("replaced", Removal with { Version = 20 });
+        store.Put("replaced", "value", new WriteOptions(30, ExpiresAt: End));
+
+        store.RemoveExpired(End - 1, int.MaxValue);
+        store.GetWatermark(0).ShouldBe(0UL);
+
+        store.RemoveExpired(End, int.MaxValue);
+        store.GetWatermark(0).ShouldBe(10UL);
+        store.Statistics.Tombstones.ShouldBe(0);
     }
 
     [Theory]

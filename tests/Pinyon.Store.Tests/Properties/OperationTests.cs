@@ -33,7 +33,7 @@ public sealed class OperationTests
     {
         using var store = new EntryStore(options, shards);
         long empty = store.Statistics.Bytes;
-        var model = new StoreModel();
+        var model = new StoreModel(() => store.GetWatermark(0));
         long now = 0;
         foreach (StoreOperation operation in operations)
         {

@@ -38,6 +38,7 @@ internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int
     internal void Run(EntryStore store, StoreModel model, long now)
     {
         WriteOptions options = Options with { ExpiresAt = Options.ExpiresAt == 0 ? 0 : now + Options.ExpiresAt };
+        model.AdvanceTo(now);
         switch (Kind)
         {
             case OperationKind.Read:
@@ -63,7 +64,7 @@ internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int
             case OperationKind.RaiseWatermark:
                 ulong version = options.Version / 3;
                 store.RaiseWatermark(0, version);
-                model.Watermark = Math.Max(model.Watermark, version);
+                model.RaisedWatermark = Math.Max(model.RaisedWatermark, version);
                 break;
             case OperationKind.Tick:
                 store.RemoveExpired(now, Length);
@@ -74,6 +75,9 @@ internal sealed record StoreOperation(OperationKind Kind, int Wait, int Key, int
                     .ShouldBe(model.Keys(now).Concat(model.Tombstones(now)), ignoreOrder: true);
                 break;
         }
+
+        store.GetWatermark(0)
+            .ShouldBeInRange(model.RaisedWatermark, Math.Max(model.RaisedWatermark, model.ExpiredWatermark));
     }
 
     private WriteResult WriteUncommitted(EntryStore store, in WriteOptions options, long now)
