@@ -40,9 +40,10 @@ internal sealed class Ticker : ITimer
     /// </summary>
     public static IAsyncDisposable Start(TimeProvider time, TimeSpan interval, Action tick)
     {
-        ITimer timer = Create(time, "pinyon maintenance", tick);
-        timer.Change(interval, interval);
-        return timer;
+        if (time != TimeProvider.System) return time.CreateTimer(_ => tick(), state: null, interval, interval);
+        var ticker = new Ticker("pinyon maintenance", tick);
+        ticker.Change(interval, interval);
+        return ticker;
     }
 
     /// <summary>Schedules the next tick. The period counts from the end of one callback to the next tick.</summary>
