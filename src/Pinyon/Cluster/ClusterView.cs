@@ -123,15 +123,20 @@ internal sealed class ClusterView
     /// <summary>Returns the <c>moved</c> reply to a request for a slot that this node does not serve.</summary>
     public PeerResult CreateRedirect(int slot, in PeerHeader header)
     {
-        // A caller that cannot reach the assigned owner goes to the member that will take the slot over.
-        Member? heir = header.FallbackRank > 0 && FindOtherOwner(slot) is null ? FindCompleteCopy(slot) : null;
         int rank = ChooseTarget(slot, out MemberLink? link);
-        Member? unlisted = FindOtherOwner(slot) is { } other && FindLink(other.Name) is null ? other : null;
-        Member next = heir ?? unlisted ?? link?.Member ?? Self;
-        if (heir is not null) rank = GetFallbackRank(slot, FindLink(heir.Name));
+        Member? owner = FindOtherOwner(slot);
+        Member next = owner is not null && FindLink(owner.Name) is null ? owner : link?.Member ?? Self;
 
         // A caller that has already tried another member may know more than this node, for example of a failure.
-        if (header.IsFinal || header.FallbackRank > 0) Coordinator?.Recheck(unlisted ?? link?.Member ?? Self);
+        if (header.IsFinal || header.FallbackRank > 0) Coordinator?.Recheck(next);
+
+        // A caller that cannot reach the assigned owner goes to the member that will take the slot over.
+        if (header.FallbackRank > 0 && owner is null && FindCompleteCopy(slot, header.FallbackRank) is { } heir)
+        {
+            next = heir;
+            rank = GetFallbackRank(slot, FindLink(heir.Name));
+        }
+
         return new PeerResult(PeerStatus.Moved, Owner: next.Weight > 0 ? next : AsSlotOwner(next))
         {
             Detail = rank > 0 ? new FallbackRedirect(rank) : null,
@@ -148,6 +153,11 @@ internal sealed class ClusterView
 
     /// <summary>Returns the slots that the slot table assigns to the member behind <paramref name="link"/>.</summary>
     public SlotSet GetSlotsAssignedTo(MemberLink link) => Slots.SlotsAtRank(_links.IndexOf(link), rank: 0);
+
+    /// <summary>The served slots that this node has taken over from an assigned owner that has failed.</summary>
+    public SlotSet FallbackSlots => Links
+        .Where(link => link is { State: LinkState.Down, IsLeaving: false })
+        .Aggregate(SlotSet.Empty, (slots, link) => slots | (GetSlotsAssignedTo(link) & ServedSlots));
 
     /// <summary>The slots whose assigned owners are unreachable.</summary>
     public SlotSet SlotsWithOwnerDown => Links
@@ -285,22 +295,25 @@ internal sealed class ClusterView
         return served - servedByAssignedOwners;
     }
 
-    // Returns a reachable member, other than the assigned owner, with a complete copy of a slot that this node lacks.
-    private Member? FindCompleteCopy(int slot) => States.Complete.Contains(slot) ? null : States.Peers
-        .Where(peer => peer.Complete.Contains(slot))
-        .Select(peer => FindLink(peer.Member.Name))
-        .FirstOrDefault(link => link is { State: not LinkState.Down } && link != GetOwnerLink(slot))?.Member;
+    // Returns a reachable member with a complete copy of a slot that this node lacks. The caller, who has addressed this
+    // node at the given rank, cannot reach the members before that rank.
+    private Member? FindCompleteCopy(int slot, int rank) => States.Complete.Contains(slot) ? null : States.Peers
+        .FirstOrDefault(peer => peer.Complete.Contains(slot) && IsAlternative(peer.Member, slot, rank))?.Member;
+
+    private bool IsAlternative(Member member, int slot, int rank) =>
+        FindLink(member.Name) is { State: not LinkState.Down } link && !GetPrecedingLinks(slot, rank).Contains(link);
 
     // A fallback node answers reads from its own entries even before it has noticed the owner's failure, unless another
     // member serves the slot or has a better copy.
     private bool ServesFallbackReads(int slot, int rank)
     {
-        if (rank == 0 || FindOtherOwner(slot) is { } other && FindLink(other.Name) is not { State: LinkState.Down })
+        if (rank == 0) return false;
+        if (FindOtherOwner(slot) is { } other && (FindLink(other.Name) is null || IsAlternative(other, slot, rank)))
         {
             return false;
         }
 
-        return States.Complete.Contains(slot) || (IsFallbackNode(slot, rank) && FindCompleteCopy(slot) is null);
+        return States.Complete.Contains(slot) || (IsFallbackNode(slot, rank) && FindCompleteCopy(slot, rank) is null);
     }
 
     // Returns the rank at which a member, or this node if the link is null, is addressed as a slot's fallback node.

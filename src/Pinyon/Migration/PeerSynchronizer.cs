@@ -67,7 +67,9 @@ internal sealed class PeerSynchronizer(
         long startedAt = node.Time.Now;
         var scan = new SlotScan(name, request.Slots, node.TimeProvider, cancellationToken)
         {
-            IsThrottled = () => _peer.Owned.IsEmpty && coordinator.MayThrottle(startedAt),
+            // Two owners of a slot can disagree until the scan completes, so such a scan runs at full speed.
+            IsThrottled = () =>
+                request.IsMigration && (_peer.Owned & request.Slots).IsEmpty && coordinator.MayThrottle(startedAt),
         };
         if (request.IsMigration)
         {

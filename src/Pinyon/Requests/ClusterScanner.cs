@@ -117,10 +117,16 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     /// <exception cref="CacheException">One of the slots has no reachable fallback node.</exception>
     private static SlotSet SelectFallbackSlots(ClusterView view, SlotSet slots, int memberIndex) =>
         slots.Where(slot => view.FindFallbackRank(slot) is > 0 and var rank
-            ? view.Slots.MemberAt(slot, rank) == memberIndex
+            ? GetServingMember(view, slot, rank) == view.Members[memberIndex].Name
             : throw new CacheException(
                 CacheFailure.OwnerUnreachable,
                 $"{view.GetAssignedOwner(slot).Name} is unreachable, and so are the fallback nodes of its keys."));
+
+    // The member that has taken a slot over is usually, but not always, the first fallback node that is not down.
+    private static string GetServingMember(ClusterView view, int slot, int fallbackRank) =>
+        view.ChooseTarget(slot, out MemberLink? link) > 0
+            ? (link?.Member ?? view.Self).Name
+            : view.Members[view.Slots.MemberAt(slot, fallbackRank)].Name;
 
     /// <summary>
     /// Enumerates all keys that match <paramref name="pattern"/>, page by page. A key may be returned twice.

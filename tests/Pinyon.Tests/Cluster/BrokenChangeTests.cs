@@ -33,6 +33,7 @@ public sealed class BrokenChangeTests
 
         await world.SetAsync(PublisherWorld.MembersOf("abcde"));
         world.Views.Current.FindLink("b")!.GrantedLease.GrantOrRenew(world.Node.Time.Now, newNumber: 7);
+        await world.Views.PublishStatesAsync(new SlotStates(SlotSet.All, SlotSet.Empty));
         await world.Views.PublishStatesAsync(new SlotStates(SlotSet.Empty, SlotSet.Empty));
         world.Views.Current.FindLink("b")!.GrantedLease.GetGrantableNumber(world.Node.Time.Now)
             .ShouldNotBe(7ul, "slots moved away");

@@ -160,7 +160,7 @@ public sealed class MigrationThrottleTests
             cluster.SetLinks("a", "c", InProcessLinkState.Up);
             cluster.SetAt('a', "ac");
             if (listOfOwner != "ac") cluster.SetAt('c', "ac");
-            await cluster.PassAsync(200);
+            await cluster.PassAsync(listOfOwner == "ac" ? 700 : 200); // c first waits 500 ms for its earlier ping to a
 
             cluster.On('c').Statistics.Store.Entries.ShouldBe(10_000);
         });

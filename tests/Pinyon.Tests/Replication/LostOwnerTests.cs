@@ -113,6 +113,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
             (await _cluster.GetAsync(node, removed)).ShouldBeNull();
         }
 
+        await Task.Delay(_cluster[_cluster.Replica].Views.OldViewTimeout, _cluster.Time);
         (await _cluster.TextAtAsync(_cluster.Replica))
             .ShouldBeNull("the fallback drops the writes that it has handed back");
     });
