@@ -338,10 +338,11 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     {
         if (Membership is not IJoinableMembershipProvider) await ThrowIfNameIsTakenAsync(cancellationToken);
         await _views.RefreshAsync();
-        await _slots.JoinAsync(cancellationToken);
 
-        // A node without slots sends no slot status, so it has not seen the other members' groups yet.
-        if (View.AssignedSlots.IsEmpty) await _localGroups.ExchangeWithAllAsync().WaitAsync(cancellationToken);
+        // Groups are announced along with the slot status, which lite members neither send nor receive.
+        Task groups = Self.Weight == 0 ? _localGroups.ExchangeWithAllAsync() : _localGroups.ExchangeWithLiteMembersAsync();
+        await _slots.JoinAsync(cancellationToken);
+        await groups.WaitAsync(cancellationToken);
         _localGroups.CompleteJoin();
         _node.StartGate.Open();
     }

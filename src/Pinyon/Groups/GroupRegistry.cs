@@ -209,6 +209,9 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     /// <summary>Exchanges announcements with every member that replies within a second. Does not throw.</summary>
     public Task ExchangeWithAllAsync() => PingAsync(_views.Current.Links);
 
+    /// <summary>Does the same as <see cref="ExchangeWithAllAsync"/> for the lite members only.</summary>
+    public Task ExchangeWithLiteMembersAsync() => PingAsync(_views.Current.LiteMemberLinks);
+
     /// <summary>Fetches the current announcements of the members that are not down. Does not throw.</summary>
     public Task RefreshAsync()
     {
@@ -237,6 +240,10 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     void IViewObserver.OnViewChanged(ClusterView before, ClusterView after)
     {
         foreach (IViewObserver group in Observers) group.OnViewChanged(before, after);
+
+        // An idle lite member sends nothing, so ask it for its groups. Other members exchange their slot status.
+        if (before.LiteMemberLinks == after.LiteMemberLinks || after.Self.Weight == 0) return;
+        _node.Tasks.Observe(PingAsync(after.LiteMemberLinks.Except(before.LiteMemberLinks)));
     }
 
     private static FrozenDictionary<string, LocalGroup> ToFrozen(IEnumerable<LocalGroup> groups) =>

@@ -37,9 +37,11 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
     /// <param name="scan">The start position, the number of entries to examine, and the key pattern.</param>
     public PeerScanPage ScanNextPage(ClusterView view, PeerScan scan)
     {
-        if (scan.FallbackSlots is null) return ScanSlots(view.ServedSlots, scan);
+        // The slots of a failed owner are listed only on request, because this node can take them over during a scan.
+        SlotSet ownSlots = view.ServedSlots - view.FallbackSlots;
+        if (scan.FallbackSlots is null) return ScanSlots(ownSlots, scan);
 
-        SlotSet slots = scan.FallbackSlots - view.ServedSlots;
+        SlotSet slots = scan.FallbackSlots - ownSlots;
         return slots.IsEmpty
             ? new PeerScanPage(NextCursor: 0, Count: 0, Keys: [])
             : ScanSlots(slots, scan) with { IsFromFallback = true };

@@ -1,6 +1,5 @@
 using Pinyon.Cluster;
 using Pinyon.Messages;
-using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Operations;
 
@@ -41,9 +40,6 @@ internal sealed class PublisherWorld : IPeerTransport, IViewObserver, IAsyncDisp
     /// <summary>Called when the observer is notified that a view was published.</summary>
     public Action? OnChanged { get; set; }
 
-    /// <summary>The member that claims to own all slots. The other members do not reply.</summary>
-    public string? OwnerOfAllSlots { get; set; }
-
     /// <summary>The member for which creating a connection throws.</summary>
     public string? Unreachable { get; set; }
 
@@ -79,7 +75,11 @@ internal sealed class PublisherWorld : IPeerTransport, IViewObserver, IAsyncDisp
         return PassAsync(TimeSpan.FromMilliseconds(1));
     }
 
-    public Task PassAsync(TimeSpan span) => Task.Delay(span, Time);
+    public async Task PassAsync(TimeSpan span)
+    {
+        await Task.Delay(span, Time);
+        Views.Tick();
+    }
 
     public string Names => string.Concat(Views.Current.Members.Select(member => member.Name));
 
@@ -108,9 +108,7 @@ internal sealed class PublisherWorld : IPeerTransport, IViewObserver, IAsyncDisp
     {
         public ValueTask<PeerReply> SendAsync(
             PeerRequest request, TimeSpan timeout,
-            CancellationToken cancellationToken) => member.Name == world.OwnerOfAllSlots
-            ? ValueTask.FromResult(new PeerReply(0, 0, [new PeerResult(PeerStatus.Found, SlotSet.All.ToBytes())]))
-            : throw new PeerException(PeerFailure.Unreachable, "There is nobody.");
+            CancellationToken cancellationToken) => throw new PeerException(PeerFailure.Unreachable, "There is nobody.");
 
         public void Dispose() => world.Open.Remove(member);
     }

@@ -1,5 +1,7 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
+using Pinyon.Cluster.Slots;
+using Pinyon.Routing;
 using Pinyon.TestKit;
 
 namespace Pinyon.Tests.Cluster;
@@ -245,7 +247,9 @@ public sealed class ViewPublisherTests
     [Fact]
     public void Member_ThatHasSlotsAndLeavesAThousandTimes_KeepsOneLink() => PublisherWorld.Run(async world =>
     {
-        world.OwnerOfAllSlots = "d";
+        var none = new SlotStates(SlotSet.Empty, SlotSet.Empty);
+        var owner = new PeerSlots(new Member("d", "d.test:7946"), IsUp: true) { Served = SlotSet.All };
+        await world.Views.PublishStatesAsync(none with { Peers = [owner] });
         for (int round = 0; round < 1000; round++)
         {
             await world.SetAsync([.. PublisherWorld.MembersOf("abc"), new Member("d", $"d{round}.test:7946")]);
@@ -255,7 +259,7 @@ public sealed class ViewPublisherTests
         await world.PassAsync(PublisherWorld.RequestTimeout);
 
         world.Open.Count(member => member.Name == "d").ShouldBe(1);
-        world.OwnerOfAllSlots = null;
+        await world.Views.PublishStatesAsync(none);
         await world.PassAsync(PublisherWorld.RequestTimeout);
         world.Views.RetiredLinkCount.ShouldBe(0, "it has no slots any more");
     });

@@ -1,5 +1,8 @@
 using Pinyon.Messages;
+using Pinyon.Routing;
 using Pinyon.Testing.InProcess;
+using Pinyon.TestKit;
+using Pinyon.Tests.Loading;
 using Pinyon.Tests.Migration;
 
 namespace Pinyon.Tests.Interleavings;
@@ -209,6 +212,41 @@ public sealed class DifferentViewsTests
 
             (cluster.Time.Elapsed - began).ShouldBeLessThan(TimeSpan.FromMilliseconds(50));
         });
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Key_WhoseOwnerEachMemberSeesInTheOther_IsServedAndLoadedByOneOfThem(bool startsEmpty)
+    {
+        var loader = new ScriptedLoader();
+        GroupOptions group = ChangingCluster.Group().With(options =>
+        {
+            options.Loader = loader.LoadAsync;
+            options.LoadScheduler = new ImmediateScheduler();
+        });
+        ChangingCluster.Run("", group, async cluster =>
+        {
+            // Each member gives the other the larger weight.
+            CacheKey key = Enumerable.Range(0, 1_000).Select(i => new CacheKey($"key-{i}"))
+                .First(key => OwnerOf(ListOf('a'), key) == "b" && OwnerOf(ListOf('b'), key) == "a");
+            foreach (char name in "ab") cluster.Start($"{name}", "ab", isReady: !startsEmpty);
+            await cluster.PassAsync(100);
+            foreach (char name in "ab") ((MutableMembership)cluster[name].Membership).Set(ListOf(name));
+            await Task.WhenAll("ab".Select(name => cluster[name].JoinAsync()));
+
+            await Task.WhenAll("ab".Select(name => cluster.On(name).GetAsync(key).AsTask()));
+
+            loader.Calls.Count.ShouldBe(1);
+            "ab".Count(name => cluster[name].View.IsServing(key.Slot)).ShouldBe(1);
+            await ShouldReadWhatTheyWriteAsync(cluster, "ab", key);
+        });
+
+        static MembershipSnapshot ListOf(char name) =>
+            new("ab".Select(each => new Member($"{each}", $"{each}.test:7946", weight: each == name ? 1 : 4)));
+
+        static string OwnerOf(MembershipSnapshot list, CacheKey key) =>
+            list.Members[SlotTable.Of(list).OwnerOf(key.Slot)].Name;
+    }
 
     /// <summary>Asserts that every node reads the previous value and each node's write.</summary>
     private static async Task ShouldReadWhatTheyWriteAsync(ChangingCluster cluster, string names, CacheKey key)

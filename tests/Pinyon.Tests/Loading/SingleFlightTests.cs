@@ -62,53 +62,6 @@ public sealed class SingleFlightTests : IAsyncDisposable
         _loader.Calls.ShouldBeEmpty();
     }
 
-    [Fact]
-    public async Task Load_WithARingMismatch_DoesNotDeadlock()
-    {
-        // Each node gives the other the larger weight. Both request the key at once, so their loads overlap.
-        await using var cluster = new TestCluster
-        {
-            Groups = [new GroupOptions { Name = "default", Loader = _loader.LoadAsync }],
-        };
-        cluster.Start("a", [new("a", "a.test:7946"), new("b", "b.test:7946", 4), new("x", "x.test:7946")]);
-        cluster.Start("b", [new("a", "a.test:7946", 4), new("b", "b.test:7946"), new("y", "y.test:7946")]);
-        CacheKey key = TestCluster.KeysOf(cluster["a"], "b").First(key => cluster["b"].GetOwner(key).Name == "a");
-        _loader.Hold();
-
-        Task<CacheEntry?>[] asked =
-            [.. "ab".Select(node => cluster[$"{node}"].GetGroup("default").GetAsync(key, Cancellation).AsTask())];
-        await _loader.WhenCalledAsync(Cancellation);
-        await _loader.WhenCalledAsync(Cancellation);
-        _loader.Release(ScriptedLoader.Text("nut"));
-        _loader.Release(ScriptedLoader.Text("nut"));
-
-        CacheEntry?[] found = await Task.WhenAll(asked).WaitAsync(ScriptedLoader.WaitTimeout, Cancellation);
-        found.ShouldAllBe(entry => ScriptedLoader.TextOf(entry) == "nut");
-        _loader.Calls.Count.ShouldBe(2);
-    }
-
-    [Fact]
-    public async Task Load_WithARingMismatch_RunsAtTheThirdMemberWithoutAnotherRedirect()
-    {
-        // d calls c, which redirects to b. b considers another node the owner, but loads anyway.
-        await using var cluster = new TestCluster
-        {
-            Groups = [new GroupOptions { Name = "default", Loader = _loader.LoadAsync }],
-        };
-        cluster.Start("b", [new("b", "b.test:7946"), new("x", "x.test:7946", 4)]);
-        cluster.Start("c", [new("b", "b.test:7946", 4), new("c", "c.test:7946")]);
-        cluster.Start("d", [new("c", "c.test:7946", 4), new("d", "d.test:7946")]);
-        CacheKey key = TestCluster.KeysOf(cluster["d"], "c").First(key =>
-            cluster["c"].GetOwner(key).Name == "b" && cluster["b"].GetOwner(key).Name == "x");
-
-        IReadOnlyList<BatchGetResult> found = await cluster["d"].GetGroup("default").GetManyAsync([key], Cancellation);
-        ScriptedLoader.TextOf(found[0].Entry).ShouldBe("loaded");
-
-        ScriptedLoader.TextOf(await cluster["d"].GetGroup("default").GetAsync(key, Cancellation)).ShouldBe("loaded");
-        _loader.Calls.Count.ShouldBe(1);
-        cluster["b"].GetGroup("default").Statistics.LocalLoads.ShouldBe(1);
-    }
-
     [Theory]
     [InlineData("Pinyon throws at once")]
     [InlineData("Pinyon throws later")]

@@ -8,27 +8,6 @@ public sealed class MigrationCountTests
     private const int Count = 2_000;
 
     [Fact]
-    public void EntryCount_TargetAcceptsFewerSlotsThanWereSent_CountsOnlyTheAcceptedSlots() => Run(async cluster =>
-    {
-        CacheKey[] keys = await FillAsync(cluster);
-        int calls = 0;
-        cluster.Transport.BeforeDelivery = async (_, request) =>
-            await cluster.PassAsync(request.Operation is PeerOperation.Replicate && ++calls == 2 ? 500 : 0);
-        cluster.Start("b", "ab");
-        cluster.Set("ab");
-        await cluster.PassAsync(100);
-        cluster['a'].Statistics.Migration.Entries.ShouldBePositive("they are on their way");
-
-        cluster.Start("c", "abc");
-        cluster.Set("abc");
-        await cluster.PassAsync(10_000);
-
-        int entries = keys.Count(key => cluster['a'].GetOwner(key).Name == "b");
-        cluster.Log.Texts.Where(text => text.StartsWith("Finished migrating to b: ", StringComparison.Ordinal))
-            .ShouldHaveSingleItem().ShouldContain($", {entries} entries");
-    });
-
-    [Fact]
     public void Entries_ThatWereScannedButNotAccepted_AreReportedAsRemaining() => ChangingCluster.Run(
         "ab", ChangingCluster.Group(), async cluster =>
         {

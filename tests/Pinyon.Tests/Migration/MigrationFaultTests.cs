@@ -105,7 +105,7 @@ public sealed class MigrationFaultTests
         var held = new TaskCompletionSource();
         cluster.Start("d", "abcd");
         cluster.Transport.BeforeDelivery = (to, request) =>
-            to.Name == "d" && ChangingCluster.IsTransfer(request) ? new ValueTask(held.Task) : default;
+            MayCarryTransfer(to, request) ? new ValueTask(held.Task) : default;
         cluster.Set("abcd");
         await cluster.PassAsync(500);
         cluster.Start("e", "abcde");
@@ -118,6 +118,12 @@ public sealed class MigrationFaultTests
         await cluster.PassAsync(10_000);
 
         await ShouldHaveAllAsync(cluster, "abce");
+
+        // The reply to a status of d contains the transfer too.
+        bool MayCarryTransfer(Member to, PeerRequest request) => to.Name == "d"
+            ? ChangingCluster.IsTransfer(request)
+            : request.Items is [{ Detail: SlotStatusMessage { Sender.Name: "d" } }]
+                && !cluster[to.Name[0]].View.States.Sealed.IsEmpty;
     });
 
     [Fact]

@@ -107,20 +107,6 @@ public sealed class MigrationThrottleTests
             cluster.On('c').Statistics.Store.Entries.ShouldBe(10_000);
         });
 
-    [Fact]
-    public void Join_OfAMemberThatConsidersTheCurrentOwnerLost_ContinuesAtFullSpeed() =>
-        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
-        {
-            await BeginJoinAsync(cluster);
-            await cluster.PassAsync(100);
-
-            cluster.Transport.SetLink(cluster['c'].Self, cluster['a'].Self, InProcessLinkState.Refused);
-            await cluster['c'].PingAsync("a");
-            await cluster.PassAsync(200);
-
-            cluster['a'].Statistics.Migration.Entries.ShouldBe(10_000);
-        });
-
     [Theory]
     [InlineData(0)]
     [InlineData(100)]

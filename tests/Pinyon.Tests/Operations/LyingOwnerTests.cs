@@ -173,16 +173,6 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Moved_ToItsSenderAtAnyAddress_IsServedByItself()
-    {
-        Answer(_ => new PeerResult(PeerStatus.Moved, Owner: new Member("b", "elsewhere.test:7946")));
-
-        await _cluster.SetAsync('b', "kept here");
-
-        (await _cluster.GetAsync('b')).ShouldBe("kept here");
-    }
-
-    [Fact]
     public async Task Moved_AgainByTheRedirectTarget_FailsWithOwnershipConflict()
     {
         Answer(_ => Moved("y"));

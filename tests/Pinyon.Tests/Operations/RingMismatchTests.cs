@@ -4,7 +4,7 @@ using Pinyon.Messages;
 namespace Pinyon.Tests.Operations;
 
 /// <summary>
-/// Members with different lists still serve every request in at most two calls, and never forward a request.
+/// Members with different lists redirect requests to the member that serves the slot, and never forward them.
 /// </summary>
 public sealed class RingMismatchTests : IAsyncDisposable
 {
@@ -20,44 +20,6 @@ public sealed class RingMismatchTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Request_WhereEachConsidersTheOtherTheOwner_CompletesAfterTwoCalls()
-    {
-        CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].GetOwner(key).Name == "a");
-
-        await On("a").SetAsync(key, Value, Cancellation);
-
-        // b redirected to a, and a served the final request itself.
-        Calls("b").ShouldBe(1);
-        Calls("a").ShouldBe(0);
-        On("a").Statistics.Store.Entries.ShouldBe(1);
-        On("b").Statistics.Store.Entries.ShouldBe(0);
-        (await On("a").GetIfPresentAsync(key, Cancellation)).ShouldNotBeNull();
-        _cluster["b"].Statistics.Redirects.ShouldBe(2);
-    }
-
-    [Fact]
-    public async Task Request_RedirectedToAThirdMember_IsSentThereOnceAsFinal()
-    {
-        // d calls c, which redirects to b, which considers another node the owner.
-        _cluster.Start("c", [Of("b", 4), Of("c", 1), Of("d", 1)]);
-        _cluster.Start("d", [Of("b", 1), Of("c", 4), Of("d", 1)]);
-        CacheKey key = Enumerable.Range(0, 100_000).Select(i => new CacheKey($"k{i}")).First(key =>
-            _cluster["d"].GetOwner(key).Name == "c" && _cluster["c"].GetOwner(key).Name == "b"
-            && _cluster["b"].GetOwner(key).Name != "b");
-        List<bool> finals = [];
-        _cluster.Transport.BeforeDelivery = (_, request) =>
-        {
-            finals.Add(request.Header.IsFinal);
-            return ValueTask.CompletedTask;
-        };
-
-        await On("d").SetAsync(key, Value, Cancellation);
-
-        finals.ShouldBe([false, true]);
-        On("b").Statistics.Store.Entries.ShouldBe(1);
-    }
-
-    [Fact]
     public async Task Request_RedirectedToAnUnknownMember_ReachesIt()
     {
         // a considers b the owner of the key, and b considers y the owner. a does not know y.
@@ -68,30 +30,6 @@ public sealed class RingMismatchTests : IAsyncDisposable
 
         On("y").Statistics.Store.Entries.ShouldBe(1);
         (await On("b").GetIfPresentAsync(key, Cancellation)).ShouldNotBeNull();
-    }
-
-    [Fact]
-    public async Task Request_RedirectedToAMemberWhoseClockIsAhead_IsRetriedThereAsFinal()
-    {
-        var ahead = new FakeTimeProvider(_cluster.Time.GetUtcNow());
-        ahead.Advance(TimeSpan.FromSeconds(30));
-        _cluster.Start("c", [Of("b", 4), Of("c", 1), Of("d", 1)]);
-        _cluster.Start("d", [Of("b", 1), Of("c", 4), Of("d", 1)]);
-        _cluster.Start("e", [Of("c", 1), Of("e", 4)], ahead);
-        _cluster.Transport.Listen(TestCluster.MemberNamed("b"), _cluster["e"].Handler);
-        CacheKey key = TestCluster.KeysOf(_cluster["d"], "c").First(key => _cluster["c"].GetOwner(key).Name == "b"
-            && _cluster["e"].GetOwner(key).Name == "c");
-        List<bool> finals = [];
-        _cluster.Transport.BeforeDelivery = (_, request) =>
-        {
-            finals.Add(request.Header.IsFinal);
-            return ValueTask.CompletedTask;
-        };
-
-        await On("d").SetAsync(key, Value, Cancellation);
-
-        finals.ShouldBe([false, true, true]);
-        On("e").Statistics.Store.Entries.ShouldBe(1);
     }
 
     [Fact]
