@@ -39,7 +39,7 @@ public sealed class FolderDependencyTests
         new("Pinyon.Loading", ["Pinyon.Requests.*", "Pinyon.Operations.*"]),
         new("Pinyon.Membership",
             [Groups, Peers, Ring, "Pinyon.Loading.*", "Pinyon.Store.*"], "Pinyon.Routing.MemberHash"),
-        new("Pinyon.Messages", [Ring, "Pinyon.Loading.*"], "Pinyon.Routing.SlotSet"),
+        new("Pinyon.Messages", [Ring, "Pinyon.Loading.*"], "Pinyon.Routing.SlotSet", "Pinyon.Routing.ReplicaSlots"),
 
         // The server: a front end uses the keyspace, but no other front end and nothing behind the keyspace.
         new("Pinyon.Server.Http",

@@ -377,7 +377,7 @@ internal static class LimitTable
                 + "after its removal from the member list",
             WhenFull = "The keys are dropped, and the member receives a full resync",
             Shown = ["groups.*.replicas.skipped"],
-            Test = "ReplicationStreamTests.Mark_OfLongKeys_IsBoundedByTheirBytes",
+            Test = "ReplicationStreamTests.Mark_MoreThanFits_DropsAllKeysAndReportsIt",
         },
         new()
         {

@@ -20,9 +20,9 @@ public sealed partial class TimeoutTableTests
     private static readonly string[] Omitted =
     [
         // Timers within one node.
-        "FileReloader`1", "GossipParameters.IdleTickInterval", "GossipParameters.TickInterval", "HotKeyTracker",
-        "MessageBudget.CheckInterval", "PeerListener.OverloadPause", "PeerListener.PollInterval", "PendingRequests",
-        "PeerSynchronizer.LogInterval", "ReadLoopWatchdog", "UnstoredCopyCounter", "ViewPublisher",
+        "ConnectionThread", "FileReloader`1", "GossipParameters.IdleTickInterval", "GossipParameters.TickInterval",
+        "HotKeyTracker", "MessageBudget.CheckInterval", "PeerListener.OverloadPause", "PeerListener.PollInterval",
+        "PeerSynchronizer.LogInterval", "PendingRequests", "ReadLoopWatchdog", "UnstoredCopyCounter", "ViewPublisher",
 
         // The ranges of timers and numbers.
         "BulkCallTimeouts.MaxTimeout", "ItemMapper.MaxMilliseconds", "MessageBudget.MaxTimeout",
