@@ -244,7 +244,15 @@ internal sealed class ClusterView
     public MemberLink? FindLink(string name)
     {
         int index = _owners.IndexOf(name);
-        return index >= 0 ? _links[index] : LiteMemberLinks.FirstOrDefault(link => link.Member.Name == name);
+        if (index >= 0) return _links[index];
+
+        // A lambda would allocate on every call, and each replicated write calls this method.
+        foreach (MemberLink link in LiteMemberLinks)
+        {
+            if (link.Member.Name == name) return link;
+        }
+
+        return null;
     }
 
     /// <summary>
