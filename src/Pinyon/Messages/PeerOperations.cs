@@ -55,7 +55,7 @@ internal static class PeerOperations
         },
         new(PeerOperation.Explain, ForOwner, [Found, NotFound, NotSent, Busy]),
         new(PeerOperation.Invalidate, Urgent, [Found]) { MinItems = 0 },
-        new(PeerOperation.Replicate, Writes | Urgent, [Stored, ConditionFailed, DeadlineExceeded, .. NoSpace])
+        new(PeerOperation.Replicate, Writes | Urgent, [Stored, ConditionFailed, DeadlineExceeded, Refused, .. NoSpace])
         {
             AppliedStatuses = [Stored],
             Detail = typeof(PeerEntryState),

@@ -118,4 +118,10 @@ internal enum PeerStatus : byte
     /// result has a <see cref="TransactionSize"/>.
     /// </summary>
     NeedsMemory,
+
+    /// <summary>
+    /// The receiver does not accept a replicated entry, for example because it is not, or not yet, a replica of the
+    /// entry's slot. The sender tries again as long as it replicates the slot to the receiver.
+    /// </summary>
+    Refused,
 }

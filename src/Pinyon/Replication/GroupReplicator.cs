@@ -354,7 +354,7 @@ internal sealed class GroupReplicator(
                     outcome =
                         outcome with { ConflictingVersion = Math.Max(outcome.ConflictingVersion, conflictingVersion) };
                 }
-                else if (result is { Status: PeerStatus.Busy } && mayRetry)
+                else if (result is { Status: PeerStatus.Refused } && mayRetry)
                 {
                     outcome = outcome with { IsRefused = true };
                 }

@@ -133,7 +133,7 @@ internal sealed class ReplicaStore(
     /// <param name="hasChanged">Set to true if the item changed this node's state.</param>
     /// <returns>
     /// <c>Stored</c>; <c>ConditionFailed</c> with the higher local version; <c>TooLarge</c>; <c>DeadlineExceeded</c>;
-    /// or <c>Busy</c> if the sender should retry.
+    /// or <c>Refused</c> if the sender should retry.
     /// </returns>
     public PeerResult Apply(in PeerItem item, ulong notAfter, UncommittedEntry? received, out bool hasChanged)
     {
@@ -157,7 +157,8 @@ internal sealed class ReplicaStore(
         {
             WriteStatus.TooLarge => new PeerResult(PeerStatus.TooLarge),
             WriteStatus.OutOfMemory => new PeerResult(PeerStatus.OutOfMemory),
-            WriteStatus.ConditionFailed when IsRejectedByWatermark(item, result.CurrentVersion) => new(PeerStatus.Busy),
+            WriteStatus.ConditionFailed when IsRejectedByWatermark(item, result.CurrentVersion) =>
+                new(PeerStatus.Refused),
             WriteStatus.ConditionFailed when !HasVersion(item, state, result.CurrentVersion) =>
                 new PeerResult(PeerStatus.ConditionFailed, Version: result.CurrentVersion),
             _ => new PeerResult(PeerStatus.Stored, Version: state.Version),

@@ -40,7 +40,7 @@ internal sealed class ReplicationReceiver(
     /// </param>
     /// <returns>
     /// <c>Stored</c>; <c>ConditionFailed</c> if this replica has a higher version; <c>TooLarge</c>;
-    /// <c>DeadlineExceeded</c>; or <c>Busy</c> if the sender should retry.
+    /// <c>DeadlineExceeded</c>; or <c>Refused</c> if the sender should retry.
     /// </returns>
     public PeerResult Receive(PeerRequest request, in PeerItem item, UncommittedEntry? received)
     {
@@ -52,7 +52,7 @@ internal sealed class ReplicationReceiver(
             SlotStates states = views.Current.States;
             bool isOwner = states.Served.Contains(slot);
             bool isAccepted = isOwner || IsReplica(states, request.Header.Sender, item);
-            if (!isAccepted || watermarks.HasSlotWatermark(slot)) return new PeerResult(PeerStatus.Busy);
+            if (!isAccepted || watermarks.HasSlotWatermark(slot)) return new PeerResult(PeerStatus.Refused);
             if (!entries.ResolveProvisional(item)) return new PeerResult(PeerStatus.Stored);
 
             if (isOwner && outages.FindPeriod(request.Header.Sender) is { } outage

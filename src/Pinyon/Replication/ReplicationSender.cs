@@ -52,7 +52,8 @@ internal sealed class ReplicationSender(
     public StripedCounter Skipped { get; } = new();
 
     /// <summary>Returns true if a write must be retried, because the member did not reply or is not ready for it.</summary>
-    public static bool NeedsRetry(PeerResult? result) => result is null or { Status: PeerStatus.Busy };
+    public static bool NeedsRetry(PeerResult? result) =>
+        result is null or { Status: PeerStatus.Busy or PeerStatus.Refused };
 
     /// <summary>Returns whether a member receives the group's writes to a slot.</summary>
     public bool IsRecipient(PeerSlots peer, int slot) => peer.Outgoing[Counts.GetCount(peer.Member.Name)].Contains(slot);

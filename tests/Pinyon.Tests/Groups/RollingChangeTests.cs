@@ -87,7 +87,7 @@ public sealed class RollingChangeTests
         PeerReply reply = await cluster[cluster.Replica].Handler.HandleAsync(
             request, TestContext.Current.CancellationToken);
 
-        reply.Results[0].Status.ShouldBe(PeerStatus.Busy);
+        reply.Results[0].Status.ShouldBe(PeerStatus.Refused);
     }
 
     [Fact]

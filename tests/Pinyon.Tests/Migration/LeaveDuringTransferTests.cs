@@ -24,4 +24,26 @@ public sealed class LeaveDuringTransferTests
             hasLeft.ShouldBeTrue();
             (await cluster.GetAsync('a', key)).ShouldBe("v");
         });
+
+    [Fact]
+    public void LargeWrite_WhoseReplicaLeavesBeforeTheValueArrives_DoesNotWaitForItsTimeout() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
+            string value = new('v', 100_000);
+            bool hasLeft = false;
+            cluster.Transport.BeforeDelivery = async (_, request) =>
+            {
+                if (hasLeft || request.Items is not [{ Stream: not null }]) return;
+                hasLeft = true;
+                await cluster['b'].LeaveAsync();
+            };
+            TimeSpan start = cluster.Time.Elapsed;
+
+            await cluster.SetAsync('a', key, value);
+
+            hasLeft.ShouldBeTrue();
+            (cluster.Time.Elapsed - start).ShouldBeLessThan(TimeSpan.FromMilliseconds(400));
+            (await cluster.GetAsync('c', key)).ShouldBe(value);
+        });
 }
