@@ -136,8 +136,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             _createDatabaseGroup = localGroup => CreateCacheGroup(localGroup, options.RequestTimeout);
             _slots = _components.Add(new SlotCoordinator(_views, _localGroups.SlotScanners, Replication, _node));
             _views.Initialize(_slots, View.States);
-            if (!options.WaitForJoin) _slots.Found();
-            Array.ForEach(declared, group => group.UpdateStoredSlots());
+            if (!options.WaitForJoin) _slots.StartAsFounder();
+            _localGroups.SetStoredSlots(View.States.Stored);
             _localGroups.OnReplicaCountsChanged = _slots.OnGroupsChanged;
             Channels = new PubSubService(_views, options.RequestTimeout, _node);
             KeyEvents = new KeyEventHub(Databases.FindNumber, Channels, _views, _node);

@@ -4,6 +4,7 @@ using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Replication;
+using Pinyon.Routing;
 
 namespace Pinyon.Groups;
 
@@ -60,6 +61,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     private volatile FrozenDictionary<string, LocalGroup> _groups;
     private volatile GroupAnnouncement _announcement;
     private volatile string[] _problems = [];
+    private ReplicaSlots _storedSlots = ReplicaSlots.Empty;
     private ulong _joinedAt;
     private long _repeatedAt;
     private long? _limitExceededAt;
@@ -232,8 +234,19 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         foreach (LocalGroup group in created) await group.DisposeAsync();
     }
 
+    /// <summary>Sets the slots whose entries all groups retain, including the groups that are created later.</summary>
+    public void SetStoredSlots(ReplicaSlots slots)
+    {
+        lock (_lock)
+        {
+            _storedSlots = slots;
+            foreach (LocalGroup group in All) group.SetStoredSlots(slots);
+        }
+    }
+
     void IViewObserver.OnViewChanging(ClusterView before, ClusterView after)
     {
+        SetStoredSlots(after.States.Stored);
         foreach (IViewObserver group in Observers) group.OnViewChanging(before, after);
     }
 
@@ -272,8 +285,8 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             UpdateReplicaCountsLocked(group);
             _lastDeclaredAt[group] = _node.Time.Now;
             OnCreated?.Invoke(group);
+            group.SetStoredSlots(_storedSlots);
             PublishLocked([.. All, group]);
-            group.UpdateStoredSlots();
             if (!isDatabase) NodeLog.UndeclaredGroupCreated(_node.Logger, name);
             return group;
         }
@@ -321,6 +334,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
             foreach (GroupSetting setting in changed) setting.Set(group.Options, setting.Get(next));
             group.ApplyChangedOptions();
+            group.SetStoredSlots(_storedSlots);
             PublishLocked(All);
         }
 

@@ -28,6 +28,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     private bool _isDisposed;
     private (ulong RunId, ulong Sequence)? _received;
     private ulong? _previousRunId;
+    private long _replacements;
 
     /// <summary>The member, as last seen in the member list or in its own status.</summary>
     public Member Member { get; set; } = member;
@@ -76,12 +77,14 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         ulong runId = message.Status.RunId;
         lock (_lock)
         {
-            if (runId == _previousRunId || (runId == _received?.RunId && message.Sequence < _received?.Sequence))
+            bool isSameProcess = runId == _received?.RunId;
+            if (isSameProcess ? message.Sequence < _received?.Sequence : runId == _previousRunId) return false;
+            if (!isSameProcess)
             {
-                return false;
+                _previousRunId = _received?.RunId;
+                _replacements++;
             }
 
-            if (runId != _received?.RunId) _previousRunId = _received?.RunId;
             _received = (runId, message.Sequence);
             return true;
         }
@@ -118,7 +121,8 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
             MemberLink? link = views.Current.FindLink(Member.Name);
             try
             {
-                if (await ExchangeAsync(link, message) is { } reply) await coordinator.OnStatusAsync(reply);
+                long replacements = Volatile.Read(ref _replacements);
+                if (await ExchangeAsync(link, message) is { } reply) await HandleReplyAsync(reply, replacements);
                 else coordinator.OnPeerDown(Member.Name, hasExited: false); // The member has not joined yet.
                 failures = 0;
             }
@@ -146,6 +150,17 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         {
             Failure: PeerFailure.Unreachable or PeerFailure.TimedOut,
         };
+    }
+
+    // A process that answers a request is running, even if another process with its name had replaced it before.
+    private Task HandleReplyAsync(SlotStatusMessage reply, long replacementsBeforeRequest)
+    {
+        lock (_lock)
+        {
+            if (reply.Status.RunId == _previousRunId && _replacements == replacementsBeforeRequest) _previousRunId = null;
+        }
+
+        return coordinator.OnStatusAsync(reply);
     }
 
     // A process that is not in the member list is reached over a temporary connection.

@@ -84,7 +84,18 @@ internal sealed class PeerSynchronizer(
     {
         using ITimer progress = node.TimeProvider.CreateTimer(
             _ => NodeLog.MigrationProgress(node.Logger, scan.Entries, scan.Bytes), null, LogInterval, LogInterval);
-        await Task.WhenAll(scanners.Select(scanner => scanner.SendAsync(scan)));
+        try
+        {
+            await Task.WhenAll(scanners.Select(scanner => scanner.SendAsync(scan)));
+        }
+        catch (Exception exception) when (exception is not OperationCanceledException)
+        {
+            // Start over later, because no other scan to the member starts while this one is unfinished.
+            await Task.Delay(LogInterval, node.TimeProvider, scan.CancellationToken);
+            await coordinator.ApplyAsync(machine => machine.OnWritesDropped(name));
+            throw;
+        }
+
         if (!request.IsMigration && scan.Entries > 0)
         {
             NodeLog.ReplicaResynced(node.Logger, name, scan.Slots.Count, scan.Entries, scan.Bytes);

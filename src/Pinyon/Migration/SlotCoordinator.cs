@@ -84,7 +84,7 @@ internal sealed class SlotCoordinator(
         _sessions.Values.Select(session => session.Synchronizer.MigrationScan).OfType<SlotScan>();
 
     /// <summary>Starts serving the assigned slots at once. Call this before the node handles requests.</summary>
-    public void Found()
+    public void StartAsFounder()
     {
         SlotStateMachine machine = CreateMachine(FoundingRunId);
         machine.OnFounding();
@@ -155,8 +155,8 @@ internal sealed class SlotCoordinator(
     /// <summary>Runs the periodic work: detects pauses and absent members, and repeats the status.</summary>
     public void Tick()
     {
-        IsResuming();
         long now = node.Time.Now;
+        DetectPause(now);
         if (now - _repeatedAt < RepeatInterval.TotalMilliseconds || _machine is not { } machine) return;
         _repeatedAt = now;
         lock (_lock)
@@ -181,9 +181,7 @@ internal sealed class SlotCoordinator(
     public bool IsResuming()
     {
         long now = node.Time.Now;
-        long pause = now - Volatile.Read(ref _runningAt);
-        if (pause >= MinPause.TotalMilliseconds) BeginResuming(now);
-        else if (pause > 0) Volatile.Write(ref _runningAt, now);
+        DetectPause(now);
         return now < Volatile.Read(ref _resumingUntil);
     }
 
@@ -324,6 +322,13 @@ internal sealed class SlotCoordinator(
         }
     }
 
+    private void DetectPause(long now)
+    {
+        long pause = now - Volatile.Read(ref _runningAt);
+        if (pause >= MinPause.TotalMilliseconds) BeginResuming(now);
+        else if (pause > 0) Volatile.Write(ref _runningAt, now);
+    }
+
     private void BeginResuming(long now) => Apply(machine =>
     {
         if (now - _runningAt < MinPause.TotalMilliseconds) return;
@@ -362,7 +367,6 @@ internal sealed class SlotCoordinator(
     private Decisions TakeDecisionsLocked(SlotStateMachine machine)
     {
         _hasChanged = false;
-        if (machine.HasAllWrites) Volatile.Write(ref _resumingUntil, 0);
         ClusterView view = views.Current;
         foreach (PeerState peer in machine.Peers)
         {
@@ -381,11 +385,13 @@ internal sealed class SlotCoordinator(
             machine.GetStates(peer => _sessions[peer.Name].Member),
             [.. machine.Peers.Select(peer => (_sessions[peer.Name], peer.Clone(), machine.GetStatus(peer)))],
             forgotten,
+            machine.HasAllWrites ? _resumingUntil : 0,
             ++_sequence);
     }
 
     private void CarryOut(Decisions decisions, bool sendsStatus)
     {
+        Interlocked.CompareExchange(ref _resumingUntil, 0, decisions.CompletedResume);
         foreach (PeerSession session in decisions.Forgotten) session.Dispose();
         foreach ((PeerSession session, PeerState peer, SlotStatus status) in decisions.Peers)
         {
@@ -444,9 +450,11 @@ internal sealed class SlotCoordinator(
     }
 
     /// <summary>A copy of the state machine's outputs, which is carried out without the lock.</summary>
+    /// <remarks><c>CompletedResume</c> is the deadline of the wait after a pause that these states end, or 0.</remarks>
     private sealed record Decisions(
         SlotStates States,
         (PeerSession Session, PeerState State, SlotStatus Status)[] Peers,
         PeerSession[] Forgotten,
+        long CompletedResume,
         ulong Sequence);
 }

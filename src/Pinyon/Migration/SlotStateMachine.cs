@@ -60,6 +60,9 @@ internal sealed class SlotStateMachine
     private Dictionary<string, SlotSet> _heirs = [];
     private long _lastId;
 
+    /// <summary>The slots whose transfer the current event has completed. Their new owner may already have changed.</summary>
+    private SlotSet _transferred = SlotSet.Empty;
+
     /// <summary>Creates the state machine of a node that has no entries, and has not heard from any member.</summary>
     /// <param name="name">This node's name.</param>
     /// <param name="runId">The run ID of this process.</param>
@@ -361,7 +364,8 @@ internal sealed class SlotStateMachine
         foreach (PeerState peer in Peers) RequestScanAndFlush(peer);
 
         // 4. Drop the slots in which this node has no role.
-        UpdateStored(claimed | Draining, ownedElsewhere);
+        UpdateStored(claimed | Draining, ownedElsewhere | _transferred);
+        _transferred = SlotSet.Empty;
 
         // 5. Forget the processes that are neither members nor reachable, unless writes are queued for them.
         foreach (PeerState peer in Peers.Where(peer => !IsListed(peer) && !peer.IsUp).ToArray())
@@ -539,8 +543,9 @@ internal sealed class SlotStateMachine
     }
 
     // Sealed → Replica
-    private static void CompleteTransfer(PeerState target)
+    private void CompleteTransfer(PeerState target)
     {
+        _transferred = target.Sealed;
         target.MigratedSlotCount += target.Sealed.Count;
         target.Sealed = SlotSet.Empty;
         target.Transfer = null;
@@ -599,7 +604,7 @@ internal sealed class SlotStateMachine
 
     private SlotSet GetComplete(string name)
     {
-        if (name == _name) return Complete;
+        if (name == _name) return Complete - _transferred;
         return _peers.GetValueOrDefault(name) is { IsUp: true } peer ? peer.Status!.Complete : SlotSet.Empty;
     }
 

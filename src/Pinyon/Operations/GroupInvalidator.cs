@@ -17,18 +17,16 @@ namespace Pinyon.Operations;
 /// Entries are invalidated when the group is cleared on any member, when one of their tags or a prefix of their key is
 /// removed, or when this node is no longer responsible for their slot.
 /// </remarks>
-/// <param name="options">The group's options.</param>
+/// <param name="group">The group's name.</param>
 /// <param name="watermarks">The group's invalidation watermarks.</param>
 /// <param name="flights">The group's loads in progress, or null if the group has no loader.</param>
 /// <param name="nearCache">The group's near cache, or null if near caching is disabled.</param>
-/// <param name="dropper">Drops the entries of the slots in which this node has no role.</param>
 /// <param name="node">The node's shared clocks and identity.</param>
 internal sealed class GroupInvalidator(
-    GroupOptions options,
+    string group,
     InvalidationWatermarks watermarks,
     FlightTable? flights,
     NearCacheCoordinator? nearCache,
-    SlotDropper dropper,
     NodeContext node)
     : IViewObserver, IWatermarkSource
 {
@@ -45,7 +43,7 @@ internal sealed class GroupInvalidator(
     /// <summary>Is told of clears and of removals by tag or prefix, or null if nobody listens.</summary>
     public IKeyObserver? Observer { get; set; }
 
-    string IWatermarkSource.Name => options.Name;
+    string IWatermarkSource.Name => group;
 
     IEnumerable<GroupWatermarks> IWatermarkSource.Watermarks
     {
@@ -55,7 +53,7 @@ internal sealed class GroupInvalidator(
             // memory for them, which may happen early on a lite member. Sharing the result would invalidate unrelated
             // entries on the other members.
             bool isLite = node.Self is { Weight: 0 };
-            var common = new GroupWatermarks(options.Name, watermarks.Group, isLite ? 0 : watermarks.OtherTags, Tags: []);
+            var common = new GroupWatermarks(group, watermarks.Group, isLite ? 0 : watermarks.OtherTags, Tags: []);
             GroupWatermarks[] messages =
             [
                 .. watermarks.ToArray().Chunk(GroupWatermarks.MaxTags).Select(part => common with { Tags = part }),
@@ -151,11 +149,8 @@ internal sealed class GroupInvalidator(
 
     // A load that began while another member owned the slot may have missed a write there. That does not apply to the
     // provisional loads of a fallback node, which lose against any write.
-    void IViewObserver.OnViewChanging(ClusterView before, ClusterView after)
-    {
-        dropper.SetStoredSlots(after.States.Stored[options.ReplicaCount]);
+    void IViewObserver.OnViewChanging(ClusterView before, ClusterView after) =>
         DetachLoads((after.ServedSlots - before.ServedSlots).Where(slot => !after.IsServingAsFallback(slot)));
-    }
 
     void IViewObserver.OnViewChanged(ClusterView before, ClusterView after) =>
         DetachLoads(before.ServedSlots - after.ServedSlots);

@@ -7,6 +7,7 @@ using Pinyon.Loading.Leases;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.Replication;
+using Pinyon.Routing;
 using Pinyon.Store;
 
 namespace Pinyon.Operations;
@@ -123,7 +124,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             : null;
         LoadLeases = new LoadLeaseTable(_reader, options.LoadTimeout, node.MemoryPlan.QueueBytes, views, node);
         _dropper = new SlotDropper(_watermarks, views, node);
-        Invalidator = new GroupInvalidator(options, _watermarks, flights, NearCache, _dropper, node)
+        Invalidator = new GroupInvalidator(Name, _watermarks, flights, NearCache, node)
         {
             LoadLeases = LoadLeases,
         };
@@ -421,8 +422,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <inheritdoc cref="ReplicationReceiver.DropEntriesAsync" path="/summary"/>
     public ValueTask<PeerResult> DropEntriesAsync(PeerRequest request) => _receiver.DropEntriesAsync(request, SlotScanner);
 
-    /// <summary>Adopts the slots that the current view retains. Later views are reported to the invalidator.</summary>
-    public void UpdateStoredSlots() => _dropper.SetStoredSlots(_views.Current.States.Stored[Options.ReplicaCount]);
+    /// <summary>Sets the slots whose entries are retained. Calls must not run concurrently.</summary>
+    public void SetStoredSlots(ReplicaSlots stored) => _dropper.SetStoredSlots(stored[Options.ReplicaCount]);
 
     private void RecordHit(in CacheKey key, in EntryLookupResult lookup) => RecordHit(key.Bytes.Span, lookup);
 
@@ -433,12 +434,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         if (lookup.IsRefreshDue) _readThrough?.Refresh(_reader.CreateKey(key));
     }
 
-    /// <summary>Applies a change of the expiration times or the replica count in <see cref="Options"/>.</summary>
-    public void ApplyChangedOptions()
-    {
-        Expiration.SetDefaults(Options);
-        UpdateStoredSlots();
-    }
+    /// <summary>Applies a change of the expiration times in <see cref="Options"/>.</summary>
+    public void ApplyChangedOptions() => Expiration.SetDefaults(Options);
 
     /// <summary>
     /// Frees the memory of some unevictable entries that a clear or another bulk removal has invalidated, without

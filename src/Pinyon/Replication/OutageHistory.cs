@@ -74,7 +74,7 @@ internal sealed class OutageHistory(NodeContext node)
     {
         if (Find(member) is not { } outage) return null;
         ulong start = Earliest(outage.Start, outage.ReportedStart);
-        var sinceEnd = TimeSpan.FromMilliseconds(node.Time.Now - outage.EndedAt ?? 0);
+        var sinceEnd = TimeSpan.FromMilliseconds(outage.EndedAt is { } end ? node.Time.Now - end : 0);
         return start == 0 ? null : (start, HybridClock.Subtract(node.Clock.Now, sinceEnd));
     }
 

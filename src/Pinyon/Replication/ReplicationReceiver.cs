@@ -32,6 +32,9 @@ internal sealed class ReplicationReceiver(
     // A refused entry is sent again. That also happens while the slot still contains invalidated entries, because the
     // slot's invalidation watermark would hide the incoming entries too.
 
+    private readonly Lock _dropLock = new();
+    private (ForgottenRemovals? Removals, Task Completion) _latestDrop = (null, Task.CompletedTask);
+
     /// <summary>Applies one entry that another member has replicated or migrated to this node.</summary>
     /// <param name="request">The request that contains the entry.</param>
     /// <param name="item">The key and its replicated state.</param>
@@ -67,6 +70,10 @@ internal sealed class ReplicationReceiver(
             {
                 IsCopy = item.State.IsProvisional,
             };
+
+            // Read the states again, because this node may have taken the slot over meanwhile.
+            states = views.Current.States;
+            isOwner |= states.Served.Contains(slot);
             if (isOwner && hasChanged) replicator.ForwardToReplicas(write, except: request.Header.Sender);
 
             // Report no conflict if the higher version may be this node's own write. The sender would reissue its older
@@ -86,24 +93,39 @@ internal sealed class ReplicationReceiver(
     public async ValueTask<PeerResult> DropEntriesAsync(PeerRequest request, SlotScanner scanner)
     {
         var removals = (ForgottenRemovals)request.Items[0].Detail!;
-        if (!node.Clock.IsPlausible(removals.Version)) return new PeerResult(PeerStatus.Stored);
+        Task drop;
+        lock (_dropLock)
+        {
+            // Counting can take longer than the sender waits, so a repeated request waits for the first one.
+            if (removals != _latestDrop.Removals && node.Clock.IsPlausible(removals.Version))
+            {
+                _latestDrop = (removals, DropAsync(removals, request.Header.Sender, scanner));
+            }
 
+            drop = _latestDrop.Completion;
+        }
+
+        await drop;
+        return new PeerResult(PeerStatus.Stored);
+    }
+
+    private async Task DropAsync(ForgottenRemovals removals, string sender, SlotScanner scanner)
+    {
         await Task.Yield(); // Leave the connection's thread, because counting scans the whole store.
         SlotStates states = views.Current.States;
         SlotSet served = removals.Slots & states.Served;
         long dropped = served.IsEmpty ? 0 : scanner.CountEntries(served, removals.Version);
         node.Clock.Next(removals.Version);
         watermarks.RaiseSlots(removals.Slots, removals.Version);
-        if (dropped == 0) return new PeerResult(PeerStatus.Stored);
+        if (dropped == 0) return;
 
         // Remove the dropped entries from near caches and replicas too.
         node.Counters.EntriesDroppedAfterOutage.Add(dropped);
         views.ReadLeases.Renumber();
         await Task.WhenAll(states.Recipients
-            .Where(replica => replica.Member.Name != request.Header.Sender)
+            .Where(replica => replica.Member.Name != sender)
             .Select(replica => replicator.Sender.TrySendAsync(
                 replica.Member.Name, removals with { Slots = served & replica.Outgoing.Any })));
-        return new PeerResult(PeerStatus.Stored);
     }
 
     private bool IsReplica(SlotStates states, string sender, in PeerItem item)

@@ -91,6 +91,10 @@ internal sealed class ReplicationStream(string member, NodeContext node, Action 
     {
         lock (_lock)
         {
+            // Send these keys first, because their slots are not being served.
+            (IReplicationSource, CacheKey)[] order = [.. _order.OrderBy(queued => !slots.Contains(queued.Key.Slot))];
+            _order.Clear();
+            Array.ForEach(order, _order.Enqueue);
             var completion = new TaskCompletionSource();
             _flush = (slots, completion);
             return !_isSending && TakeCompletedFlushLocked() is not null ? Task.CompletedTask : completion.Task;

@@ -47,6 +47,7 @@ internal sealed class SlotScanner(
         SlotSet slots = scan.Slots & sender.GetSlotsReplicatedTo(scan.Member);
         if (slots.IsEmpty) return;
         await ReportForgottenRemovalsAsync(scan, slots);
+        if (sender.IsDisposed) return;
 
         var window = new SendWindow(batch => SendBatchAsync(scan, batch), scan, node);
         var collector = new KeyCollector(slots, window, reader);
@@ -79,7 +80,7 @@ internal sealed class SlotScanner(
         if (affected.IsEmpty) return;
 
         var removals = new ForgottenRemovals(affected, affected.Slots().Max(GetWatermark));
-        for (int refusals = 1; !await sender.TrySendAsync(scan.Member, removals); refusals++)
+        for (int refusals = 1; !sender.IsDisposed && !await sender.TrySendAsync(scan.Member, removals); refusals++)
         {
             await Task.Delay(ReplicationStream.GetRetryDelay(refusals), node.TimeProvider, scan.CancellationToken);
         }

@@ -23,8 +23,7 @@ public sealed class PeerOperationsTests
 
     [Fact]
     public void Moved_ForViewDependentOperations_IsAValidReply() => All.ShouldAllBe(operation =>
-        operation.IsValidResult(default, PeerStatus.Moved)
-            == (operation.IsForOwner() || operation == PeerOperation.Replicate));
+        operation.IsValidResult(default, PeerStatus.Moved) == operation.IsForOwner());
 
     [Fact]
     public void Applied_IsAValidReply()

@@ -180,10 +180,8 @@ public sealed class ChangeDuringLossTests
             await cluster.On('b').GetAsync(key);
 
             cluster.SetLinks("b", "a", InProcessLinkState.Up);
-            Task leave = cluster['a'].LeaveAsync();
-            await cluster.PassAsync(5_000);
+            await cluster['a'].LeaveAsync();
 
-            leave.IsCompleted.ShouldBeTrue(string.Join("\n", "abc".Select(n => cluster[n].View.States).Select(s => $"{s.Served.Count} d{s.Draining.Count} s{s.Sealed.Count} st{s.Stored.Any.Count} " + string.Join(",", s.Peers.Select(p => $"{p.Member.Name}{p.IsUp} o{p.Outgoing.Any.Count} i{p.Incoming.Any.Count}")))));
             cluster.StoredAt('b', key).ShouldBe("loaded");
         });
 

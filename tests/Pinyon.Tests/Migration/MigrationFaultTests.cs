@@ -49,6 +49,25 @@ public sealed class MigrationFaultTests
     });
 
     [Fact]
+    public void Status_OfAnotherProcessWithAMembersName_DoesNotSilenceThatMember() => Run("ab", async cluster =>
+    {
+        await FillAsync(cluster);
+        await cluster['a'].JoinAsync();
+        var status = new SlotStatusMessage(new SlotStatus(RunId: 7), Sequence: 1, cluster['b'].Self, OutageStart: 0);
+        PeerRequest request = PeerRequest.CreatePing(clock: 0) with
+        {
+            Operation = PeerOperation.ExchangeSlotStatus,
+            Items = [new PeerItem { Detail = status }],
+        };
+
+        await cluster['a'].Handler.HandleAsync(request, Cancellation);
+        await cluster.PassAsync(5_000);
+
+        cluster.ShouldBeSettled("ab");
+        await ShouldHaveAllAsync(cluster, "ab");
+    });
+
+    [Fact]
     public void Entries_ThatAreReadMost_GoFirst() => Run("ab", async cluster =>
     {
         await FillAsync(cluster);

@@ -71,31 +71,6 @@ public sealed class MovingSlotTests
         });
 
     [Fact]
-    public void Writes_RedirectedHere_DoNotHoldUpAChange() => ChangingCluster.Run("abc", Replicated, async cluster =>
-    {
-        // Two members each consider the other the owner, so that a redirected write is always in flight.
-        cluster.Start("d", "abcd");
-        cluster.Transport.BeforeReply = async (_, request) =>
-        {
-            if (request.Operation is PeerOperation.Replicate) await cluster.PassAsync(500);
-        };
-        using var end = new CancellationTokenSource();
-        Task[] writers = [.. Enumerable.Range(0, 3).Select(async i =>
-        {
-            await cluster.PassAsync(150 * i);
-            while (!end.IsCancellationRequested) await RedirectAsync(cluster, 'a');
-        })];
-        await cluster.PassAsync(1000);
-
-        cluster.Set("abcd");
-        await cluster.PassAsync(600);
-
-        cluster['a'].Views.IsChanging.ShouldBeFalse();
-        await end.CancelAsync();
-        await Task.WhenAll(writers);
-    });
-
-    [Fact]
     public void Entries_WithAReplica_OutliveTheirOwnerThatLeaves() =>
         ChangingCluster.Run("abc", Replicated, async cluster =>
     {

@@ -81,14 +81,13 @@ public sealed class SpareReplicaTests
     });
 
     [Fact]
-    public void Entries_ThatTheNewMemberNeverGets_AreDroppedAfterFiveMinutes() => Run('c', async (cluster, key) =>
+    public void Spare_WhileTheNewMemberGetsNoEntries_KeepsReceivingWrites() => Run('b', async (cluster, key) =>
     {
-        await cluster.PassAsync(280_000);
-        cluster.StoredAt('a', key).ShouldBe("kept");
+        await cluster.PassAsync(300_000);
 
-        await cluster.PassAsync(20_000);
+        await cluster.SetAsync('b', key, "newer");
 
-        cluster.StoredAt('a', key).ShouldBeNull();
+        cluster.StoredAt('a', key).ShouldBe("newer");
     });
 
     [Theory]

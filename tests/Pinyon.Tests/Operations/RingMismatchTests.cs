@@ -82,7 +82,9 @@ public sealed class RingMismatchTests : IAsyncDisposable
     [Fact]
     public async Task Request_FromAMemberWithAnotherRing_IsCounted()
     {
-        await On("a").GetIfPresentAsync(TestCluster.KeysOf(_cluster["a"], "b").First(), Cancellation);
+        CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First(key => _cluster["b"].GetOwner(key).Name == "b");
+
+        await On("a").GetIfPresentAsync(key, Cancellation);
 
         _cluster["b"].Statistics.RingMismatches.ShouldBe(1);
     }

@@ -38,7 +38,8 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
 
         (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBeNull();
         (await _cluster.SendAsync(_cluster.Replica, InAnHour, "ahead")).Version.ShouldBeGreaterThan(InAnHour);
-        (await _cluster.SendAsync(_cluster.Owner, InAnHour, "ahead")).Version.ShouldBeGreaterThan(InAnHour);
+        await _cluster.SendAsync(_cluster.Owner, InAnHour, "ahead");
+        (await _cluster.TextAtAsync(_cluster.Owner)).ShouldBeNull();
     }
 
     [Fact]
