@@ -181,7 +181,8 @@ internal static class Messages
         PeerScan scan => $"{scan.Type} {HexOf(scan.FallbackSlots?.ToBytes())}",
         PeerScanPage page => $"{page.IsFromFallback}",
         ForgottenRemovals removals => TextOf(removals.Slots),
-        SlotStatusMessage message => $"{message.Sender.RunId} {string.Join(',', SetsOf(message.Status).Select(TextOf))}",
+        SlotStatusMessage message =>
+            $"{message.Sender.RunId} {string.Join(',', SetsOf(message.Status).Select(TextOf))}",
         _ => "",
     };
 

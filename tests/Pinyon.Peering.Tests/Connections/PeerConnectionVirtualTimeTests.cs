@@ -230,7 +230,8 @@ public sealed class PeerConnectionVirtualTimeTests
 
         public async Task<PeerReply> SendAsync(SlotStatus status)
         {
-            var message = new SlotStatusMessage(status, Sequence: 1, new Member("node2", "127.0.0.1:2"), OutageStart: 0);
+            var sender = new Member("node2", "127.0.0.1:2");
+            var message = new SlotStatusMessage(status, Sequence: 1, sender, OutageStart: 0);
             PeerRequest request = PeerRequests.Get("k"u8) with
             {
                 Operation = PeerOperation.ExchangeSlotStatus,
