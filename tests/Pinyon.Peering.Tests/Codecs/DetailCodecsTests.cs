@@ -63,14 +63,14 @@ public sealed class DetailCodecsTests
     [Fact]
     public void Read_SlotStatusOfAnInvalidSender_IsRejected()
     {
-        var message = new SlotStatusMessage(new SlotStatus(1), 2, new Member("sender", "host:1"), 0);
+        var message = new SlotStatusMessage(new SlotStatus(1), 2, new Member("z", "host:1"), 0);
         byte[] bytes = BytesOf(PeerOperation.ExchangeSlotStatus, message);
-        int name = bytes.AsSpan().IndexOf("sender"u8);
+        int name = bytes.AsSpan().IndexOf((byte)'z');
         int port = bytes.AsSpan().IndexOf(":1"u8) + 1;
         int highByteOfWeight = port + 2;
 
         RequestCodec.Read(bytes, out _).ShouldBe(ProtocolError.None);
-        RequestCodec.Read(Damage.Put(bytes, name, (byte)'\n'), out _).ShouldBe(ProtocolError.BadDetail);
+        RequestCodec.Read(Damage.Put(bytes, name, (byte)' '), out _).ShouldBe(ProtocolError.BadDetail);
         RequestCodec.Read(Damage.Put(bytes, port, (byte)'x'), out _).ShouldBe(ProtocolError.BadDetail);
         RequestCodec.Read(Damage.Put(bytes, highByteOfWeight, 255), out _).ShouldBe(ProtocolError.BadDetail);
     }
