@@ -340,7 +340,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         await _views.RefreshAsync();
 
         // Groups are announced along with the slot status, which lite members neither send nor receive.
-        Task groups = Self.Weight == 0 ? _localGroups.ExchangeWithAllAsync() : _localGroups.ExchangeWithLiteMembersAsync();
+        Task groups =
+            Self.Weight == 0 ? _localGroups.ExchangeWithAllAsync() : _localGroups.ExchangeWithLiteMembersAsync();
         await _slots.JoinAsync(cancellationToken);
         await groups.WaitAsync(cancellationToken);
         _localGroups.CompleteJoin();

@@ -55,7 +55,8 @@ public sealed class WorldsTests(ITestOutputHelper output)
     [Trait("Tier", "full")]
     public async Task Seeds_InAnotherProcess_GiveTheSameTrace()
     {
-        string[] command = ["exec", typeof(WorldsTests).Assembly.Location, "seeds", "36", "--kind", "members", "--threads"];
+        string[] command =
+            ["exec", typeof(WorldsTests).Assembly.Location, "seeds", "36", "--kind", "members", "--threads"];
 
         string[] traces = await Task.WhenAll(TraceAsync([.. command, "1"]), TraceAsync([.. command, "2"]));
 

@@ -19,7 +19,8 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
         ulong sequence = message.ReadUInt64();
         ulong outageStart = message.ReadUInt64();
         SlotStatus? status = ReadStatus(ref message);
-        bool isValidMember = Member.IsValidName(name) && HostPort.TryParse(address, out _) && weight <= Member.MaxWeight;
+        bool isValidMember =
+            Member.IsValidName(name) && HostPort.TryParse(address, out _) && weight <= Member.MaxWeight;
         if (status is null || !isValidMember) return null;
         var sender = new Member(name, address, weight) { RunId = memberRunId };
         return new SlotStatusMessage(status, sequence, sender, outageStart);
@@ -46,7 +47,8 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
         for (int count = 0; count <= GroupOptions.MaxReplicaCount; count++)
         {
             // Each set contains the previous one, so send only the difference.
-            WriteSlots(status.Replicated[count] - (count == 0 ? SlotSet.Empty : status.Replicated[count - 1]), ref message);
+            SlotSet previous = count == 0 ? SlotSet.Empty : status.Replicated[count - 1];
+            WriteSlots(status.Replicated[count] - previous, ref message);
         }
 
         WriteSlots(status.Synced, ref message);

@@ -18,7 +18,8 @@ internal static class TransactionResults
         int maxBytes = group.TransactionHost.MaxResultLength;
         if (neededBytes > maxBytes || allowedBytes >= maxBytes)
         {
-            throw new CacheException(CacheFailure.TooLarge, $"The command can copy at most {maxBytes} bytes of values.");
+            throw new CacheException(CacheFailure.TooLarge,
+                $"The command can copy at most {maxBytes} bytes of values.");
         }
 
         long bytes = Math.Max(neededBytes, allowedBytes);

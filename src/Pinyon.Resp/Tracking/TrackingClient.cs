@@ -61,7 +61,9 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
         }
     }
 
-    /// <summary>Tracks the keys of a read-only command. Execute the command only after the task has completed.</summary>
+    /// <summary>
+    /// Tracks the keys of a read-only command. Execute the command only after the task has completed.
+    /// </summary>
     public ValueTask OnReadingAsync(DataCommand command, CommandArguments arguments)
     {
         bool isTracked = !Options.IsBroadcast && Options.IsOptIn == HasCachingException;

@@ -303,8 +303,8 @@ internal sealed class ClusterView
         return served - servedByAssignedOwners;
     }
 
-    // Returns a reachable member with a complete copy of a slot that this node lacks. The caller, who has addressed this
-    // node at the given rank, cannot reach the members before that rank.
+    // Returns a reachable member with a complete copy of a slot that this node lacks. The caller, who has addressed
+    // this node at the given rank, cannot reach the members before that rank.
     private Member? FindCompleteCopy(int slot, int rank) => States.Complete.Contains(slot) ? null : States.Peers
         .FirstOrDefault(peer => peer.Complete.Contains(slot) && IsAlternative(peer.Member, slot, rank))?.Member;
 

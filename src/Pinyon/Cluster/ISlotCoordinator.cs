@@ -1,6 +1,8 @@
 namespace Pinyon.Cluster;
 
-/// <summary>The operations that the request path needs from the component that decides which slots are served.</summary>
+/// <summary>
+/// The operations that the request path needs from the component that decides which slots are served.
+/// </summary>
 internal interface ISlotCoordinator
 {
     /// <summary>

@@ -168,7 +168,9 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
 
     private IEnumerable<MemberLink> RetiredLinks => _retiredLinks.Select(static retired => retired.Link);
 
-    /// <summary>Sets the coordinator and the slot states of the first view. Call it before <see cref="Start"/>.</summary>
+    /// <summary>
+    /// Sets the coordinator and the slot states of the first view. Call it before <see cref="Start"/>.
+    /// </summary>
     public void Initialize(ISlotCoordinator coordinator, SlotStates states) =>
         _current = _current.With(states, coordinator);
 
@@ -324,8 +326,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
             ImmutableArray<MemberLink> liteMembers =
                 [.. GetLiteMembers(snapshot, self).Select(member => GetOrCreateLink(member, before, createdLinks))];
             int selfIndex = owners.IndexOf(self.Name);
-            SlotStates states =
-                before?.States ?? new SlotStates(Served: SlotSet.Empty, Importing: slots.SlotsAtRank(selfIndex, rank: 0));
+            SlotStates states = before?.States
+                ?? new SlotStates(Served: SlotSet.Empty, Importing: slots.SlotsAtRank(selfIndex, rank: 0));
             var after = new ClusterView(self, slots, links, liteMembers, states)
             {
                 Coordinator = before?.Coordinator,
@@ -392,7 +394,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
 
     /// <summary>
     /// Closes the links to departed members. A link stays open for the request timeout, because earlier requests may
-    /// still use it. It also stays open while its member serves slots, so that clears and tag removals reach the member.
+    /// still use it. It also stays open while its member serves slots, so that clears and tag removals reach the
+    /// member.
     /// </summary>
     public void Tick()
     {
@@ -411,7 +414,8 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     private bool IsServingLocked(MemberLink retired)
     {
         string name = retired.Member.Name;
-        bool isNewest = Current.FindLink(name) is null && RetiredLinks.Last(link => link.Member.Name == name) == retired;
+        bool isNewest = Current.FindLink(name) is null
+            && RetiredLinks.Last(link => link.Member.Name == name) == retired;
         return isNewest && Current.States.FindPeer(name) is { Served.IsEmpty: false };
     }
 

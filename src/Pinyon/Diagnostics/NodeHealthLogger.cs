@@ -24,7 +24,8 @@ internal sealed class NodeHealthLogger(
     private readonly ThrottledCounterLog _budgetTimeouts =
         new(count => NodeLog.MessageBudgetTimeouts(logger, count, describeOption("MaxInFlightBytes")));
     private readonly ThrottledCounterLog _ringMismatches = new(_ => NodeLog.RingMismatch(logger));
-    private readonly ThrottledCounterLog _entriesDropped = new(count => NodeLog.DroppedEntriesAfterOutage(logger, count));
+    private readonly ThrottledCounterLog _entriesDropped =
+        new(count => NodeLog.DroppedEntriesAfterOutage(logger, count));
     private readonly RingMismatchDetector _mismatchDetector = new();
     private long _lastMismatchCount;
     private long _checksWithMismatch;

@@ -15,12 +15,14 @@ internal sealed record PeerEntryState(ulong Version) : PeerDetail
     /// </summary>
     public bool IsRemoved { get; init; }
 
-    /// <summary>Whether only the slot's owner may accept the entry, because the sender will then drop its copy.</summary>
+    /// <summary>
+    /// Whether only the slot's owner may accept the entry, because the sender will then drop its copy.
+    /// </summary>
     public bool IsForOwner { get; init; }
 
     /// <summary>
-    /// The sender's clock at a time when it still had the entry. The receiver's forgotten removals from before that time
-    /// do not apply to the entry.
+    /// The sender's clock at a time when it still had the entry. The receiver's forgotten removals from before that
+    /// time do not apply to the entry.
     /// </summary>
     public ulong KnownUntil { get; init; }
 

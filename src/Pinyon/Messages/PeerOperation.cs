@@ -71,8 +71,9 @@ internal enum PeerOperation : byte
     Scan,
 
     /// <summary>
-    /// Tells the receiver about the sender's slots. The item and the result each have a <see cref="SlotStatusMessage"/>.
-    /// A receiver that has not joined the cluster replies <see cref="PeerStatus.Busy"/>.
+    /// Tells the receiver about the sender's slots. The item and the result each have a
+    /// <see cref="SlotStatusMessage"/>. A receiver that has not joined the cluster replies
+    /// <see cref="PeerStatus.Busy"/>.
     /// </summary>
     ExchangeSlotStatus,
 

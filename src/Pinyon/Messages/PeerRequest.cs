@@ -31,8 +31,8 @@ internal sealed record PeerRequest(
     public TimeSpan BudgetTimeout { get; set; }
 
     /// <summary>
-    /// Whether the sender's invalidation watermarks must precede this request, because the receiver is taking over slots
-    /// or may have missed a clear.
+    /// Whether the sender's invalidation watermarks must precede this request, because the receiver is taking over
+    /// slots or may have missed a clear.
     /// </summary>
     public bool NeedsWatermarks => Operation is PeerOperation.ExchangeSlotStatus
         && Items is [{ Detail: SlotStatusMessage { Status: var status } }]

@@ -23,7 +23,9 @@ internal sealed record SlotStatus(ulong RunId)
     /// <summary>The slots that the sender serves, or is transferring to another member.</summary>
     public SlotSet Owned { get; init; } = SlotSet.Empty;
 
-    /// <summary>The slots whose entries the sender is sending to their owner, because the owner may lack them.</summary>
+    /// <summary>
+    /// The slots whose entries the sender is sending to their owner, because the owner may lack them.
+    /// </summary>
     public SlotSet Draining { get; init; } = SlotSet.Empty;
 
     /// <summary>The slots of which the sender has a complete copy.</summary>

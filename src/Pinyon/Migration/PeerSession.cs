@@ -65,7 +65,9 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         node.Tasks.Run(SendAllAsync);
     }
 
-    /// <summary>Returns the status for a reply. It then needs no request, because the member repeats a failed one.</summary>
+    /// <summary>
+    /// Returns the status for a reply. It then needs no request, because the member repeats a failed one.
+    /// </summary>
     public SlotStatusMessage? CreateReply()
     {
         lock (_lock) return TakeMessageLocked();
@@ -157,7 +159,8 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     {
         lock (_lock)
         {
-            if (reply.Status.RunId == _previousRunId && _replacements == replacementsBeforeRequest) _previousRunId = null;
+            bool isCurrent = _replacements == replacementsBeforeRequest;
+            if (isCurrent && reply.Status.RunId == _previousRunId) _previousRunId = null;
         }
 
         return coordinator.OnStatusAsync(reply);
@@ -167,8 +170,8 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     private async Task<SlotStatusMessage?> ExchangeAsync(MemberLink? link, SlotStatusMessage message)
     {
         var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
-        var request = new PeerRequest(
-            PeerOperation.ExchangeSlotStatus, PinyonNodeOptions.DefaultGroup, header, [new PeerItem { Detail = message }]);
+        PeerItem[] items = [new PeerItem { Detail = message }];
+        var request = new PeerRequest(PeerOperation.ExchangeSlotStatus, PinyonNodeOptions.DefaultGroup, header, items);
         using IPeer? temporary = link is null ? views.Connect(Member) : null;
         PeerReply reply = await (link?.SendAsync(request, ReplyTimeout, CancellationToken.None)
             ?? temporary!.SendAsync(request, ReplyTimeout, CancellationToken.None));

@@ -35,7 +35,9 @@ internal sealed class PeerSynchronizer(
     /// <summary>The latest scan of the running migration to the member, or null.</summary>
     public SlotScan? MigrationScan => _migrationScan;
 
-    /// <summary>Starts and stops work to match the member's state, which the cluster view must already reflect.</summary>
+    /// <summary>
+    /// Starts and stops work to match the member's state, which the cluster view must already reflect.
+    /// </summary>
     public void Update(PeerState peer, bool canSend)
     {
         PeerState before = _peer;
@@ -143,7 +145,8 @@ internal sealed class PeerSynchronizer(
 
     private MigrationStatistics TakeMigrationScan()
     {
-        var sent = new MigrationStatistics { Entries = _migrationScan?.Entries ?? 0, Bytes = _migrationScan?.Bytes ?? 0 };
+        if (_migrationScan is not { } scan) return default;
+        var sent = new MigrationStatistics { Entries = scan.Entries, Bytes = scan.Bytes };
         _migrationScan = null;
         _unlogged = (_unlogged.Entries + sent.Entries, _unlogged.Bytes + sent.Bytes);
         return sent;

@@ -9,7 +9,9 @@ internal enum Presence
     /// <summary>The member is reachable, and its status is current.</summary>
     Up,
 
-    /// <summary>The member is unreachable. Others serve its slots, but it still counts as one of their copies.</summary>
+    /// <summary>
+    /// The member is unreachable. Others serve its slots, but it still counts as one of their copies.
+    /// </summary>
     Down,
 
     /// <summary>The member has exited or has been down for some time. Others also replace it as a replica.</summary>

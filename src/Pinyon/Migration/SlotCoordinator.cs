@@ -11,8 +11,8 @@ using Pinyon.Timing;
 namespace Pinyon.Migration;
 
 /// <summary>
-/// Drives <see cref="SlotStateMachine"/>: turns membership changes, link changes, messages and time into its events, and
-/// carries out its decisions. This class is thread-safe.
+/// Drives <see cref="SlotStateMachine"/>: turns membership changes, link changes, messages and time into its events,
+/// and carries out its decisions. This class is thread-safe.
 /// </summary>
 /// <param name="views">Publishes the cluster view.</param>
 /// <param name="scanners">The scanners of all groups. Each enumeration reflects the groups at that time.</param>
@@ -31,7 +31,9 @@ internal sealed class SlotCoordinator(
     /// <summary>How long a member may be down before it is replaced as a replica, and no leave waits for it.</summary>
     private static readonly TimeSpan AbsenceTimeout = TimeSpan.FromSeconds(10);
 
-    /// <summary>The interval at which the status is sent again while slots are moving, which detects failures.</summary>
+    /// <summary>
+    /// The interval at which the status is sent again while slots are moving, which detects failures.
+    /// </summary>
     private static readonly TimeSpan RepeatInterval = TimeSpan.FromSeconds(1);
 
     /// <summary>The shortest pause of this process after which other members may have considered it down.</summary>
@@ -56,7 +58,9 @@ internal sealed class SlotCoordinator(
     private long _runningAt = node.Time.Now;
     private long _resumingUntil;
 
-    /// <summary>Whether this node takes part in the cluster. Until then, it neither sends nor accepts a status.</summary>
+    /// <summary>
+    /// Whether this node takes part in the cluster. Until then, it neither sends nor accepts a status.
+    /// </summary>
     public bool HasStarted => _machine is not null;
 
     /// <summary>The slots that are migrating and importing now, and the totals since the node started.</summary>
@@ -202,7 +206,8 @@ internal sealed class SlotCoordinator(
                 decisions = TakeDecisionsLocked(_machine!);
             }
 
-            // Publishing waits for the writes to the slots that this node no longer serves. Only then may a flush start.
+            // Publishing waits for the writes to the slots that this node no longer serves. Only then may a flush
+            // start.
             await views.PublishStatesAsync(decisions.States);
             CarryOut(decisions, sendsStatus: true);
             published = Interlocked.Exchange(ref _published, new TaskCompletionSource());

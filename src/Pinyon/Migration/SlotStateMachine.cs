@@ -46,7 +46,8 @@ internal sealed class SlotStateMachine
     // be a member that the heir does not know yet, so the rounds are a second apart.
     //
     // A slot has two owners only if a running member was considered down, or stayed unknown to another for a second.
-    // Both then have writes, so the one that is not preferred drains to the other, and the higher version of a key wins.
+    // Both then have writes, so the one that is not preferred drains to the other, and the higher version of a key
+    // wins.
     //
     // All rules are written as operations on sets of slots, but treat each slot on its own.
 
@@ -60,7 +61,9 @@ internal sealed class SlotStateMachine
     private Dictionary<string, SlotSet> _heirs = [];
     private long _lastId;
 
-    /// <summary>The slots whose transfer the current event has completed. Their new owner may already have changed.</summary>
+    /// <summary>
+    /// The slots whose transfer the current event has completed. Their new owner may already have changed.
+    /// </summary>
     private SlotSet _transferred = SlotSet.Empty;
 
     /// <summary>Creates the state machine of a node that has no entries, and has not heard from any member.</summary>
@@ -105,14 +108,18 @@ internal sealed class SlotStateMachine
 
     public bool IsLeaving { get; private set; }
 
-    /// <summary>The other members, and the processes that are not in the member list but may still have slots.</summary>
+    /// <summary>
+    /// The other members, and the processes that are not in the member list but may still have slots.
+    /// </summary>
     public IEnumerable<PeerState> Peers => _peers.Values;
 
     /// <summary>Whether a member that is not down has yet to answer the current round.</summary>
     public bool IsInRound =>
         Peers.Any(peer => peer.Presence is Presence.Unknown || (peer.IsUp && peer.AnsweredRound < Round));
 
-    /// <summary>Whether this leaving node has handed over all entries, or all other members are leaving or absent.</summary>
+    /// <summary>
+    /// Whether this leaving node has handed over all entries, or all other members are leaving or absent.
+    /// </summary>
     public bool CanExit => !IsInRound && (Stored.Any.IsEmpty || !Peers.Any(CouldAcceptSlots));
 
     /// <summary>Whether no reachable member has writes for the slots that this node serves.</summary>
@@ -131,7 +138,9 @@ internal sealed class SlotStateMachine
 
     public PeerState? FindPeer(string name) => _peers.GetValueOrDefault(name);
 
-    /// <summary>Returns the member with the given name, or null if it is missing from the list or is a lite member.</summary>
+    /// <summary>
+    /// Returns the member with the given name, or null if it is missing from the list or is a lite member.
+    /// </summary>
     public Member? FindListedMember(string name) =>
         _table.Members.IndexOf(name) is >= 0 and var index ? _table.Members.Members[index] : null;
 
@@ -264,7 +273,9 @@ internal sealed class SlotStateMachine
         Step();
     }
 
-    /// <summary>Handles the loss of writes that were queued for a member, which must then be sent all entries.</summary>
+    /// <summary>
+    /// Handles the loss of writes that were queued for a member, which must then be sent all entries.
+    /// </summary>
     public void OnWritesDropped(string name)
     {
         if (_peers.TryGetValue(name, out PeerState? peer)) ClearSynced(peer, _slots);
@@ -287,7 +298,9 @@ internal sealed class SlotStateMachine
         Step();
     }
 
-    /// <summary>Resumes serving the sealed slots of a flush that takes too long, and starts their migration over.</summary>
+    /// <summary>
+    /// Resumes serving the sealed slots of a flush that takes too long, and starts their migration over.
+    /// </summary>
     public void OnFlushTimedOut(string name, SyncRequest flush)
     {
         if (_peers.GetValueOrDefault(name) is not { } peer || peer.Flush != flush) return;
@@ -488,8 +501,9 @@ internal sealed class SlotStateMachine
 
         SlotSet toTransfer = peer.Transfer is null ? peer.Sealed : SlotSet.Empty;
         SlotSet toFlush = canSend ? toTransfer | (Draining & peer.Synced) : SlotSet.Empty;
-        bool isRunning = peer.Flush is { } flush && flush.Slots.Equals(toFlush) && flush.IsMigration != toTransfer.IsEmpty;
-        if (!isRunning) peer.Flush = toFlush.IsEmpty ? null : new SyncRequest(toFlush, !toTransfer.IsEmpty);
+        bool isMigration = !toTransfer.IsEmpty;
+        if (peer.Flush?.IsMigration == isMigration && peer.Flush.Slots.Equals(toFlush)) return;
+        peer.Flush = toFlush.IsEmpty ? null : new SyncRequest(toFlush, isMigration);
     }
 
     // This is the one rule for retaining entries. A slot's entries stay while this node has a role in the slot, while

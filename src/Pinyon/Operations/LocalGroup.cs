@@ -420,7 +420,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     public PeerResult[] ReceiveReadReport(PeerRequest request) => _readReporter.Receive(request);
 
     /// <inheritdoc cref="ReplicationReceiver.DropEntriesAsync" path="/summary"/>
-    public ValueTask<PeerResult> DropEntriesAsync(PeerRequest request) => _receiver.DropEntriesAsync(request, SlotScanner);
+    public ValueTask<PeerResult> DropEntriesAsync(PeerRequest request) =>
+        _receiver.DropEntriesAsync(request, SlotScanner);
 
     /// <summary>Sets the slots whose entries are retained. Calls must not run concurrently.</summary>
     public void SetStoredSlots(ReplicaSlots stored) => _dropper.SetStoredSlots(stored[Options.ReplicaCount]);

@@ -59,7 +59,8 @@ internal sealed class SlotDropper(InvalidationWatermarks watermarks, ViewPublish
     {
         lock (_lock)
         {
-            while (_leftovers is [var oldest, ..] && node.Time.Now - oldest.Since >= views.OldViewTimeout.TotalMilliseconds)
+            long dueSince = node.Time.Now - (long)views.OldViewTimeout.TotalMilliseconds;
+            while (_leftovers is [var oldest, ..] && oldest.Since <= dueSince)
             {
                 watermarks.RaiseSlots(oldest.Slots, node.Clock.Next());
                 _leftovers.RemoveAt(0);

@@ -26,7 +26,8 @@ internal sealed class WriteValueReceiver(
     public async ValueTask<ReceivedValue> ReceiveAsync(PeerRequest request, CancellationToken cancellationToken)
     {
         PeerItem item = request.Items[0];
-        if (request.Operation.IsForOwner() && FallbackWritePolicy.FindRefusal(views.Current, request, item) is { } refused)
+        if (request.Operation.IsForOwner()
+            && FallbackWritePolicy.FindRefusal(views.Current, request, item) is { } refused)
         {
             return new ReceivedValue(request, refused); // Redirect the write before reading any of the value.
         }

@@ -45,8 +45,8 @@ internal sealed class GroupReplicator(
     // origin before the replica's version was written.
 
     /// <summary>
-    /// How long a write is retried on a new replica that does not know of its role yet. Applies only while the replica's
-    /// stream is empty.
+    /// How long a write is retried on a new replica that does not know of its role yet. Applies only while the
+    /// replica's stream is empty.
     /// </summary>
     private static readonly TimeSpan RefusalTimeout = TimeSpan.FromMilliseconds(250);
 

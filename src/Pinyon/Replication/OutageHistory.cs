@@ -11,10 +11,10 @@ namespace Pinyon.Replication;
 /// <param name="node">The shared services of this node.</param>
 internal sealed class OutageHistory(NodeContext node)
 {
-    // A removal normally reaches a member as a queued key or as a tombstone. But streams overflow, and tombstones expire
-    // or are dropped early. The store then remembers only the highest version of the forgotten removals in each slot:
-    // its tombstone watermark. If that version is from the time of an outage, any older entry of the other side may be
-    // one of the removed keys, so it is dropped:
+    // A removal normally reaches a member as a queued key or as a tombstone. But streams overflow, and tombstones
+    // expire or are dropped early. The store then remembers only the highest version of the forgotten removals in each
+    // slot: its tombstone watermark. If that version is from the time of an outage, any older entry of the other side
+    // may be one of the removed keys, so it is dropped:
     //
     // * The owner rejects such an entry when the other member sends it (ReplicationReceiver).
     // * Before a scan, the sender tells the other member to drop such entries (SlotScanner).
@@ -49,7 +49,9 @@ internal sealed class OutageHistory(NodeContext node)
         }
     }
 
-    /// <summary>Records that a member is reachable, and when it says that its outage began (0 if it had none).</summary>
+    /// <summary>
+    /// Records that a member is reachable, and when it says that its outage began (0 if it had none).
+    /// </summary>
     public void End(string member, ulong runId, ulong reportedStart)
     {
         lock (_lock)
@@ -69,7 +71,9 @@ internal sealed class OutageHistory(NodeContext node)
     /// <summary>Returns when this node lost contact with a member, or 0 if there was no recent outage.</summary>
     public ulong GetOwnStart(string member) => Find(member)?.Start ?? 0;
 
-    /// <summary>Returns the period in which either node had no contact with the other, or null if there is none.</summary>
+    /// <summary>
+    /// Returns the period in which either node had no contact with the other, or null if there is none.
+    /// </summary>
     public (ulong Start, ulong End)? FindPeriod(string member)
     {
         if (Find(member) is not { } outage) return null;

@@ -38,7 +38,9 @@ internal sealed class ReplicaStore(
     /// <summary>Counts the unevictable entries for which this node had no space.</summary>
     public UnstoredCopyCounter? UnstoredCopies { get; init; }
 
-    /// <summary>Returns whether this node is draining a slot, so that only the slot's owner may accept its entries.</summary>
+    /// <summary>
+    /// Returns whether this node is draining a slot, so that only the slot's owner may accept its entries.
+    /// </summary>
     public Func<int, bool> IsDraining { get; init; } = static _ => false;
 
     /// <summary>Reads the state of a key for replication: the current entry, or a removal if there is none.</summary>

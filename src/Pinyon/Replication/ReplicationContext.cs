@@ -7,7 +7,9 @@ namespace Pinyon.Replication;
 /// <param name="node">The shared services of this node.</param>
 internal sealed class ReplicationContext(NodeContext node)
 {
-    /// <summary>The stream to each member, by name. A stream outlives its member's link, which can be replaced.</summary>
+    /// <summary>
+    /// The stream to each member, by name. A stream outlives its member's link, which can be replaced.
+    /// </summary>
     public ConcurrentDictionary<string, ReplicationStream> Streams { get; } = new(StringComparer.Ordinal);
 
     public OutageHistory Outages { get; } = new(node);

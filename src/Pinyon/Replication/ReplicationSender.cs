@@ -51,12 +51,15 @@ internal sealed class ReplicationSender(
     /// <summary>The number of entries that a replica did not accept, counted once per replica.</summary>
     public StripedCounter Skipped { get; } = new();
 
-    /// <summary>Returns true if a write must be retried, because the member did not reply or is not ready for it.</summary>
+    /// <summary>
+    /// Returns true if a write must be retried, because the member did not reply or is not ready for it.
+    /// </summary>
     public static bool NeedsRetry(PeerResult? result) =>
         result is null or { Status: PeerStatus.Busy or PeerStatus.Refused };
 
     /// <summary>Returns whether a member receives the group's writes to a slot.</summary>
-    public bool IsRecipient(PeerSlots peer, int slot) => peer.Outgoing[Counts.GetCount(peer.Member.Name)].Contains(slot);
+    public bool IsRecipient(PeerSlots peer, int slot) =>
+        peer.Outgoing[Counts.GetCount(peer.Member.Name)].Contains(slot);
 
     /// <summary>Returns the slots whose entries of this group a member receives.</summary>
     public SlotSet GetSlotsReplicatedTo(string member) =>
@@ -70,8 +73,11 @@ internal sealed class ReplicationSender(
 
     /// <summary>Sends writes to a replica while the writer waits.</summary>
     /// <returns>One result for each write, which is null if there was no reply in time.</returns>
-    public Task<PeerResult?[]> ReplicateAsync(MemberLink replica, ReplicaWrite[] writes, Deadline deadline) =>
-        ReplicateAsync(new ReplicationCall(Group, replica, views, node) { ReplyDeadline = deadline }, writes, scan: null);
+    public Task<PeerResult?[]> ReplicateAsync(MemberLink replica, ReplicaWrite[] writes, Deadline deadline)
+    {
+        var call = new ReplicationCall(Group, replica, views, node) { ReplyDeadline = deadline };
+        return ReplicateAsync(call, writes, scan: null);
+    }
 
     /// <inheritdoc/>
     public Task<IReadOnlyList<ReplicaWrite>> SendAsync(string member, IReadOnlyList<ReplicaWrite> writes) =>
@@ -82,7 +88,9 @@ internal sealed class ReplicationSender(
     public Task<IReadOnlyList<ReplicaWrite>> SendScannedAsync(SlotScan scan, IReadOnlyList<ReplicaWrite> writes) =>
         SendInBackgroundAsync(scan.Member, writes, scan);
 
-    /// <summary>Tells a member to drop its entries that may have been removed. Returns whether the member replied.</summary>
+    /// <summary>
+    /// Tells a member to drop its entries that may have been removed. Returns whether the member replied.
+    /// </summary>
     public async Task<bool> TrySendAsync(string member, ForgottenRemovals removals)
     {
         ClusterView view = views.Current;

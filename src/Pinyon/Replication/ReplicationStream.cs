@@ -9,7 +9,9 @@ namespace Pinyon.Replication;
 /// </summary>
 /// <param name="member">The name of the receiving member.</param>
 /// <param name="node">The shared services of this node.</param>
-/// <param name="onOverflow">Called, under the stream's lock, before the queued keys are dropped for lack of space.</param>
+/// <param name="onOverflow">
+/// Called, under the stream's lock, before the queued keys are dropped for lack of space.
+/// </param>
 internal sealed class ReplicationStream(string member, NodeContext node, Action onOverflow)
 {
     // One stream carries loaded entries, writes for which no caller waits, writes to a migrating slot, and the writes
@@ -24,7 +26,9 @@ internal sealed class ReplicationStream(string member, NodeContext node, Action 
     /// <summary>The total key size, in bytes, at which no more keys are added to a batch.</summary>
     private const long MaxKeyBytesPerBatch = 1 << 20;
 
-    /// <summary>The first delay after a member has refused a whole batch. It doubles with each further refusal.</summary>
+    /// <summary>
+    /// The first delay after a member has refused a whole batch. It doubles with each further refusal.
+    /// </summary>
     private static readonly TimeSpan MinRetryDelay = TimeSpan.FromMilliseconds(10);
 
     private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromMilliseconds(200);
@@ -38,7 +42,9 @@ internal sealed class ReplicationStream(string member, NodeContext node, Action 
     private bool _isPaused;
     private volatile bool _isBackedUp;
 
-    /// <summary>Whether the stream has reached one sixteenth of its capacity, so that writers should slow down.</summary>
+    /// <summary>
+    /// Whether the stream has reached one sixteenth of its capacity, so that writers should slow down.
+    /// </summary>
     public bool IsBackedUp => _isBackedUp;
 
     /// <summary>Whether no key is queued or being sent.</summary>

@@ -31,7 +31,9 @@ internal sealed class SendWindow(Func<ReplicaWrite[], Task> send, SlotScan scan,
     /// <summary>The maximum number of entries in a throttled batch: about a quarter of a millisecond of work.</summary>
     public const int MaxThrottledEntries = 64;
 
-    /// <summary>The bytes that each entry adds to a throttled batch, because of the time that it takes to process.</summary>
+    /// <summary>
+    /// The bytes that each entry adds to a throttled batch, because of the time that it takes to process.
+    /// </summary>
     private const int ThrottledEntryCost = 2 << 10;
 
     private readonly List<ReplicaWrite> _pending = [];
@@ -52,7 +54,8 @@ internal sealed class SendWindow(Func<ReplicaWrite[], Task> send, SlotScan scan,
             bool isThrottled = scan.IsThrottled();
             int count = MeasureNextBatch(first, isThrottled ? MaxThrottledEntries : int.MaxValue, out long bytes);
             if (first + count == _pending.Count && !isLast) break;
-            if (isThrottled) await scan.Throttle.ThrottleAsync(bytes + count * ThrottledEntryCost, scan.CancellationToken);
+            long cost = bytes + count * ThrottledEntryCost;
+            if (isThrottled) await scan.Throttle.ThrottleAsync(cost, scan.CancellationToken);
             while (_inFlight.Count > 0
                 && _bytesInFlight + bytes > (node.IsLeaving ? WindowBytesWhileLeaving : WindowBytes))
             {

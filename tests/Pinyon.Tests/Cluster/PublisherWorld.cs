@@ -108,7 +108,8 @@ internal sealed class PublisherWorld : IPeerTransport, IViewObserver, IAsyncDisp
     {
         public ValueTask<PeerReply> SendAsync(
             PeerRequest request, TimeSpan timeout,
-            CancellationToken cancellationToken) => throw new PeerException(PeerFailure.Unreachable, "There is nobody.");
+            CancellationToken cancellationToken) =>
+            throw new PeerException(PeerFailure.Unreachable, "There is nobody.");
 
         public void Dispose() => world.Open.Remove(member);
     }

@@ -153,7 +153,9 @@ public sealed class MigrationFaultTests
         bool isOver = false;
         cluster.Start("c", "abc");
         cluster.Transport.BeforeDelivery = (_, request) =>
-            request.Operation is not PeerOperation.ExchangeSlotStatus || (!isOver && !ChangingCluster.IsTransfer(request)) ? default
+            request.Operation is not PeerOperation.ExchangeSlotStatus
+            || (!isOver && !ChangingCluster.IsTransfer(request))
+                ? default
                 : new ValueTask(isOver ? new TaskCompletionSource().Task : late.Task);
         cluster.Set("abc");
         await cluster.PassAsync(500);

@@ -100,7 +100,7 @@ public sealed class OutageRecoveryTests
 
             int lost = Keys.Count(key => cluster.StoredAt(cluster['a'].GetOwner(key).Name[0], key) is null);
             cluster['c'].Statistics.Migration.EntriesDropped.ShouldBe(lost);
-            cluster.Log.Texts.ShouldContain(line => line.StartsWith($"Dropped {lost:N0} entries after a member's outage"));
+            cluster.Log.Texts.ShouldContain(line => line.Contains($"Dropped {lost:N0} entries after"));
         });
 
     // Removes the first key and many others while c is frozen, and checks that the first key stays removed.

@@ -92,8 +92,9 @@ public sealed class RingMismatchTests : IAsyncDisposable
     [Fact]
     public async Task Batch_PartlyRedirected_ReturnsAllResults()
     {
-        CacheKey[] keys = [.. Enumerable.Range(0, 300).Select(i => new CacheKey($"key-{i}"))
-            .Where(key => _cluster["a"].GetOwner(key).Name != "x" && _cluster["b"].GetOwner(key).Name != "y")];
+        _cluster.Start("y", [Of("a", 4), Of("b", 1), Of("y", 1)]);
+        CacheKey[] keys = [.. TestCluster.KeysOf(_cluster["a"], "b").Take(300)
+            .Where(key => _cluster["b"].GetOwner(key).Name != "a")];
 
         KeyValuePair<CacheKey, CacheValue>[] values = [.. keys.Select(key => KeyValuePair.Create(key, Value))];
         (await On("a").SetManyAsync(values, Cancellation)).ShouldAllBe(result => result.IsStored);
@@ -118,9 +119,9 @@ public sealed class RingMismatchTests : IAsyncDisposable
         reply.RingChecksum.ShouldNotBe(_cluster["a"].RingChecksum);
         On("b").Statistics.Store.Writes.ShouldBe(0);
 
-        PeerRequest final = request with { Header = header with { IsFinal = true } };
-        reply = await _cluster["b"].Handler.HandleAsync(final, Cancellation);
-        reply.Results[0].Status.ShouldBe(PeerStatus.Stored);
+        PeerRequest redirected = request with { Header = header with { IsFinal = true } };
+        reply = await _cluster["b"].Handler.HandleAsync(redirected, Cancellation);
+        reply.Results[0].Status.ShouldBe(PeerStatus.Moved);
     }
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

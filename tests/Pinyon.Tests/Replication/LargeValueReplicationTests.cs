@@ -26,8 +26,8 @@ public sealed class LargeValueReplicationTests : IAsyncDisposable
     {
         await SetAsync(_cluster.Owner, _cluster.Key, 7, isTagged ? ["tag"] : []);
 
-        PeerResult owned = await (await _cluster.StoredAtAsync(_cluster.Owner)).ReadToEndAsync(Cancellation);
-        PeerResult stored = await (await _cluster.StoredAtAsync(_cluster.Replica)).ReadToEndAsync(Cancellation);
+        PeerResult owned = await _cluster.StoredAtAsync(_cluster.Owner);
+        PeerResult stored = await _cluster.StoredAtAsync(_cluster.Replica);
 
         (stored.Status, stored.Version, stored.Flags).ShouldBe((PeerStatus.Found, owned.Version, owned.Flags));
         stored.Value.Span.SequenceEqual(Value(7)).ShouldBeTrue();

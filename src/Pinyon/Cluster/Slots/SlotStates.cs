@@ -17,7 +17,9 @@ internal sealed record SlotStates(SlotSet Served, SlotSet Importing)
     /// <summary>The slots whose entries this node is sending to their owner, because the owner may lack them.</summary>
     public SlotSet Draining { get; init; } = SlotSet.Empty;
 
-    /// <summary>The slots that this node is handing over to other members, whether or not it still serves them.</summary>
+    /// <summary>
+    /// The slots that this node is handing over to other members, whether or not it still serves them.
+    /// </summary>
     public SlotSet Migrating { get; init; } = SlotSet.Empty;
 
     /// <summary>The slots whose entries this node retains.</summary>
