@@ -5,7 +5,6 @@ using Microsoft.Extensions.Logging;
 using Pinyon.Blocking;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
-using Pinyon.Entries;
 using Pinyon.Groups;
 using Pinyon.KeyEvents;
 using Pinyon.Membership;

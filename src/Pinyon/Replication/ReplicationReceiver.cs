@@ -1,6 +1,5 @@
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
-using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Routing;

@@ -103,7 +103,7 @@ internal sealed class SlotSet : IEquatable<SlotSet>
     public Enumerator GetEnumerator() => new(_bits);
 
     public bool Equals(SlotSet? other) =>
-        other == this || (other?.Count == Count && _bits.AsSpan().SequenceEqual(other._bits));
+        other?.Count == Count && _bits.AsSpan().SequenceEqual(other._bits);
 
     public override bool Equals(object? obj) => Equals(obj as SlotSet);
 
