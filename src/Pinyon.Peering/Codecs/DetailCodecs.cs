@@ -53,7 +53,7 @@ internal static class DetailCodecs
     public static int SizeOf(PeerDetail? detail)
     {
         if (detail is null) return 0;
-        MessageWriter counter = MessageWriter.CreateCounter();
+        var counter = MessageWriter.CreateCounter();
         Write(detail, ref counter);
         return counter.Length;
     }

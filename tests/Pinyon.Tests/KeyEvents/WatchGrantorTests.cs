@@ -1,4 +1,3 @@
-using Pinyon.KeyEvents;
 using Pinyon.Messages;
 using Pinyon.Tests.Operations;
 

@@ -142,13 +142,4 @@ public sealed class MovingSlotTests
             (await cluster.GetAsync('d', key)).ShouldBe("new", "d believes still that it is a member");
             cluster['a'].Statistics.LeaseWaits.ShouldBe(1);
         });
-
-    private static async Task RedirectAsync(ChangingCluster cluster, char node)
-    {
-        var header = new PeerHeader(cluster[node].RingChecksum, Clock: 0, IsFinal: true, NotAfter: ulong.MaxValue);
-        await cluster[node].Handler.HandleAsync(
-            new PeerRequest(
-                PeerOperation.Set, PinyonNodeOptions.DefaultGroup, header, [new PeerItem(Key, "x"u8.ToArray())]),
-            TestContext.Current.CancellationToken);
-    }
 }

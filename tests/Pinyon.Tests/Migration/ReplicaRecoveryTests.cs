@@ -1,5 +1,3 @@
-using Pinyon.Cluster;
-
 namespace Pinyon.Tests.Migration;
 
 /// <summary>

@@ -1,4 +1,3 @@
-using Pinyon.Membership;
 using Pinyon.Messages;
 using Pinyon.Migration;
 

@@ -1,4 +1,3 @@
-using Microsoft.Extensions.Time.Testing;
 using Pinyon.Messages;
 
 namespace Pinyon.Tests.Operations;

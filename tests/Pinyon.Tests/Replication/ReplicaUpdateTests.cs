@@ -1,6 +1,5 @@
 using System.Text;
 using Pinyon.Messages;
-using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Replication;
 

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Logging;
 using Pinyon.Diagnostics;
 
@@ -15,6 +16,7 @@ namespace Pinyon.Peering.Connections.Serving;
 /// serves only small values continues. A pool that is working through a long queue is not blocked: an overload usually
 /// affects all members at once, and failing over would then add misses and stale reads to it.
 /// </remarks>
+[SuppressMessage("Design", "CA1001", Justification = "A check needs no cancellation, and holds no resource.")]
 internal sealed class ThreadPoolMonitor(TimeProvider time, ILogger logger)
 {
     /// <summary>How long a check must have waited without progress before the pool counts as blocked.</summary>

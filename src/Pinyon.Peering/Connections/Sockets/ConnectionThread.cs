@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace Pinyon.Peering.Connections.Sockets;
 
 /// <summary>
@@ -8,6 +10,7 @@ namespace Pinyon.Peering.Connections.Sockets;
 /// A thread whose connection has been parked or closed waits briefly for another connection. Gossip resumes two
 /// connections per second, and creating a thread for each would be a quarter of an idle node's CPU time.
 /// </remarks>
+[SuppressMessage("Design", "CA1001", Justification = "The signal has no wait handle to release.")]
 internal sealed class ConnectionThread
 {
     /// <summary>
