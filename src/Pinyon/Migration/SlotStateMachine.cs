@@ -33,7 +33,7 @@ internal sealed class SlotStateMachine
     //
     //   Owner      Serves the slot, and keeps the first members of its preference list synced.
     //   Sealed     Has stopped serving, flushes its last writes to the preferred member, and transfers the slot.
-    //   Replica    Stores the entries that an owner sends. If that owner is lost, a complete copy starts draining.
+    //   Replica    Stores the entries that an owner sends. If that owner is lost, the replica starts draining.
     //   Draining   Has entries that the slot's owner may lack, and sends them to that owner.
     //   None       Stores no entries. Leftover entries are dropped (see SlotDropper).
     //
@@ -45,9 +45,9 @@ internal sealed class SlotStateMachine
     // because one round could miss a slot that is moving between two of them. While member lists differ, the owner may
     // be a member that the heir does not know yet, so the rounds are a second apart.
     //
-    // A slot has two owners only if a running member was considered down, or stayed unknown to another for a second.
-    // Both then have writes, so the one that is not preferred drains to the other, and the higher version of a key
-    // wins.
+    // A slot has two owners only if a running member was considered down or stayed unknown to another for a second, or
+    // if the owner was lost while members joined or left. Both then have writes, so the one that is not preferred
+    // drains to the other, and the higher version of a key wins.
     //
     // All rules are written as operations on sets of slots, but treat each slot on its own.
 
@@ -512,7 +512,7 @@ internal sealed class SlotStateMachine
     {
         ReplicaSlots before = Stored;
         Stored = UpPeers.Aggregate((before - ownedElsewhere) | held, (all, peer) => all | peer.Status!.Replicated);
-        Complete = (Complete | held | Union(UpPeers, peer => peer.Status!.Synced)) & Stored.Any;
+        Complete = (Complete | Claimed | Union(UpPeers, peer => peer.Status!.Synced)) & Stored.Any;
 
         SlotSet dropped = before.GetSlotsMissingFrom(Stored);
         foreach (PeerState peer in Peers.Where(peer => peer is { IsUp: false, Status: not null }))
@@ -541,9 +541,8 @@ internal sealed class SlotStateMachine
         Lost |= peer.Owned;
         AssumeSynced(peer, peer.Owned - held);
 
-        // Replica → Draining
-        SlotSet stillReplicated = Union(UpPeers, other => other.Status!.Replicated.Any);
-        Draining |= (peer.Status!.Replicated.Any & Complete) - stillReplicated - held;
+        // Replica → Draining, because even an incomplete copy may have writes that the next owner lacks.
+        Draining |= peer.Status!.Replicated.Any - held;
     }
 
     private void AcceptTransfer(PeerState source, SlotTransfer transfer)
@@ -551,7 +550,10 @@ internal sealed class SlotStateMachine
         source.AcceptedTransferId = transfer.Id;
         SlotSet gained = (transfer.Slots & _slots) - Claimed;
         foreach (PeerState peer in Peers) ClearSynced(peer, gained);
-        AssumeSynced(source, gained - Draining);
+
+        // The source has all of this node's entries, except for those that may have come from another owner.
+        SlotSet fromOthers = Union(UpPeers.Where(peer => peer != source), peer => peer.Status!.Replicated.Any);
+        AssumeSynced(source, gained - Draining - fromOthers);
         Owned |= gained;
         Draining -= gained;
     }

@@ -1,0 +1,88 @@
+using Pinyon.Messages;
+using Pinyon.Migration;
+using Pinyon.Routing;
+
+namespace Pinyon.Simulation.Tests.SlotMachine;
+
+/// <summary>
+/// Checks the real slot state machine in every order of events, for three nodes, one slot, one write and a few faults.
+/// </summary>
+/// <remarks>
+/// <list type="bullet">
+/// <item>The write is never lost, unless more nodes are killed than it has replicas.</item>
+/// <item>
+/// At most one node serves the slot, and that node has the write, unless a running node was considered down or
+/// <see cref="ModelOptions.MayKillDuringChange"/>.
+/// </item>
+/// <item>
+/// Without further faults, every state leads to one in which the preferred member is the only owner, its replica is
+/// synced, both have the write, and no other node stores the slot.
+/// </item>
+/// </list>
+/// </remarks>
+public sealed class ExhaustiveCheckTests(ITestOutputHelper output)
+{
+    [Theory]
+    [InlineData("Join")]
+    [InlineData("Leave")]
+    [InlineData("Remove")]
+    [InlineData("Partition")]
+    [InlineData("Kill Restart")]
+    [InlineData("Kill Suspect")]
+    [InlineData("Leave Restart")]
+    [InlineData("Leave Overflow")]
+    [InlineData("Leave FlushTimeout")]
+    [InlineData("Leave Kill")]
+    public void Faults_InEveryOrder_KeepTheInvariants(string faults)
+    {
+        Check(new ModelOptions(Replicas: 0, faults)).ShouldBeNull();
+        Check(new ModelOptions(Replicas: 1, faults)).ShouldBeNull();
+    }
+
+    [Theory]
+    [Trait("Tier", "full")]
+    [InlineData(0, "Join Kill")]
+    [InlineData(1, "Join Kill")]
+    [InlineData(0, "Join Delay")]
+    [InlineData(1, "Join Delay")]
+    [InlineData(0, "Leave Delay")]
+    [InlineData(1, "Leave Delay")]
+    [InlineData(0, "Kill Restart Delay")]
+    [InlineData(1, "Kill Restart Delay")]
+    [InlineData(0, "Remove Kill")]
+    [InlineData(0, "Leave Suspect")]
+    [InlineData(0, "Remove Suspect")]
+    [InlineData(0, "Freeze Freeze")]
+    [InlineData(1, "Suspect Suspect")]
+    [InlineData(1, "Partition Overflow")]
+    public void FaultsWithManyStates_InEveryOrder_KeepTheInvariants(int replicas, string faults) =>
+        Check(new ModelOptions(replicas, faults)).ShouldBeNull();
+
+    [Theory]
+    [InlineData("owners are not announced", 0, "Join")]
+    [InlineData("restarts are not detected", 1, "Kill Restart")]
+    [InlineData("transfers are not acknowledged", 0, "Leave")]
+    public void PlantedBug_IsFound(string bug, int replicas, string faults)
+    {
+        var options = new ModelOptions(replicas, faults) { Distort = (status, sender) => Plant(bug, status, sender) };
+
+        Check(options).ShouldNotBeNull();
+    }
+
+    // Changes a status so that its receiver behaves as if the state machine had the bug.
+    private static SlotStatus Plant(string bug, SlotStatus status, PeerState? sender) => bug switch
+    {
+        "owners are not announced" => status with { Owned = SlotSet.Empty },
+        "restarts are not detected" => status with { RunId = sender?.Status?.RunId ?? status.RunId },
+        "transfers are not acknowledged" => status with { AcknowledgedTransferId = 0 },
+        _ => throw new ArgumentException($"'{bug}' is not a bug.", nameof(bug)),
+    };
+
+    private string? Check(ModelOptions options)
+    {
+        var checker = new ModelChecker(options);
+        string? violation = checker.Run();
+        output.WriteLine($"{options.Faults}, replicas={options.Replicas}: {checker.StateCount} states. {violation}");
+        return violation;
+    }
+}

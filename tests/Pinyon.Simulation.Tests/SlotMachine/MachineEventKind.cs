@@ -1,0 +1,18 @@
+namespace Pinyon.Simulation.Tests.SlotMachine;
+
+/// <summary>The events of <see cref="Migration.SlotStateMachine"/>.</summary>
+internal enum MachineEventKind
+{
+    Status,
+    StatusFromUnreachablePeer,
+    PeerDown,
+    PeerAbsent,
+    WritesDropped,
+    ScanCompleted,
+    FlushCompleted,
+    FlushTimedOut,
+    MembersChanged,
+    Leaving,
+    RoundRequested,
+    Tick,
+}
