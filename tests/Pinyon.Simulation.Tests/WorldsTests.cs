@@ -6,17 +6,12 @@ namespace Pinyon.Simulation.Tests;
 /// <summary>Checks all guarantees at once, with many seeds that each simulate several rounds of faults.</summary>
 public sealed class WorldsTests(ITestOutputHelper output)
 {
-    /// <summary>The kinds that the current implementation of migration and replication does not pass.</summary>
-    private static readonly string[] KnownToFail =
-        ["dropped-tombstones", "full-caches", "kill-during-leave", "long-outage", "waking-owner"];
-
     private static readonly int Count = Tier.Size(usual: 140, full: 1500);
 
     [Fact]
     public void Worlds_OfManySeeds_SatisfyTheGuarantees()
     {
-        int[] seeds =
-            [.. Seeds.Given ?? Enumerable.Range(0, Count).Where(seed => !KnownToFail.Contains(Worlds.KindOf(seed)))];
+        int[] seeds = [.. Seeds.Given ?? Enumerable.Range(0, Count)];
         var run = new SeedRun(seeds, seeds.Length);
 
         run.Start(Environment.ProcessorCount);
@@ -40,7 +35,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
     [Trait("Tier", "full")]
     public void World_OfEachKind_HasEnoughOperationsAndFaults()
     {
-        foreach (string kind in Worlds.Names.Except(KnownToFail))
+        foreach (string kind in Worlds.Names)
         {
             int seed = Worlds.FindSeeds(from: 1, kind).First();
 
