@@ -13,6 +13,9 @@ internal sealed class FailureWindow(Scenario scenario, Moment[] start)
     /// <summary>The start of the first fault or change, in each history.</summary>
     public Moment[] Start => start;
 
+    /// <summary>The start of the first fault, in each history, or null if there were only graceful changes.</summary>
+    public Moment[]? FaultStart { get; set; }
+
     /// <summary>The number of faults and changes in progress.</summary>
     public int Active { get; set; }
 
@@ -42,15 +45,16 @@ internal sealed class FailureWindow(Scenario scenario, Moment[] start)
     /// <summary>The keys whose owner was frozen, cut off or killed.</summary>
     public HashSet<(string Group, string Key)> KeysOfVictims { get; } = [];
 
-    /// <summary>Returns the exceptions for a key, or null if clients must not notice anything.</summary>
-    public Excuse? GetExcuse(string group, string key, bool areClocksWrong)
+    /// <summary>Returns the exceptions for graceful changes, or null if clients must not notice them.</summary>
+    public Excuse? GetChangeExcuse(string group)
     {
-        if (!IsDetectable)
-        {
-            bool hasNearCache = group is World.DefaultGroup && scenario.NearCacheStaleWindow > TimeSpan.Zero;
-            return hasNearCache && Changes > 0 ? new Excuse { MaxStaleness = scenario.NearCacheStaleWindow } : null;
-        }
+        bool hasNearCache = group is World.DefaultGroup && scenario.NearCacheStaleWindow > TimeSpan.Zero;
+        return hasNearCache && Changes > 0 ? new Excuse { MaxStaleness = scenario.NearCacheStaleWindow } : null;
+    }
 
+    /// <summary>Returns the exceptions for a key from the first fault on, if the faults are detectable.</summary>
+    public Excuse GetFailureExcuse(string group, string key, bool areClocksWrong)
+    {
         bool isAffected = IsAffected(group, key);
         bool hasLiveCopy = Outages + Kills <= GetReplicas(group) && Changes == 0 && !RestartMovesSlots;
 

@@ -109,6 +109,7 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
     private FailureWindow BeginFault(IReadOnlyList<SimulatedNode> victims)
     {
         FailureWindow window = Open();
+        window.FaultStart ??= Now();
         if (victims is not [var victim]) return window;
 
         foreach (KeySet set in keySets)
@@ -198,22 +199,37 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
             $"{node.Member.Name} at {time.Elapsed.TotalSeconds:F3} s: {statistics.Migration}");
     }
 
+    // Graceful changes before the first fault have only their own exceptions.
     private void Record(FailureWindow window)
     {
-        foreach ((KeySet set, Moment start) in keySets.Zip(window.Start))
+        foreach ((int index, KeySet set) in keySets.Index())
         {
-            Moment end = set.History.Now();
+            var change = new Operation
+            {
+                Client = "a membership change",
+                Kind = OperationKind.Change,
+                Start = window.Start[index],
+                End = window.IsDetectable ? window.FaultStart![index] : set.History.Now(),
+                Outcome = OperationOutcome.Failed,
+            };
+            Operation failure = change with
+            {
+                Client = "a failure",
+                Start = change.End,
+                End = set.History.Now(),
+            };
             foreach (string key in set.Keys)
             {
-                if (window.GetExcuse(set.Group, key, AreClocksWrong) is not { } excuse) continue;
-                set.History.Add(key, new Operation
+                if (window.GetChangeExcuse(set.Group) is { } excuse)
                 {
-                    Client = window.IsDetectable ? "a failure" : "a membership change",
-                    Kind = OperationKind.Change,
-                    Start = start,
-                    End = end,
+                    set.History.Add(key, change with { Excuse = excuse });
+                }
+
+                if (!window.IsDetectable) continue;
+                set.History.Add(key, failure with
+                {
                     Outcome = window.MayLoseEntry(set.Group, key) ? OperationOutcome.Unknown : OperationOutcome.Failed,
-                    Excuse = excuse,
+                    Excuse = window.GetFailureExcuse(set.Group, key, AreClocksWrong),
                 });
             }
         }
