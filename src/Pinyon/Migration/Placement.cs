@@ -9,6 +9,12 @@ namespace Pinyon.Migration;
 /// </summary>
 internal sealed class Placement
 {
+    /// <summary>
+    /// The most members for which whole sets of slots are selected at once. That is much faster than selecting each
+    /// slot, but computes a rank for all slots, which takes too long in a large cluster.
+    /// </summary>
+    private const int SmallClusterSize = 8;
+
     private readonly SlotTable _table;
     private readonly Presence[] _presences;
     private readonly Dictionary<string, SlotSet> _preferred;
@@ -22,11 +28,14 @@ internal sealed class Placement
     {
         _table = table;
         _presences = presences;
-        _preferred = SelectFirst(slots, count: 1, (member, _) => presences[member] is Presence.Up or Presence.Unknown);
+        _preferred = SelectFirst(slots, count: 1, WithPresence(each => each is Presence.Up or Presence.Unknown));
     }
 
     /// <summary>Whether any member can own slots.</summary>
     public bool HasPreferredOwners => _preferred.Count > 0;
+
+    /// <summary>The length of a preference list, without the members that follow in a rotating order.</summary>
+    private int RankCount => Math.Min(ClusterView.MaxFallbackNodes + 1, _presences.Length);
 
     /// <summary>Returns whether this placement was computed from the given inputs.</summary>
     public bool Matches(SlotTable table, Presence[] presences) =>
@@ -47,7 +56,7 @@ internal sealed class Placement
         }
 
         Dictionary<string, SlotSet> copies = _copies.ByReplicaCount[replicaCount] ??=
-            SelectFirst(slots, replicaCount + 1, (index, _) => _presences[index] is not Presence.Absent);
+            SelectFirst(slots, replicaCount + 1, WithPresence(each => each is not Presence.Absent));
         return copies.GetValueOrDefault(member, SlotSet.Empty) | (GetPreferred(member) & slots);
     }
 
@@ -59,32 +68,57 @@ internal sealed class Placement
         if (slots.IsEmpty) return [];
         SlotSet[] complete = [.. _table.Members.Members.Select(member => getComplete(member.Name))];
         SlotSet copied = complete.Aggregate(SlotSet.Empty, (all, each) => all | (each & slots));
-        return SelectFirst(copied, count: 1, (member, slot) => complete[member].Contains(slot));
+        return SelectFirst(copied, count: 1, complete);
     }
 
+    private SlotSet[] WithPresence(Func<Presence, bool> isEligible) =>
+        Array.ConvertAll(_presences, presence => isEligible(presence) ? SlotSet.All : SlotSet.Empty);
+
     // Returns the slots of each member that is among the first `count` eligible members of a slot's preference list.
-    private Dictionary<string, SlotSet> SelectFirst(SlotSet slots, int count, Func<int, int, bool> isEligible)
+    // `eligible` has the slots for which each member is eligible.
+    private Dictionary<string, SlotSet> SelectFirst(SlotSet slots, int count, SlotSet[] eligible)
     {
-        var selected = new SlotSet.Builder?[_presences.Length];
-        var rankedFor = new int[_presences.Length];
-        foreach (int slot in slots)
+        SlotSet[] selected = [.. eligible.Select(_ => SlotSet.Empty)];
+        count = Math.Min(count, eligible.Count(each => !each.IsEmpty));
+
+        // lacking[n] has the slots that need more than n further members.
+        SlotSet[] lacking = [.. Enumerable.Repeat(slots, count), SlotSet.Empty];
+        for (int rank = 0; rank < RankCount + eligible.Length && !lacking[0].IsEmpty; rank++)
         {
-            // Beyond the last fallback node, the members follow in a rotating order. Their real ranks would take
-            // seconds to compute in a large cluster.
-            int rankCount = Math.Min(ClusterView.MaxFallbackNodes + 1, selected.Length);
-            for (int rank = 0, found = 0; found < count && rank < rankCount + selected.Length; rank++)
+            SlotSet found = SlotSet.Empty;
+            foreach ((int member, SlotSet ranked) in GroupByMember(lacking[0], rank).Index())
             {
-                int member = rank < rankCount ? _table.MemberAt(slot, rank) : (slot + rank) % selected.Length;
-                if (rankedFor[member] == slot + 1) continue;
-                rankedFor[member] = slot + 1;
-                if (!isEligible(member, slot)) continue;
-                (selected[member] ??= new SlotSet.Builder()).Add(slot);
-                found++;
+                SlotSet added = (ranked & eligible[member]) - selected[member];
+                selected[member] |= added;
+                found |= added;
             }
+
+            for (int n = 0; n < count; n++) lacking[n] = (lacking[n] - found) | lacking[n + 1];
         }
 
         return selected.Index()
-            .Where(each => each.Item is not null)
-            .ToDictionary(each => _table.Members.Members[each.Index].Name, each => each.Item!.ToSet());
+            .Where(each => !each.Item.IsEmpty)
+            .ToDictionary(each => _table.Members.Members[each.Index].Name, each => each.Item);
+    }
+
+    // Returns, for each member, the subset of the slots that have the member at the given rank. Beyond the last
+    // fallback node, the members follow in a rotating order. Their real ranks would take seconds to compute in a large
+    // cluster.
+    private IEnumerable<SlotSet> GroupByMember(SlotSet slots, int rank)
+    {
+        int memberCount = _presences.Length;
+        if (rank < RankCount && memberCount <= SmallClusterSize)
+        {
+            return Enumerable.Range(0, memberCount).Select(member => _table.SlotsAtRank(member, rank) & slots);
+        }
+
+        var groups = new SlotSet.Builder?[memberCount];
+        foreach (int slot in slots)
+        {
+            int member = rank < RankCount ? _table.MemberAt(slot, rank) : (slot + rank) % memberCount;
+            (groups[member] ??= new SlotSet.Builder()).Add(slot);
+        }
+
+        return groups.Select(group => group?.ToSet() ?? SlotSet.Empty);
     }
 }

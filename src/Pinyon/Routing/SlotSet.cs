@@ -33,29 +33,31 @@ internal sealed class SlotSet : IEquatable<SlotSet>
     public static SlotSet operator &(SlotSet left, SlotSet right)
     {
         if (left.IsEmpty || right.IsEmpty) return Empty;
-        return left.Masked(right, flip: 0);
+        if (left.IsSubsetOf(right)) return left;
+        if (right.IsSubsetOf(left)) return right;
+        return left.Overlaps(right, flip: 0) ? left.Masked(right, flip: 0) : Empty;
     }
 
     /// <summary>Returns the union of two sets.</summary>
     public static SlotSet operator |(SlotSet left, SlotSet right)
     {
-        if (left.IsEmpty) return right;
-        if (right.IsEmpty) return left;
-        Span<ulong> bits = stackalloc ulong[WordCount];
+        if (right.IsSubsetOf(left)) return left;
+        if (left.IsSubsetOf(right)) return right;
+        var bits = new ulong[WordCount];
         for (int i = 0; i < WordCount; i += Vector<ulong>.Count)
         {
-            (new Vector<ulong>(left._bits, i) | new Vector<ulong>(right._bits, i)).CopyTo(bits[i..]);
+            (new Vector<ulong>(left._bits, i) | new Vector<ulong>(right._bits, i)).CopyTo(bits, i);
         }
 
-        if (bits.SequenceEqual(left._bits)) return left;
-        return bits.SequenceEqual(right._bits) ? right : new SlotSet(bits.ToArray());
+        return new SlotSet(bits);
     }
 
     /// <summary>Returns the slots that are in <paramref name="left"/> but not in <paramref name="right"/>.</summary>
     public static SlotSet operator -(SlotSet left, SlotSet right)
     {
         if (left.IsEmpty || right.IsEmpty) return left;
-        return left.Masked(right, flip: ulong.MaxValue);
+        if (left.IsSubsetOf(right)) return Empty;
+        return left.Overlaps(right, flip: 0) ? left.Masked(right, flip: ulong.MaxValue) : left;
     }
 
     /// <summary>Creates a set that contains the given slots.</summary>
@@ -109,20 +111,39 @@ internal sealed class SlotSet : IEquatable<SlotSet>
 
     public override int GetHashCode() => Count;
 
+    // The result of an operator is usually empty or equal to an operand. The operators test for that first, which
+    // avoids an allocation, and often needs no scan of the bitmaps.
+    private bool IsSubsetOf(SlotSet other)
+    {
+        if (IsEmpty || other == this || other.Count == KeySlot.Count) return true;
+        return Count <= other.Count && !Overlaps(other, flip: ulong.MaxValue);
+    }
+
+    // Returns whether Masked would return any slot.
+    private bool Overlaps(SlotSet mask, ulong flip)
+    {
+        ReadOnlySpan<Vector<ulong>> own = MemoryMarshal.Cast<ulong, Vector<ulong>>(_bits);
+        ReadOnlySpan<Vector<ulong>> other = MemoryMarshal.Cast<ulong, Vector<ulong>>(mask._bits);
+        var flips = new Vector<ulong>(flip);
+        for (int i = 0; i < own.Length; i++)
+        {
+            if ((own[i] & (other[i] ^ flips)) != Vector<ulong>.Zero) return true;
+        }
+
+        return false;
+    }
+
     // Returns the slots of this set that are in mask (if flip is 0) or that are not in mask (if flip has all bits set).
-    // If the result is empty or equals this set, as it usually does, an existing instance is returned to avoid an
-    // allocation.
     private SlotSet Masked(SlotSet mask, ulong flip)
     {
-        Span<ulong> bits = stackalloc ulong[WordCount];
+        var bits = new ulong[WordCount];
         for (int i = 0; i < WordCount; i += Vector<ulong>.Count)
         {
             Vector<ulong> wanted = new Vector<ulong>(mask._bits, i) ^ new Vector<ulong>(flip);
-            (new Vector<ulong>(_bits, i) & wanted).CopyTo(bits[i..]);
+            (new Vector<ulong>(_bits, i) & wanted).CopyTo(bits, i);
         }
 
-        if (!bits.ContainsAnyExcept(0UL)) return Empty;
-        return bits.SequenceEqual(_bits) ? this : new SlotSet(bits.ToArray());
+        return new SlotSet(bits);
     }
 
     /// <summary>Collects slots for a new <see cref="SlotSet"/>.</summary>
