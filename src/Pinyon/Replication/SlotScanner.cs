@@ -46,12 +46,25 @@ internal sealed class SlotScanner(
     {
         SlotSet slots = scan.Slots & sender.GetSlotsReplicatedTo(scan.Member);
         if (slots.IsEmpty) return;
-        await ReportForgottenRemovalsAsync(scan, slots);
-        if (sender.IsDisposed) return;
 
+        // The store can forget a tombstone at any time. Sending the tombstones before reading the watermarks ensures
+        // that each removal is in one of the two.
+        if (outages.GetMissedSince(scan.Member) is not 0 and var missedSince)
+        {
+            await ScanAsync(scan, slots, includesEntries: false);
+            await ReportForgottenRemovalsAsync(scan, slots, missedSince);
+        }
+
+        await ScanAsync(scan, slots, includesEntries: true);
+    }
+
+    // Sends the tombstones of the slots, with or without their entries.
+    private async Task ScanAsync(SlotScan scan, SlotSet slots, bool includesEntries)
+    {
+        if (sender.IsDisposed) return;
         var window = new SendWindow(batch => SendBatchAsync(scan, batch), scan, node);
-        var collector = new KeyCollector(slots, window, reader);
-        CollectHotKeys(slots, window);
+        var collector = new KeyCollector(slots, includesEntries, window, reader);
+        if (includesEntries) CollectHotKeys(slots, window);
         try
         {
             ulong position = 0;
@@ -73,10 +86,9 @@ internal sealed class SlotScanner(
     }
 
     // Makes the member drop the entries that may have been removed during its outage (see OutageHistory).
-    private async Task ReportForgottenRemovalsAsync(SlotScan scan, SlotSet slots)
+    private async Task ReportForgottenRemovalsAsync(SlotScan scan, SlotSet slots, ulong missedSince)
     {
-        ulong missedSince = outages.GetMissedSince(scan.Member);
-        SlotSet affected = missedSince == 0 ? SlotSet.Empty : slots.Where(slot => GetWatermark(slot) >= missedSince);
+        SlotSet affected = slots.Where(slot => GetWatermark(slot) >= missedSince);
         if (affected.IsEmpty) return;
 
         var removals = new ForgottenRemovals(affected, affected.Slots().Max(GetWatermark));
@@ -129,10 +141,11 @@ internal sealed class SlotScanner(
     }
 
     /// <summary>A scan filter and sink that adds the keys and tombstones of some slots to a send window.</summary>
-    private sealed class KeyCollector(SlotSet slots, SendWindow window, EntryReader reader) : IEntryFilter, IScanSink
+    private sealed class KeyCollector(SlotSet slots, bool includesEntries, SendWindow window, EntryReader reader)
+        : IEntryFilter, IScanSink
     {
         public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info) =>
-            slots.Contains(reader.GetSlot(key)) ? 1u : 0u;
+            (includesEntries || info.IsTombstone) && slots.Contains(reader.GetSlot(key)) ? 1u : 0u;
 
         public void Visit(scoped in ScannedEntry entry) =>
             window.Add(new ReplicaWrite(reader.CreateKey(entry.Key), entry.Info.Version, entry.Info.IsTombstone)
