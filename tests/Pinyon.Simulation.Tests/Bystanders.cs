@@ -77,9 +77,13 @@ internal sealed class Bystanders
         }
 
         CacheKey[] missing = [.. results.Where(result => result.Entry is null).Select(result => result.Key)];
-        int lost = missing.Count(key => _present.Contains(key.ToString()));
+        string[] lost = [.. missing.Select(key => key.ToString()).Where(_present.Contains)];
         int budget = TakeMissBudget();
-        if (lost > budget) throw new RuleException("More entries were lost than the budget.", $"{lost} > {budget}");
+        if (lost.Length > budget)
+        {
+            throw new RuleException(
+                "More entries were lost than the budget.", $"Budget: {budget}. Lost: {string.Join(", ", lost)}.");
+        }
 
         // Leave some keys deleted, because a later failure might bring their old values back.
         _present.ExceptWith(missing.Select(key => key.ToString()));

@@ -1,5 +1,6 @@
 using System.Text;
 using Pinyon.Messages;
+using Pinyon.Routing;
 using Pinyon.TestKit.Histories;
 
 namespace Pinyon.Simulation.Tests;
@@ -24,11 +25,11 @@ internal static class MessageText
             bool hasKey = item.Key.ToString() == Key;
             if (!hasKey && !item.Key.Bytes.IsEmpty) continue;
             if (hasKey) text.Append(' ').Append(Key).Append(TextOf(item.Value.Span, item.State?.Version ?? 0));
-            text.Append($" {item.Detail}".TrimEnd());
+            text.Append($" {TextOf(item.Detail)}".TrimEnd());
             if (reply?.Results[i] is not { } result) continue;
             text.Append($": {result.Status} {result.Owner?.Name}".TrimEnd())
                 .Append(hasKey ? TextOf(result.Value.Span, result.Version) : "")
-                .Append($" {result.Detail}".TrimEnd());
+                .Append($" {TextOf(result.Detail)}".TrimEnd());
         }
 
         return text.ToString();
@@ -42,6 +43,25 @@ internal static class MessageText
             string excuse = operation.Kind is OperationKind.Change ? $" {operation.Excuse}" : "";
             Console.WriteLine($"history: {TimeDiagram.Draw([operation]).TrimEnd()}{excuse}");
         }
+    }
+
+    // Of a slot status, shows the names of the sets that contain the traced key's slot.
+    private static string? TextOf(object? detail)
+    {
+        if (detail is not SlotStatusMessage { Status: var status }) return detail?.ToString();
+        (string Name, SlotSet Slots)[] sets =
+        [
+            ("wanted", status.Wanted),
+            ("owned", status.Owned),
+            ("draining", status.Draining),
+            ("complete", status.Complete),
+            ("replicated", status.Replicated.Any),
+            ("synced", status.Synced),
+            ("transfer", status.Transfer?.Slots ?? SlotSet.Empty),
+        ];
+        int slot = new CacheKey(Key!).Slot;
+        IEnumerable<string> names = sets.Where(set => set.Slots.Contains(slot)).Select(set => set.Name);
+        return $"[{string.Join(' ', names)}]";
     }
 
     private static string TextOf(ReadOnlySpan<byte> value, ulong version) =>
