@@ -1,5 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Messages;
+using Pinyon.Timing;
 
 namespace Pinyon.Migration;
 
@@ -23,6 +24,9 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     private readonly Lock _lock = new();
     private SlotStatus? _status;
     private ulong _sequence;
+    private ulong _awaitedSequence;
+    private ulong _deliveredSequence;
+    private TaskCompletionSource _delivered = new();
     private bool _mustSend;
     private bool _isSending;
     private bool _isDisposed;
@@ -65,12 +69,38 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         node.Tasks.Run(SendAllAsync);
     }
 
+    /// <summary>Completes when the member has applied the current status, and so ignores all earlier ones.</summary>
+    public async Task DeliverAsync(CancellationToken cancellationToken)
+    {
+        ulong sequence;
+        lock (_lock) sequence = _awaitedSequence = _sequence;
+        while (true)
+        {
+            Task delivered;
+            lock (_lock)
+            {
+                if (_deliveredSequence >= sequence) return;
+                delivered = _delivered.Task;
+            }
+
+            Send();
+            await delivered.CompletesWithinAsync(ReplyTimeout, node.TimeProvider, cancellationToken);
+        }
+    }
+
     /// <summary>
     /// Returns the status for a reply. It then needs no request, because the member repeats a failed one.
     /// </summary>
     public SlotStatusMessage? CreateReply()
     {
-        lock (_lock) return TakeMessageLocked();
+        lock (_lock)
+        {
+            // Only a request confirms the delivery for which DeliverAsync waits.
+            bool needsRequest = _mustSend && _deliveredSequence < _awaitedSequence;
+            SlotStatusMessage? message = TakeMessageLocked();
+            _mustSend = needsRequest;
+            return message;
+        }
     }
 
     /// <summary>Returns false for a message that a later one of the member has overtaken.</summary>
@@ -124,8 +154,16 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
             try
             {
                 long replacements = Volatile.Read(ref _replacements);
-                if (await ExchangeAsync(link, message) is { } reply) await HandleReplyAsync(reply, replacements);
-                else coordinator.OnPeerDown(Member.Name, hasExited: false); // The member has not joined yet.
+                if (await ExchangeAsync(link, message) is { } reply)
+                {
+                    await HandleReplyAsync(reply, replacements);
+                    OnDelivered(message.Sequence);
+                }
+                else
+                {
+                    coordinator.OnPeerDown(Member.Name, hasExited: false); // The member has not joined yet.
+                }
+
                 failures = 0;
             }
             catch (Exception exception) when (exception is PeerException or ObjectDisposedException)
@@ -164,6 +202,19 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         }
 
         return coordinator.OnStatusAsync(reply);
+    }
+
+    private void OnDelivered(ulong sequence)
+    {
+        TaskCompletionSource delivered;
+        lock (_lock)
+        {
+            _deliveredSequence = sequence;
+            delivered = _delivered;
+            _delivered = new TaskCompletionSource();
+        }
+
+        delivered.SetResult();
     }
 
     // A process that is not in the member list is reached over a temporary connection.

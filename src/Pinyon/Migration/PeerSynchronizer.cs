@@ -86,6 +86,9 @@ internal sealed class PeerSynchronizer(
     {
         using ITimer progress = node.TimeProvider.CreateTimer(
             _ => NodeLog.MigrationProgress(node.Logger, scan.Entries, scan.Bytes), null, LogInterval, LogInterval);
+
+        // An earlier status that is still in transit may omit the slots, and would make the member drop their entries.
+        await coordinator.DeliverStatusAsync(name, scan.CancellationToken);
         try
         {
             await Task.WhenAll(scanners.Select(scanner => scanner.SendAsync(scan)));

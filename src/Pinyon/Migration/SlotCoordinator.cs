@@ -276,6 +276,9 @@ internal sealed class SlotCoordinator(
 
     internal void OnPeerSilent(string name) => Apply(machine => machine.OnPeerSilent(name));
 
+    internal Task DeliverStatusAsync(string name, CancellationToken cancellationToken) =>
+        _sessions.GetValueOrDefault(name)?.DeliverAsync(cancellationToken) ?? Task.CompletedTask;
+
     internal ulong GetOutageStart(string member) => replication.Outages.GetOwnStart(member);
 
     /// <summary>

@@ -48,6 +48,28 @@ public sealed class MigrationFaultTests
         cluster['b'].View.ServedSlots.Count.ShouldBe(0);
     });
 
+    // Otherwise an earlier status without the slots could arrive after the entries, and make the target drop them.
+    [Fact]
+    public void Scan_WhileItsStatusIsInTransit_SendsNoEntries() => Run("ab", async cluster =>
+    {
+        await FillAsync(cluster);
+        var arrival = new TaskCompletionSource();
+        int batches = 0;
+        cluster.Transport.BeforeDelivery = async (_, request) =>
+        {
+            if (request.Operation is PeerOperation.Replicate) batches++;
+            if (request.Operation is PeerOperation.ExchangeSlotStatus) await arrival.Task;
+        };
+
+        Task leave = cluster['a'].LeaveAsync();
+        await cluster.PassAsync(500);
+
+        batches.ShouldBe(0);
+        arrival.SetResult();
+        await leave;
+        await ShouldHaveAllAsync(cluster, "b");
+    });
+
     [Fact]
     public void Status_OfAnotherProcessWithAMembersName_DoesNotSilenceThatMember() => Run("ab", async cluster =>
     {
