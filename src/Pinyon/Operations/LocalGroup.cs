@@ -426,6 +426,12 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <summary>Sets the slots whose entries are retained. Calls must not run concurrently.</summary>
     public void SetStoredSlots(ReplicaSlots stored) => _dropper.SetStoredSlots(stored[Options.ReplicaCount]);
 
+    /// <summary>Prepares for a request to this node as a fallback node, which must not find outdated entries.</summary>
+    public void PrepareFallback(PeerItem[] items)
+    {
+        foreach (PeerItem item in items) _dropper.DropLeftovers(item.Key.Slot);
+    }
+
     private void RecordHit(in CacheKey key, in EntryLookupResult lookup) => RecordHit(key.Bytes.Span, lookup);
 
     private void RecordHit(ReadOnlySpan<byte> key, in EntryLookupResult lookup)

@@ -14,7 +14,7 @@ internal sealed class SlotDropper(InvalidationWatermarks watermarks, ViewPublish
 {
     // No owner keeps these entries up to date, so they must never be served or sent again. They are dropped after a
     // delay, because a read that started under an earlier view may still need them. If this node gets a role in the
-    // slot again, they are dropped at once.
+    // slot again, or is asked for it as a fallback node, they are dropped at once.
 
     private readonly Lock _lock = new();
     private readonly List<Leftover> _leftovers = [];
@@ -51,6 +51,23 @@ internal sealed class SlotDropper(InvalidationWatermarks watermarks, ViewPublish
             int index = _leftovers.FindIndex(static leftover => leftover.IsFallbackLoad);
             if (index < 0) _leftovers.Add(new Leftover(SlotSet.Of([slot]), node.Time.Now, IsFallbackLoad: true));
             else _leftovers[index] = _leftovers[index] with { Slots = _leftovers[index].Slots | SlotSet.Of([slot]) };
+        }
+    }
+
+    /// <summary>Drops the entries that are left over from a former role in a slot, without the delay.</summary>
+    public void DropLeftovers(int slot)
+    {
+        if (Volatile.Read(ref _stored).Contains(slot)) return;
+        lock (_lock)
+        {
+            for (int i = 0; i < _leftovers.Count; i++)
+            {
+                Leftover leftover = _leftovers[i];
+                if (leftover.IsFallbackLoad || !leftover.Slots.Contains(slot)) continue;
+                SlotSet dropped = SlotSet.Of([slot]);
+                watermarks.RaiseSlots(dropped, node.Clock.Next());
+                _leftovers[i] = leftover with { Slots = leftover.Slots - dropped };
+            }
         }
     }
 

@@ -31,6 +31,7 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher v
             return;
         }
 
+        if (header.FallbackRank > 0) localGroup.PrepareFallback(items);
         var request = new PeerRequest(call.Operation, localGroup.Name, header, items);
         PeerResult[] results = call.Operation switch
         {

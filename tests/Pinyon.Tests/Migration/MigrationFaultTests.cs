@@ -48,6 +48,21 @@ public sealed class MigrationFaultTests
         cluster['b'].View.ServedSlots.Count.ShouldBe(0);
     });
 
+    [Fact]
+    public void FallbackRead_AtTheFormerOwner_DoesNotFindItsLeftoverEntry() => Run("ab", async cluster =>
+    {
+        CacheKey key = ChangingCluster.KeyInOrder("cab");
+        await cluster.SetAsync('a', key, "old");
+        cluster.Start("c", "abc");
+        await cluster.ChangeAsync("abc");
+        await cluster.PassAsync(500);
+        await cluster.SetAsync('c', key, "new");
+
+        cluster.SetLinks("b", "c", InProcessLinkState.Refused);
+
+        (await cluster.GetAsync('b', key)).ShouldNotBe("old");
+    });
+
     // Otherwise an earlier status without the slots could arrive after the entries, and make the target drop them.
     [Fact]
     public void Scan_WhileItsStatusIsInTransit_SendsNoEntries() => Run("ab", async cluster =>

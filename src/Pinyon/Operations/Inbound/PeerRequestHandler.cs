@@ -63,6 +63,7 @@ internal sealed class PeerRequestHandler(
         LocalGroup? group = groups.Find(request.Group)
             ?? (request.Operation.NeedsStorage() ? groups.FindOrCreate(request.Group) : null);
         group?.AssignSlots(request.Items);
+        if (request.Header.FallbackRank > 0) group?.PrepareFallback(request.Items);
         node.Counters.PeerRequests.Add(1);
         using RequestMeasurement? watch = node.Meter.StartPeerRequest(
             request.Operation, group?.Name ?? UnknownGroup, request.Header.TraceParent);
