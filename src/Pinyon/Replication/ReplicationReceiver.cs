@@ -88,7 +88,7 @@ internal sealed class ReplicationReceiver(
 
     /// <summary>Drops the entries that a member may have removed while it could not reach this node.</summary>
     /// <param name="request">A <see cref="PeerOperation.DropEntries"/> request.</param>
-    /// <param name="scanner">Counts the dropped entries.</param>
+    /// <param name="scanner">Counts the dropped entries, and records their loss.</param>
     public async ValueTask<PeerResult> DropEntriesAsync(PeerRequest request, SlotScanner scanner)
     {
         var removals = (ForgottenRemovals)request.Items[0].Detail!;
@@ -115,6 +115,9 @@ internal sealed class ReplicationReceiver(
         SlotSet served = removals.Slots & states.Served;
         long dropped = served.IsEmpty ? 0 : scanner.CountEntries(served, removals.Version);
         node.Clock.Next(removals.Version);
+
+        // A dropped entry may have replaced a value that the sender still has, and that must not be accepted instead.
+        if (dropped > 0) scanner.RaiseTombstoneWatermarks(served, removals.Version);
         watermarks.RaiseSlots(removals.Slots, removals.Version);
         if (dropped == 0) return;
 

@@ -40,6 +40,12 @@ internal sealed class SlotScanner(
         return counter.Entries;
     }
 
+    /// <summary>Records that the store has forgotten changes of some slots, up to the given version.</summary>
+    public void RaiseTombstoneWatermarks(SlotSet slots, ulong version)
+    {
+        foreach (int slot in slots) store.RaiseWatermark(slot % store.WatermarkCount, version);
+    }
+
     /// <summary>Sends the group's entries, and retries until the member has accepted them all.</summary>
     /// <exception cref="OperationCanceledException">The scan was stopped.</exception>
     public async Task SendAsync(SlotScan scan)
