@@ -18,18 +18,19 @@ internal sealed class SlotStateMachine
 {
     // Each slot is in one of five states on this node:
     //
-    //                 an owner replicates the slot here
-    //        None ───────────────────────────────────────► Replica ◄──────────────────────┐
-    //          │  ◄───────────────────────────────────────  │  │ ▲                        │
-    //          │      the slot's owner no longer does       │  │ │ flushed to the owner   │ transfer
-    //          │                                            │  ▼ │                        │ acknowledged
-    //          │ takeover or transfer ┌─────────────────────┘ Draining ◄──────────────┐   │
-    //          │                      │    ┌─────────────────────┘ ▲     target down  │   │
-    //          ▼                      ▼    ▼                       │                  │   │
-    //          └───────────────────►  Owner ───────────────────────┘                  │   │
-    //                                  │ ▲     the preferred member owns the slot too │   │
-    //   the preferred member is synced ▼ │ the target is lost before the transfer     │   │
-    //                                 Sealed ─────────────────────────────────────────┴───┘
+    //                  1            3              5              7
+    //        None ───────► Replica ───► Draining ◄─────── Owner ───────► Sealed ───────► Replica
+    //             ◄───────         ◄───                         ◄───────    │      9
+    //                  2            4      ▲                       8        │
+    //                                      └────────────────────────────────┘ 10
+    //        None, Replica or Draining ───► Owner
+    //                                   6
+    //
+    //    1  An owner replicates the slot here.            6  This node takes the slot over, or receives its transfer.
+    //    2  The slot's owner no longer does.              7  The preferred member wants the slot, and is synced.
+    //    3  That owner is lost.                           8  That is no longer so, and no transfer was sent yet.
+    //    4  All entries were flushed to the new owner.    9  The transfer is acknowledged.
+    //    5  The preferred member owns the slot too.      10  The target is lost after the transfer was sent.
     //
     //   Owner      Serves the slot, and keeps the first members of its preference list synced.
     //   Sealed     Has stopped serving, flushes its last writes to the preferred member, and transfers the slot.
@@ -500,7 +501,11 @@ internal sealed class SlotStateMachine
         }
 
         SlotSet toTransfer = peer.Transfer is null ? peer.Sealed : SlotSet.Empty;
-        SlotSet toFlush = canSend ? toTransfer | (Draining & peer.Synced) : SlotSet.Empty;
+
+        // If two members claim a slot, one claim may be outdated, so a flush to that member must not end the draining.
+        SlotSet drained = Draining & peer.Synced;
+        if (!drained.IsEmpty) drained -= Union(UpPeers.Where(other => other != peer), other => other.Owned);
+        SlotSet toFlush = canSend ? toTransfer | drained : SlotSet.Empty;
         bool isMigration = !toTransfer.IsEmpty;
         if (peer.Flush?.IsMigration == isMigration && peer.Flush.Slots.Equals(toFlush)) return;
         peer.Flush = toFlush.IsEmpty ? null : new SyncRequest(toFlush, isMigration);

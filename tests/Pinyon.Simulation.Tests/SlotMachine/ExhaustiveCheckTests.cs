@@ -50,6 +50,7 @@ public sealed class ExhaustiveCheckTests(ITestOutputHelper output)
     [InlineData(0, "Kill Restart Delay")]
     [InlineData(1, "Kill Restart Delay")]
     [InlineData(0, "Remove Kill")]
+    [InlineData(0, "Join Suspect")]
     [InlineData(0, "Leave Suspect")]
     [InlineData(0, "Remove Suspect")]
     [InlineData(0, "Freeze Freeze")]
