@@ -64,7 +64,7 @@ internal sealed class SlotDropper(InvalidationWatermarks watermarks, ViewPublish
             {
                 Leftover leftover = _leftovers[i];
                 if (leftover.IsFallbackLoad || !leftover.Slots.Contains(slot)) continue;
-                SlotSet dropped = SlotSet.Of([slot]);
+                var dropped = SlotSet.Of([slot]);
                 watermarks.RaiseSlots(dropped, node.Clock.Next());
                 _leftovers[i] = leftover with { Slots = leftover.Slots - dropped };
             }

@@ -115,7 +115,7 @@ internal sealed class SlotSet : IEquatable<SlotSet>
     // avoids an allocation, and often needs no scan of the bitmaps.
     private bool IsSubsetOf(SlotSet other)
     {
-        if (IsEmpty || other == this || other.Count == KeySlot.Count) return true;
+        if (IsEmpty || ReferenceEquals(other, this) || other.Count == KeySlot.Count) return true;
         return Count <= other.Count && !Overlaps(other, flip: ulong.MaxValue);
     }
 

@@ -73,7 +73,7 @@ public sealed partial class TimeoutTableTests
         || (field.FieldType == typeof(long) && field.IsLiteral && DurationName().IsMatch(field.Name));
 
     [GeneratedRegex(
-        @"^\| `(?<name>\w+\.\w+)` \| [^|]+ \|", RegexOptions.ExplicitCapture | RegexOptions.Multiline, 1000)]
+        @"^\| `(?<name>\w+\.\w+)` \| [^|]+ \|", RegexOptions.ExplicitCapture | RegexOptions.Multiline, 60_000)]
     private static partial Regex Row();
 
     [GeneratedRegex(
