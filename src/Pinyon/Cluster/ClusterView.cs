@@ -287,7 +287,12 @@ internal sealed class ClusterView
     private Member? FindOtherOwner(int slot)
     {
         if (!(_displacedSlots ??= GetDisplacedSlots()).Contains(slot)) return null;
-        return States.Peers.First(peer => peer.Served.Contains(slot)).Member;
+        foreach (PeerSlots peer in States.Peers)
+        {
+            if (peer.Served.Contains(slot)) return peer.Member;
+        }
+
+        return null;
     }
 
     private SlotSet GetDisplacedSlots()
