@@ -33,16 +33,17 @@ public sealed class RingMismatchTests
             (await answer.Content.ReadAsStringAsync(cancellation)).ShouldBe($$"""{"key-{{i}}": {{i}}}""");
         }
 
-        (await MovedAsync(client, one) + await MovedAsync(client, two)).ShouldBeGreaterThan(0);
+        // No request needs a redirect, because each node knows which slots the other serves.
+        (await MismatchesAsync(client, one) + await MismatchesAsync(client, two)).ShouldBeGreaterThan(0);
     }
 
     private static ServerNode Alias(string name, ServerNode node) =>
         new(name, node.HttpPort, node.PeerPort, "localhost");
 
-    private static async Task<long> MovedAsync(HttpClient client, ServerNode node)
+    private static async Task<long> MismatchesAsync(HttpClient client, ServerNode node)
     {
         string text = await client.GetStringAsync(new Uri(node.Http, "statz"), TestContext.Current.CancellationToken);
         using var statistics = JsonDocument.Parse(text);
-        return statistics.RootElement.GetProperty("node").GetProperty("redirects").GetInt64();
+        return statistics.RootElement.GetProperty("node").GetProperty("ringMismatches").GetInt64();
     }
 }
