@@ -65,7 +65,8 @@ public sealed class MembershipChurnTests : IAsyncLifetime
         for (int round = 0; round < Rounds; round++) links.Add(await JoinAndLeaveAsync(round));
         await ClosedAsync();
 
-        _transport.PeerCount.ShouldBeLessThanOrEqualTo(1);
+        // The removed member still has slots, so the node briefly connects to it once a second to ask for its status.
+        await EventuallyAsync(() => _transport.PeerCount <= 1, () => $"{_transport.PeerCount} peers are open");
         _node.Views.ReadLeases.Count.ShouldBeLessThanOrEqualTo(1, "the last one, until the next member joins");
         await EventuallyAsync(() => Threads() <= threads + 10, () => $"{threads} threads became {Threads()}");
         await EventuallyAsync(() => Sockets() <= sockets + 4, () => $"{sockets} sockets became {Sockets()}");
