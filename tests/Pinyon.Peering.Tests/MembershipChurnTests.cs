@@ -82,6 +82,9 @@ public sealed class MembershipChurnTests : IAsyncLifetime
         CacheKey key = Enumerable.Range(0, 1000)
             .Select(i => new CacheKey($"key-{round}-{i}"))
             .First(key => _node.GetOwner(key).Name == "b");
+
+        // Node b cannot reach a, so both can own the slot. Reads are consistent only after a has yielded it.
+        await EventuallyAsync(() => !_node.View.IsServing(key.Slot), () => "a still serves the slot");
         await group.SetAsync(key, new CacheValue(new byte[TooLargeForAPeerConnection]), Token);
         (await group.GetIfPresentAsync(key, Token))!.Value.Value.Length.ShouldBe(TooLargeForAPeerConnection);
         await group.SetAsync(key, new CacheValue(new byte[10]), Token);
