@@ -316,13 +316,13 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     private static PeerRequest Get(string key) => new(
         PeerOperation.Get,
         "group",
-        PeerRequests.Header with { IsFinal = true },
+        PeerRequests.Header with { IsRedirected = true },
         [new PeerItem(new CacheKey(key)), new PeerItem(new CacheKey(key + "b"))]);
 
     private static PeerRequest Set(string key, byte[] value) => new(
         PeerOperation.Set,
         "group",
-        PeerRequests.Header with { IsFinal = true, NotAfter = ulong.MaxValue },
+        PeerRequests.Header with { IsRedirected = true, NotAfter = ulong.MaxValue },
         [
             new PeerItem(new CacheKey(key), value.AsMemory(0, value.Length / 2)),
             new PeerItem(new CacheKey(key + "b"), value.AsMemory(value.Length / 2)),

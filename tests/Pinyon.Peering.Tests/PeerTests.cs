@@ -36,17 +36,17 @@ public sealed class PeerTests : IDisposable
     public async Task Send_EverySmallRequest_GoesByPeerConnection()
     {
         PeerItem set = new("k", new byte[60_000]);
-        PeerHeader final = PeerRequests.Header with { IsFinal = true };
+        PeerHeader header = PeerRequests.Header with { IsRedirected = true };
         PeerRequest[] requests =
         [
             PeerRequests.Get("k"u8) with { Operation = PeerOperation.Load },
             PeerRequests.Get([1], [2]),
-            PeerRequests.Get("k"u8) with { Header = final },
+            PeerRequests.Get("k"u8) with { Header = header },
             PeerRequests.Get("k"u8) with { Operation = PeerOperation.Set, Items = [set] },
             PeerRequests.Get("k"u8) with { Operation = PeerOperation.RemoveTag },
             PeerRequests.Get("k"u8) with { Operation = PeerOperation.Explain },
-            new(PeerOperation.Update, "g", final, [new("k") { Update = new PeerUpdate(PeerUpdateKind.GetAndSet) }]),
-            new(PeerOperation.Clear, "g", final, [new PeerItem(default)]),
+            new(PeerOperation.Update, "g", header, [new("k") { Update = new PeerUpdate(PeerUpdateKind.GetAndSet) }]),
+            new(PeerOperation.Clear, "g", header, [new PeerItem(default)]),
         ];
         Task<PeerReply>[] asked = [.. requests.Select(SendAsync)];
 

@@ -18,7 +18,7 @@ internal static class MessageText
     {
         PeerHeader header = request.Header;
         var text = new StringBuilder($"(ring {(byte)header.RingChecksum:x2}) -> {to.Name} {request.Operation}");
-        text.Append(header.IsFinal ? " final" : "")
+        text.Append(header.IsRedirected ? " redirected" : "")
             .Append(header.FallbackRank > 0 ? $" fallback rank {header.FallbackRank}" : "");
         foreach ((int i, PeerItem item) in request.Items.Index())
         {

@@ -65,7 +65,7 @@ public sealed class ReplicasTests(ITestOutputHelper output)
 
     private static async Task<PeerResult> ReadAsync(SimulatedNode node, CacheKey key, int rank)
     {
-        var header = new PeerHeader(node.Node.RingChecksum, Clock: 0, IsFinal: false, NotAfter: 0)
+        var header = new PeerHeader(node.Node.RingChecksum, Clock: 0, IsRedirected: false, NotAfter: 0)
         {
             FallbackRank = rank,
         };

@@ -8,8 +8,7 @@ namespace Pinyon.Load.Targets;
 
 /// <summary>Sends requests directly over the peer protocol, with all keys of a batch in one message.</summary>
 /// <remarks>
-/// Requests are marked as final, so a member serves them from its own store even if it does not own the key. Writes
-/// have no deadline.
+/// Requests are marked as redirected, so they get no read lease. Writes have no deadline.
 /// </remarks>
 internal sealed class PeerTarget : ITarget
 {
@@ -18,7 +17,7 @@ internal sealed class PeerTarget : ITarget
     /// <summary>The group that the server's <c>--demo</c> flag adds. Its loader returns immediately.</summary>
     private const string LoadedGroup = "scores";
 
-    private static readonly PeerHeader ReadHeader = new(RingChecksum: 0, Clock: 0, IsFinal: true, NotAfter: 0);
+    private static readonly PeerHeader ReadHeader = new(RingChecksum: 0, Clock: 0, IsRedirected: true, NotAfter: 0);
     private static readonly PeerHeader WriteHeader = ReadHeader with { NotAfter = ulong.MaxValue };
 
     private readonly PeerTransport _transport = new(new PeeringOptions());

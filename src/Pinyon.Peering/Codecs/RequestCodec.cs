@@ -38,10 +38,10 @@ internal static class RequestCodec
     private enum HeaderFlags : byte
     {
         None = 0,
-        Final = 1,
+        Redirected = 1,
         RequestsLease = 2,
         UsesNearCache = 4,
-        All = Final | RequestsLease | UsesNearCache,
+        All = Redirected | RequestsLease | UsesNearCache,
     }
 
     /// <summary>
@@ -140,7 +140,7 @@ internal static class RequestCodec
     }
 
     private static HeaderFlags FlagsOf(in PeerHeader header) =>
-        (header.IsFinal ? HeaderFlags.Final : HeaderFlags.None)
+        (header.IsRedirected ? HeaderFlags.Redirected : HeaderFlags.None)
         | (header.RequestsLease ? HeaderFlags.RequestsLease : HeaderFlags.None)
         | (header.UsesNearCache ? HeaderFlags.UsesNearCache : HeaderFlags.None);
 
@@ -150,7 +150,7 @@ internal static class RequestCodec
         return new PeerHeader(
             BinaryPrimitives.ReadUInt64LittleEndian(fields[RingChecksumOffset..]),
             BinaryPrimitives.ReadUInt64LittleEndian(fields[ClockOffset..]),
-            IsFinal: flags.HasFlag(HeaderFlags.Final),
+            IsRedirected: flags.HasFlag(HeaderFlags.Redirected),
             BinaryPrimitives.ReadUInt64LittleEndian(fields[NotAfterOffset..]),
             BinaryPrimitives.ReadUInt32LittleEndian(fields[WaitOffset..]))
         {

@@ -128,7 +128,7 @@ internal sealed class ClusterView
         Member next = owner is not null && FindLink(owner.Name) is null ? owner : link?.Member ?? Self;
 
         // A caller that has already tried another member may know more than this node, for example of a failure.
-        if (header.IsFinal || header.FallbackRank > 0) Coordinator?.Recheck(next);
+        if (header.IsRedirected || header.FallbackRank > 0) Coordinator?.Recheck(next);
 
         // A caller that cannot reach the assigned owner goes to the member that will take the slot over.
         if (header.FallbackRank > 0 && owner is null && FindCompleteCopy(slot, header.FallbackRank) is { } heir)
@@ -265,7 +265,7 @@ internal sealed class ClusterView
     /// </returns>
     public GrantedLease? FindReadLease(PeerHeader header)
     {
-        bool isRerouted = header.IsFinal || header.FallbackRank > 0;
+        bool isRerouted = header.IsRedirected || header.FallbackRank > 0;
         if (!header.UsesNearCache || isRerouted || header.RingChecksum != RingChecksum) return null;
         return FindLink(header.Sender)?.GrantedLease;
     }

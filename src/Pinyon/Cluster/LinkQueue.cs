@@ -122,7 +122,7 @@ internal sealed class LinkQueue(
     {
         // Each request gets a higher clock than the previous one, by which the member can recognize a late request.
         ClusterView view = views.Current;
-        var header = new PeerHeader(view.RingChecksum, node.Clock.Next(), IsFinal: false, NotAfter: 0)
+        var header = new PeerHeader(view.RingChecksum, node.Clock.Next(), IsRedirected: false, NotAfter: 0)
         {
             Sender = view.Self.Name,
         };

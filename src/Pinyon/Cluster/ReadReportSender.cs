@@ -70,7 +70,7 @@ internal sealed class ReadReportSender(string group, PeerOperation operation, No
         {
             for (int sent = 0; sent < items.Count;)
             {
-                var header = new PeerHeader(ringChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
+                var header = new PeerHeader(ringChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
                 var request = new PeerRequest(operation, group, header, TakeRequestItems(items, sent));
                 PeerReply reply = await member.SendAsync(request, ReplyTimeout, CancellationToken.None);
                 OnReply?.Invoke(member, request, reply);

@@ -7,7 +7,7 @@ namespace Pinyon.Messages;
 /// A hash of the member list that the sender used to choose the receiver. Zero in a ping, which concerns no key.
 /// </param>
 /// <param name="Clock">The sender's hybrid logical clock.</param>
-/// <param name="IsFinal">
+/// <param name="IsRedirected">
 /// Whether the request follows a redirect. The receiver grants no read lease on such a request.
 /// </param>
 /// <param name="NotAfter">
@@ -18,7 +18,7 @@ namespace Pinyon.Messages;
 /// operations that do not wait for loads.
 /// </param>
 internal readonly record struct PeerHeader(
-    ulong RingChecksum, ulong Clock, bool IsFinal, ulong NotAfter, long WaitMilliseconds = 0)
+    ulong RingChecksum, ulong Clock, bool IsRedirected, ulong NotAfter, long WaitMilliseconds = 0)
 {
     /// <summary>
     /// The receiver's position in the ordered list of members that can serve the items' slots. Zero addresses the

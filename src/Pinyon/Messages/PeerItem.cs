@@ -7,7 +7,10 @@ namespace Pinyon.Messages;
 /// <summary>
 /// One key in a request to another member, together with the value and write options if the operation stores a value.
 /// </summary>
-/// <param name="Key">The key with its precomputed hash. Empty for operations on a whole group.</param>
+/// <param name="Key">
+/// The name of the item's subject, with its precomputed hash. That is a cache key unless the
+/// <see cref="PeerOperation"/> names a tag, a key prefix, a channel or a member. Empty if the item has no subject.
+/// </param>
 /// <param name="Value">
 /// The caller's data: the value to write, the message to publish, or the argument of a transaction.
 /// </param>
@@ -20,10 +23,7 @@ namespace Pinyon.Messages;
 /// The condition that the existing entry must satisfy. Never <see cref="Condition.IfNewer"/>, which only the owner uses
 /// internally.
 /// </param>
-/// <param name="ExpectedVersion">
-/// The version that <see cref="Condition.IfVersion"/> requires.
-/// In <see cref="PeerOperation.Replicate"/>, the sender's clock at a time when the sender still had the entry.
-/// </param>
+/// <param name="ExpectedVersion">The version that <see cref="Condition.IfVersion"/> requires.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct PeerItem(
     CacheKey Key,

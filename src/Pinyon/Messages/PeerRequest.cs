@@ -43,6 +43,6 @@ internal sealed record PeerRequest(
     public static PeerRequest CreatePing(ulong clock) => new(
         PeerOperation.RenewReadLease,
         PingGroup,
-        new PeerHeader(RingChecksum: 0, clock, IsFinal: false, NotAfter: 0),
+        new PeerHeader(RingChecksum: 0, clock, IsRedirected: false, NotAfter: 0),
         []);
 }

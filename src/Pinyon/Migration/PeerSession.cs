@@ -220,7 +220,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     // A process that is not in the member list is reached over a temporary connection.
     private async Task<SlotStatusMessage?> ExchangeAsync(MemberLink? link, SlotStatusMessage message)
     {
-        var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
+        var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
         PeerItem[] items = [new PeerItem { Detail = message }];
         var request = new PeerRequest(PeerOperation.ExchangeSlotStatus, PinyonNodeOptions.DefaultGroup, header, items);
         using IPeer? temporary = link is null ? views.Connect(Member) : null;

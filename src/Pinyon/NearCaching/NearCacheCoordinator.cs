@@ -117,7 +117,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// </summary>
     public NearCacheRequest PrepareRequest(ClusterView view, MemberLink owner, ref PeerHeader header)
     {
-        if (header.IsFinal) return default;
+        if (header.IsRedirected) return default;
         long now = _node.Time.Now;
         header = header with
         {

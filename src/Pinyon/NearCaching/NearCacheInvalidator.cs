@@ -159,7 +159,7 @@ internal sealed class NearCacheInvalidator(
     {
         if (holder.Link is not { IsClosed: false } link) return false;
 
-        var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
+        var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
         try
         {
             PeerReply reply = await link.SendAsync(

@@ -46,7 +46,7 @@ internal sealed class ReadLeaseRenewer(ViewPublisher views, NodeContext node) : 
     private async Task RenewAsync(ClusterView view, MemberLink link)
     {
         long sentAt = node.Time.Now;
-        var header = new PeerHeader(view.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0)
+        var header = new PeerHeader(view.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0)
         {
             Sender = view.Self.Name,
             UsesNearCache = true,

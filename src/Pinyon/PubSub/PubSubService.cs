@@ -138,7 +138,7 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
     public async Task<CacheException?> SendAsync(
         MemberLink link, CacheKey channel, ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
     {
-        var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
+        var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
         var item = new PeerItem(channel, message) { Detail = new ChannelScope(SubscriptionKind.Internal) };
         var request = new PeerRequest(PeerOperation.Publish, PinyonNodeOptions.DefaultGroup, header, [item]);
         try

@@ -77,7 +77,7 @@ internal sealed class SubscriptionCollector(
         PeerOperation operation, SubscriptionKind kind, CacheKey[] names, CancellationToken cancellationToken)
     {
         ClusterView view = views.Current;
-        var header = new PeerHeader(view.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
+        var header = new PeerHeader(view.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
         var scope = new ChannelScope(kind);
         PeerItem[] items = Array.ConvertAll(names, name => new PeerItem(name) { Detail = scope });
         var request = new PeerRequest(operation, PinyonNodeOptions.DefaultGroup, header, items);

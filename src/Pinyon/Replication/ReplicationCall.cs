@@ -56,7 +56,7 @@ internal sealed class ReplicationCall(string group, MemberLink replica, ViewPubl
         // The replica accepts delayed entries, but only within the tombstone lifetime. After that, they could resurrect
         // removed keys.
         ulong notAfter = HybridClock.Add(Math.Max(now, replicaClock), TombstoneLifetime);
-        return new PeerHeader(view.RingChecksum, now, IsFinal: false, notAfter) { Sender = view.Self.Name };
+        return new PeerHeader(view.RingChecksum, now, IsRedirected: false, notAfter) { Sender = view.Self.Name };
     }
 
     /// <summary>

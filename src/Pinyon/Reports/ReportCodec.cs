@@ -18,7 +18,7 @@ internal static class ReportCodec
     public static PeerRequest CreateRequest(bool diagnose, ulong clock) => new(
         PeerOperation.GetReport,
         PinyonNodeOptions.DefaultGroup,
-        new PeerHeader(RingChecksum: 0, clock, IsFinal: false, NotAfter: 0),
+        new PeerHeader(RingChecksum: 0, clock, IsRedirected: false, NotAfter: 0),
         [new PeerItem { Detail = new ReportRequest(diagnose) }]);
 
     public static byte[] Encode(MemberReport report) =>

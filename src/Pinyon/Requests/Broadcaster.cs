@@ -54,7 +54,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
         // 1. Collect the highest watermark.
         using RequestMeasurement? watch = node.Meter.StartRequest(operation, localGroup.Name);
-        var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
+        var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
         var request = new PeerRequest(operation, localGroup.Name, header, [item]);
         var first = new BroadcastRound();
         await RunRoundAsync(request, first, deadline, cancellationToken);

@@ -214,7 +214,7 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
             return _localGroup.KeyScanner.ScanNextPage(view, scan);
         }
 
-        var header = new PeerHeader(view.RingChecksum, node.Clock.Now, IsFinal: false, NotAfter: 0);
+        var header = new PeerHeader(view.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
         var item = new PeerItem { Scan = scan };
         ItemOutcome outcome;
         try

@@ -17,7 +17,7 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher v
     {
         PeerItem[] items = call.GetItems(batch.Indexes);
         var header = new PeerHeader(
-            call.View.RingChecksum, node.Clock.Now, batch.Target.IsFinal, NotAfter: ulong.MaxValue)
+            call.View.RingChecksum, node.Clock.Now, batch.Target.IsRedirected, NotAfter: ulong.MaxValue)
         {
             FallbackRank = batch.Target.Rank,
             WaitMilliseconds = call.Operation is PeerOperation.AcquireLoadLease

@@ -112,8 +112,10 @@ internal sealed class PeerRequestSender(
         ulong baseClock = Math.Max(now, call.GetHighestRejectionClock(indexes));
         ulong notAfter = call.Operation.IsWrite() ? HybridClock.Add(baseClock, StartWriteAttempt(call, attempts)) : 0;
         long wait = call.Operation.WaitsForLoads() ? (long)call.Deadline.WaitTimeout.TotalMilliseconds : 0;
-        var header =
-            new PeerHeader(call.View.RingChecksum, now, target.IsFinal, notAfter, wait) { FallbackRank = target.Rank };
+        var header = new PeerHeader(call.View.RingChecksum, now, target.IsRedirected, notAfter, wait)
+        {
+            FallbackRank = target.Rank,
+        };
         NearCacheRequest nearCacheRequest = default;
         if (call.Operation.IsNearCacheable() && nearCache is not null && target is { Rank: 0, Link: { } link })
         {
@@ -197,7 +199,7 @@ internal sealed class PeerRequestSender(
     // write elsewhere. For members in the list, MemberLink makes this check.
     private async Task ThrowIfExitedAsync(IPeer peer, Deadline deadline, CancellationToken cancellationToken)
     {
-        var header = new PeerHeader(RingChecksum: 0, node.Clock.Now, IsFinal: false, NotAfter: 0);
+        var header = new PeerHeader(RingChecksum: 0, node.Clock.Now, IsRedirected: false, NotAfter: 0);
         try
         {
             var ping = new PeerRequest(PeerOperation.RenewReadLease, group, header, []);

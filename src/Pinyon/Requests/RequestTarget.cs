@@ -10,22 +10,21 @@ namespace Pinyon.Requests;
 /// <param name="UnknownMember">
 /// A member that a redirect named but that is not in this node's view; otherwise null.
 /// </param>
-/// <param name="IsFinal">
-/// Whether the request follows a redirect.
-/// </param>
+/// <param name="IsRedirected">Whether the request follows a redirect.</param>
 /// <param name="Rank">
 /// The target's position in the slot's preference list: 0 for the owner, higher for a fallback node.
 /// </param>
 internal readonly record struct RequestTarget(
-    MemberLink? Link, Member? UnknownMember = null, bool IsFinal = false, int Rank = 0)
+    MemberLink? Link, Member? UnknownMember = null, bool IsRedirected = false, int Rank = 0)
 {
     /// <inheritdoc cref="ItemOutcome.Rank"/>
-    public int OutcomeRank => IsFinal || UnknownMember is not null ? -1 : Rank;
+    public int OutcomeRank => IsRedirected || UnknownMember is not null ? -1 : Rank;
 
     /// <summary>
-    /// Returns this target with <see cref="IsFinal"/> set, unless the target is a fallback node or is down.
+    /// Returns this target with <see cref="IsRedirected"/> set, unless the target is a fallback node or is down.
     /// </summary>
-    public RequestTarget AsFinal() => this with { IsFinal = Rank == 0 && Link is not { State: LinkState.Down } };
+    public RequestTarget AsRedirected() =>
+        this with { IsRedirected = Rank == 0 && Link is not { State: LinkState.Down } };
 
     /// <summary>
     /// If a redirect names a fallback node, returns this target with that node's position in the slot's preference list
@@ -33,7 +32,7 @@ internal readonly record struct RequestTarget(
     /// </summary>
     public RequestTarget WithFallbackRank(in PeerResult moved) =>
         moved.Detail is FallbackRedirect { Rank: > 0 and <= ClusterView.MaxFallbackNodes } redirect
-            ? this with { IsFinal = false, Rank = redirect.Rank }
+            ? this with { IsRedirected = false, Rank = redirect.Rank }
             : this;
 
     public bool IsLocal => Link is null && UnknownMember is null;

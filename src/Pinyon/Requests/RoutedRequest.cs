@@ -245,7 +245,7 @@ internal sealed record RoutedRequest(
             else if (outcome is not { Error: null, Result: { Status: PeerStatus.Moved, Owner: not null } }) return null;
             return outcome.Result.Owner is { } owner && _unreachableMembers?.Contains(owner) != true
                 ? GetTarget(owner, hasReachedUnknownMember)?.WithFallbackRank(outcome.Result)
-                : GetTarget(index).AsFinal();
+                : GetTarget(index).AsRedirected();
         });
     }
 
@@ -263,10 +263,10 @@ internal sealed record RoutedRequest(
 
     private RequestTarget? GetTarget(Member owner, bool hasReachedUnknownMember)
     {
-        if (owner.Name == View.Self.Name) return new RequestTarget(null, IsFinal: true);
+        if (owner.Name == View.Self.Name) return new RequestTarget(null, IsRedirected: true);
         if ((View.FindLink(owner) ?? _initialView.FindLink(owner)) is { } link)
         {
-            return new RequestTarget(link, IsFinal: true);
+            return new RequestTarget(link, IsRedirected: true);
         }
 
         _unknownMembers ??= [];
@@ -276,6 +276,6 @@ internal sealed record RoutedRequest(
             _unknownMembers.Add(owner);
         }
 
-        return new RequestTarget(null, owner, IsFinal: true);
+        return new RequestTarget(null, owner, IsRedirected: true);
     }
 }

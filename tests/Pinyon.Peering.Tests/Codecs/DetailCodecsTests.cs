@@ -97,5 +97,5 @@ public sealed class DetailCodecsTests
         RequestCodec.Read(BytesOf(operation, detail), out _);
 
     private static byte[] BytesOf(PeerOperation operation, PeerDetail? detail) => Messages.BytesOf(
-        new PeerRequest(operation, "g", new PeerHeader(1, 2, IsFinal: false, 3), [new PeerItem { Detail = detail }]));
+        new PeerRequest(operation, "g", new PeerHeader(1, 2, false, 3), [new PeerItem { Detail = detail }]));
 }

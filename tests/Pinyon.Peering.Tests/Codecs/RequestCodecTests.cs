@@ -9,7 +9,7 @@ public sealed class RequestCodecTests
 {
     private const int Seed = 20261218;
 
-    private static readonly PeerHeader Header = new(RingChecksum: 1, Clock: 2, IsFinal: false, NotAfter: 3);
+    private static readonly PeerHeader Header = new(RingChecksum: 1, Clock: 2, IsRedirected: false, NotAfter: 3);
 
     [Fact]
     public void WriteAndRead_AnyRequest_IsTheSameRequest()
@@ -32,7 +32,7 @@ public sealed class RequestCodecTests
     [Fact]
     public void Write_AGet_IsTheseBytes()
     {
-        var header = new PeerHeader(0x0807060504030201, 0x11, IsFinal: true, NotAfter: 0x22, WaitMilliseconds: 0x33)
+        var header = new PeerHeader(0x0807060504030201, 0x11, IsRedirected: true, 0x22, WaitMilliseconds: 0x33)
         {
             Sender = "n1",
         };
@@ -82,7 +82,7 @@ public sealed class RequestCodecTests
     public void Read_ShorterHeader_HasZerosAtItsEnd()
     {
         PeerHeader header =
-            new(ulong.MaxValue, ulong.MaxValue, IsFinal: true, ulong.MaxValue, WaitMilliseconds: uint.MaxValue);
+            new(ulong.MaxValue, ulong.MaxValue, IsRedirected: true, ulong.MaxValue, WaitMilliseconds: uint.MaxValue);
         byte[] bytes = Messages.BytesOf(new PeerRequest(PeerOperation.Set, "g", header, [new PeerItem("k")]));
         (int Length, PeerHeader Expected)[] cases =
         [
@@ -90,8 +90,8 @@ public sealed class RequestCodecTests
             (26, header with { WaitMilliseconds = 0 }),
             (18, header with { WaitMilliseconds = 0, NotAfter = 0 }),
             (10, header with { WaitMilliseconds = 0, NotAfter = 0, Clock = 0 }),
-            (2, new PeerHeader(0, 0, IsFinal: true, 0)),
-            (1, new PeerHeader(0, 0, IsFinal: false, 0)),
+            (2, new PeerHeader(0, 0, IsRedirected: true, 0)),
+            (1, new PeerHeader(0, 0, IsRedirected: false, 0)),
         ];
 
         foreach ((int length, PeerHeader expected) in cases)

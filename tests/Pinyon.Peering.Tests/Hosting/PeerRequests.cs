@@ -4,7 +4,7 @@ namespace Pinyon.Peering.Tests.Hosting;
 
 internal static class PeerRequests
 {
-    public static PeerHeader Header { get; } = new(RingChecksum: 1, Clock: 2, IsFinal: false, NotAfter: 3);
+    public static PeerHeader Header { get; } = new(RingChecksum: 1, Clock: 2, IsRedirected: false, NotAfter: 3);
 
     public static PeerRequest Get(ReadOnlySpan<byte> key) => Get(key.ToArray());
 

@@ -76,7 +76,7 @@ public sealed class SimulatedNetworkTests : IPeerHandler
     }
 
     private static PeerRequest Set(byte[] value) => new(
-        PeerOperation.Set, "group", new PeerHeader(1, 2, IsFinal: false, NotAfter: 3), [new PeerItem("k", value)]);
+        PeerOperation.Set, "group", new PeerHeader(1, 2, IsRedirected: false, NotAfter: 3), [new PeerItem("k", value)]);
 
     private static async Task<PeerException> FaultAsync(Task<PeerReply> asked)
     {

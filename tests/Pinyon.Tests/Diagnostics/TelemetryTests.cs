@@ -168,7 +168,7 @@ public sealed class TelemetryTests
         await using var cluster = TestCluster.Of("judging");
         var ended = new ConcurrentQueue<Activity>();
         using var listener = Listener(ended.Enqueue);
-        var header = new PeerHeader(cluster["judging"].RingChecksum, 0, IsFinal: false, NotAfter: 0)
+        var header = new PeerHeader(cluster["judging"].RingChecksum, 0, IsRedirected: false, NotAfter: 0)
         {
             TraceParent = trace,
         };
@@ -186,7 +186,7 @@ public sealed class TelemetryTests
     {
         await using var cluster = TestCluster.Of("strange");
         using var measured = new RecordedMeasurements("strange");
-        var header = new PeerHeader(cluster["strange"].RingChecksum, 0, IsFinal: false, NotAfter: 0);
+        var header = new PeerHeader(cluster["strange"].RingChecksum, 0, IsRedirected: false, NotAfter: 0);
 
         foreach (string group in (string[])["default", "x1", "x2"])
         {

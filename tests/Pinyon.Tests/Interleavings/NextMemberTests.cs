@@ -41,7 +41,7 @@ public sealed class NextMemberTests : IAsyncDisposable
     public void Request_RedirectedToAMemberThatDoesNotOwnTheSlot_IsRedirectedBack() => _cluster.Run(async () =>
     {
         PinyonNode next = _cluster[_cluster.Replica];
-        var header = new PeerHeader(next.RingChecksum, Clock: 0, IsFinal: true, NotAfter: 0);
+        var header = new PeerHeader(next.RingChecksum, Clock: 0, IsRedirected: true, NotAfter: 0);
         var get = new PeerRequest(PeerOperation.Get, ReplicaCluster.Group.Name, header, [new PeerItem(_cluster.Key)]);
 
         PeerReply reply = await next.Handler.HandleAsync(get, TestContext.Current.CancellationToken);

@@ -24,7 +24,7 @@ public sealed class WatchGrantorTests
         foreach ((int index, string watcher) in watchers.Index())
         {
             PeerItem[] own = items[..(items.Length / (index + 1))];
-            var header = new PeerHeader(owner.RingChecksum, Clock: 0, IsFinal: false, NotAfter: 0)
+            var header = new PeerHeader(owner.RingChecksum, Clock: 0, IsRedirected: false, NotAfter: 0)
             {
                 Sender = watcher,
             };

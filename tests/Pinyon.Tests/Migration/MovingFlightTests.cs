@@ -94,7 +94,7 @@ public sealed class MovingFlightTests
     private static Task<PeerReply> LoadAsFallbackAsync(ChangingCluster cluster, char node, CacheKey key)
     {
         var header = new PeerHeader(
-            cluster[node].RingChecksum, Clock: 0, IsFinal: false, NotAfter: 0, WaitMilliseconds: 2000)
+            cluster[node].RingChecksum, Clock: 0, IsRedirected: false, NotAfter: 0, WaitMilliseconds: 2000)
         {
             FallbackRank = 1,
         };

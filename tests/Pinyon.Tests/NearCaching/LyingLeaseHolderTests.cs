@@ -64,7 +64,7 @@ public sealed class LyingLeaseHolderTests : IAsyncDisposable
         {
             TimeToIdle = long.MaxValue,
         };
-        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, NotAfter: ulong.MaxValue);
+        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsRedirected: false, NotAfter: ulong.MaxValue);
         await _cluster['a'].Handler.HandleAsync(
             get with { Operation = PeerOperation.Set, Header = header, Items = [item] }, Cancellation);
 
@@ -108,7 +108,7 @@ public sealed class LyingLeaseHolderTests : IAsyncDisposable
     private PeerRequest Request(string holder) => new(
         PeerOperation.Get,
         PinyonNodeOptions.DefaultGroup,
-        new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, NotAfter: 0)
+        new PeerHeader(_cluster['a'].RingChecksum, 0, IsRedirected: false, NotAfter: 0)
         {
             Sender = holder,
             UsesNearCache = true,

@@ -95,9 +95,9 @@ public sealed class NearCacheCoordinatorTests : IAsyncDisposable
     }
 
     [Fact]
-    public void Request_ThatIsFinal_DoesNotRequestNearCaching()
+    public void Request_ThatIsRedirected_DoesNotRequestNearCaching()
     {
-        var header = new PeerHeader(View.Slots.RingChecksum, 0, IsFinal: true, NotAfter: 0);
+        var header = new PeerHeader(View.Slots.RingChecksum, 0, IsRedirected: true, NotAfter: 0);
 
         Coordinator.PrepareRequest(View, Owner, ref header).ShouldBe(default);
 
@@ -115,7 +115,7 @@ public sealed class NearCacheCoordinatorTests : IAsyncDisposable
     private void Take(
         long leaseTime, long timeToLive, long grantedFor, ulong lease, ulong otherRing = 0, double inFlight = 0)
     {
-        var header = new PeerHeader(View.Slots.RingChecksum, 0, IsFinal: false, NotAfter: 0);
+        var header = new PeerHeader(View.Slots.RingChecksum, 0, IsRedirected: false, NotAfter: 0);
         NearCacheRequest sent = Coordinator.PrepareRequest(View, Owner, ref header);
         _cluster.Advance(inFlight);
         var result = new PeerResult(PeerStatus.Found, "v"u8.ToArray(), TimeToLive: timeToLive)

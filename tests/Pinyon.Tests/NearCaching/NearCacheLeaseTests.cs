@@ -146,7 +146,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     public void Lease_AtItsOwner_IsCountedFromTheReply()
     {
         ReadLeaseGrantor granted = _cluster['a'].Views.ReadLeases;
-        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, 0)
+        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsRedirected: false, 0)
         {
             Sender = "b",
             UsesNearCache = true,
@@ -208,7 +208,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
         });
         await cluster.On('a').GetAsync(cluster.Key, Cancellation);
         cluster.Advance(1000);
-        var header = new PeerHeader(cluster['a'].RingChecksum, 0, IsFinal: false, 0)
+        var header = new PeerHeader(cluster['a'].RingChecksum, 0, IsRedirected: false, 0)
         {
             Sender = "b",
             UsesNearCache = true,
@@ -225,15 +225,15 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public async Task Request_FinalOrFromAnotherRing_GrantsNothing(bool isFinal)
+    public async Task Request_RedirectedOrFromAnotherRing_GrantsNothing(bool isRedirected)
     {
         await _cluster.SetAsync('a', "one");
 
         PeerReply refused = await CallOwnerAsync(
             PeerOperation.Get,
             new PeerItem(_cluster.Key),
-            header => isFinal
-                ? header with { IsFinal = true }
+            header => isRedirected
+                ? header with { IsRedirected = true }
                 : header with { RingChecksum = header.RingChecksum + 1 });
         PeerReply granted = await CallOwnerAsync(PeerOperation.Get, new PeerItem(_cluster.Key), header => header);
 
@@ -298,7 +298,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     private async Task<PeerReply> CallOwnerAsync(
         PeerOperation operation, PeerItem item, Func<PeerHeader, PeerHeader> change)
     {
-        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, 0)
+        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsRedirected: false, 0)
         {
             Sender = "b",
             UsesNearCache = true,

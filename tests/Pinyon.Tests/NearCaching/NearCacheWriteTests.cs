@@ -272,7 +272,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
         await _cluster.NearCacheAsync('b');
         _cluster.Set('b', InProcessLinkState.Refused);
         ulong soon = HybridClock.Add(new HybridClock(_cluster.Time).Now, TimeSpan.FromMilliseconds(500));
-        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, NotAfter: soon);
+        var header = new PeerHeader(_cluster['a'].RingChecksum, 0, IsRedirected: false, NotAfter: soon);
         PeerItem item = new(_cluster.Key, "late"u8.ToArray());
         ValueTask<PeerReply> set = _cluster['a'].Handler.HandleAsync(
             new PeerRequest(PeerOperation.Set, PinyonNodeOptions.DefaultGroup, header, [item]),
@@ -348,7 +348,7 @@ public sealed class NearCacheWriteTests : IAsyncDisposable
     private PeerRequest GetOf(CacheKey key) => new(
         PeerOperation.Get,
         PinyonNodeOptions.DefaultGroup,
-        new PeerHeader(_cluster['a'].RingChecksum, 0, IsFinal: false, NotAfter: 0)
+        new PeerHeader(_cluster['a'].RingChecksum, 0, IsRedirected: false, NotAfter: 0)
         {
             Sender = "b",
             UsesNearCache = true,

@@ -282,7 +282,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     private static PeerRequest Set(string key, ValueStream value) => Get(key) with
     {
         Operation = PeerOperation.Set,
-        Header = new PeerHeader(0, 0, IsFinal: true, NotAfter: ulong.MaxValue),
+        Header = new PeerHeader(0, 0, IsRedirected: true, NotAfter: ulong.MaxValue),
         Items = [new PeerItem(new CacheKey(key)) { Stream = value, Tags = ["tag"u8.ToArray()] }],
     };
 
@@ -307,7 +307,7 @@ public sealed class LargeValueTests : IAsyncDisposable
         return Get(key) with
         {
             Operation = PeerOperation.Update,
-            Header = new PeerHeader(0, 0, IsFinal: true, NotAfter: ulong.MaxValue),
+            Header = new PeerHeader(0, 0, IsRedirected: true, NotAfter: ulong.MaxValue),
             Items = [item],
         };
     }
@@ -315,7 +315,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     private static PeerRequest Get(params string[] keys) => new(
         PeerOperation.Get,
         PinyonNodeOptions.DefaultGroup,
-        new PeerHeader(0, 0, IsFinal: true, NotAfter: 0),
+        new PeerHeader(0, 0, IsRedirected: true, NotAfter: 0),
         [.. keys.Select(key => new PeerItem(new CacheKey(key)))])
     {
         BudgetTimeout = Second,

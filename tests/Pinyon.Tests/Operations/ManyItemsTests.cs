@@ -109,7 +109,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
 
     private Task<PeerReply> Send(PeerOperation operation, PeerItem[] items, CancellationToken cancellationToken)
     {
-        var header = new PeerHeader(_node.RingChecksum, Clock: 0, IsFinal: true, NotAfter: ulong.MaxValue);
+        var header = new PeerHeader(_node.RingChecksum, Clock: 0, IsRedirected: true, NotAfter: ulong.MaxValue);
         return _node.Handler.HandleAsync(
             new PeerRequest(operation, PinyonNodeOptions.DefaultGroup, header, items), cancellationToken).AsTask();
     }

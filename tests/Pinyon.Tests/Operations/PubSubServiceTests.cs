@@ -106,7 +106,7 @@ public sealed class PubSubServiceTests : IAsyncDisposable
     public async Task ClientMessage_ThatArrivesAfterItsSuccessor_IsDropped()
     {
         PubSubService receiver = _cluster["b"].Channels;
-        var header = new PeerHeader(RingChecksum: 0, Clock: 2, IsFinal: false, NotAfter: 0) { Sender = "a" };
+        var header = new PeerHeader(RingChecksum: 0, Clock: 2, IsRedirected: false, NotAfter: 0) { Sender = "a" };
         PeerItem[] items = [new("news") { Detail = new ChannelScope(SubscriptionKind.Channel) }];
         var newer = new PeerRequest(PeerOperation.Publish, "any", header, items);
 

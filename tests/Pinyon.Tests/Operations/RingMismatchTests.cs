@@ -108,7 +108,7 @@ public sealed class RingMismatchTests : IAsyncDisposable
     public async Task Receiver_ThatDoesNotOwnTheSlot_TouchesNothing()
     {
         CacheKey key = TestCluster.KeysOf(_cluster["b"], "a").First();
-        var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsFinal: false, NotAfter: ulong.MaxValue);
+        var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsRedirected: false, NotAfter: ulong.MaxValue);
         var request = new PeerRequest(PeerOperation.Set, "default", header, [new PeerItem(key, "v"u8.ToArray())]);
 
         PeerReply reply = await _cluster["b"].Handler.HandleAsync(request, Cancellation);
@@ -118,7 +118,7 @@ public sealed class RingMismatchTests : IAsyncDisposable
         reply.RingChecksum.ShouldNotBe(_cluster["a"].RingChecksum);
         On("b").Statistics.Store.Writes.ShouldBe(0);
 
-        PeerRequest redirected = request with { Header = header with { IsFinal = true } };
+        PeerRequest redirected = request with { Header = header with { IsRedirected = true } };
         reply = await _cluster["b"].Handler.HandleAsync(redirected, Cancellation);
         reply.Results[0].Status.ShouldBe(PeerStatus.Moved);
     }

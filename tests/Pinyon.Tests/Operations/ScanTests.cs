@@ -176,7 +176,7 @@ public sealed class ScanTests : IAsyncDisposable
     public async Task Scan_FromAnyPositionAndForAnyCount_Terminates(ulong position)
     {
         await FillAsync(100);
-        var header = new PeerHeader(_cluster["b"].RingChecksum, Clock: 0, IsFinal: false, NotAfter: 0);
+        var header = new PeerHeader(_cluster["b"].RingChecksum, Clock: 0, IsRedirected: false, NotAfter: 0);
         var item = new PeerItem { Scan = new PeerScan(position, int.MaxValue) };
         var request = new PeerRequest(PeerOperation.Scan, PinyonNodeOptions.DefaultGroup, header, [item]);
 
@@ -203,7 +203,7 @@ public sealed class ScanTests : IAsyncDisposable
         CacheKey[] keys = [.. Enumerable.Range(0, 4 * Count).Select(i => new CacheKey($"{i}"))
             .Where(key => _cluster["a"].GetOwner(key).Name == "b").Take(Count)];
         keys.Length.ShouldBe(Count);
-        var header = new PeerHeader(_cluster["b"].RingChecksum, Clock: 0, IsFinal: false, NotAfter: ulong.MaxValue);
+        var header = new PeerHeader(_cluster["b"].RingChecksum, 0, IsRedirected: false, NotAfter: ulong.MaxValue);
         await _cluster["b"].GetLocalGroup("default").Writes.WriteAsync(new PeerRequest(
             PeerOperation.Set, "default", header, [.. keys.Select(key => new PeerItem(key))]), Cancellation);
 

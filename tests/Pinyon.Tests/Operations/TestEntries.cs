@@ -33,7 +33,7 @@ internal sealed class TestEntries
     {
         if (operation is not PeerOperation.Get)
         {
-            var header = new PeerHeader(RingChecksum: 0, Clock: 0, IsFinal: false, notAfter);
+            var header = new PeerHeader(RingChecksum: 0, Clock: 0, IsRedirected: false, notAfter);
             var request = new PeerRequest(operation, PinyonNodeOptions.DefaultGroup, header, [item]);
             return _entries.Apply(new KeyWrite(operation, item, item.Value.Span) { Request = request });
         }

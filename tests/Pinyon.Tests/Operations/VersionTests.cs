@@ -84,7 +84,7 @@ public sealed class VersionTests : IAsyncDisposable
     public async Task Request_ThatCarriesAClock_IsAnsweredWithOneNoEarlier()
     {
         ulong clock = (ulong)_cluster.Time.GetUtcNow().AddHours(20).ToUnixTimeMilliseconds() << 16;
-        var header = new PeerHeader(0, clock, IsFinal: true, NotAfter: 0);
+        var header = new PeerHeader(0, clock, IsRedirected: true, NotAfter: 0);
         var request = new PeerRequest(PeerOperation.Get, "default", header, [new PeerItem("k")]);
 
         (await _cluster["b"].Handler.HandleAsync(request, Cancellation)).Clock.ShouldBeGreaterThanOrEqualTo(clock);

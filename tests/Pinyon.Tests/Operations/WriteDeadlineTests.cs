@@ -84,7 +84,7 @@ public sealed class WriteDeadlineTests : IAsyncDisposable
             if (request.Operation is PeerOperation.Set && ++writes == 2)
             {
                 ulong ahead = HybridClock.Add(request.Header.Clock, TimeSpan.FromSeconds(20));
-                var header = new PeerHeader(_cluster["c"].RingChecksum, ahead, IsFinal: false, NotAfter: 0);
+                var header = new PeerHeader(_cluster["c"].RingChecksum, ahead, IsRedirected: false, NotAfter: 0);
                 await _cluster["c"].Handler.HandleAsync(
                     new PeerRequest(PeerOperation.Get, "default", header, [new PeerItem(key)]), Cancellation);
             }
@@ -103,7 +103,7 @@ public sealed class WriteDeadlineTests : IAsyncDisposable
         PeerItem[] items = [.. Enumerable.Range(0, 1000)
             .Select(i => new PeerItem(new CacheKey(BitConverter.GetBytes(i)), "v"u8.ToArray()))];
         ulong notAfter = HybridClock.Add(new HybridClock(creeping).Now, TimeSpan.FromMilliseconds(100));
-        var header = new PeerHeader(_cluster["c"].RingChecksum, 0, IsFinal: false, notAfter);
+        var header = new PeerHeader(_cluster["c"].RingChecksum, 0, IsRedirected: false, notAfter);
 
         PeerReply reply = await _cluster["c"].Handler.HandleAsync(
             new PeerRequest(PeerOperation.Set, "default", header, items), Cancellation);
@@ -124,7 +124,7 @@ public sealed class WriteDeadlineTests : IAsyncDisposable
             await using PinyonNode node =
                 _cluster.Start($"c{clockRead}", [TestCluster.MemberNamed($"c{clockRead}")], pausing);
             ulong notAfter = HybridClock.Add(new HybridClock(pausing).Now, TimeSpan.FromSeconds(3));
-            var header = new PeerHeader(node.RingChecksum, 0, IsFinal: false, notAfter);
+            var header = new PeerHeader(node.RingChecksum, 0, IsRedirected: false, notAfter);
             pausing.PauseAtRead(clockRead);
 
             PeerReply reply = await node.Handler.HandleAsync(

@@ -149,7 +149,7 @@ public sealed class FallbackUpdateTests
         cluster.Transport.SetLink(TestCluster.MemberNamed("e"), InProcessLinkState.Refused);
         cluster.Transport.Listen(TestCluster.MemberNamed("a"), new RedirectingOnce(cluster['a'].Handler, "e"));
         cluster.Transport.BeforeReply = (_, request) =>
-            request.Header.IsFinal ? throw new IOException("the connection was reset") : default;
+            request.Header.IsRedirected ? throw new IOException("the connection was reset") : default;
 
         (await GetIncrementFailureAsync(cluster)).ShouldBe(CacheFailure.OutcomeUnknown);
 
@@ -180,7 +180,7 @@ public sealed class FallbackUpdateTests
 
         public async ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
         {
-            if (request is not { Operation: PeerOperation.Update, Header.IsFinal: false })
+            if (request is not { Operation: PeerOperation.Update, Header.IsRedirected: false })
             {
                 return await inner.HandleAsync(request, cancellationToken);
             }

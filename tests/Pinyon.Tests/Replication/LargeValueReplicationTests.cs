@@ -104,7 +104,7 @@ public sealed class LargeValueReplicationTests : IAsyncDisposable
 
     private Task<PeerReply> ReceiveAsync(CacheKey key, ValueStream value)
     {
-        var header = new PeerHeader(_cluster["a"].RingChecksum, Clock: 0, IsFinal: false, NotAfter: ulong.MaxValue);
+        var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsRedirected: false, NotAfter: ulong.MaxValue);
         var request = new PeerRequest(PeerOperation.Set, "default", header, [new PeerItem(key) { Stream = value }])
         {
             BudgetTimeout = TimeSpan.FromSeconds(3),

@@ -174,7 +174,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
     [Fact]
     public async Task Member_CalledAsFallbackOutOfOrder_RepliesMoved()
     {
-        var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsFinal: false, NotAfter: 0) { FallbackRank = 1 };
+        var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsRedirected: false, 0) { FallbackRank = 1 };
         var request = new PeerRequest(PeerOperation.Get, "default", header, [new PeerItem(_cluster.Key)]);
 
         PeerReply reply = await _cluster[_cluster.Other].Handler.HandleAsync(request, Cancellation);
@@ -215,7 +215,7 @@ public sealed class LostOwnerTests : IAsyncDisposable
 
     private async Task<PeerStatus> WriteInsteadAsync(PeerItem item)
     {
-        var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsFinal: false, NotAfter: ulong.MaxValue)
+        var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsRedirected: false, NotAfter: ulong.MaxValue)
         {
             FallbackRank = 1,
         };

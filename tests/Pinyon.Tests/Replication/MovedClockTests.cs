@@ -58,7 +58,7 @@ public sealed class MovedClockTests : IAsyncDisposable
             for (int past = 0; past <= 60_000; past += 30_000)
             {
                 TimeSpan ahead = TimeSpan.FromDays(1) + TimeSpan.FromMilliseconds(past);
-                var header = new PeerHeader(1, HybridClock.Add(wall, ahead), IsFinal: true, NotAfter: 0);
+                var header = new PeerHeader(1, HybridClock.Add(wall, ahead), IsRedirected: true, NotAfter: 0);
                 await _cluster[member.Name].Handler.HandleAsync(
                     new PeerRequest(PeerOperation.Get, ReplicaCluster.Group.Name, header, [new PeerItem("tiny")]),
                     Cancellation);

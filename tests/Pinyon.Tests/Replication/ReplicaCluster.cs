@@ -93,7 +93,7 @@ internal sealed class ReplicaCluster : IAsyncDisposable
     public PeerRequest RequestOf(string to, PeerItem item) => new(
         PeerOperation.Replicate,
         PinyonNodeOptions.DefaultGroup,
-        new PeerHeader(this[to].RingChecksum, Clock: 0, IsFinal: false, NotAfter: ulong.MaxValue) { Sender = Owner },
+        new PeerHeader(this[to].RingChecksum, 0, IsRedirected: false, NotAfter: ulong.MaxValue) { Sender = Owner },
         [item]);
 
     public void Set(string name, InProcessLinkState link) => Transport.SetLink(TestCluster.MemberNamed(name), link);

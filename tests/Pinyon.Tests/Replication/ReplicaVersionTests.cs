@@ -139,7 +139,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
     [Fact]
     public async Task Clear_ToAWatermarkMoreThanADayAhead_InvalidatesNothingThatComesLater()
     {
-        var header = new PeerHeader(_cluster["a"].RingChecksum, Clock: 0, IsFinal: false, NotAfter: ulong.MaxValue);
+        var header = new PeerHeader(_cluster["a"].RingChecksum, 0, IsRedirected: false, NotAfter: ulong.MaxValue);
         PeerItem item = default(PeerItem) with { Detail = new InvalidationRound(ulong.MaxValue) };
         await _cluster[_cluster.Owner].Handler.HandleAsync(
             new PeerRequest(PeerOperation.Clear, "default", header, [item]), Cancellation);
@@ -160,7 +160,7 @@ public sealed class ReplicaVersionTests : IAsyncDisposable
             ahead: name => name == replica ? TimeSpan.FromMinutes(5) : TimeSpan.Zero);
         await SetTaggedAsync(cluster);   // the members are connected
         PeerItem item = isTag ? new PeerItem("tag") : default;
-        var header = new PeerHeader(cluster[replica].RingChecksum, Clock: 0, IsFinal: false, NotAfter: ulong.MaxValue);
+        var header = new PeerHeader(cluster[replica].RingChecksum, 0, IsRedirected: false, NotAfter: ulong.MaxValue);
         await cluster[replica].Handler.HandleAsync(
             new PeerRequest(isTag ? PeerOperation.RemoveTag : PeerOperation.Clear, "default", header, [item]),
             Cancellation);

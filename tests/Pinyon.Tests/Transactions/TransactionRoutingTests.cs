@@ -167,7 +167,7 @@ public sealed class TransactionRoutingTests
 
     private static ValueTask<PeerReply> SendAsync(PinyonNode node, ulong notAfter, params string[] scripts)
     {
-        var header = new PeerHeader(node.RingChecksum, Clock: 0, IsFinal: false, notAfter);
+        var header = new PeerHeader(node.RingChecksum, Clock: 0, IsRedirected: false, notAfter);
         PeerItem[] items =
             [.. scripts.Select(script => Script.CreateTransaction(script).ToItem(Encoding.ASCII.GetBytes(script)))];
         return node.Handler.HandleAsync(
