@@ -4,34 +4,26 @@ using Pinyon.Routing;
 namespace Pinyon.Peering.Codecs;
 
 /// <summary>
-/// Wire format: sender's name, address, weight u16 and run ID u64 | sequence u64 | outage start u64 | the properties of
-/// <see cref="SlotStatus"/>, in the order of their declaration. A set of slots is a flag, followed by a bitmap unless
-/// the set is empty.
+/// Wire format: sender | sequence u64 | outage start u64 | the properties of <see cref="SlotStatus"/>, in the order of
+/// their declaration | number of introduced members u8 | those members. A member is a name, an address, a weight u16
+/// and a run ID u64. A set of slots is a flag, followed by a bitmap unless the set is empty.
 /// </summary>
 internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
 {
     public override SlotStatusMessage? Read(ref MessageReader message)
     {
-        string name = message.ReadName();
-        string address = message.ReadText();
-        int weight = message.ReadUInt16();
-        ulong memberRunId = message.ReadUInt64();
+        Member? sender = ReadMember(ref message);
         ulong sequence = message.ReadUInt64();
         ulong outageStart = message.ReadUInt64();
         SlotStatus? status = ReadStatus(ref message);
-        bool isValidMember =
-            Member.IsValidName(name) && HostPort.TryParse(address, out _) && weight <= Member.MaxWeight;
-        if (status is null || !isValidMember) return null;
-        var sender = new Member(name, address, weight) { RunId = memberRunId };
-        return new SlotStatusMessage(status, sequence, sender, outageStart);
+        Member[]? introductions = ReadIntroductions(ref message);
+        if (sender is null || status is null || introductions is null) return null;
+        return new SlotStatusMessage(status, sequence, sender, outageStart) { Introductions = introductions };
     }
 
     protected override void Write(SlotStatusMessage detail, ref MessageWriter message)
     {
-        message.Write(detail.Sender.Name);
-        message.Write(detail.Sender.Address.ToString());
-        message.Write((ushort)detail.Sender.Weight);
-        message.Write(detail.Sender.RunId);
+        WriteMember(detail.Sender, ref message);
         message.Write(detail.Sequence);
         message.Write(detail.OutageStart);
 
@@ -59,6 +51,41 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
         message.Write(status.AcknowledgedGeneration);
         message.Write(status.AcknowledgedRound);
         message.Write(status.AcknowledgedTransferId);
+
+        message.Write((byte)detail.Introductions.Length);
+        foreach (Member member in detail.Introductions) WriteMember(member, ref message);
+    }
+
+    private static Member? ReadMember(ref MessageReader message)
+    {
+        string name = message.ReadName();
+        string address = message.ReadText();
+        int weight = message.ReadUInt16();
+        ulong runId = message.ReadUInt64();
+        bool isValid = Member.IsValidName(name) && HostPort.TryParse(address, out _) && weight <= Member.MaxWeight;
+        return isValid ? new Member(name, address, weight) { RunId = runId } : null;
+    }
+
+    private static void WriteMember(Member member, ref MessageWriter message)
+    {
+        message.Write(member.Name);
+        message.Write(member.Address.ToString());
+        message.Write((ushort)member.Weight);
+        message.Write(member.RunId);
+    }
+
+    private static Member[]? ReadIntroductions(ref MessageReader message)
+    {
+        int count = message.ReadByte();
+        if (count > SlotStatusMessage.MaxIntroductions) return null;
+        Member[] members = count == 0 ? [] : new Member[count];
+        for (int i = 0; i < count; i++)
+        {
+            if (ReadMember(ref message) is not { } member) return null;
+            members[i] = member;
+        }
+
+        return members;
     }
 
     private static SlotStatus? ReadStatus(ref MessageReader message)

@@ -17,7 +17,10 @@ internal sealed record SlotStatus(ulong RunId)
     /// <summary>Whether the sender is leaving the cluster, and therefore wants no slots and no replicas.</summary>
     public bool IsLeaving { get; init; }
 
-    /// <summary>The slots that the sender should own according to its member list and the reachable members.</summary>
+    /// <summary>
+    /// The slots that the sender should own according to its member list and the reachable members, except for the
+    /// slots whose transfer it has already sent.
+    /// </summary>
     public SlotSet Wanted { get; init; } = SlotSet.Empty;
 
     /// <summary>The slots that the sender serves, or is transferring to another member.</summary>

@@ -8,4 +8,11 @@ namespace Pinyon.Messages;
 /// The clock value from which the sender may have missed the receiver's removals, or 0 if there was no recent outage.
 /// </param>
 internal sealed record SlotStatusMessage(SlotStatus Status, ulong Sequence, Member Sender, ulong OutageStart)
-    : PeerDetail;
+    : PeerDetail
+{
+    /// <summary>The maximum number of <see cref="Introductions"/> in one message.</summary>
+    public const int MaxIntroductions = 64;
+
+    /// <summary>Other members that own slots, and that may be missing from the receiver's member list.</summary>
+    public Member[] Introductions { get; init; } = [];
+}

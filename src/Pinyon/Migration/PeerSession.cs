@@ -22,8 +22,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     private static readonly TimeSpan ReplyTimeout = TimeSpan.FromSeconds(2);
 
     private readonly Lock _lock = new();
-    private SlotStatus? _status;
-    private ulong _sequence;
+    private SlotStatusMessage? _message;
     private ulong _awaitedSequence;
     private ulong _deliveredSequence;
     private TaskCompletionSource _delivered = new();
@@ -44,13 +43,13 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     public required PeerSynchronizer Synchronizer { get; init; }
 
     /// <summary>Replaces the status, and sends it if it has changed and <paramref name="send"/> is set.</summary>
-    public void SetStatus(SlotStatus status, ulong sequence, bool send)
+    public void SetStatus(SlotStatusMessage message, bool send)
     {
         lock (_lock)
         {
-            if (status == _status) return;
-            _status = status;
-            _sequence = sequence;
+            bool isUnchanged = message.Status == _message?.Status;
+            _message = isUnchanged ? message with { Sequence = _message!.Sequence } : message;
+            if (isUnchanged) return;
         }
 
         if (send) Send();
@@ -62,7 +61,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         lock (_lock)
         {
             _mustSend = true;
-            if (_isSending || _status is null) return;
+            if (_isSending || _message is null) return;
             _isSending = true;
         }
 
@@ -73,7 +72,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     public async Task DeliverAsync(CancellationToken cancellationToken)
     {
         ulong sequence;
-        lock (_lock) sequence = _awaitedSequence = _sequence;
+        lock (_lock) sequence = _awaitedSequence = _message?.Sequence ?? 0;
         while (true)
         {
             Task delivered;
@@ -130,9 +129,9 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
 
     private SlotStatusMessage? TakeMessageLocked()
     {
-        if (_status is null) return null;
+        if (_message is null) return null;
         _mustSend = false;
-        return new SlotStatusMessage(_status, _sequence, views.Current.Self, coordinator.GetOutageStart(Member.Name));
+        return _message with { Sender = views.Current.Self, OutageStart = coordinator.GetOutageStart(Member.Name) };
     }
 
     private SlotStatusMessage? TakeNextMessage()

@@ -16,6 +16,8 @@ internal sealed class PeerState(string name)
 
     public bool IsUp => Presence is Presence.Up;
 
+    public bool IsDown => Presence is Presence.Down or Presence.Absent;
+
     /// <summary>The member's latest status, or null if it has never sent one.</summary>
     public SlotStatus? Status { get; set; }
 

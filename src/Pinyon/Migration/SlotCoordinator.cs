@@ -87,6 +87,8 @@ internal sealed class SlotCoordinator(
     public IEnumerable<SlotScan> MigrationScans =>
         _sessions.Values.Select(session => session.Synchronizer.MigrationScan).OfType<SlotScan>();
 
+    private int FreeSessionCount => views.Current.Links.Length + MaxUnlistedPeers - _sessions.Count;
+
     /// <summary>Starts serving the assigned slots at once. Call this before the node handles requests.</summary>
     public void StartAsFounder()
     {
@@ -140,7 +142,7 @@ internal sealed class SlotCoordinator(
         var message = (SlotStatusMessage)request.Items[0].Detail!;
         ClusterView view = views.Current;
         MemberLink? link = view.FindLink(message.Sender.Name);
-        bool isFull = link is null && _sessions.Count >= view.Links.Length + MaxUnlistedPeers;
+        bool isFull = link is null && FreeSessionCount <= 0;
         if (!HasStarted || message.Sender.Name == view.Self.Name || isFull) return new PeerResult(PeerStatus.Busy);
 
         // Wait for the link to reopen, so that the reply already reflects the member's return.
@@ -165,7 +167,6 @@ internal sealed class SlotCoordinator(
         _repeatedAt = now;
         lock (_lock)
         {
-            if (!machine.IsSettled) Apply(static machine => machine.OnTick());
             foreach (PeerState peer in machine.Peers.ToArray())
             {
                 if (_sessions.TryGetValue(peer.Name, out PeerSession? session)) CheckPeerLocked(peer, session, now);
@@ -257,7 +258,12 @@ internal sealed class SlotCoordinator(
             replication.Outages.End(name, message.Status.RunId, message.OutageStart);
         }
 
-        machine.OnStatus(name, message.Status, isReachable);
+        Member[] introduced = [.. message.Introductions.Take(FreeSessionCount)];
+        machine.OnStatus(name, message.Status, isReachable, introduced.Select(member => member.Name));
+        foreach (Member member in introduced)
+        {
+            if (machine.FindPeer(member.Name) is not null) GetSessionLocked(member);
+        }
     });
 
     internal void OnPeerDown(string name, bool hasExited) => Apply(machine =>
@@ -375,6 +381,7 @@ internal sealed class SlotCoordinator(
     private Decisions TakeDecisionsLocked(SlotStateMachine machine)
     {
         _hasChanged = false;
+        _sequence++;
         ClusterView view = views.Current;
         foreach (PeerState peer in machine.Peers)
         {
@@ -390,20 +397,28 @@ internal sealed class SlotCoordinator(
         }
 
         return new Decisions(
-            machine.GetStates(peer => _sessions[peer.Name].Member),
-            [.. machine.Peers.Select(peer => (_sessions[peer.Name], peer.Clone(), machine.GetStatus(peer)))],
+            machine.GetStates(GetMember),
+            [.. machine.Peers.Select(peer => (_sessions[peer.Name], peer.Clone(), CreateMessage(peer)))],
             forgotten,
-            machine.HasAllWrites ? _resumingUntil : 0,
-            ++_sequence);
+            machine.HasAllWrites ? _resumingUntil : 0);
+
+        Member GetMember(PeerState peer) => _sessions[peer.Name].Member;
+
+        SlotStatusMessage CreateMessage(PeerState peer) =>
+            new(machine.GetStatus(peer), _sequence, view.Self, OutageStart: 0)
+            {
+                Introductions =
+                    [.. machine.GetIntroductions(peer).Take(SlotStatusMessage.MaxIntroductions).Select(GetMember)],
+            };
     }
 
     private void CarryOut(Decisions decisions, bool sendsStatus)
     {
         Interlocked.CompareExchange(ref _resumingUntil, 0, decisions.CompletedResume);
         foreach (PeerSession session in decisions.Forgotten) session.Dispose();
-        foreach ((PeerSession session, PeerState peer, SlotStatus status) in decisions.Peers)
+        foreach ((PeerSession session, PeerState peer, SlotStatusMessage message) in decisions.Peers)
         {
-            session.SetStatus(status, decisions.Sequence, sendsStatus);
+            session.SetStatus(message, sendsStatus);
             session.Synchronizer.Update(peer, canSend: peer.IsUp && views.Current.FindLink(peer.Name) is not null);
         }
     }
@@ -461,8 +476,7 @@ internal sealed class SlotCoordinator(
     /// <remarks><c>CompletedResume</c> is the deadline of the wait after a pause that these states end, or 0.</remarks>
     private sealed record Decisions(
         SlotStates States,
-        (PeerSession Session, PeerState State, SlotStatus Status)[] Peers,
+        (PeerSession Session, PeerState State, SlotStatusMessage Message)[] Peers,
         PeerSession[] Forgotten,
-        long CompletedResume,
-        ulong Sequence);
+        long CompletedResume);
 }

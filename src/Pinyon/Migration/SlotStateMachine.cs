@@ -43,12 +43,12 @@ internal sealed class SlotStateMachine
     // copy, or else the preferred member. A fallback node is simply the owner of a slot that it has taken over.
     //
     // The heir takes over at once if the owner was lost. Otherwise it first asks all members for their status twice,
-    // because one round could miss a slot that is moving between two of them. While member lists differ, the owner may
-    // be a member that the heir does not know yet, so the rounds are a second apart.
+    // because one round could miss a slot that is moving between two of them. Members introduce the owners that the
+    // heir's member list may lack, and the heir asks those too.
     //
-    // A slot has two owners only if a running member was considered down or stayed unknown to another for a second, or
-    // if the owner was lost while members joined or left. Both then have writes, so the one that is not preferred
-    // drains to the other, and the higher version of a key wins.
+    // A slot has two owners only if a running member was considered down, if no member knows both, or if the owner was
+    // lost while members joined or left. Both then have writes, so the one that is not preferred drains to the other,
+    // and the higher version of a key wins.
     //
     // All rules are written as operations on sets of slots, but treat each slot on its own.
 
@@ -135,6 +135,9 @@ internal sealed class SlotStateMachine
     /// <summary>The slots in the Owner and Sealed states, which other members must not take over.</summary>
     private SlotSet Claimed => Owned | Union(Peers, peer => peer.Sealed);
 
+    /// <summary>The slots that neither this node nor a reachable member claims.</summary>
+    private SlotSet Ownerless => _slots - Claimed - Union(UpPeers, peer => peer.Owned);
+
     private SlotSet Wanted => _placement!.GetPreferred(_name);
 
     public PeerState? FindPeer(string name) => _peers.GetValueOrDefault(name);
@@ -189,9 +192,6 @@ internal sealed class SlotStateMachine
         Step();
     }
 
-    /// <summary>Handles the passing of a second while this node is not <see cref="IsSettled"/>.</summary>
-    public void OnTick() => Step(isTick: true);
-
     public void OnMembersChanged(SlotTable table)
     {
         _table = table;
@@ -211,7 +211,8 @@ internal sealed class SlotStateMachine
     /// <param name="name">The member's name.</param>
     /// <param name="status">The member's status.</param>
     /// <param name="isReachable">Whether this node can send to the member too.</param>
-    public void OnStatus(string name, SlotStatus status, bool isReachable)
+    /// <param name="introduced">The names of the owners that the member introduces to this node.</param>
+    public void OnStatus(string name, SlotStatus status, bool isReachable, IEnumerable<string> introduced)
     {
         // 1. Another run ID means that the previous process, and everything that it stored, is gone.
         PeerState? peer = _peers.GetValueOrDefault(name);
@@ -253,6 +254,9 @@ internal sealed class SlotStateMachine
 
         peer.Status = status;
         if (isReachable) peer.Presence = Presence.Up;
+
+        // 5. Ask the introduced members too before taking over any slot, because they may own it.
+        if (!Ownerless.IsEmpty) AddUnknownPeers(introduced);
         Step();
     }
 
@@ -317,7 +321,7 @@ internal sealed class SlotStateMachine
         {
             RingChecksum = _table.RingChecksum,
             IsLeaving = IsLeaving,
-            Wanted = Wanted,
+            Wanted = Wanted - Union(Peers, each => each.Transfer?.Slots ?? SlotSet.Empty),
             Owned = claimed,
             Draining = Draining,
             Complete = Complete,
@@ -332,6 +336,16 @@ internal sealed class SlotStateMachine
             AcknowledgedTransferId = peer.AcceptedTransferId,
         };
     }
+
+    /// <summary>
+    /// Returns the reachable owners that may be missing from a member's list, the most likely ones first: those that
+    /// this node does not list either, and then those that this node has met last.
+    /// </summary>
+    public IEnumerable<PeerState> GetIntroductions(PeerState peer) => UpPeers
+        .Where(other => other != peer && !other.Owned.IsEmpty)
+        .Where(other => !HasSameMembers(peer) || !IsListed(other))
+        .Reverse()
+        .OrderBy(IsListed);
 
     /// <summary>Returns the snapshot by which requests are served, redirected and replicated.</summary>
     /// <param name="getMember">Returns the address and identity of a peer.</param>
@@ -361,13 +375,12 @@ internal sealed class SlotStateMachine
     }
 
     // Applies the transitions that follow from the current state, whichever event has caused it.
-    private void Step(bool isTick = false)
+    private void Step()
     {
         // 1. Take over the slots that have no owner.
         UpdatePlacement();
-        SlotSet ownedElsewhere = Union(UpPeers, peer => peer.Owned);
-        SlotSet ownerless = _slots - Claimed - ownedElsewhere;
-        TakeOver(ownerless, mayStartRound: isTick || UpPeers.All(HasSameMembers));
+        SlotSet ownerless = Ownerless;
+        TakeOver(ownerless);
 
         // 2. Hand over the slots that another member should own.
         foreach (PeerState peer in Peers) HandOver(peer);
@@ -378,11 +391,11 @@ internal sealed class SlotStateMachine
         foreach (PeerState peer in Peers) RequestScanAndFlush(peer);
 
         // 4. Drop the slots in which this node has no role.
-        UpdateStored(claimed | Draining, ownedElsewhere | _transferred);
+        UpdateStored(claimed | Draining, ownedElsewhere: Union(UpPeers, peer => peer.Owned) | _transferred);
         _transferred = SlotSet.Empty;
 
         // 5. Forget the processes that are neither members nor reachable, unless writes are queued for them.
-        foreach (PeerState peer in Peers.Where(peer => !IsListed(peer) && !peer.IsUp).ToArray())
+        foreach (PeerState peer in Peers.Where(peer => !IsListed(peer) && peer.IsDown).ToArray())
         {
             if (peer.Synced.IsEmpty) _peers.Remove(peer.Name);
         }
@@ -391,7 +404,7 @@ internal sealed class SlotStateMachine
         IsSettled = !isMoving && !IsLeaving && !IsInRound && UpPeers.All(IsAtRest);
     }
 
-    private void TakeOver(SlotSet ownerless, bool mayStartRound)
+    private void TakeOver(SlotSet ownerless)
     {
         Lost &= ownerless;
         _heirs = _placement!.SelectFirstCopies(ownerless, GetComplete);
@@ -407,8 +420,8 @@ internal sealed class SlotStateMachine
         while (!IsInRound)
         {
             taken |= OwnerlessInThisRound & OwnerlessInLastRound;
-            OwnerlessInLastRound = (OwnerlessInLastRound | OwnerlessInThisRound) - taken;
-            OwnerlessInThisRound = mayStartRound ? candidates - taken : SlotSet.Empty;
+            OwnerlessInLastRound = OwnerlessInThisRound - taken;
+            OwnerlessInThisRound = candidates - taken;
             if (OwnerlessInThisRound.IsEmpty) break;
             Round++;
         }
@@ -441,8 +454,9 @@ internal sealed class SlotStateMachine
         SlotSet due = peer.IsUp ? _placement!.GetPreferred(peer.Name) : SlotSet.Empty;
         if (!IsLeaving && peer.IsUp) due &= peer.Status!.Wanted;
 
-        // Owner → Draining
-        SlotSet ownedTwice = Owned & due & peer.Owned;
+        // Owner → Draining. The member's claim must be current: it may have passed the slot on, and even to this node.
+        bool isCurrent = peer.IsUp && peer.AnsweredRound == Round;
+        SlotSet ownedTwice = isCurrent ? Owned & due & peer.Owned & peer.Status!.Wanted : SlotSet.Empty;
         Owned -= ownedTwice;
         Draining |= ownedTwice;
 
@@ -561,6 +575,9 @@ internal sealed class SlotStateMachine
         AssumeSynced(source, gained - Draining - fromOthers);
         Owned |= gained;
         Draining -= gained;
+
+        // The statuses received so far may still contain the claim of an earlier owner.
+        Round++;
     }
 
     // Sealed → Replica
@@ -598,13 +615,15 @@ internal sealed class SlotStateMachine
         }
     }
 
+    private void AddMembers() => AddUnknownPeers(_table.Members.Members.Select(member => member.Name));
+
     // A lite member has no peers, unless it has been an owner before.
-    private void AddMembers()
+    private void AddUnknownPeers(IEnumerable<string> names)
     {
         if (!IsListed(_name) && Stored.Any.IsEmpty) return;
-        foreach (Member member in _table.Members.Members)
+        foreach (string name in names)
         {
-            if (member.Name != _name && !_peers.ContainsKey(member.Name)) AddPeer(member.Name, Presence.Unknown);
+            if (name != _name && !_peers.ContainsKey(name)) AddPeer(name, Presence.Unknown);
         }
     }
 
@@ -621,7 +640,7 @@ internal sealed class SlotStateMachine
     private bool IsAtRest(PeerState peer) =>
         IsListed(peer) && !peer.IsLeaving && peer.Migrating.IsEmpty && HasSameMembers(peer);
 
-    private bool HasSameMembers(PeerState peer) => peer.Status!.RingChecksum == _table.RingChecksum;
+    private bool HasSameMembers(PeerState peer) => peer.Status?.RingChecksum == _table.RingChecksum;
 
     private SlotSet GetComplete(string name)
     {

@@ -407,6 +407,14 @@ internal static class LimitTable
         },
         new()
         {
+            Resource = "Members that one slot status introduces to its receiver",
+            Bound = "{SlotStatusMessage.MaxIntroductions}",
+            Time = "Until the introduced member is unreachable",
+            WhenFull = "The sender omits the members that it has known longest; the receiver rejects a longer list",
+            Test = "DetailCodecsTests.Read_SlotStatusWithManyIntroductions_IsAcceptedUpToTheLimit",
+        },
+        new()
+        {
             Resource = "Connections to members that have left but still serve slots",
             Bound = "One set of connections for each such member",
             Time = "Until the member has migrated its slots or becomes unreachable",

@@ -75,6 +75,22 @@ public sealed class DetailCodecsTests
         RequestCodec.Read(Damage.Put(bytes, highByteOfWeight, 255), out _).ShouldBe(ProtocolError.BadDetail);
     }
 
+    [Theory]
+    [InlineData(SlotStatusMessage.MaxIntroductions, true)]
+    [InlineData(SlotStatusMessage.MaxIntroductions + 1, false)]
+    public void Read_SlotStatusWithManyIntroductions_IsAcceptedUpToTheLimit(int count, bool isAccepted)
+    {
+        var member = new Member("z", "host:1");
+        var message = new SlotStatusMessage(new SlotStatus(1), 2, member, 0)
+        {
+            Introductions = [.. Enumerable.Repeat(member, count)],
+        };
+
+        ProtocolError error = RequestCodec.Read(BytesOf(PeerOperation.ExchangeSlotStatus, message), out _);
+
+        error.ShouldBe(isAccepted ? ProtocolError.None : ProtocolError.BadDetail);
+    }
+
     [Fact]
     public void Read_UnknownCode_IsUnsupported()
     {

@@ -182,7 +182,8 @@ internal static class Messages
         PeerScanPage page => $"{page.IsFromFallback}",
         ForgottenRemovals removals => TextOf(removals.Slots),
         SlotStatusMessage message =>
-            $"{message.Sender.RunId} {string.Join(',', SetsOf(message.Status).Select(TextOf))}",
+            $"{message.Sender.RunId} {string.Join(',', SetsOf(message.Status).Select(TextOf))} "
+            + string.Join(',', message.Introductions.Select(member => $"{member} {member.Weight} {member.RunId}")),
         _ => "",
     };
 
@@ -215,8 +216,12 @@ internal static class Messages
             AcknowledgedRound = AnyTime(random),
             AcknowledgedTransferId = AnyTime(random),
         };
-        var sender = new Member(AnyText(random, 1, 255), "node2:1", random.Next(101)) { RunId = AnyNumber(random) };
-        return new SlotStatusMessage(status, AnyNumber(random), sender, AnyNumber(random));
+        return new SlotStatusMessage(status, AnyNumber(random), AnyMember(), AnyNumber(random))
+        {
+            Introductions = [.. Enumerable.Range(0, random.Next(3)).Select(_ => AnyMember())],
+        };
+
+        Member AnyMember() => new(AnyText(random, 1, 255), "node2:1", random.Next(101)) { RunId = AnyNumber(random) };
     }
 
     private static SlotSet AnySlots(Random random) => IsYes(random)

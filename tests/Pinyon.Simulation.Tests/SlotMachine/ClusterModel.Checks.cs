@@ -86,9 +86,10 @@ internal sealed partial class ClusterModel
             received?.Status?.Round == round,
             received?.Status?.Generation == current?.Generation,
             received?.AcceptedTransferId == current?.Transfer?.Id);
-        if (_nodes[receiver].Delayed[sender] is SlotStatus delayed)
+        if (_nodes[receiver].Delayed[sender] is (SlotStatus delayed, var introduced))
         {
             result = result.Add(delayed).Add(delayed.AcknowledgedRunId).Add(
+                introduced is null,
                 delayed.Round == round,
                 delayed.Generation == current?.Generation,
                 delayed.Generation == received?.Status?.Generation,
@@ -97,7 +98,7 @@ internal sealed partial class ClusterModel
                 delayed.Transfer?.Id == received?.AcceptedTransferId);
         }
 
-        if (_nodes[sender].Delayed[receiver] is not SlotStatus reply) return result;
+        if (_nodes[sender].Delayed[receiver] is not (SlotStatus reply, _)) return result;
         return result.Add(
             reply.AcknowledgedRound == round,
             reply.AcknowledgedGeneration == current?.Generation,

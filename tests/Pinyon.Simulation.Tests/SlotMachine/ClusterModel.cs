@@ -1,5 +1,4 @@
 using System.Runtime.CompilerServices;
-using Pinyon.Messages;
 using Pinyon.Migration;
 
 namespace Pinyon.Simulation.Tests.SlotMachine;
@@ -119,7 +118,6 @@ internal sealed partial class ClusterModel
         return kind switch
         {
             StepKind.UpdateMembers => !HasCurrentMembers(node),
-            StepKind.Tick => machine is { IsSettled: false } && Indexes.All(HasCurrentMembers),
             StepKind.ContinueLeave => _nodes[node].Leave is not LeavePhase.Staying && machine!.CanExit,
             StepKind.Write => machine is { IsServing: true },
             StepKind.Join => !IsListed(node),
@@ -138,9 +136,6 @@ internal sealed partial class ClusterModel
         {
             case StepKind.UpdateMembers:
                 Raise(node, new(MachineEventKind.MembersChanged, _members));
-                break;
-            case StepKind.Tick:
-                Raise(node, new(MachineEventKind.Tick));
                 break;
             case StepKind.Write:
                 Write(node);
@@ -241,13 +236,14 @@ internal sealed partial class ClusterModel
     }
 
     // A delayed status that this one has overtaken is discarded, as in PeerSession.TryAccept.
-    private void Receive(int node, int sender, SlotStatus status)
+    private void Receive(int node, int sender, StatusMessage message)
     {
         _nodes[node].Delayed[sender] = null;
         PeerState? known = _nodes[node].Machine!.Peers[sender];
         bool isReachable = IsRunning(sender) || known is null || IsConsideredUp(known);
         MachineEventKind kind = isReachable ? MachineEventKind.Status : MachineEventKind.StatusFromUnreachablePeer;
-        Raise(node, new(kind, sender, _options.Distort?.Invoke(status, known) ?? status));
+        if (_options.Distort is { } distort) message = distort(message, known);
+        Raise(node, new(kind, sender, message));
     }
 
     private void MarkDown(int node, int peer)
@@ -303,7 +299,7 @@ internal sealed partial class ClusterModel
 
     private bool IsNeeded(int node, int peer) => _nodes[node].HasWrite && _nodes[node].Machine!.ReplicatesTo(peer);
 
-    private SlotStatus? GetStatus(int sender, int receiver) => _nodes[sender].Machine?.Statuses[receiver];
+    private StatusMessage? GetStatus(int sender, int receiver) => _nodes[sender].Machine?.Statuses[receiver];
 
     private bool IsRunning(int node) => _nodes[node].Machine is not null;
 
@@ -343,6 +339,6 @@ internal sealed partial class ClusterModel
         public InlineArray3<ScanPhase> Scans;
 
         /// <summary>For each peer, its status that is on the way to this node.</summary>
-        public InlineArray3<SlotStatus?> Delayed;
+        public InlineArray3<StatusMessage?> Delayed;
     }
 }

@@ -43,6 +43,10 @@ public sealed class ExhaustiveCheckTests(ITestOutputHelper output)
     [Trait("Tier", "full")]
     [InlineData(0, "Join Kill")]
     [InlineData(1, "Join Kill")]
+    [InlineData(0, "Leave Leave")]
+    [InlineData(1, "Leave Leave")]
+    [InlineData(0, "Join Leave")]
+    [InlineData(0, "Join Remove")]
     [InlineData(0, "Join Delay")]
     [InlineData(1, "Join Delay")]
     [InlineData(0, "Leave Delay")]
@@ -63,12 +67,18 @@ public sealed class ExhaustiveCheckTests(ITestOutputHelper output)
     [InlineData("owners are not announced", 0, "Join")]
     [InlineData("restarts are not detected", 1, "Kill Restart")]
     [InlineData("transfers are not acknowledged", 0, "Leave")]
+    [InlineData("owners are not introduced", 0, "Join Remove")]
     public void PlantedBug_IsFound(string bug, int replicas, string faults)
     {
-        var options = new ModelOptions(replicas, faults) { Distort = (status, sender) => Plant(bug, status, sender) };
+        var options = new ModelOptions(replicas, faults) { Distort = (sent, sender) => Plant(bug, sent, sender) };
 
         Check(options).ShouldNotBeNull();
     }
+
+    private static StatusMessage Plant(string bug, StatusMessage message, PeerState? sender) =>
+        bug == "owners are not introduced"
+            ? message with { Introduced = null }
+            : message with { Status = Plant(bug, message.Status, sender) };
 
     // Changes a status so that its receiver behaves as if the state machine had the bug.
     private static SlotStatus Plant(string bug, SlotStatus status, PeerState? sender) => bug switch

@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Migration;
 
 namespace Pinyon.Simulation.Tests.SlotMachine;
@@ -6,8 +5,8 @@ namespace Pinyon.Simulation.Tests.SlotMachine;
 /// <summary>One call to a <see cref="SlotStateMachine"/>, as a value under which its result can be cached.</summary>
 /// <param name="Kind">The method that is called.</param>
 /// <param name="Argument">The index of the other node, or the new member list.</param>
-/// <param name="Status">The status that has arrived.</param>
-internal readonly record struct MachineEvent(MachineEventKind Kind, int Argument = 0, SlotStatus? Status = null)
+/// <param name="Message">The status that has arrived.</param>
+internal readonly record struct MachineEvent(MachineEventKind Kind, int Argument = 0, StatusMessage? Message = null)
 {
     private string Peer => OneSlot.Names[Argument];
 
@@ -16,7 +15,8 @@ internal readonly record struct MachineEvent(MachineEventKind Kind, int Argument
         switch (Kind)
         {
             case MachineEventKind.Status or MachineEventKind.StatusFromUnreachablePeer:
-                machine.OnStatus(Peer, Status!, isReachable: Kind is MachineEventKind.Status);
+                string[] introduced = Message!.Introduced is { } name ? [name] : [];
+                machine.OnStatus(Peer, Message.Status, isReachable: Kind is MachineEventKind.Status, introduced);
                 break;
             case MachineEventKind.PeerDown or MachineEventKind.PeerAbsent:
                 machine.OnPeerDown(Peer, isAbsent: Kind is MachineEventKind.PeerAbsent);
@@ -41,9 +41,6 @@ internal readonly record struct MachineEvent(MachineEventKind Kind, int Argument
                 break;
             case MachineEventKind.RoundRequested:
                 machine.OnRoundRequested();
-                break;
-            case MachineEventKind.Tick:
-                machine.OnTick();
                 break;
         }
     }

@@ -14,5 +14,4 @@ internal enum MachineEventKind
     MembersChanged,
     Leaving,
     RoundRequested,
-    Tick,
 }

@@ -1,5 +1,4 @@
 using Pinyon.Cluster.Slots;
-using Pinyon.Messages;
 using Pinyon.Migration;
 using Pinyon.Routing;
 
@@ -38,8 +37,9 @@ internal sealed class MachineState
     public PeerState?[] Peers { get; }
 
     /// <summary>The status for each other node, by node index.</summary>
-    public SlotStatus?[] Statuses =>
-        field ??= Array.ConvertAll(Peers, peer => peer is null ? null : _machine.GetStatus(peer));
+    public StatusMessage?[] Statuses => field ??= Array.ConvertAll(Peers, peer => peer is null
+        ? null
+        : new StatusMessage(_machine.GetStatus(peer), _machine.GetIntroductions(peer).SingleOrDefault()?.Name));
 
     /// <summary>Identifies the state, except for the values of rounds, generations and transfer IDs.</summary>
     public Fingerprint Shape { get; }
@@ -47,8 +47,6 @@ internal sealed class MachineState
     public long Round => _machine.Round;
 
     public bool CanExit { get; }
-
-    public bool IsSettled => _machine.IsSettled;
 
     public bool IsServing => !_machine.Owned.IsEmpty;
 

@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Migration;
 
 namespace Pinyon.Simulation.Tests.SlotMachine;
@@ -23,7 +22,7 @@ internal sealed record ModelOptions(int Replicas, string Faults)
         Budget.Contains(StepKind.Kill) && Budget.Intersect([StepKind.Join, StepKind.Leave, StepKind.Remove]).Any();
 
     /// <summary>Plants a bug by changing each status, given the receiver's state for the sender.</summary>
-    public Func<SlotStatus, PeerState?, SlotStatus>? Distort { get; init; }
+    public Func<StatusMessage, PeerState?, StatusMessage>? Distort { get; init; }
 
     /// <summary>Returns the first state of a process. It is shared, so that its transitions are cached.</summary>
     public MachineState Start(int node, int runId, int members)

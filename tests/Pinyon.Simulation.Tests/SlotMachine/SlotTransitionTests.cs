@@ -66,6 +66,9 @@ public sealed class SlotTransitionTests
     [InlineData(Owner, "A restarts, A prefers another member, the scan completes", Owner)]
     [InlineData(Owner, "A returns", Draining)]
     [InlineData(Owner, "C owns", Owner)]
+    [InlineData(None, "C owns, C transfers", Owner)]
+    [InlineData(None, "C owns, C transfers, A returns", Draining)]
+    [InlineData(None, "C owns, C transfers, A prefers another member", Owner)]
 
     [InlineData(Sealed, "A is down", Owner)]
     [InlineData(Sealed, "A leaves", Owner)]
@@ -126,7 +129,7 @@ public sealed class SlotTransitionTests
             "the flush completes" => () => _machine.OnFlushCompleted("A", a.Flush.ShouldNotBeNull()),
             "the old flush completes" => () => _machine.OnFlushCompleted("A", earlier!.Flush.ShouldNotBeNull()),
             "the flush times out" => () => _machine.OnFlushTimedOut("A", a.Flush.ShouldNotBeNull()),
-            "A transfers" => () => Receive("A", status with { Transfer = transfer }),
+            "A transfers" or "C transfers" => () => Receive(sender, status with { Transfer = transfer }),
             "A transfers to an earlier process" => () =>
                 Deliver("A", Acknowledge("A", status with { Transfer = transfer }) with { AcknowledgedRunId = 6 }),
             "A transfers for an earlier generation" => () =>
@@ -166,6 +169,6 @@ public sealed class SlotTransitionTests
     private void Deliver(string sender, SlotStatus status)
     {
         _statuses[sender] = status;
-        _machine.OnStatus(sender, status, isReachable: true);
+        _machine.OnStatus(sender, status, isReachable: true, introduced: []);
     }
 }

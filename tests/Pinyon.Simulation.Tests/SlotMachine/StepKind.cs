@@ -13,9 +13,6 @@ internal enum StepKind
     /// <summary>The node gets the current member list.</summary>
     UpdateMembers,
 
-    /// <summary>A second passes. The model assumes that a member list reaches all nodes within that time.</summary>
-    Tick,
-
     /// <summary>The node finds that a peer which is not running does not reply.</summary>
     DetectDown,
 

@@ -180,6 +180,39 @@ public sealed class DifferentViewsTests
         });
 
     [Fact]
+    public void Join_WhileARemovedMemberStillServes_AsksThatMemberInsteadOfTakingOver() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("ab", 'a'), ("bc", 'c'));
+            await cluster.SetAsync('a', key, "value");
+            cluster.SetAt('b', "bc");
+            cluster.Start("c", "bc");
+            await cluster.PassAsync(10_000);
+
+            await ShouldReadWhatTheyWriteAsync(cluster, "abc", key);
+
+            await cluster.ChangeAsync("bc");
+            await ShouldReadWhatTheyWriteAsync(cluster, "abc", key);
+            cluster.ShouldBeSettled("bc");
+        });
+
+    [Fact]
+    public void Join_OfTwoNodesThatDoNotListEachOther_KeepsOneOwner() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyOf(("ab", 'a'), ("abc", 'c'), ("abd", 'd'));
+            await cluster.SetAsync('a', key, "value");
+            cluster.Start("c", "abc");
+            cluster.Set("abc");
+            while (!cluster['c'].View.IsServing(key.Slot)) await cluster.PassAsync(1);
+
+            cluster.Start("d", "abd");
+            await cluster.PassAsync(10_000);
+
+            await ShouldReadWhatTheyWriteAsync(cluster, "abcd", key);
+        });
+
+    [Fact]
     public void Read_AtThePendingOwnerBeforeItKnowsOfTheChange_IsServedByTheCurrentOwner() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
