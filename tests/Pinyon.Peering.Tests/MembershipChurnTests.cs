@@ -18,6 +18,8 @@ public sealed class MembershipChurnTests : IAsyncLifetime
     /// </summary>
     private const int Rounds = 200;
 
+    private const int WarmUpRounds = 10;
+
     private const int TooLargeForAPeerConnection = 200_000;
 
     /// <summary>The allowed memory growth. Leaking the views of all rounds would cost 50 MB.</summary>
@@ -56,7 +58,7 @@ public sealed class MembershipChurnTests : IAsyncLifetime
     [Fact]
     public async Task Member_ThatJoinsAndLeavesHundredsOfTimes_LeavesNeitherMemoryNorThreadsNorSockets()
     {
-        for (int round = 0; round < 10; round++) await JoinAndLeaveAsync(round);
+        await WarmUpAsync();
         await ClosedAsync();
         (int threads, int sockets) = (Threads(), Sockets());
         long memory = Memory();
@@ -72,6 +74,21 @@ public sealed class MembershipChurnTests : IAsyncLifetime
         await EventuallyAsync(() => Sockets() <= sockets + 4, () => $"{sockets} sockets became {Sockets()}");
         await EventuallyAsync(() => Alive(links) <= 3, () => $"{Alive(links)} of {Rounds} links are in memory");
         await EventuallyAsync(() => Memory() <= memory + MaxMemoryGrowth, () => $"{memory} bytes became {Memory()}");
+    }
+
+    private async Task WarmUpAsync()
+    {
+        for (int round = 0; round < WarmUpRounds; round++)
+        {
+            try
+            {
+                await JoinAndLeaveAsync(round);
+            }
+            catch (CacheException) when (round < WarmUpRounds / 2)
+            {
+                // On a busy machine, compiling the code of the first requests takes longer than the request timeout.
+            }
+        }
     }
 
     [MethodImpl(MethodImplOptions.NoInlining)]
