@@ -32,19 +32,28 @@ internal sealed class SlotStateMachine
     //    4  All entries were flushed to the new owner.    9  The transfer is acknowledged.
     //    5  The preferred member owns the slot too.      10  The target is lost after the transfer was sent.
     //
+    // Transition 2 follows 4 and 9 at once if the new owner does not replicate the slot here.
+    //
     //   Owner      Serves the slot, and keeps the first members of its preference list synced.
     //   Sealed     Has stopped serving, flushes its last writes to the preferred member, and transfers the slot.
     //   Replica    Stores the entries that an owner sends. If that owner is lost, the replica starts draining.
     //   Draining   Has entries that the slot's owner may lack, and sends them to that owner.
     //   None       Stores no entries. Leftover entries are dropped (see SlotDropper).
     //
+    // A node claims the slots that are Owner or Sealed. Sealed slots are recorded with their target, in PeerState.
+    // Replica slots are those that are stored, but neither claimed nor draining.
+    //
+    // A member is synced in a slot once this node has sent it all entries, and the member then has a complete copy. A
+    // member that drops entries while it considers their sender down changes its generation for that sender, which
+    // then sends all entries again.
+    //
     // The preferred member of a slot is the first one in its preference list that is neither leaving nor unreachable
     // (see Placement). A slot that no reachable member owns is taken over by its heir: the first member with a complete
     // copy, or else the preferred member. A fallback node is simply the owner of a slot that it has taken over.
     //
-    // The heir takes over at once if the owner was lost. Otherwise it first asks all members for their status twice,
-    // because one round could miss a slot that is moving between two of them. Members introduce the owners that the
-    // heir's member list may lack, and the heir asks those too.
+    // The heir takes over at once if the owner was lost. Otherwise it first runs two rounds, in each of which it asks
+    // all members for their status, because one round could miss a slot that is moving between two of them. Members
+    // introduce the owners that the heir's member list may lack, and the heir asks those too.
     //
     // A slot has two owners only if a running member was considered down, if no member knows both, or if the owner was
     // lost while members joined or left. Both then have writes, so the one that is not preferred drains to the other,
@@ -59,8 +68,10 @@ internal sealed class SlotStateMachine
     private SlotTable _table;
     private (int Min, int Max) _replicaCounts;
     private Placement? _placement;
-    private Dictionary<string, SlotSet> _heirs = [];
     private long _lastId;
+
+    /// <summary>The ownerless slots that each member is expected to take over, so requests go to that member.</summary>
+    private Dictionary<string, SlotSet> _heirs = [];
 
     /// <summary>
     /// The slots whose transfer the current event has completed. Their new owner may already have changed.
@@ -101,7 +112,10 @@ internal sealed class SlotStateMachine
     /// <summary>The slots that this node would take over, and that have had no owner since the round began.</summary>
     public SlotSet OwnerlessInThisRound { get; private set; } = SlotSet.Empty;
 
-    /// <summary>The slots that this node would take over, and that have had no owner for a whole round.</summary>
+    /// <summary>
+    /// The slots that had no owner during the previous round. This node takes them over if they have none during the
+    /// current round either.
+    /// </summary>
     public SlotSet OwnerlessInLastRound { get; private set; } = SlotSet.Empty;
 
     /// <inheritdoc cref="SlotStatus.Round"/>
@@ -377,20 +391,20 @@ internal sealed class SlotStateMachine
     // Applies the transitions that follow from the current state, whichever event has caused it.
     private void Step()
     {
-        // 1. Take over the slots that have no owner.
+        // 1. Take over: become the owner of the slots that have none, and whose heir is this node.
         UpdatePlacement();
         SlotSet ownerless = Ownerless;
         TakeOver(ownerless);
 
-        // 2. Hand over the slots that another member should own.
+        // 2. Migrate or drain: hand over the slots that another member should own.
         foreach (PeerState peer in Peers) HandOver(peer);
 
-        // 3. Choose the members that receive this node's writes, and send them the entries that they lack.
+        // 3. Replicate: choose the members that receive this node's writes, and send them the entries that they lack.
         SlotSet claimed = Claimed;
         ChooseReplicas(claimed);
         foreach (PeerState peer in Peers) RequestScanAndFlush(peer);
 
-        // 4. Drop the slots in which this node has no role.
+        // 4. Retain: drop the slots in which this node has no role.
         UpdateStored(claimed | Draining, ownedElsewhere: Union(UpPeers, peer => peer.Owned) | _transferred);
         _transferred = SlotSet.Empty;
 
@@ -406,12 +420,15 @@ internal sealed class SlotStateMachine
 
     private void TakeOver(SlotSet ownerless)
     {
+        // Find each slot's heir.
         Lost &= ownerless;
         _heirs = _placement!.SelectFirstCopies(ownerless, GetComplete);
         SlotSet uncopied = ownerless - Union(_heirs.Values, slots => slots);
         foreach (PeerState peer in UpPeers) AddHeir(peer.Name, uncopied);
         AddHeir(_name, uncopied);
 
+        // Take over the lost slots at once, and the others after two rounds. The loop repeats only if no member is up,
+        // because a round then ends as soon as it starts.
         SlotSet inherited = _heirs[_name];
         SlotSet candidates = inherited | (uncopied & GetUnwantedSlots());
         SlotSet taken = inherited & Lost;
@@ -525,14 +542,15 @@ internal sealed class SlotStateMachine
         peer.Flush = toFlush.IsEmpty ? null : new SyncRequest(toFlush, isMigration);
     }
 
-    // This is the one rule for retaining entries. A slot's entries stay while this node has a role in the slot, while
-    // an owner replicates it here, or until it has an owner again.
+    // This is the one rule for retaining entries. This node retains a slot's entries while it claims or drains the
+    // slot, while an owner replicates the slot here, and while the slot has no owner.
     private void UpdateStored(SlotSet held, SlotSet ownedElsewhere)
     {
         ReplicaSlots before = Stored;
         Stored = UpPeers.Aggregate((before - ownedElsewhere) | held, (all, peer) => all | peer.Status!.Replicated);
         Complete = (Complete | Claimed | Union(UpPeers, peer => peer.Status!.Synced)) & Stored.Any;
 
+        // An unreachable owner assumes that this node still has its entries. A new generation tells it otherwise.
         SlotSet dropped = before.GetSlotsMissingFrom(Stored);
         foreach (PeerState peer in Peers.Where(peer => peer is { IsUp: false, Status: not null }))
         {
