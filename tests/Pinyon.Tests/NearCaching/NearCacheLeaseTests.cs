@@ -86,7 +86,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     });
 
     [Fact]
-    public async Task Lease_ThatExpired_IsNotGrantedAgainForTenSeconds()
+    public void Lease_ThatExpired_IsNotGrantedAgainForTenSeconds() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync('a', "one");
         await _cluster.NearCacheAsync('b');
@@ -94,6 +94,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
         _cluster.Advance(1100);
         _cluster.Set('a', InProcessLinkState.Up);
         (await _cluster['b'].View.FindLink("a")!.AnswersNowAsync()).ShouldBeTrue();
+        await _cluster.PassAsync(1); // b may have taken the slot over, and hands it back
 
         _cluster['b'].Statistics.LeasesLost.ShouldBe(1);
         for (int i = 0; i < 9; i++)
@@ -104,7 +105,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
 
         _cluster.Advance(1000);
         await _cluster.NearCacheAsync('b');
-    }
+    });
 
     [Fact]
     public async Task Lease_WhoseReplyTookLong_IsCountedFromSending()
