@@ -399,6 +399,14 @@ internal static class LimitTable
         },
         new()
         {
+            Resource = "Slot status messages to one member",
+            Bound = "One request in flight, with at most ten slot bitmaps of 2 KB",
+            Time = "{PeerSession.ReplyTimeout} for each request",
+            WhenFull = "Only the latest status is sent next",
+            Test = "MigrationFaultTests.Status_ThatChangesWhileAMemberIsSlow_HasOneRequestInFlight",
+        },
+        new()
+        {
             Resource = "Processes outside the member list whose slot status this node tracks",
             Bound = "{SlotCoordinator.MaxUnlistedPeers}",
             Time = "Until the process is unreachable, and no writes are queued for it",

@@ -31,6 +31,34 @@ public sealed class MigrationFaultTests
         await ShouldHaveAllAsync(cluster, "ac");
     });
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void Source_ThatDiesHalfwayThroughItsScan_LosesOnlyUnsentEntriesWithoutAReplica(int replicas) =>
+        Run("ab", replicas: replicas, test: async cluster =>
+        {
+            CacheKey[] keys = [.. ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(Count)];
+            foreach (CacheKey key in keys) await cluster.SetAsync('a', key, "value");
+            int batches = 0;
+            cluster.Transport.BeforeDelivery = (_, request) =>
+                request.Operation is PeerOperation.Replicate && ++batches > 3
+                    ? throw new PeerException(PeerFailure.TimedOut, "It takes too long.")
+                    : default;
+            cluster.Start("c", "abc");
+            await cluster.ChangeAsync("abc");
+            await cluster.PassAsync(500);
+            int received = keys.Count(key => cluster.StoredAt('c', key) is not null);
+            received.ShouldBeInRange(1, Count - 1);
+
+            await cluster.StopAsync('a');
+            cluster.Transport.BeforeDelivery = null;
+            await cluster['b'].PingAsync("a");
+            await cluster.PassAsync(5_000);
+
+            keys.ShouldAllBe(key => cluster['c'].View.IsServing(key.Slot));
+            keys.Count(key => cluster.StoredAt('c', key) is not null).ShouldBe(replicas == 0 ? received : Count);
+        });
+
     [Fact]
     public void Transfer_RepeatedAfterItsTargetHasLeft_IsIgnored() => Run("abc", async cluster =>
     {
@@ -83,6 +111,30 @@ public sealed class MigrationFaultTests
         arrival.SetResult();
         await leave;
         await ShouldHaveAllAsync(cluster, "b");
+    });
+
+    [Fact]
+    public void Status_ThatChangesWhileAMemberIsSlow_HasOneRequestInFlight() => Run("ab", async cluster =>
+    {
+        var arrival = new TaskCompletionSource();
+        List<SlotStatus> sent = [];
+        cluster.Transport.BeforeDelivery = async (to, request) =>
+        {
+            if (to.Name != "b" || request.Items is not [{ Detail: SlotStatusMessage message }]) return;
+            sent.Add(message.Status);
+            await arrival.Task;
+        };
+
+        foreach (string members in (string[])["abc", "abcd", "abcde"])
+        {
+            cluster.SetAt('a', members);
+            await cluster.PassAsync(100);
+        }
+
+        sent.Count.ShouldBe(1);
+        arrival.SetResult();
+        await cluster.PassAsync(1);
+        sent[1].RingChecksum.ShouldBe(cluster['a'].RingChecksum);
     });
 
     [Fact]
