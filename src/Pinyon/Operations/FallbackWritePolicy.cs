@@ -22,7 +22,7 @@ internal static class FallbackWritePolicy
 
     /// <summary>
     /// Pings the owners and earlier fallback nodes of the request's slots, to find out whether they are really
-    /// unreachable. Completes when this node has taken over the slots that are its due.
+    /// unreachable. Completes when this node has taken over the slots whose heir it is.
     /// </summary>
     public static async ValueTask ProbePredecessorsAsync(ClusterView view, PeerRequest request)
     {

@@ -14,8 +14,9 @@ namespace Pinyon.Operations;
 /// which entries count as removed. <see cref="InvalidationSweeper"/> frees their memory later.
 /// </summary>
 /// <remarks>
-/// Entries are invalidated when the group is cleared on any member, when one of their tags or a prefix of their key is
-/// removed, or when this node is no longer responsible for their slot.
+/// Entries are invalidated when the group is cleared on any member, or when one of their tags or a prefix of their key
+/// is removed. When a slot changes its owner, this class detaches the slot's loads, and <see cref="SlotDropper"/> drops
+/// its entries.
 /// </remarks>
 /// <param name="group">The group's name.</param>
 /// <param name="watermarks">The group's invalidation watermarks.</param>

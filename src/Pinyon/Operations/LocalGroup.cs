@@ -199,7 +199,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <summary>Runs the transactions on this group's keys.</summary>
     public TransactionRunner Transactions { get; }
 
-    /// <summary>Invalidates entries in bulk after a clear, a tag removal or a change of slot ownership.</summary>
+    /// <summary>Invalidates entries in bulk after a clear, or a removal by tag or key prefix.</summary>
     public GroupInvalidator Invalidator { get; }
 
     /// <summary>

@@ -17,23 +17,25 @@ internal sealed class SlotDropper(InvalidationWatermarks watermarks, ViewPublish
     // slot again, or is asked for it as a fallback node, they are dropped at once.
 
     private readonly Lock _lock = new();
-    private readonly List<Leftover> _leftovers = [];
     private SlotSet _stored = SlotSet.Empty;
+
+    /// <summary>The slots that have entries from a former role, and when the last of those roles ended.</summary>
+    private SlotSet _leftovers = SlotSet.Empty;
+    private long _lastRoleEndedAt;
+
+    /// <summary>The slots that have entries from fallback loads, and when the first of those was stored.</summary>
+    private SlotSet _loaded = SlotSet.Empty;
+    private long _firstLoadedAt;
 
     /// <summary>Sets the slots whose entries are retained. Call it before a view with new slots is published.</summary>
     public void SetStoredSlots(SlotSet stored)
     {
         lock (_lock)
         {
-            for (int i = 0; i < _leftovers.Count; i++)
-            {
-                Leftover leftover = _leftovers[i];
-                if (!leftover.IsFallbackLoad) watermarks.RaiseSlots(leftover.Slots & stored, node.Clock.Next());
-                _leftovers[i] = leftover with { Slots = leftover.Slots - stored };
-            }
-
-            SlotSet lost = _stored - stored;
-            if (!lost.IsEmpty) _leftovers.Add(new Leftover(lost, node.Time.Now, IsFallbackLoad: false));
+            Drop(_leftovers & stored);
+            if (!(_stored - stored).IsEmpty) _lastRoleEndedAt = node.Time.Now;
+            _leftovers = (_leftovers | _stored) - stored;
+            _loaded -= stored;
             _stored = stored;
         }
     }
@@ -47,28 +49,16 @@ internal sealed class SlotDropper(InvalidationWatermarks watermarks, ViewPublish
         if (Volatile.Read(ref _stored).Contains(slot)) return;
         lock (_lock)
         {
-            if (_stored.Contains(slot)) return;
-            int index = _leftovers.FindIndex(static leftover => leftover.IsFallbackLoad);
-            if (index < 0) _leftovers.Add(new Leftover(SlotSet.Of([slot]), node.Time.Now, IsFallbackLoad: true));
-            else _leftovers[index] = _leftovers[index] with { Slots = _leftovers[index].Slots | SlotSet.Of([slot]) };
+            if (_loaded.IsEmpty) _firstLoadedAt = node.Time.Now;
+            _loaded |= SlotSet.Of([slot]) - _stored;
         }
     }
 
     /// <summary>Drops the entries that are left over from a former role in a slot, without the delay.</summary>
     public void DropLeftovers(int slot)
     {
-        if (Volatile.Read(ref _stored).Contains(slot)) return;
-        lock (_lock)
-        {
-            for (int i = 0; i < _leftovers.Count; i++)
-            {
-                Leftover leftover = _leftovers[i];
-                if (leftover.IsFallbackLoad || !leftover.Slots.Contains(slot)) continue;
-                var dropped = SlotSet.Of([slot]);
-                watermarks.RaiseSlots(dropped, node.Clock.Next());
-                _leftovers[i] = leftover with { Slots = leftover.Slots - dropped };
-            }
-        }
+        if (!Volatile.Read(ref _leftovers).Contains(slot)) return;
+        lock (_lock) _leftovers -= Drop(_leftovers & SlotSet.Of([slot]));
     }
 
     /// <summary>Drops the entries whose delay has passed.</summary>
@@ -77,13 +67,15 @@ internal sealed class SlotDropper(InvalidationWatermarks watermarks, ViewPublish
         lock (_lock)
         {
             long dueSince = node.Time.Now - (long)views.OldViewTimeout.TotalMilliseconds;
-            while (_leftovers is [var oldest, ..] && oldest.Since <= dueSince)
-            {
-                watermarks.RaiseSlots(oldest.Slots, node.Clock.Next());
-                _leftovers.RemoveAt(0);
-            }
+            if (_lastRoleEndedAt <= dueSince) _leftovers -= Drop(_leftovers);
+            if (_firstLoadedAt <= dueSince) _loaded -= Drop(_loaded);
         }
     }
 
-    private sealed record Leftover(SlotSet Slots, long Since, bool IsFallbackLoad);
+    // Invalidates the entries of the slots, and returns the slots.
+    private SlotSet Drop(SlotSet slots)
+    {
+        if (!slots.IsEmpty) watermarks.RaiseSlots(slots, node.Clock.Next());
+        return slots;
+    }
 }

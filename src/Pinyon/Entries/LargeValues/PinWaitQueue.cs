@@ -9,8 +9,10 @@ namespace Pinyon.Entries.LargeValues;
 internal sealed class PinWaitQueue
 {
     // Only the first caller in the queue tries to get memory; the others wait for their turn. It tries again whenever
-    // memory is released. It also tries every 100 ms, because an attempt can abort another caller's transfer that has
-    // become too slow in the meantime. A release that happens while nobody is waiting wakes the next waiter.
+    // memory is released. A release that happens while nobody is waiting wakes the next waiter.
+    //
+    // The first caller also tries every 100 ms, because two events have no signal: another caller's transfer becomes
+    // slow enough to be aborted, and the store gains space, for example by a removal or from another group.
 
     private static readonly TimeSpan RetryInterval = TimeSpan.FromMilliseconds(100);
 
