@@ -25,6 +25,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     private int _state;
     private PeerHello _hello = PeerHello.Unknown;
     private ulong _lastRingChecksum;
+    private ulong _implausibleClock;
     private volatile bool _isClosed;
     private volatile SlotStatus? _status;
 
@@ -86,10 +87,14 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     public bool IsLeaving => _status is { IsLeaving: true };
 
     /// <summary>
-    /// Whether slots and replicas can be sent to the member now: it is not down, is not leaving, and is still in the
-    /// cluster.
+    /// Whether the member can own slots now: it is not down, is not leaving, and is still in the cluster.
     /// </summary>
     public bool CanAcceptSlots => State is not LinkState.Down && !IsLeaving && !IsClosed;
+
+    /// <summary>
+    /// The member's clock in its latest reply if that is too far ahead for this node's clock to follow, or else 0.
+    /// </summary>
+    public ulong ImplausibleClock => Volatile.Read(ref _implausibleClock);
 
     public LinkState State => (LinkState)Volatile.Read(ref _state);
 
@@ -181,6 +186,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     void IPeerObserver.OnReply(PeerReply reply)
     {
         _node.Clock.Observe(reply.Clock);
+        ulong implausibleClock = _node.Clock.IsPlausible(reply.Clock) ? 0 : reply.Clock;
+        if (ImplausibleClock != implausibleClock) Volatile.Write(ref _implausibleClock, implausibleClock);
         if (Volatile.Read(ref _lastRingChecksum) != reply.RingChecksum)
         {
             Volatile.Write(ref _lastRingChecksum, reply.RingChecksum);

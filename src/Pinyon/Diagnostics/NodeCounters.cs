@@ -18,6 +18,12 @@ internal sealed class NodeCounters
 
     public StripedCounter WritesPastDeadline { get; } = new();
 
+    public StripedCounter SlotsMigrated { get; } = new();
+
+    public StripedCounter EntriesMigrated { get; } = new();
+
+    public StripedCounter BytesMigrated { get; } = new();
+
     public StripedCounter EntriesDroppedAfterOutage { get; } = new();
 
     public StripedCounter LeaseWaits { get; } = new();

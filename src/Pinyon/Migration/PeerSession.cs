@@ -23,6 +23,8 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
 
     private readonly Lock _lock = new();
     private SlotStatusMessage? _message;
+
+    /// <summary>The sequence number of the status for whose delivery a scan waits.</summary>
     private ulong _awaitedSequence;
     private ulong _deliveredSequence;
     private TaskCompletionSource _delivered = new();
@@ -30,7 +32,11 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     private bool _isSending;
     private bool _isDisposed;
     private (ulong RunId, ulong Sequence)? _received;
+
+    /// <summary>The run ID of the member's replaced process, whose delayed messages are ignored.</summary>
     private ulong? _previousRunId;
+
+    /// <summary>The number of times that the member's run ID has changed.</summary>
     private long _replacements;
 
     /// <summary>The member, as last seen in the member list or in its own status.</summary>
@@ -88,7 +94,8 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     }
 
     /// <summary>
-    /// Returns the status for a reply. It then needs no request, because the member repeats a failed one.
+    /// Returns the status for a reply, and cancels the pending request that would carry the same status. If the reply
+    /// is lost, the member repeats its own request.
     /// </summary>
     public SlotStatusMessage? CreateReply()
     {
@@ -102,7 +109,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         }
     }
 
-    /// <summary>Returns false for a message that a later one of the member has overtaken.</summary>
+    /// <summary>Returns false if a later message or a later process of the member has been seen.</summary>
     public bool TryAccept(SlotStatusMessage message)
     {
         ulong runId = message.Status.RunId;

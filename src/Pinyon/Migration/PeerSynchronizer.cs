@@ -30,6 +30,8 @@ internal sealed class PeerSynchronizer(
     private CancellationTokenSource? _scanCancellation;
     private CancellationTokenSource? _flushCancellation;
     private volatile SlotScan? _migrationScan;
+
+    /// <summary>The totals of the ended migration scans that the log has not reported yet.</summary>
     private (long Entries, long Bytes) _unlogged;
 
     /// <summary>The latest scan of the running migration to the member, or null.</summary>
@@ -72,10 +74,11 @@ internal sealed class PeerSynchronizer(
             // Two owners of a slot can disagree until the scan completes, so such a scan runs at full speed.
             IsThrottled = () =>
                 request.IsMigration && (_peer.Owned & request.Slots).IsEmpty && coordinator.MayThrottle(startedAt),
+            MigrationCounters = request.IsMigration ? node.Counters : null,
         };
         if (request.IsMigration)
         {
-            coordinator.CountMigrated(TakeMigrationScan());
+            EndMigrationScan();
             _migrationScan = scan;
         }
 
@@ -136,22 +139,19 @@ internal sealed class PeerSynchronizer(
 
         long migratedSlots = peer.MigratedSlotCount - before.MigratedSlotCount;
         bool isIdle = peer.Migrating.IsEmpty && peer.Scan?.IsMigration is not true;
-        if (isIdle) coordinator.CountMigrated(TakeMigrationScan());
+        if (isIdle) EndMigrationScan();
         if (migratedSlots > 0)
         {
-            coordinator.CountMigrated(new MigrationStatistics { SlotsMigrated = migratedSlots });
+            node.Counters.SlotsMigrated.Add(migratedSlots);
             NodeLog.MigrationCompleted(node.Logger, (int)migratedSlots, name, _unlogged.Entries, _unlogged.Bytes);
         }
 
         if (isIdle || migratedSlots > 0) _unlogged = default;
     }
 
-    private MigrationStatistics TakeMigrationScan()
+    private void EndMigrationScan()
     {
-        if (_migrationScan is not { } scan) return default;
-        var sent = new MigrationStatistics { Entries = scan.Entries, Bytes = scan.Bytes };
+        if (_migrationScan is { } scan) _unlogged = (_unlogged.Entries + scan.Entries, _unlogged.Bytes + scan.Bytes);
         _migrationScan = null;
-        _unlogged = (_unlogged.Entries + sent.Entries, _unlogged.Bytes + sent.Bytes);
-        return sent;
     }
 }

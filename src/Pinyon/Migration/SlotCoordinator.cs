@@ -50,7 +50,6 @@ internal sealed class SlotCoordinator(
     private readonly ConcurrentDictionary<string, PeerSession> _sessions = new(StringComparer.Ordinal);
     private volatile SlotStateMachine? _machine;
     private TaskCompletionSource _published = new();
-    private MigrationStatistics _totals;
     private bool _hasChanged;
     private ulong _sequence = node.Clock.Now;
     private long _repeatedAt;
@@ -64,24 +63,15 @@ internal sealed class SlotCoordinator(
     public bool HasStarted => _machine is not null;
 
     /// <summary>The slots that are migrating and importing now, and the totals since the node started.</summary>
-    public MigrationStatistics Statistics
+    public MigrationStatistics Statistics => new()
     {
-        get
-        {
-            SlotStates states = views.Current.States;
-            lock (_lock)
-            {
-                return _totals with
-                {
-                    SlotsMigrating = states.Migrating.Count,
-                    SlotsImporting = states.Importing.Count,
-                    Entries = _totals.Entries + MigrationScans.Sum(scan => scan.Entries),
-                    Bytes = _totals.Bytes + MigrationScans.Sum(scan => scan.Bytes),
-                    EntriesDropped = node.Counters.EntriesDroppedAfterOutage.Value,
-                };
-            }
-        }
-    }
+        SlotsMigrating = views.Current.States.Migrating.Count,
+        SlotsImporting = views.Current.States.Importing.Count,
+        SlotsMigrated = node.Counters.SlotsMigrated.Value,
+        Entries = node.Counters.EntriesMigrated.Value,
+        Bytes = node.Counters.BytesMigrated.Value,
+        EntriesDropped = node.Counters.EntriesDroppedAfterOutage.Value,
+    };
 
     /// <summary>The latest scan of each running migration.</summary>
     public IEnumerable<SlotScan> MigrationScans =>
@@ -207,8 +197,7 @@ internal sealed class SlotCoordinator(
                 decisions = TakeDecisionsLocked(_machine!);
             }
 
-            // Publishing waits for the writes to the slots that this node no longer serves. Only then may a flush
-            // start.
+            // A flush must not start until the running writes to its slots have ended. Publishing waits for them.
             await views.PublishStatesAsync(decisions.States);
             CarryOut(decisions, sendsStatus: true);
             published = Interlocked.Exchange(ref _published, new TaskCompletionSource());
@@ -242,6 +231,7 @@ internal sealed class SlotCoordinator(
 
     // The following members are for PeerSession and PeerSynchronizer.
 
+    /// <summary>Handles a member's status, from a request or a reply.</summary>
     internal Task OnStatusAsync(SlotStatusMessage message) => ApplyAsync(machine =>
     {
         PeerSession session = GetSessionLocked(message.Sender);
@@ -296,19 +286,6 @@ internal sealed class SlotCoordinator(
         return !node.IsLeaving && scanStartedAt > windowStart && Volatile.Read(ref _lastLossAt) < windowStart;
     }
 
-    internal void CountMigrated(MigrationStatistics more)
-    {
-        lock (_lock)
-        {
-            _totals = _totals with
-            {
-                SlotsMigrated = _totals.SlotsMigrated + more.SlotsMigrated,
-                Entries = _totals.Entries + more.Entries,
-                Bytes = _totals.Bytes + more.Bytes,
-            };
-        }
-    }
-
     /// <summary>Passes an event to the state machine, and completes when its decisions have been published.</summary>
     internal Task ApplyAsync(Action<SlotStateMachine> raise)
     {
@@ -336,6 +313,7 @@ internal sealed class SlotCoordinator(
         }
     }
 
+    // Ticks run far more often than MinPause, so a longer gap means that this process was paused.
     private void DetectPause(long now)
     {
         long pause = now - Volatile.Read(ref _runningAt);
@@ -351,6 +329,7 @@ internal sealed class SlotCoordinator(
         Volatile.Write(ref _runningAt, now);
     });
 
+    // Applies the timeouts of an unreachable member, and repeats the status to a reachable member.
     private void CheckPeerLocked(PeerState peer, PeerSession session, long now)
     {
         var downtime = TimeSpan.FromMilliseconds(now - (session.DownSince ?? now));

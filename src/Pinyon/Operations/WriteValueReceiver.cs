@@ -34,7 +34,7 @@ internal sealed class WriteValueReceiver(
 
         // For a replicated value, fail immediately instead of waiting for free store memory. The sending owner holds
         // some of its own limited memory while it sends, so two owners that wait for each other could deadlock (see
-        // ReplicationCall).
+        // ReplicationSender).
         TimeSpan timeout = request.Operation is PeerOperation.Replicate ? TimeSpan.Zero : request.BudgetTimeout;
         (UncommittedEntry? uncommitted, BeginWriteStatus status) = await largeValueWriter.ReceiveAsync(
             item.Key, CreatePrefixBytes(request.Operation, item), item.Stream!, timeout, cancellationToken);

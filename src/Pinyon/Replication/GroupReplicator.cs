@@ -175,8 +175,8 @@ internal sealed class GroupReplicator(
 
         // 3. Stream a large value, or resolve a replica's refusal. Sending a state twice is harmless.
         PeerResult[] results = [new(PeerStatus.Stored, Version: write.Version)];
-        ReplicationOutcome[]? conflict = conflictingVersion == 0 ? null : [new(conflictingVersion, needsResend)];
-        await ReplicateWithRetriesAsync([write with { ItemIndex = 0 }], results, deadline, conflict);
+        ReplicaWrite retry = Reissue(write with { ItemIndex = 0 }, conflictingVersion, results);
+        if (needsResend || retry.Version != write.Version) await ReplicateWithRetriesAsync([retry], results, deadline);
         return results[0].Version;
     }
 
@@ -195,7 +195,6 @@ internal sealed class GroupReplicator(
         out bool hasMoreReplicas)
     {
         ClusterView view = views.Current;
-        PeerHeader header = ReplicationCall.CreateHeader(view, node.Clock.Now);
         int callCount = 0;
         hasMoreReplicas = false;
         foreach (PeerSlots peer in view.States.Recipients)
@@ -203,8 +202,8 @@ internal sealed class GroupReplicator(
             if (SelectOrMark(view, peer, write) is not { } replica) continue;
             hasMoreReplicas = callCount == calls.Length;
             if (hasMoreReplicas) break;
-            var request = new PeerRequest(PeerOperation.Replicate, options.Name, header, items);
-            calls[callCount++] = (peer.Member.Name, replica.SendAsync(request, timeout, CancellationToken.None));
+            ValueTask<PeerReply> reply = Sender.CallAsync(replica, PeerOperation.Replicate, items, timeout, default);
+            calls[callCount++] = (peer.Member.Name, reply);
         }
 
         return callCount;
@@ -247,40 +246,62 @@ internal sealed class GroupReplicator(
         }
     }
 
-    // Sends the writes until no replica reports a conflict or refuses them. If the caller has already made the
-    // first attempt, it passes the outcomes.
+    // Sends the writes until no replica reports a conflict or refuses them.
     private async ValueTask ReplicateWithRetriesAsync(
-        List<ReplicaWrite> pending, PeerResult[] results, Deadline deadline, ReplicationOutcome[]? outcomes = null)
+        List<ReplicaWrite> writes, PeerResult[] results, Deadline deadline)
     {
-        var refusalDeadline =
-            Deadline.After(timeout < RefusalTimeout ? timeout : RefusalTimeout, node.TimeProvider);
-        while (pending.Count > 0)
+        var refusalDeadline = Deadline.After(timeout < RefusalTimeout ? timeout : RefusalTimeout, node.TimeProvider);
+        while (writes.Count > 0)
         {
-            outcomes ??= await ReplicateAsync(pending, refusalDeadline.Remaining > TimeSpan.Zero, deadline);
-            List<ReplicaWrite> retries = [];
-            for (int i = 0; i < outcomes.Length; i++)
+            ClusterView view = views.Current;
+            bool mayWait = refusalDeadline.Remaining > TimeSpan.Zero;
+            List<Rejection>[] byReplica = await Task.WhenAll(
+                view.States.Recipients.Select(peer => SendToReplicaAsync(view, peer, writes, mayWait, deadline)));
+            Rejection[] all = [.. byReplica.SelectMany(static rejections => rejections)];
+
+            writes = [];
+            foreach (IGrouping<ReplicaWrite, Rejection> rejections in all.GroupBy(static each => each.Write))
             {
-                ulong conflictingVersion = outcomes[i].ConflictingVersion;
-                ulong previousVersion = 0;
-                ulong version = conflictingVersion == 0
-                    ? 0
-                    : entries.Reissue(pending[i], conflictingVersion, out previousVersion);
-                if (version != 0)
-                {
-                    UpdateVersion(results, pending[i].ItemIndex, previousVersion, version);
-                    retries.Add(pending[i] with { Version = version });
-                }
-                else if (outcomes[i].IsRefused)
-                {
-                    retries.Add(pending[i]);
-                }
+                ReplicaWrite retry = Reissue(rejections.Key, rejections.Max(each => each.ConflictingVersion), results);
+                if (retry != rejections.Key || rejections.Any(each => each.IsRefusal)) writes.Add(retry);
             }
 
-            bool mustWait = Array.Exists(outcomes, static outcome => outcome.IsRefused);
-            if (mustWait) await Task.Delay(RefusalRetryDelay, node.TimeProvider);
-            pending = retries;
-            outcomes = null;
+            if (all.Any(each => each.IsRefusal)) await Task.Delay(RefusalRetryDelay, node.TimeProvider);
         }
+    }
+
+    // Sends a member the writes that must wait for it, and returns those that the writer has to send again. The member
+    // gets the other writes that it lacks through its stream.
+    private async Task<List<Rejection>> SendToReplicaAsync(
+        ClusterView view, PeerSlots peer, List<ReplicaWrite> writes, bool mayWait, Deadline deadline)
+    {
+        string name = peer.Member.Name;
+        ReplicaWrite[] awaited = [.. writes.Where(write => SelectOrMark(view, peer, write) is not null)];
+        if (awaited.Length == 0) return [];
+
+        PeerResult?[] results = await Sender.ReplicateAsync(view.FindLink(name)!, awaited, deadline);
+        bool retriesRefusals = mayWait && Sender.FindStream(name) is { IsEmpty: true };
+        List<Rejection> rejections = [];
+        foreach ((ReplicaWrite write, PeerResult? result) in awaited.Zip(results))
+        {
+            bool isRefusal = result?.Status is PeerStatus.Refused && retriesRefusals;
+            if (isRefusal) rejections.Add(new Rejection(write, IsRefusal: true));
+            else if (result?.Status is PeerStatus.ConditionFailed) rejections.Add(new(write, result.Value.Version));
+            else if (ReplicationSender.NeedsRetry(result)) Skip(name, write);
+        }
+
+        return rejections;
+    }
+
+    // Returns the write with a version above a replica's conflicting version, and records that version in the write's
+    // result. Returns the write unchanged if there is no conflict to resolve.
+    private ReplicaWrite Reissue(in ReplicaWrite write, ulong conflictingVersion, PeerResult[] results)
+    {
+        if (conflictingVersion == 0) return write;
+        ulong version = entries.Reissue(write, conflictingVersion, out ulong previousVersion);
+        if (version == 0) return write;
+        UpdateVersion(results, write.ItemIndex, previousVersion, version);
+        return write with { Version = version };
     }
 
     /// <summary>Queues the entries of completed loads for replication in the background.</summary>
@@ -324,56 +345,9 @@ internal sealed class GroupReplicator(
         return applied;
     }
 
-    private async Task<ReplicationOutcome[]> ReplicateAsync(List<ReplicaWrite> writes, bool mayWait, Deadline deadline)
-    {
-        ClusterView view = views.Current;
-        var builder = new BatchBuilder<MemberLink>([.. writes.Select(static write => new PeerItem(write.Key))]);
-        for (int i = 0; i < writes.Count; i++)
-        {
-            foreach (PeerSlots peer in view.States.Recipients)
-            {
-                if (SelectOrMark(view, peer, writes[i]) is { } replica) builder.Add(replica, i);
-            }
-        }
-
-        List<Batch<MemberLink>> batches = builder.Build();
-        PeerResult?[][] results = await Task.WhenAll(batches.Select(batch => Sender.ReplicateAsync(
-            batch.Target, [.. batch.Indexes.Select(index => writes[index])], deadline)));
-        var outcomes = new ReplicationOutcome[writes.Count];
-        for (int i = 0; i < batches.Count; i++)
-        {
-            string replica = batches[i].Target.Member.Name;
-            bool mayRetry = mayWait && Sender.FindStream(replica) is { IsEmpty: true };
-            for (int j = 0; j < batches[i].Indexes.Count; j++)
-            {
-                int index = batches[i].Indexes[j];
-                PeerResult? result = results[i][j];
-                ref ReplicationOutcome outcome = ref outcomes[index];
-                if (result is { Status: PeerStatus.ConditionFailed, Version: var conflictingVersion })
-                {
-                    outcome =
-                        outcome with { ConflictingVersion = Math.Max(outcome.ConflictingVersion, conflictingVersion) };
-                }
-                else if (result is { Status: PeerStatus.Refused } && mayRetry)
-                {
-                    outcome = outcome with { IsRefused = true };
-                }
-                else if (ReplicationSender.NeedsRetry(result))
-                {
-                    Skip(replica, writes[index]);
-                }
-            }
-        }
-
-        return outcomes;
-    }
-
-    /// <summary>The combined outcome of one write on all of its replicas.</summary>
-    /// <param name="ConflictingVersion">
-    /// The highest conflicting version that any replica has, or 0 if there is none.
-    /// </param>
-    /// <param name="IsRefused">
-    /// Whether a replica was not ready for the write, so that the write must be retried.
-    /// </param>
-    private readonly record struct ReplicationOutcome(ulong ConflictingVersion, bool IsRefused);
+    /// <summary>A write that one replica has not stored.</summary>
+    /// <param name="Write">The write.</param>
+    /// <param name="ConflictingVersion">The replica's higher version, or 0.</param>
+    /// <param name="IsRefusal">Whether the replica was not ready for the write.</param>
+    private readonly record struct Rejection(ReplicaWrite Write, ulong ConflictingVersion = 0, bool IsRefusal = false);
 }

@@ -128,21 +128,22 @@ internal sealed class ReplicaStore(
     /// of the key would need a higher version, and would move this node's clock that far ahead.
     /// </remarks>
     /// <param name="item">The key and its replicated state.</param>
-    /// <param name="notAfter">The clock value after which the item is rejected.</param>
+    /// <param name="notAfter">The clock value after which the item is refused.</param>
     /// <param name="received">
     /// The uncommitted entry that holds the value, if the value was received directly into the store.
     /// </param>
     /// <param name="hasChanged">Set to true if the item changed this node's state.</param>
     /// <returns>
-    /// <c>Stored</c>; <c>ConditionFailed</c> with the higher local version; <c>TooLarge</c>; <c>DeadlineExceeded</c>;
-    /// or <c>Refused</c> if the sender should retry.
+    /// <c>Stored</c>; <c>ConditionFailed</c> with the higher local version; <c>TooLarge</c>; <c>DeadlineExceeded</c>
+    /// for a version that is too far ahead; or <c>Refused</c> if the sender should retry.
     /// </returns>
     public PeerResult Apply(in PeerItem item, ulong notAfter, UncommittedEntry? received, out bool hasChanged)
     {
         PeerEntryState state = item.State!;
         hasChanged = false;
         ulong now = clock.Now;
-        if (now > notAfter || (state.Version > now && !clock.IsPlausible(state.Version)))
+        if (now > notAfter) return new PeerResult(PeerStatus.Refused);
+        if (state.Version > now && !clock.IsPlausible(state.Version))
         {
             return new PeerResult(PeerStatus.DeadlineExceeded) { Detail = new ClockRejection(now) };
         }

@@ -18,6 +18,11 @@ internal readonly record struct ReplicaWrite(CacheKey Key, ulong Version, bool I
     /// </summary>
     public bool IsCopy { get; init; }
 
-    /// <summary>The size of a scanned entry's key and value in bytes, or 0 for a tombstone.</summary>
+    /// <summary>The size of the key and value in bytes, if a scan has found the key.</summary>
     public int Bytes { get; init; }
+
+    /// <summary>
+    /// Whether the key counts toward a scan's progress. Tombstones do not, nor hot keys that are sent in advance.
+    /// </summary>
+    public bool IsCounted { get; init; }
 }

@@ -1,8 +1,11 @@
+using System.Text;
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
 using Pinyon.Diagnostics;
+using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Routing;
+using Pinyon.Timing;
 
 namespace Pinyon.Replication;
 
@@ -21,6 +24,14 @@ internal sealed class ReplicationSender(
 {
     /// <summary>How long to wait for a member to accept entries for which no writer waits.</summary>
     private static readonly TimeSpan BackgroundTimeout = TimeSpan.FromSeconds(3);
+
+    /// <summary>The minimum delay before a large value is sent again to a replica that had no space for it.</summary>
+    private static readonly TimeSpan MinRetryDelay = TimeSpan.FromMilliseconds(5);
+
+    private static readonly TimeSpan TombstoneLifetime = TimeSpan.FromMilliseconds(ExpirationPolicy.TombstoneLifetime);
+
+    /// <summary>The slowest network for which the timeout of a large value in the background allows.</summary>
+    private const double MinBackgroundBytesPerSecond = 4 << 20;
 
     /// <summary>
     /// The size of keys and values, in bytes, at which no more entries are added to a call. Even with one more entry,
@@ -71,99 +82,32 @@ internal sealed class ReplicationSender(
     /// <summary>Queues writes in the replication stream to a member.</summary>
     public void Mark(string member, params ReadOnlySpan<ReplicaWrite> writes) => FindStream(member)?.Mark(this, writes);
 
-    /// <summary>Sends writes to a replica while the writer waits.</summary>
+    /// <summary>Sends writes to a member, in calls of a few megabytes each.</summary>
+    /// <param name="link">The link to the member.</param>
+    /// <param name="writes">The writes.</param>
+    /// <param name="writerDeadline">The time until which a writer waits for all calls, or null if none waits.</param>
     /// <returns>One result for each write, which is null if there was no reply in time.</returns>
-    public Task<PeerResult?[]> ReplicateAsync(MemberLink replica, ReplicaWrite[] writes, Deadline deadline)
-    {
-        var call = new ReplicationCall(Group, replica, views, node) { ReplyDeadline = deadline };
-        return ReplicateAsync(call, writes, scan: null);
-    }
-
-    /// <inheritdoc/>
-    public Task<IReadOnlyList<ReplicaWrite>> SendAsync(string member, IReadOnlyList<ReplicaWrite> writes) =>
-        SendInBackgroundAsync(member, writes, scan: null);
-
-    /// <summary>Sends a batch of a scan, subject to the node's migration rate limit.</summary>
-    /// <returns>The writes that the member did not accept.</returns>
-    public Task<IReadOnlyList<ReplicaWrite>> SendScannedAsync(SlotScan scan, IReadOnlyList<ReplicaWrite> writes) =>
-        SendInBackgroundAsync(scan.Member, writes, scan);
-
-    /// <summary>
-    /// Tells a member to drop its entries that may have been removed. Returns whether the member replied.
-    /// </summary>
-    public async Task<bool> TrySendAsync(string member, ForgottenRemovals removals)
-    {
-        ClusterView view = views.Current;
-        if (view.FindLink(member) is not { } link) return false;
-        PeerHeader header = ReplicationCall.CreateHeader(view, node.Clock.Now);
-        var request = new PeerRequest(PeerOperation.DropEntries, Group, header, [new PeerItem { Detail = removals }]);
-        try
-        {
-            await link.SendAsync(request, BackgroundTimeout, CancellationToken.None);
-            return true;
-        }
-        catch (PeerException)
-        {
-            return false;
-        }
-    }
-
-    /// <summary>Cancels background replication. Calls for which a writer is waiting continue.</summary>
-    public void Dispose() => _disposed.Cancel();
-
-    /// <summary>Adds the results of a call to the replication counters.</summary>
-    public void Count(in PeerResult? result)
-    {
-        if (result?.Status is PeerStatus.Stored) Replicated.Add(1);
-        else if (!NeedsRetry(result) && result?.Status is not PeerStatus.ConditionFailed) Skipped.Add(1);
-    }
-
-    private async Task<IReadOnlyList<ReplicaWrite>> SendInBackgroundAsync(
-        string member, IReadOnlyList<ReplicaWrite> writes, SlotScan? scan)
-    {
-        SlotSet slots = IsDisposed ? SlotSet.Empty : GetSlotsReplicatedTo(member);
-        ReplicaWrite[] needed = writes as ReplicaWrite[] ?? [.. writes];
-        if (!Array.TrueForAll(needed, IsNeeded)) needed = Array.FindAll(needed, IsNeeded);
-        if (needed.Length == 0 || views.Current.FindLink(member) is not { } link) return needed;
-        try
-        {
-            var call = new ReplicationCall(Group, link, views, node) { IsBackground = true };
-            PeerResult?[] results = await ReplicateAsync(call, needed, scan);
-            return Array.Exists(results, NeedsRetry) ? [.. needed.Where((_, i) => NeedsRetry(results[i]))] : [];
-        }
-        catch (Exception exception) when (exception is OperationCanceledException or ObjectDisposedException)
-        {
-            return needed; // The scan was stopped, the link was closed, or the group is being disposed.
-        }
-
-        bool IsNeeded(ReplicaWrite write) => slots.Contains(write.Key.Slot);
-    }
-
-    // Sends entries to a member in calls of a few megabytes each, and returns one result for each write.
-    private async Task<PeerResult?[]> ReplicateAsync(ReplicationCall call, ReplicaWrite[] writes, SlotScan? scan)
+    public async Task<PeerResult?[]> ReplicateAsync(MemberLink link, ReplicaWrite[] writes, Deadline? writerDeadline)
     {
         var results = new PeerResult?[writes.Length];
-        CancellationToken cancellationToken = call.IsBackground ? _disposed.Token : CancellationToken.None;
+        CancellationToken cancellationToken = writerDeadline is null ? _disposed.Token : CancellationToken.None;
         try
         {
-            for (int next = 0; next < writes.Length && call.Replica.State is not LinkState.Down;)
+            for (int next = 0; next < writes.Length && link.State is not LinkState.Down;)
             {
-                if (call.IsBackground) call.ReplyDeadline = Deadline.After(BackgroundTimeout, node.TimeProvider);
-                long sent = call.BytesSent;
                 PeerItem[] items = ReadBatch(writes.AsSpan(next));
                 if (items.Length > 0)
                 {
-                    await call.ReplicateAsync(items, new(results, next, items.Length), cancellationToken);
+                    TimeSpan timeout = writerDeadline?.Remaining ?? BackgroundTimeout;
+                    PeerReply reply = await CallAsync(link, PeerOperation.Replicate, items, timeout, cancellationToken);
+                    for (int i = 0; i < items.Length; i++) results[next + i] = reply.Results[i];
                     next += items.Length;
                 }
                 else
                 {
-                    results[next] = await call.ReplicateAsync(writes[next], entries, cancellationToken);
+                    results[next] = await SendLargeValueAsync(link, writes[next], writerDeadline, cancellationToken);
                     next++;
                 }
-
-                if (scan is null) continue;
-                await node.MigrationRateLimiter.ThrottleAsync(call.BytesSent - sent, scan.CancellationToken);
             }
         }
         catch (PeerException)
@@ -173,6 +117,112 @@ internal sealed class ReplicationSender(
 
         foreach (ref readonly PeerResult? result in results.AsSpan()) Count(result);
         return results;
+    }
+
+    /// <inheritdoc/>
+    public async Task<IReadOnlyList<ReplicaWrite>> SendAsync(string member, IReadOnlyList<ReplicaWrite> writes)
+    {
+        SlotSet slots = IsDisposed ? SlotSet.Empty : GetSlotsReplicatedTo(member);
+        ReplicaWrite[] needed = writes as ReplicaWrite[] ?? [.. writes];
+        if (!Array.TrueForAll(needed, IsNeeded)) needed = Array.FindAll(needed, IsNeeded);
+        if (needed.Length == 0 || views.Current.FindLink(member) is not { } link) return needed;
+        try
+        {
+            PeerResult?[] results = await ReplicateAsync(link, needed, writerDeadline: null);
+            return Array.Exists(results, NeedsRetry) ? [.. needed.Where((_, i) => NeedsRetry(results[i]))] : [];
+        }
+        catch (Exception exception) when (exception is OperationCanceledException or ObjectDisposedException)
+        {
+            return needed; // The link was closed, or the group is being disposed.
+        }
+
+        bool IsNeeded(ReplicaWrite write) => slots.Contains(write.Key.Slot);
+    }
+
+    /// <summary>
+    /// Tells a member to drop its entries that may have been removed. Returns whether the member replied.
+    /// </summary>
+    public async Task<bool> TrySendAsync(string member, ForgottenRemovals removals)
+    {
+        if (views.Current.FindLink(member) is not { } link) return false;
+        try
+        {
+            PeerItem[] items = [new PeerItem { Detail = removals }];
+            await CallAsync(link, PeerOperation.DropEntries, items, BackgroundTimeout, CancellationToken.None);
+            return true;
+        }
+        catch (PeerException)
+        {
+            return false;
+        }
+    }
+
+    /// <summary>Sends one replication request for this group, without retries.</summary>
+    /// <exception cref="PeerException">The member did not reply in time.</exception>
+    public ValueTask<PeerReply> CallAsync(
+        MemberLink link, PeerOperation operation, PeerItem[] items, TimeSpan timeout, CancellationToken cancellation)
+    {
+        // The member accepts delayed entries, but only within the tombstone lifetime. After that, they could resurrect
+        // removed keys.
+        ClusterView view = views.Current;
+        ulong now = node.Clock.Now;
+        ulong notAfter = HybridClock.Add(Math.Max(now, link.ImplausibleClock), TombstoneLifetime);
+        var header = new PeerHeader(view.RingChecksum, now, IsRedirected: false, notAfter) { Sender = view.Self.Name };
+        return link.SendAsync(new PeerRequest(operation, Group, header, items), timeout, cancellation);
+    }
+
+    /// <summary>Cancels background replication. Calls for which a writer is waiting continue.</summary>
+    public void Dispose() => _disposed.Cancel();
+
+    /// <summary>Adds one result of a call to the replication counters.</summary>
+    public void Count(in PeerResult? result)
+    {
+        if (result?.Status is PeerStatus.Stored) Replicated.Add(1);
+        else if (!NeedsRetry(result) && result?.Status is not PeerStatus.ConditionFailed) Skipped.Add(1);
+    }
+
+    // A large value is streamed from pinned store memory, and the store limits how much can be pinned at once. The
+    // replica receives the value directly into its store, which is limited too. Two owners that each pin a value and
+    // wait for the other to receive it could therefore deadlock:
+    //
+    //   a pins x ──────────────────────────────► b has no space until y is sent
+    //   a has no space until x is sent ◄──────── b pins y
+    //
+    // To prevent that, a replica without space replies "busy" immediately, and the owner unpins the value and retries
+    // after a delay. No member waits for another while it holds a pin.
+    //
+    // Returns the result of the last attempt, or null if this node could not pin the value in time.
+    private async Task<PeerResult?> SendLargeValueAsync(
+        MemberLink link, ReplicaWrite write, Deadline? writerDeadline, CancellationToken cancellationToken)
+    {
+        Deadline deadline = writerDeadline ?? Deadline.After(BackgroundTimeout, node.TimeProvider);
+        for (int attempt = 1; ; attempt++)
+        {
+            if (await entries.OpenAsync(write, deadline.Remaining, cancellationToken) is not { } item) return null;
+            TimeSpan timeout = deadline.Remaining;
+            if (writerDeadline is null) timeout += TimeSpan.FromSeconds(item.Length / MinBackgroundBytesPerSecond);
+            PeerResult result;
+            using (item.Stream)
+            {
+                PeerReply reply = await CallAsync(link, PeerOperation.Replicate, [item], timeout, cancellationToken);
+                result = reply.Results[0];
+            }
+
+            // A replica that did not know the group has been sent its definition by now, but needs the value again.
+            if (result.Status is PeerStatus.NoSuchGroup && attempt == 1) continue;
+            if (result.Status is not PeerStatus.Busy || deadline.Remaining == TimeSpan.Zero) return result;
+            await Task.Delay(GetRetryDelay(attempt), node.TimeProvider, cancellationToken);
+        }
+    }
+
+    /// <summary>
+    /// Returns a retry delay of one to eight times the minimum. It is derived from this node's name and the attempt
+    /// number, so that two members do not keep colliding.
+    /// </summary>
+    private TimeSpan GetRetryDelay(int attempt)
+    {
+        ulong hash = MemberHash.Of(Encoding.UTF8.GetBytes($"{views.Current.Self.Name}/{attempt}"));
+        return MinRetryDelay * (1 + (hash % 8));
     }
 
     /// <summary>

@@ -1,15 +1,14 @@
-using System.Runtime.InteropServices;
 using Pinyon.Cluster;
 
 namespace Pinyon.Replication;
 
 /// <summary>
-/// Splits the keys that a slot scan finds for one member into batches, and limits the bytes in flight to that member.
+/// Splits the keys that a slot scan finds for one member into batches, and limits their rate and the bytes in flight.
 /// </summary>
-/// <param name="send">Sends one batch.</param>
+/// <param name="sender">Sends the batches.</param>
 /// <param name="scan">The scan that finds the keys.</param>
 /// <param name="node">The shared services of this node.</param>
-internal sealed class SendWindow(Func<ReplicaWrite[], Task> send, SlotScan scan, NodeContext node)
+internal sealed class SendWindow(ReplicationSender sender, SlotScan scan, NodeContext node)
 {
     // Each batch is small enough to be sent on the TCP connection for small requests. Batches of several megabytes were
     // several times slower, and their buffers caused full garbage collections that delayed clients. The limit on
@@ -36,54 +35,58 @@ internal sealed class SendWindow(Func<ReplicaWrite[], Task> send, SlotScan scan,
     /// </summary>
     private const int ThrottledEntryCost = 2 << 10;
 
-    private readonly List<ReplicaWrite> _pending = [];
+    private readonly List<ReplicaWrite> _batch = [];
     private readonly Queue<(Task Call, long Bytes)> _inFlight = [];
+    private long _batchBytes;
     private long _bytesInFlight;
+    private bool _isThrottled = scan.IsThrottled();
 
-    public void Add(in ReplicaWrite write) => _pending.Add(write);
+    /// <summary>Adds a key to the current batch. If the batch is full, sends it first.</summary>
+    public async ValueTask AddAsync(ReplicaWrite write)
+    {
+        long bytes = write.Bytes + ItemOverheadBytes;
+        bool isFull = _batchBytes + bytes > MaxBatchBytes || (_isThrottled && _batch.Count == MaxThrottledEntries);
+        if (isFull) await StartBatchAsync();
+        _batch.Add(write);
+        _batchBytes += bytes;
+    }
+
+    /// <summary>Starts sending the current batch, once the rate limits and the window allow it.</summary>
+    public async Task StartBatchAsync()
+    {
+        if (_batch.Count == 0) return;
+        CancellationToken cancellationToken = scan.CancellationToken;
+        await node.MigrationRateLimiter.ThrottleAsync(_batch.Sum(static write => write.Bytes), cancellationToken);
+        long throttledCost = _batchBytes + _batch.Count * ThrottledEntryCost;
+        if (_isThrottled) await scan.Throttle.ThrottleAsync(throttledCost, cancellationToken);
+        while (_inFlight.Count > 0
+            && _bytesInFlight + _batchBytes > (node.IsLeaving ? WindowBytesWhileLeaving : WindowBytes))
+        {
+            (Task call, long sent) = _inFlight.Dequeue();
+            await call;
+            _bytesInFlight -= sent;
+        }
+
+        _inFlight.Enqueue((SendUntilAcceptedAsync([.. _batch]), _batchBytes));
+        _bytesInFlight += _batchBytes;
+        _batch.Clear();
+        _batchBytes = 0;
+        _isThrottled = scan.IsThrottled();
+    }
 
     /// <summary>Waits for the batches in flight.</summary>
     public Task WhenSentAsync() => Task.WhenAll(_inFlight.Select(static each => each.Call));
 
-    /// <summary>Sends all full batches, and the rest too if the scan is over. Waits while the window is full.</summary>
-    public async Task SendBatchesAsync(bool isLast)
+    private async Task SendUntilAcceptedAsync(ReplicaWrite[] batch)
     {
-        int first = 0;
-        while (first < _pending.Count)
+        await Task.Yield(); // Yield so that this batch is read and sent while the scan collects the next keys.
+        IReadOnlyList<ReplicaWrite> refused = await sender.SendAsync(scan.Member, batch);
+        for (int refusals = 1; refused.Count > 0; refusals++)
         {
-            bool isThrottled = scan.IsThrottled();
-            int count = MeasureNextBatch(first, isThrottled ? MaxThrottledEntries : int.MaxValue, out long bytes);
-            if (first + count == _pending.Count && !isLast) break;
-            long cost = bytes + count * ThrottledEntryCost;
-            if (isThrottled) await scan.Throttle.ThrottleAsync(cost, scan.CancellationToken);
-            while (_inFlight.Count > 0
-                && _bytesInFlight + bytes > (node.IsLeaving ? WindowBytesWhileLeaving : WindowBytes))
-            {
-                (Task call, long sent) = _inFlight.Dequeue();
-                await call;
-                _bytesInFlight -= sent;
-            }
-
-            _inFlight.Enqueue((send(CollectionsMarshal.AsSpan(_pending).Slice(first, count).ToArray()), bytes));
-            _bytesInFlight += bytes;
-            first += count;
+            await Task.Delay(ReplicationStream.GetRetryDelay(refusals), node.TimeProvider, scan.CancellationToken);
+            refused = await sender.SendAsync(scan.Member, refused);
         }
 
-        _pending.RemoveRange(0, first);
-    }
-
-    private int MeasureNextBatch(int first, int maxCount, out long bytes)
-    {
-        int count = 0;
-        bytes = 0;
-        foreach (ref readonly ReplicaWrite write in CollectionsMarshal.AsSpan(_pending)[first..])
-        {
-            long itemBytes = Math.Max(write.Bytes, write.Key.Bytes.Length) + ItemOverheadBytes;
-            if (count == maxCount || (count > 0 && bytes + itemBytes > MaxBatchBytes)) break;
-            bytes += itemBytes;
-            count++;
-        }
-
-        return count;
+        scan.CountSent(batch);
     }
 }

@@ -1,3 +1,4 @@
+using Pinyon.Diagnostics;
 using Pinyon.Routing;
 using Pinyon.Timing;
 
@@ -28,15 +29,23 @@ internal sealed class SlotScan(string member, SlotSet slots, TimeProvider time, 
     /// <summary>Limits the rate of all groups together while <see cref="IsThrottled"/> returns true.</summary>
     public ByteRateLimiter Throttle { get; } = new(ThrottledBytesPerSecond, time);
 
+    /// <summary>The counters to which a migration adds its entries, or null if the scan is a resync.</summary>
+    public NodeCounters? MigrationCounters { get; init; }
+
     /// <summary>The number of entries that the member has accepted so far.</summary>
     public long Entries => Interlocked.Read(ref _entries);
 
     /// <summary>The total size of the keys and values of <see cref="Entries"/>, in bytes.</summary>
     public long Bytes => Interlocked.Read(ref _bytes);
 
+    /// <summary>Counts a batch that the member has accepted.</summary>
     public void CountSent(ReplicaWrite[] writes)
     {
-        Interlocked.Add(ref _entries, writes.Count(static write => write.Bytes > 0));
-        Interlocked.Add(ref _bytes, writes.Sum(static write => (long)write.Bytes));
+        int entries = writes.Count(static write => write.IsCounted);
+        int bytes = writes.Sum(static write => write.IsCounted ? write.Bytes : 0);
+        Interlocked.Add(ref _entries, entries);
+        Interlocked.Add(ref _bytes, bytes);
+        MigrationCounters?.EntriesMigrated.Add(entries);
+        MigrationCounters?.BytesMigrated.Add(bytes);
     }
 }

@@ -68,9 +68,9 @@ internal sealed class SlotScanner(
     private async Task ScanAsync(SlotScan scan, SlotSet slots, bool includesEntries)
     {
         if (sender.IsDisposed) return;
-        var window = new SendWindow(batch => SendBatchAsync(scan, batch), scan, node);
-        var collector = new KeyCollector(slots, includesEntries, window, reader);
-        if (includesEntries) CollectHotKeys(slots, window);
+        var window = new SendWindow(sender, scan, node);
+        List<ReplicaWrite> found = includesEntries ? [.. FindHotKeys(slots)] : [];
+        var collector = new KeyCollector(slots, includesEntries, found, reader);
         try
         {
             ulong position = 0;
@@ -81,9 +81,11 @@ internal sealed class SlotScanner(
                 scan.CancellationToken.ThrowIfCancellationRequested();
                 if (sender.IsDisposed) return;
                 position = store.Scan(position, KeysPerStep, node.EntryTime.Now, ref collector, ref collector);
-                await window.SendBatchesAsync(isLast: position == 0);
+                foreach (ReplicaWrite write in found) await window.AddAsync(write);
+                found.Clear();
             }
             while (position != 0);
+            await window.StartBatchAsync();
         }
         finally
         {
@@ -106,28 +108,15 @@ internal sealed class SlotScanner(
         ulong GetWatermark(int slot) => store.GetWatermark(slot % store.WatermarkCount);
     }
 
-    private void CollectHotKeys(SlotSet slots, SendWindow window)
+    private IEnumerable<ReplicaWrite> FindHotKeys(SlotSet slots)
     {
         foreach (HotKey hot in store.GetHotKeys(MaxHotKeys, node.EntryTime.Now))
         {
             CacheKey key = reader.CreateKey(hot.Key.Span);
-            if (!slots.Contains(key.Slot)) continue;
-            if (!store.TryPin(key.StoreKey, node.EntryTime.Now, out EntryPin? pin, isAccess: false)) continue;
-            using (pin) window.Add(new ReplicaWrite(key, pin.Info.Version) { IsCopy = true });
+            ulong version = reader.Peek(key, out EntryMetadata entry).Version;
+            if (version == 0 || !slots.Contains(key.Slot)) continue;
+            yield return new ReplicaWrite(key, version) { IsCopy = true, Bytes = key.Bytes.Length + (int)entry.Length };
         }
-    }
-
-    private async Task SendBatchAsync(SlotScan scan, ReplicaWrite[] batch)
-    {
-        await Task.Yield(); // Yield so that this batch is read and sent while the scan collects the next keys.
-        IReadOnlyList<ReplicaWrite> writes = await sender.SendScannedAsync(scan, batch);
-        for (int refusals = 1; writes.Count > 0; refusals++)
-        {
-            await Task.Delay(ReplicationStream.GetRetryDelay(refusals), node.TimeProvider, scan.CancellationToken);
-            writes = await sender.SendScannedAsync(scan, writes);
-        }
-
-        scan.CountSent(batch);
     }
 
     /// <summary>A scan filter that counts the entries in some slots without reading them.</summary>
@@ -146,18 +135,19 @@ internal sealed class SlotScanner(
         }
     }
 
-    /// <summary>A scan filter and sink that adds the keys and tombstones of some slots to a send window.</summary>
-    private sealed class KeyCollector(SlotSet slots, bool includesEntries, SendWindow window, EntryReader reader)
+    /// <summary>A scan filter and sink that adds the keys and tombstones of some slots to a list.</summary>
+    private sealed class KeyCollector(SlotSet slots, bool includesEntries, List<ReplicaWrite> found, EntryReader reader)
         : IEntryFilter, IScanSink
     {
         public uint GetConsumerMask(scoped ReadOnlySpan<byte> key, scoped in EntryInfo info) =>
             (includesEntries || info.IsTombstone) && slots.Contains(reader.GetSlot(key)) ? 1u : 0u;
 
         public void Visit(scoped in ScannedEntry entry) =>
-            window.Add(new ReplicaWrite(reader.CreateKey(entry.Key), entry.Info.Version, entry.Info.IsTombstone)
+            found.Add(new ReplicaWrite(reader.CreateKey(entry.Key), entry.Info.Version, entry.Info.IsTombstone)
             {
                 IsCopy = true,
-                Bytes = entry.Info.IsTombstone ? 0 : entry.Key.Length + (int)entry.Info.Length,
+                IsCounted = !entry.Info.IsTombstone,
+                Bytes = entry.Key.Length + (int)entry.Info.Length,
             });
     }
 }

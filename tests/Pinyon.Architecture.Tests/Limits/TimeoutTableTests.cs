@@ -28,7 +28,7 @@ public sealed partial class TimeoutTableTests
         "BulkCallTimeouts.MaxTimeout", "ItemMapper.MaxMilliseconds", "MessageBudget.MaxTimeout",
 
         // Copies of a listed constant in another unit.
-        "GossipMembership.JoinTimeout", "LoadLeaseClient.MaxDuration", "ReplicationCall.TombstoneLifetime",
+        "GossipMembership.JoinTimeout", "LoadLeaseClient.MaxDuration", "ReplicationSender.TombstoneLifetime",
     ];
 
     private static string PagePath => Path.Combine(SourceTree.Current.Root, "docs/protocols/peer.md");

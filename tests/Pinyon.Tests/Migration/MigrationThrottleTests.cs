@@ -245,6 +245,35 @@ public sealed class MigrationThrottleTests
         });
 
     [Fact]
+    public void Join_WithLargeHotEntries_HasOnlyItsWindowInFlight() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            foreach (CacheKey key in ChangingCluster.KeysOf(("ab", 'a'), ("abc", 'c')).Take(10))
+            {
+                await cluster.SetAsync('a', key, new string('x', 50_000));
+                for (int i = 0; i < 1_000; i++) await cluster.On('a').GetIfPresentAsync(key);
+            }
+
+            long bytes = 0;
+            var answer = new TaskCompletionSource();
+            cluster.Transport.BeforeDelivery = (_, request) =>
+            {
+                if (request.Operation is not PeerOperation.Replicate) return default;
+                bytes += request.Items.Sum(item => item.Length);
+                return new(answer.Task);
+            };
+
+            cluster.Start("c", "abc");
+            await cluster.ChangeAsync("abc");
+            await cluster.PassAsync(500);
+
+            bytes.ShouldBe(100_000);
+            answer.SetResult();
+            await cluster.PassAsync(1_000);
+            cluster['a'].Statistics.Migration.Entries.ShouldBe(10);
+        });
+
+    [Fact]
     public void Leave_WhoseConnectionBreaks_ResumesWhereItStopped() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {

@@ -194,7 +194,9 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
         PeerReply reply = await _cluster[_cluster.Replica].Handler.HandleAsync(
             request with { Header = request.Header with { NotAfter = notAfter } }, Cancellation);
 
-        reply.Results[0].Status.ShouldBe(PeerStatus.DeadlineExceeded);
+        reply.Results[0].Status.ShouldBe(PeerStatus.Refused);
+        PeerReply inTime = await _cluster[_cluster.Replica].Handler.HandleAsync(request, Cancellation);
+        inTime.Results[0].Status.ShouldBe(PeerStatus.ConditionFailed);
     }
 
     [Theory]
