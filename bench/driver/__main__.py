@@ -16,6 +16,7 @@ import environment
 import eviction
 import failover
 import idle
+import join
 import memory
 import page
 import paired
@@ -39,6 +40,7 @@ SECTIONS = {
     "local": (speed.measure_local, ["go"]),
     "eviction": (eviction.measure, []),
     "failover": (failover.measure, []),
+    "join": (join.measure, []),
 }
 
 

@@ -7,6 +7,7 @@ import textwrap
 import charts
 import command
 import failover
+import join
 import resp
 import speed
 from eviction import DEFAULT_POLICY, LRU, OPTIMUM
@@ -371,6 +372,26 @@ def render_failover(page, data):
     page.table(["Third node", "Requests", "Failed", "Reads that missed", "p50 latency", "p99 latency", "Slowest"], rows)
 
 
+def render_join(page, data):
+    counts = " or ".join(f"{count:,} values of {case}" for case, (_, count) in join.CASES.items())
+    page.prose(f"""
+        Two nodes without replicas store {counts}, and a third node joins by gossip. One client reads
+        {join.READS_PER_SECOND:,} random keys per second from the first node over the Redis protocol, and every read is
+        a hit. Reads start on schedule, and latency includes the Python client. The nodes run with tiered compilation
+        off. The new process starts on the same cores, so its start is shown apart from the migration, which is
+        throttled.""")
+    phases = ("before", "starting", "migrating")
+    rows = []
+    for case, samples in data.items():
+        reads = {phase: [sample[phase] for sample in samples] for phase in phases}
+        rows.append([case, *(duration(median(reads[phase], "p99")) for phase in phases),
+                     duration(median(reads["migrating"], "max")), rate(median(samples, "rate"))])
+        page.aim(f"p99 of reads of {case} while slots migrate to a new node ÷ before",
+                 reads["migrating"], reads["before"], "p99", at_most=2)
+    page.table(["Values", "p99 before", "p99 while the process starts", "p99 while slots migrate",
+                "Slowest while slots migrate", "Entries migrated"], rows)
+
+
 SECTIONS = {
     "http": ("REST, gRPC and a bare Kestrel", render_http),
     "command": ("The pinyon command and curl", render_command),
@@ -384,6 +405,7 @@ SECTIONS = {
     "local": ("Local operations", render_local),
     "eviction": ("Eviction policies", render_eviction),
     "failover": ("Node failure", render_failover),
+    "join": ("A node joins", render_join),
 }
 
 

@@ -1,0 +1,132 @@
+"""The join section: the latency of reads while a third node joins two nodes, relative to the time before.
+
+The load is an open loop on one connection. Reads start on a fixed schedule, and latency counts from the scheduled time.
+A stall therefore shows in every read that it delays.
+"""
+
+import datetime
+import random
+import re
+import socket
+import threading
+import time
+
+from builds import CURRENT
+from command import OPTIMIZE_AT_ONCE
+from processes import KEY_FORMAT, TIMEOUT_SECONDS, Processes, free_ports, http_request, wait_until_ready
+from rounds import progress
+
+READS_PER_SECOND = 2000
+ROUNDS = 3
+SECONDS_BEFORE = 3
+FILL_BYTES = 256 << 10
+CASES = {"100 B": (100, 300_000), "10 KB": (10_000, 40_000)}  # The size of a value, and the number of entries.
+
+
+def measure(plan):
+    """Returns {case: [sample per round]}."""
+    results = {case: [] for case in CASES}
+    for _ in range(min(plan.rounds, ROUNDS)):
+        for case, (value_bytes, count) in CASES.items():
+            sample = measure_join(CURRENT, value_bytes, count // 5 if plan.quick else count)
+            progress(f"  {case}: p99 {sample['migrating']['p99'] / sample['before']['p99']:.2f} times that before")
+            results[case].append(sample)
+    return results
+
+
+def measure_join(build, value_bytes, count):
+    """Returns the latencies before the join, while the new process starts, and while slots migrate to it."""
+    ports = free_ports(7)
+    http_ports, peer_ports, resp_port = ports[:3], ports[3:6], ports[6]
+    with Processes(OPTIMIZE_AT_ONCE) as processes:
+        def start_node(i, *flags):
+            seed = f"127.0.0.1:{peer_ports[0]}"
+            return processes.start_node(build, f"node{i}", http_ports[i], peer_ports[i], "--join", seed, *flags)
+
+        wait_until_ready(start_node(0, "--resp", resp_port), lambda: http_request(http_ports[0], "/healthz/ready"))
+        wait_until_ready(start_node(1), lambda: http_request(http_ports[1], "/healthz/ready"))
+        with Reader(resp_port, b"x" * value_bytes, count) as reader:
+            time.sleep(1 + SECONDS_BEFORE)
+            earlier, started = len(processes.read_log()), time.time()
+            wait_until_ready(start_node(2), lambda: http_request(http_ports[2], "/healthz/ready"))
+            time.sleep(0.2)  # The sources log the end of the migration after the new node is ready.
+        log = processes.read_log()[earlier:]
+
+    first = min(map(parse_time, re.findall(r"^(\S+) Migrating \d+ slots", log, re.MULTILINE)))
+    finished = re.findall(r"^(\S+) Finished migrating .* ([\d,]+) entries", log, re.MULTILINE)
+    last = max(parse_time(end) for end, _ in finished)
+    return {
+        "before": reader.summarize(started - SECONDS_BEFORE, started),
+        "starting": reader.summarize(started, first),
+        "migrating": reader.summarize(first, last),
+        "rate": sum(int(entries.replace(",", "")) for _, entries in finished) / (last - first),
+    }
+
+
+def parse_time(text):
+    """Returns the Unix time of a time of day in the last 24 hours."""
+    now = datetime.datetime.now()
+    age = (now - datetime.datetime.strptime(text, "%H:%M:%S.%f")) % datetime.timedelta(days=1)
+    return (now - age).timestamp()
+
+
+class Reader:
+    """A scope that fills a cluster through one node, and then reads random keys on a thread. Every read must hit."""
+
+    def __init__(self, port, value, count):
+        self.connection = socket.create_connection(("127.0.0.1", port), TIMEOUT_SECONDS)
+        self.connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, True)
+        self.replies = self.connection.makefile("rb")
+        self.encoded_value = b"$%d\r\n%s\r\n" % (len(value), value)
+        self.count = count
+        self.reads = []
+        self.error = None
+        self.is_stopping = False
+        self.thread = threading.Thread(target=self.read_on_schedule)
+
+    def __enter__(self):
+        batch_size = max(1, min(1000, FILL_BYTES // len(self.encoded_value)))
+        for first in range(0, self.count, batch_size):
+            numbers = range(first, min(first + batch_size, self.count))
+            commands = (b"*3\r\n$3\r\nSET\r\n" + encode_key(number) + self.encoded_value for number in numbers)
+            self.exchange(b"".join(commands), b"+OK\r\n" * len(numbers))
+        self.thread.start()
+        return self
+
+    def __exit__(self, *_):
+        self.is_stopping = True
+        self.thread.join()
+        self.replies.close()
+        self.connection.close()
+        if self.error:
+            raise self.error
+
+    def summarize(self, start, end):
+        latencies = sorted(latency for scheduled, latency in self.reads if start <= scheduled < end)
+        return {"reads": len(latencies), "p99": latencies[len(latencies) * 99 // 100], "max": latencies[-1]}
+
+    def read_on_schedule(self):
+        chance = random.Random(1)
+        scheduled = time.time()
+        try:
+            while not self.is_stopping:
+                scheduled += 1 / READS_PER_SECOND
+                command = b"*2\r\n$3\r\nGET\r\n" + encode_key(chance.randrange(self.count))
+                time.sleep(max(0, scheduled - time.time()))
+                self.exchange(command, self.encoded_value)
+                self.reads.append((scheduled, time.time() - scheduled))
+        except (OSError, RuntimeError) as error:
+            self.error = error
+
+    def exchange(self, commands, expected):
+        self.connection.sendall(commands)
+        reply = self.replies.readline()
+        if expected.startswith(reply):
+            reply += self.replies.read(len(expected) - len(reply))
+        if reply != expected:
+            raise RuntimeError(f"Unexpected reply: {reply[:200]}")
+
+
+def encode_key(number):
+    key = (KEY_FORMAT % number).encode()
+    return b"$%d\r\n%s\r\n" % (len(key), key)
