@@ -162,6 +162,8 @@ internal sealed class SlotCoordinator(
                 if (_sessions.TryGetValue(peer.Name, out PeerSession? session)) CheckPeerLocked(peer, session, now);
             }
         }
+
+        foreach (string name in _sessions.Keys) replication.Outages.CatchUpIf(name, () => HasAllRemovals(name));
     }
 
     /// <summary>Handles a change of the groups, or of their replica counts on any member.</summary>
@@ -346,6 +348,19 @@ internal sealed class SlotCoordinator(
 
         bool isReachable = link is null ? peer.IsUp : link.State is not LinkState.Down;
         if (isReachable && !(_machine!.IsSettled && peer.IsUp)) session.Send();
+    }
+
+    // Returns whether a member has been sent all writes of this node, and has no other entries in this node's slots.
+    private bool HasAllRemovals(string name)
+    {
+        lock (_lock)
+        {
+            bool isSynced = _machine!.FindPeer(name) is { IsUp: true, Scan: null };
+            if (!isSynced || _machine is not { IsSettled: true, HasAllWrites: true }) return false;
+        }
+
+        // Read the stream without the lock, because a stream that overflows raises its event under its own lock.
+        return replication.Streams.GetValueOrDefault(name) is { IsEmpty: true };
     }
 
     private SlotStateMachine CreateMachine(ulong runId) =>

@@ -68,6 +68,21 @@ internal sealed class OutageHistory(NodeContext node)
         }
     }
 
+    /// <summary>
+    /// Records that a member has received every removal that it missed, so that no later scan makes it drop entries.
+    /// </summary>
+    /// <param name="member">The member's name.</param>
+    /// <param name="hasAllRemovals">Checks the member's state. It is called only if the member had an outage.</param>
+    public void CatchUpIf(string member, Func<bool> hasAllRemovals)
+    {
+        if (Find(member) is not { MissedSince: not 0, EndedAt: not null } outage || !hasAllRemovals()) return;
+        lock (_lock)
+        {
+            // The record has changed if another outage began during the check.
+            if (FindLocked(member) == outage) SetLocked(member, outage with { MissedSince = 0 });
+        }
+    }
+
     /// <summary>Returns when this node lost contact with a member, or 0 if there was no recent outage.</summary>
     public ulong GetOwnStart(string member) => Find(member)?.Start ?? 0;
 
@@ -110,7 +125,9 @@ internal sealed class OutageHistory(NodeContext node)
 
     /// <summary>The clock values at which an outage began. Each is 0 if it does not apply.</summary>
     /// <param name="RunId">The process that became unreachable.</param>
-    /// <param name="MissedSince">The start for that process. A restarted member has no entries to drop.</param>
+    /// <param name="MissedSince">
+    /// The start for that process, until it has caught up. A restarted member has no entries to drop.
+    /// </param>
     /// <param name="Start">The start for any process with the member's name.</param>
     private sealed record Outage(ulong RunId = 0, ulong MissedSince = 0, ulong Start = 0)
     {

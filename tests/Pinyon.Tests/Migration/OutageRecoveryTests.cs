@@ -103,6 +103,24 @@ public sealed class OutageRecoveryTests
             cluster.Log.Texts.ShouldContain(line => line.Contains($"Dropped {lost:N0} entries after"));
         });
 
+    [Fact]
+    public void Kill_AfterAnEarlierFreezeAndManyRemovals_LosesNothing() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 2), async cluster =>
+        {
+            foreach (CacheKey key in Keys) await cluster.SetAsync('a', key, "kept");
+            cluster.Freeze('b');
+            await Task.WhenAll("ac".Select(name => cluster[name].PingAsync("b")));
+            cluster.Thaw('b');
+            await cluster.PassAsync(5_000);
+            for (int i = 0; i < 10_000; i++) await cluster.On('a').RemoveAsync($"gone-{i}");
+            cluster.On('a').Statistics.Store.TombstonesDroppedEarly.ShouldBePositive();
+
+            await cluster.StopAsync('c');
+            await cluster.PassAsync(10_000);
+
+            Keys.Count(key => cluster.StoredAt('a', key) is null || cluster.StoredAt('b', key) is null).ShouldBe(0);
+        });
+
     // Removes the first key and many others while c is frozen, and checks that the first key stays removed.
     private static async Task RemoveDuringFreezeAsync(ChangingCluster cluster, string listOfOthers, int removals)
     {
