@@ -14,7 +14,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.pinyon_node }} cannot reach a member. That member's keys can be stale, and updates fail."
+          summary: "{{ $labels.pinyon_node }} cannot reach a member. That member's keys can be missing or stale."
 
       - alert: PinyonMembersDisagree
         expr: rate(pinyon_peer_ring_mismatches_total[2m]) > 0
@@ -63,6 +63,13 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Replicas are missing writes from {{ $labels.pinyon_node }}. The writes are lost if that node fails."
+
+      - alert: PinyonReplicasMissing
+        expr: pinyon_replication_slots_under_replicated > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Slots of {{ $labels.pinyon_node }} have too few replicas. Another failure can lose entries."
 
       - alert: PinyonClocksDiffer
         expr: rate(pinyon_clocks_ahead_total[5m]) > 0

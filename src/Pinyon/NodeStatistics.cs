@@ -65,6 +65,12 @@ public readonly record struct NodeStatistics
     /// <summary>The statistics of slot migration to and from this node.</summary>
     public MigrationStatistics Migration { get; init; }
 
+    /// <summary>
+    /// The number of slots that this node serves, and that have fewer complete, reachable replicas than a group's
+    /// <see cref="GroupOptions.ReplicaCount"/>. Replicas for which the member list has too few members do not count.
+    /// </summary>
+    public long UnderReplicatedSlots { get; init; }
+
     /// <summary>The number of members that replied to the most recent request that this node sent them.</summary>
     public long LinksOpen { get; init; }
 

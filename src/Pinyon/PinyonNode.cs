@@ -58,6 +58,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     private readonly ConditionalWeakTable<LocalGroup, CacheGroup>.CreateValueCallback _createDatabaseGroup;
     private readonly NodeHealthLogger _monitor;
     private readonly MembershipMonitor _membershipMonitor;
+    private readonly ReplicaMonitor _replicaMonitor;
     private readonly IMemberProbe? _probe;
     private int _tickCount;
     private volatile bool _isMaintenanceFailing;
@@ -138,6 +139,11 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             if (!options.WaitForJoin) _slots.StartAsFounder();
             _localGroups.SetStoredSlots(View.States.Stored);
             _localGroups.OnReplicaCountsChanged = _slots.OnGroupsChanged;
+            _replicaMonitor = new ReplicaMonitor(
+                _views,
+                _localGroups.SlotScanners.Select(scanner => scanner.Counts),
+                pingsReplicas: Membership is not GossipMembership,
+                _node);
             Channels = new PubSubService(_views, options.RequestTimeout, _node);
             KeyEvents = new KeyEventHub(Databases.FindNumber, Channels, _views, _node);
             _localGroups.OnCreated = KeyEvents.Add;
@@ -216,6 +222,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         Messages = Budgets.Statistics,
         PeerPort = ReadPeerPortStatistics?.Invoke() ?? default,
         Migration = _slots.Statistics,
+        UnderReplicatedSlots = _replicaMonitor.UnderReplicatedSlots,
         Gossip = (Membership as GossipMembership)?.Statistics ?? default,
     };
 
@@ -225,6 +232,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
 
     /// <inheritdoc cref="GroupRegistry.Problem"/>
     internal string? GroupProblem => _localGroups.Problem;
+
+    /// <inheritdoc cref="ReplicaMonitor.Problem"/>
+    internal string? ReplicaProblem => _replicaMonitor.Problem;
 
     /// <inheritdoc cref="UnstoredCopyCounter.Problem"/>
     internal string? UnstoredCopyProblem =>
@@ -448,9 +458,10 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         NodeStatistics now = Statistics;
         _monitor.Check(now, RingChecksum, View.TakeRingMismatch(), _node.Time.Now);
         _membershipMonitor.Check();
+        _replicaMonitor.Check();
         KeyEvents.Notifier.RepeatSetting();
         if (_node.StartGate.IsOpen && now.Migration.SlotsImporting == 0) _hasImportedSlots = true;
-        if (!IsLeaving) _monitor.LogImportProgress(now.Migration.SlotsImporting);
+        if (_slots.HasStarted && !IsLeaving) _monitor.LogImportProgress(now.Migration.SlotsImporting);
     }
 
     private void Tick()

@@ -6,7 +6,7 @@ namespace Pinyon.Tests;
 
 public sealed class HashTagTests
 {
-    private const string Warning = "35 OversizedSlot";
+    private const string Warning = "37 OversizedSlot";
 
     private static readonly CacheKey[] JsonKeys =
         [.. Enumerable.Range(0, 3_000).Select(page => new CacheKey($$"""{"filter":{"shop":1},"page":{{page}}}"""))];

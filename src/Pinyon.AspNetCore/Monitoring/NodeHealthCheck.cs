@@ -65,6 +65,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
             yield return new(HealthProblem.UnreachableMembers, message);
         }
 
+        if (node.ReplicaProblem is { } replicas) yield return new(HealthProblem.MissingReplicas, replicas);
         if (node.GroupProblem is { } groups) yield return new(HealthProblem.Groups, groups);
         if (node.UnstoredCopyProblem is { } copies) yield return new(HealthProblem.UnstoredCopies, copies);
         if (node.FullGroupProblem is { } fullGroup) yield return new(HealthProblem.FullGroup, fullGroup);
@@ -106,7 +107,8 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         });
 
     private static bool IsAboutMembers(HealthProblem problem) =>
-        problem.Code is not (HealthProblem.Groups or HealthProblem.UnstoredCopies or HealthProblem.FullGroup);
+        problem.Code is HealthProblem.ForeignNode or HealthProblem.Membership or HealthProblem.RingMismatch
+            or HealthProblem.UnreachableMembers;
 
     private static Task WriteStatusAsync(HttpContext context, string status, bool isHealthy)
     {

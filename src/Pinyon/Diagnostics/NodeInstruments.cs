@@ -89,6 +89,9 @@ internal sealed class NodeInstruments : IDisposable
         AddUpDownCounter("pinyon.migration.slots.importing", "{slot}",
             "Slots that are assigned to this node but have not been imported yet.",
             node => node.Migration.SlotsImporting);
+        AddUpDownCounter("pinyon.replication.slots.under_replicated", "{slot}",
+            "Slots that this node serves, and that have too few complete, reachable replicas.",
+            node => node.UnderReplicatedSlots);
         _meter.CreateObservableUpDownCounter(LinksName, ReadLinks, "{link}",
             "Links to other members, by state: open, down (unreachable) or unused.");
     }

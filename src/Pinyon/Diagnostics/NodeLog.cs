@@ -98,6 +98,10 @@ internal static partial class NodeLog
         "Slot migration is in progress: {Entries:N0} entries, {Bytes:N0} bytes sent so far.")]
     public static partial void MigrationProgress(ILogger logger, long entries, long bytes);
 
+    [LoggerMessage(46, LogLevel.Warning,
+        "Replicas have been missing for 30 s or more. {Problem} Check that enough members are running.")]
+    public static partial void ReplicasMissing(ILogger logger, string problem);
+
     [LoggerMessage(25, LogLevel.Information,
         "Still importing {Slots} slots from other members. This node stores {Entries:N0} entries so far.")]
     public static partial void ImportProgress(ILogger logger, long slots, long entries);
@@ -124,7 +128,7 @@ internal static partial class NodeLog
         + "They are lost, or have fewer replicas. Add memory or nodes, or delete entries.")]
     public static partial void CopiesNotStored(ILogger logger, long count, string group);
 
-    [LoggerMessage(35, LogLevel.Warning,
+    [LoggerMessage(37, LogLevel.Warning,
         "Slot {Slot} holds about {Percent}% of this node's entries of group {Group}, and a slot cannot be spread over "
         + "several members. If those keys share a hash tag (text in braces), give them different hash tags or turn off "
         + "the group's UseHashTags (hash-tags) option.")]

@@ -17,6 +17,9 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>The member's latest requests to some other members have failed.</summary>
     public const string UnreachableMembers = "unreachable_members";
 
+    /// <summary>Some slots that the member serves have fewer replicas than a group asks for.</summary>
+    public const string MissingReplicas = "missing_replicas";
+
     /// <summary>The member's groups differ from those of other members.</summary>
     public const string Groups = "groups";
 

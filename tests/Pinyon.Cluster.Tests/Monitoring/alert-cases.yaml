@@ -27,10 +27,12 @@ tests:
       - {series: 'pinyon_migration_bytes_total{job="well"}', values: 0+7x30}
       - {series: 'pinyon_replication_skipped_total{job="ill"}', values: 0+1x30}
       - {series: 'pinyon_replication_skipped_total{job="well"}', values: 3x30}
+      - {series: 'pinyon_replication_slots_under_replicated{job="ill"}', values: 9x30}
+      - {series: 'pinyon_replication_slots_under_replicated{job="well"}', values: 0x23 9x6}
       - {series: 'pinyon_clocks_ahead_total{job="ill"}', values: 0+1x30}
       - {series: 'pinyon_clocks_ahead_total{job="well"}', values: 3x30}
     promql_expr_test:
       - expr: count by (job) (ALERTS{alertstate="firing"})
         eval_time: 25m
         exp_samples:
-          - {labels: '{job="ill"}', value: 9}
+          - {labels: '{job="ill"}', value: 10}

@@ -32,14 +32,16 @@ public sealed class OutageRecoveryTests
         });
 
     [Theory]
-    [InlineData(true, 1_000)]
-    [InlineData(false, 15_000)]
-    public void Member_ThatStaysDownInAStaticList_IsReplacedAsAReplica(bool hasExited, int milliseconds) =>
+    [InlineData(true, 1_000, true)]
+    [InlineData(false, 15_000, true)]
+    [InlineData(true, 6_000, false)]
+    [InlineData(false, 20_000, false)]
+    public void Member_ThatStaysDownInAStaticList_IsReplacedAsAReplica(bool hasExited, int milliseconds, bool isCalled) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {
             foreach (CacheKey key in Keys) await cluster.SetAsync('a', key, "kept");
             cluster.SetLinks("c", "ab", hasExited ? InProcessLinkState.Refused : InProcessLinkState.Silent);
-            await Task.WhenAll("ab".Select(name => cluster[name].PingAsync("c")));
+            if (isCalled) await Task.WhenAll("ab".Select(name => cluster[name].PingAsync("c")));
 
             await cluster.PassAsync(milliseconds);
 
@@ -119,6 +121,17 @@ public sealed class OutageRecoveryTests
             await cluster.PassAsync(10_000);
 
             Keys.Count(key => cluster.StoredAt('a', key) is null || cluster.StoredAt('b', key) is null).ShouldBe(0);
+        });
+
+    [Fact]
+    public void Node_ThatHasNotJoined_DoesNotLogThatItIsImporting() =>
+        ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
+        {
+            cluster.Start("b", "b", isReady: false);
+
+            await cluster.PassAsync(5_000);
+
+            cluster.Log.Texts.ShouldNotContain(line => line.Contains("importing"));
         });
 
     // Removes the first key and many others while c is frozen, and checks that the first key stays removed.

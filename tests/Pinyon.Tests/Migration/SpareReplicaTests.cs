@@ -71,13 +71,19 @@ public sealed class SpareReplicaTests
     });
 
     [Fact]
-    public void Spare_CutOffFromTheOwner_NeverServesTheSlot() => Run('b', async (cluster, key) =>
+    public void Spare_CutOffFromTheOwner_ServesTheSlotUntilTheyReconnect() => Run('b', async (cluster, key) =>
     {
         cluster.SetLinks("a", "b", InProcessLinkState.Refused);
+        await cluster.PassAsync(6_000);
+        cluster['a'].View.IsServing(key.Slot).ShouldBeTrue();
+        (await cluster.GetAsync('a', key)).ShouldBe("kept");
+        await cluster.SetAsync('a', key, "newer");
 
-        await cluster.PassAsync(3_000);
+        cluster.SetLinks("a", "b", InProcessLinkState.Up);
+        await cluster.PassAsync(5_000);
 
         cluster['a'].View.IsServing(key.Slot).ShouldBeFalse();
+        (await cluster.GetAsync('b', key)).ShouldBe("newer");
     });
 
     [Fact]

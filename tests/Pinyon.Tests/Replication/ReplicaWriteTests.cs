@@ -161,7 +161,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
         await _cluster.SetAsync(_cluster.Other, "nut");
 
         (await _cluster.GetAsync(_cluster.Other)).ShouldBe("nut");
-        _cluster.On(_cluster.Owner).Statistics.Replicas.ShouldBe(new ReplicaStatistics { Skipped = 1 });
+        _cluster.On(_cluster.Owner).Statistics.Replicas.Skipped.ShouldBe(1);
     }
 
     [Fact]

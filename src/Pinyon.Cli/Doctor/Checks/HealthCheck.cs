@@ -45,6 +45,7 @@ internal static class HealthCheck
         "foreign_node" => "Correct the address in the member list, or give all members the same --cluster.",
         "membership" => "Start the missing members, or correct --min-members and the settings that find members.",
         "ring_mismatch" => MemberListCheck.Fix,
+        "missing_replicas" => "Start the members that are down, and stop no other member until the replicas are back.",
         "groups" => "Give all members the same group settings, and restart the members that have old ones.",
         "unstored_copies" => "Add members or raise their --memory, and write the lost entries again.",
         "full_group" => "Delete keys, add members or raise their --memory, or change --eviction-scope.",

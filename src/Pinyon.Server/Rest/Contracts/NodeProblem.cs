@@ -5,8 +5,8 @@ namespace Pinyon.Server.Rest.Contracts;
 /// <summary>A degraded state of a node that an operator should investigate.</summary>
 internal sealed record NodeProblem
 {
-    [Description("One of foreign_node, membership, ring_mismatch, unreachable_members, groups, unstored_copies and "
-        + "full_group. Later versions can add codes.")]
+    [Description("One of foreign_node, membership, ring_mismatch, unreachable_members, missing_replicas, groups, "
+        + "unstored_copies and full_group. Later versions can add codes.")]
     public required string Code { get; init; }
 
     [Description("A description of the problem.")]

@@ -1,0 +1,88 @@
+using Pinyon.Cluster;
+using Pinyon.Cluster.Slots;
+using Pinyon.Diagnostics;
+using Pinyon.Routing;
+
+namespace Pinyon.Replication;
+
+/// <summary>
+/// Reports the slots of this node that have too few replicas. Also pings the replicas, because an idle node would
+/// otherwise never notice that one has failed, and would not replace it.
+/// </summary>
+/// <param name="views">Publishes the cluster view.</param>
+/// <param name="replicaCounts">The replica counts of all groups. Each enumeration reflects the current groups.</param>
+/// <param name="pingsReplicas">False if the membership provider pings the members itself, as gossip does.</param>
+/// <param name="node">The shared services of this node.</param>
+internal sealed class ReplicaMonitor(
+    ViewPublisher views, IEnumerable<ReplicaCounts> replicaCounts, bool pingsReplicas, NodeContext node)
+{
+    /// <summary>The fewest checks between two pings to one replica. Each check pings at most one replica.</summary>
+    private const int MinChecksPerPing = 5;
+
+    /// <summary>The number of checks for which missing replicas are not logged, so that they can be replaced.</summary>
+    private const int ChecksBeforeFirstWarning = 30;
+
+    private const int ChecksPerWarning = 60;
+
+    private long _checks;
+    private long _failedChecks;
+
+    /// <inheritdoc cref="NodeStatistics.UnderReplicatedSlots"/>
+    public int UnderReplicatedSlots
+    {
+        get
+        {
+            ClusterView view = views.Current;
+            int replicaCount = GetReplicaCount(view);
+            if (replicaCount == 0) return 0;
+
+            // lacking[n] has the slots that need more than n further replicas.
+            SlotSet[] lacking = [.. Enumerable.Repeat(view.States.Served, replicaCount), SlotSet.Empty];
+            foreach (PeerSlots peer in view.States.Recipients)
+            {
+                SlotSet copied = peer.Outgoing.Any & peer.Complete;
+                for (int n = 0; n < replicaCount; n++) lacking[n] = (lacking[n] - copied) | lacking[n + 1];
+            }
+
+            return lacking[0].Count;
+        }
+    }
+
+    /// <summary>A health message about the missing replicas, or null if none is missing.</summary>
+    public string? Problem => UnderReplicatedSlots is > 0 and var slots
+        ? $"{slots:N0} of this node's slots have too few replicas, so another failure can lose entries."
+        : null;
+
+    /// <summary>
+    /// Pings the next replica, and logs a lasting problem once per minute. Call it once per second, and not
+    /// concurrently.
+    /// </summary>
+    public void Check()
+    {
+        if (node.IsLeaving) return;
+        if (pingsReplicas) PingNextReplica(views.Current);
+        if (Problem is not { } problem)
+        {
+            _failedChecks = 0;
+        }
+        else if (++_failedChecks % ChecksPerWarning == ChecksBeforeFirstWarning)
+        {
+            NodeLog.ReplicasMissing(node.Logger, problem);
+        }
+    }
+
+    // The replicas take turns, so that the cost for an idle node does not grow with the size of the cluster.
+    private void PingNextReplica(ClusterView view)
+    {
+        if (GetReplicaCount(view) == 0) return;
+        PeerSlots[] replicas = view.States.Recipients;
+        long turn = _checks++ % Math.Max(replicas.Length, MinChecksPerPing);
+        if (turn >= replicas.Length) return;
+        if (view.FindLink(replicas[turn].Member.Name) is { State: not LinkState.Down } link) link.StartProbe();
+    }
+
+    // Returns the replica count of the group that has the most replicas, as far as the member list allows it. While the
+    // members' counts for a group differ, the lowest one applies, and the health check reports the difference.
+    private int GetReplicaCount(ClusterView view) =>
+        Math.Min(replicaCounts.Select(counts => counts.Lowest).DefaultIfEmpty().Max(), view.Members.Length - 1);
+}
