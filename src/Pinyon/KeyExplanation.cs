@@ -13,18 +13,20 @@ public sealed record KeyExplanation
     /// <summary>The key's hash slot, from 0 to 16383.</summary>
     public required int Slot { get; init; }
 
-    /// <summary>The member that owns the key's slot.</summary>
+    /// <summary>
+    /// The member that serves the key's slot now. While the assigned owner is unreachable, that is its fallback node.
+    /// </summary>
     public required Member Owner { get; init; }
 
     /// <summary>
-    /// The next two members in the slot's preference list, which take over in this order if the owner fails. The list
-    /// is shorter in a cluster of fewer than three members.
+    /// The first two other reachable members in the slot's preference list, which take over in this order if the owner
+    /// fails. The list is shorter if fewer members are reachable.
     /// </summary>
     public required IReadOnlyList<Member> FallbackNodes { get; init; }
 
     /// <summary>
-    /// The members that store replicas of the entry: the first <see cref="GroupOptions.ReplicaCount"/> members after
-    /// the owner in the slot's preference list.
+    /// The members that store replicas of the entry: the first <see cref="GroupOptions.ReplicaCount"/> other reachable
+    /// members in the slot's preference list. A member that has just replaced a replica may not have the entry yet.
     /// </summary>
     public required IReadOnlyList<Member> Replicas { get; init; }
 

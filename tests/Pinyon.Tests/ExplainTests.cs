@@ -1,4 +1,5 @@
 using Pinyon.Tests.Loading;
+using Pinyon.Tests.Migration;
 using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests;
@@ -38,6 +39,23 @@ public sealed class ExplainTests : IAsyncDisposable
             explanation.IsHot.ShouldBeFalse();
         }
     }
+
+    [Theory]
+    [InlineData('a', "b", "c")]
+    [InlineData('b', "a", "c")]
+    public void Explain_WhileAListedMemberIsDown_NamesItsReplacement(char stopped, string owner, string replica) =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
+            await cluster.SetAsync('c', key, "value");
+            await cluster.StopAsync(stopped);
+            await cluster.PassAsync(15_000);
+
+            KeyExplanation explanation = await cluster.On('c').ExplainAsync(key);
+
+            explanation.Owner.Name.ShouldBe(owner);
+            explanation.Replicas.Select(member => member.Name).ShouldBe([replica]);
+        });
 
     [Fact]
     public async Task Explain_OfAMissingKey_DoesNotLoad()

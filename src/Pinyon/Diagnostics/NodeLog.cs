@@ -73,20 +73,20 @@ internal static partial class NodeLog
         + "{Option} to allow more large messages at a time.")]
     public static partial void MessageBudgetTimeouts(ILogger logger, long count, string option);
 
-    [LoggerMessage(18, LogLevel.Information, "Migrating {Slots} slots to {Member}.")]
+    [LoggerMessage(18, LogLevel.Information, "Migrating {Slots:N0} slots to {Member}.")]
     public static partial void MigrationStarted(ILogger logger, int slots, string member);
 
     [LoggerMessage(19, LogLevel.Information,
-        "Finished migrating to {Member}: {Slots} slots, {Entries:N0} entries, {Bytes:N0} bytes.")]
+        "Finished migrating to {Member}: {Slots:N0} slots, {Entries:N0} entries, {Bytes:N0} bytes.")]
     public static partial void MigrationCompleted(ILogger logger, int slots, string member, long entries, long bytes);
 
     [LoggerMessage(20, LogLevel.Information,
-        "Resynced the replicas of {Slots} slots to {Member}: {Entries:N0} entries, {Bytes:N0} bytes.")]
+        "Resynced the replicas of {Slots:N0} slots to {Member}: {Entries:N0} entries, {Bytes:N0} bytes.")]
     public static partial void ReplicaResynced(ILogger logger, string member, int slots, long entries, long bytes);
 
     [LoggerMessage(21, LogLevel.Warning,
-        "Slot migration timed out with {Slots} slots left; {Missing:N0} of {Entries:N0} entries were not migrated. "
-        + "Increase {Option} so that a stopping node has time to migrate all its entries.")]
+        "Slot migration timed out with {Slots:N0} slots left; up to {Missing:N0} of {Entries:N0} entries were not "
+        + "migrated. Increase {Option} so that a stopping node has time to migrate all its entries.")]
     public static partial void MigrationTimedOut(ILogger logger, int slots, long missing, long entries, string option);
 
     [LoggerMessage(22, LogLevel.Warning,
@@ -95,15 +95,15 @@ internal static partial class NodeLog
     public static partial void DroppedEntriesAfterOutage(ILogger logger, long count);
 
     [LoggerMessage(23, LogLevel.Information,
-        "Slot migration is in progress: {Entries:N0} entries, {Bytes:N0} bytes sent so far.")]
-    public static partial void MigrationProgress(ILogger logger, long entries, long bytes);
+        "Still sending entries to {Member}: {Entries:N0} entries, {Bytes:N0} bytes so far.")]
+    public static partial void MigrationProgress(ILogger logger, string member, long entries, long bytes);
 
     [LoggerMessage(46, LogLevel.Warning,
         "Replicas have been missing for 30 s or more. {Problem} Check that enough members are running.")]
     public static partial void ReplicasMissing(ILogger logger, string problem);
 
     [LoggerMessage(25, LogLevel.Information,
-        "Still importing {Slots} slots from other members. This node stores {Entries:N0} entries so far.")]
+        "Still importing {Slots:N0} slots from other members. This node stores {Entries:N0} entries so far.")]
     public static partial void ImportProgress(ILogger logger, long slots, long entries);
 
     [LoggerMessage(26, LogLevel.Information, "Finished importing slots. This node stores {Entries:N0} entries.")]

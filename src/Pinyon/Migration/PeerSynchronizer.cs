@@ -88,7 +88,10 @@ internal sealed class PeerSynchronizer(
     private async Task ScanAsync(SyncRequest request, SlotScan scan)
     {
         using ITimer progress = node.TimeProvider.CreateTimer(
-            _ => NodeLog.MigrationProgress(node.Logger, scan.Entries, scan.Bytes), null, LogInterval, LogInterval);
+            _ => NodeLog.MigrationProgress(node.Logger, name, scan.Entries, scan.Bytes),
+            state: null,
+            dueTime: LogInterval,
+            period: LogInterval);
 
         // An earlier status that is still in transit may omit the slots, and would make the member drop their entries.
         await coordinator.DeliverStatusAsync(name, scan.CancellationToken);

@@ -1,6 +1,5 @@
 using Pinyon.Cluster;
 using Pinyon.Messages;
-using Pinyon.Routing;
 using Pinyon.Timing;
 
 namespace Pinyon.Requests;
@@ -18,19 +17,26 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
     public async ValueTask<KeyExplanation> ExplainAsync(CacheKey key, CancellationToken cancellationToken)
     {
         await node.StartGate.WaitAsync(cancellationToken);
-        ClusterView view = views.Current;
-        SlotTable slots = view.Slots;
-        int slot = GetSlot(key);
         PeerResult result = await router.ExecuteAsync(PeerOperation.Explain, ItemMapper.ToItem(key), cancellationToken);
+
+        // Read the view after the request, which may have found a member unreachable.
+        ClusterView view = views.Current;
+        int slot = GetSlot(key);
+        view.ChooseTarget(slot, out MemberLink? ownerLink);
+        Member owner = ownerLink?.Member ?? view.Self;
+        int replicaCount = router.LocalGroup.Replicas.ReplicaCount;
+        IEnumerable<Member> successors = view.Slots.Replicas(slot, ClusterView.MaxFallbackNodes)
+            .Prepend(view.Slots.OwnerOf(slot))
+            .Select(index => view.Members[index])
+            .Where(member => member.Name != owner.Name && view.FindLink(member.Name)?.State is not LinkState.Down);
         bool isFound = result.Status is PeerStatus.Found;
         var usage = result.Detail as KeyUsage;
         return new KeyExplanation
         {
             Slot = slot,
-            Owner = view.GetAssignedOwner(slot),
-            FallbackNodes = [.. slots.Replicas(slot, FallbackNodeCount).Select(next => view.Members[next])],
-            Replicas = [.. slots.Replicas(slot, router.LocalGroup.Replicas.ReplicaCount)
-                .Select(replica => view.Members[replica])],
+            Owner = owner,
+            FallbackNodes = [.. successors.Take(FallbackNodeCount)],
+            Replicas = [.. successors.Take(replicaCount)],
             IsFound = isFound,
             Version = result.Version,
             Age = isFound ? HybridClock.Between(result.Version, node.Clock.Now) : null,
