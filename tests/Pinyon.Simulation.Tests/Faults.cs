@@ -125,6 +125,17 @@ internal static class Faults
         await world.Changes.KillAsync(world.AnyNode());
     }
 
+    /// <summary>Writes the bystanders during an outage, and kills a process once the members have converged.</summary>
+    public static async Task KillAfterOutageAsync(World world)
+    {
+        Task outage = world.Random.Next(2) == 0
+            ? PartitionAsync(world, world.MaxFaultDuration)
+            : LoseAMemberAsync(world);
+        await Task.WhenAll(outage, Bystanders.WriteManyAsync(world));
+        await world.Windows.WhenClosedAsync();
+        await KillOneAsync(world);
+    }
+
     /// <summary>Freezes or kills one process, after clients have had time to load some keys.</summary>
     public static async Task FreezeOrKillAsync(World world)
     {

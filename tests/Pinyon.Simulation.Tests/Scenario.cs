@@ -66,6 +66,12 @@ internal sealed record Scenario(string Name)
     /// <summary>The longest delay of a message; a later one may overtake it.</summary>
     public TimeSpan MaxMessageDelay { get; init; } = TimeSpan.FromMilliseconds(20);
 
+    /// <summary>
+    /// Whether most messages take only a small part of <see cref="MaxMessageDelay"/>, so that a whole exchange of
+    /// messages can overtake a slow one.
+    /// </summary>
+    public bool HasFewSlowMessages { get; init; }
+
     /// <summary>The longest pause of a client between two requests.</summary>
     public TimeSpan MaxPause { get; init; } = TimeSpan.FromMilliseconds(50);
 

@@ -92,6 +92,23 @@ internal static class ScenarioKinds
             HasOneVersion = replicas == 0,
         };
 
+    /// <summary>
+    /// Updates a few counters without pauses while members change, so that writes are still being replicated when their
+    /// slot is sealed. There is no failure, so clients must not notice.
+    /// </summary>
+    public static Scenario Contending(Scenario scenario) =>
+        Changing(Updating(scenario, Updates.Counting), changes: 1, replicas: 1) with
+        {
+            Nodes = 4,
+            Clients = 12,
+            Operations = 20,
+            MoreGets = 0,
+            MaxPause = TimeSpan.FromMilliseconds(10),
+            MaxMessageDelay = TimeSpan.FromMilliseconds(400),
+            HasFewSlowMessages = true,
+            Faults = [Faults.ComeAndGo(1)],
+        };
+
     /// <summary>Members find each other by gossip, and are replaced.</summary>
     public static Scenario Gossiping(Scenario scenario) => Group(scenario, hotReads: 100, replicas: 1) with
     {
@@ -156,6 +173,19 @@ internal static class ScenarioKinds
     /// <summary>Kills a member while another leaves, with one replica. No entry may be lost.</summary>
     public static Scenario KillingDuringLeaves(Scenario scenario) =>
         KillingDuringJoins(scenario) with { Faults = [world => world.Changes.KillDuringLeaveAsync()] };
+
+    /// <summary>
+    /// Writes many keys during an outage, and kills a member after the others have converged. The replicas must have
+    /// received all of those writes by then.
+    /// </summary>
+    public static Scenario KillingAfterOutages(Scenario scenario) =>
+        GossipingWith(scenario, replicas: 1, Faults.KillAfterOutageAsync) with
+        {
+            Rounds = 3,
+            SecondGroupReplicas = scenario.SecondGroupReplicas is null ? null : 2,
+            Bystanders = 48,
+            MaxFaultDuration = TimeSpan.FromSeconds(8),
+        };
 
     /// <summary>Freezes the owner of a counter, resets the counter, and increments it when the owner wakes.</summary>
     public static Scenario Waking(Scenario scenario, int replicas) =>

@@ -14,6 +14,12 @@ internal sealed class World : IAsyncDisposable
 
     public const string DefaultGroup = PinyonNodeOptions.DefaultGroup;
 
+    /// <summary>The share of messages that are slow if <see cref="Scenario.HasFewSlowMessages"/> is set.</summary>
+    private const double SlowMessageShare = 0.15;
+
+    /// <summary>The max delay of the other messages, as a share of <see cref="MaxMessageDelay"/>.</summary>
+    private const double FastMessageDelayShare = 0.05;
+
     /// <summary>
     /// The max message delay with peer connections. A ping over a new connection takes six messages. With longer delays
     /// the ping would miss its one-second timeout, and every member would be considered lost.
@@ -53,8 +59,8 @@ internal sealed class World : IAsyncDisposable
         bool isTooSlow = UsesConnections && scenario.MaxMessageDelay > MaxConnectionDelay;
         MaxMessageDelay = isTooSlow ? MaxConnectionDelay : scenario.MaxMessageDelay;
         _network = UsesConnections
-            ? new SimulatedNetwork(time, () => UpTo(MaxMessageDelay))
-            : new InProcessTransport(time) { Latency = () => UpTo(MaxMessageDelay) };
+            ? new SimulatedNetwork(time, NextMessageDelay)
+            : new InProcessTransport(time) { Latency = NextMessageDelay };
         _gossip = new SimulatedGossip(this);
         Member[] all =
             [.. Enumerable.Range(1, scenario.Nodes).Select(i =>
@@ -293,6 +299,12 @@ internal sealed class World : IAsyncDisposable
 
         await node.Node.JoinAsync();
         node.IsStarting = false;
+    }
+
+    private TimeSpan NextMessageDelay()
+    {
+        bool isFast = Scenario.HasFewSlowMessages && Random.NextDouble() >= SlowMessageShare;
+        return UpTo(isFast ? FastMessageDelayShare * MaxMessageDelay : MaxMessageDelay);
     }
 
     private void SetLinks(SimulatedNode node, InProcessLinkState link)

@@ -50,12 +50,14 @@ internal static class Worlds
         new("members-replicas-loaders", static basis => ChangingWithLoaders(basis, 1, replicas: 1)),
         new("members-counters", static basis => Changing(Updating(basis, Updates.Counting), 1, replicas: 1)),
         new("members-lite", static basis => ChangingWithNearCache(basis, 1, replicas: 0) with { LiteMembers = 1 }),
+        new("members-contended", Contending),
         new("gossip", Gossiping),
         new("upgrade", Upgrading),
         new("two-kills", Killing),
         new("kill-during-join", KillingDuringJoins),
         new("kill-during-leave", KillingDuringLeaves),
         new("kill-counters", CountingDuringKills),
+        new("kill-after-outage", KillingAfterOutages),
         new("splits", Partitioning),
         new("freeze", static basis => Freezing(basis, replicas: 0)),
         new("freeze-replicas", static basis => Freezing(basis, replicas: 1)),
@@ -137,6 +139,7 @@ internal static class Worlds
             ClockError = TimeSpan.FromSeconds(random.Next(2) * 30),
             LargeValueShare = 0.05,
             Faults = random.Next(2) == 0 ? [Faults.AnyAsync] : [Faults.AnyAsync, Faults.AnyAsync],
+            HasFewSlowMessages = random.Next(4) == 0,
         };
         return kind.Make(basis);
     }
