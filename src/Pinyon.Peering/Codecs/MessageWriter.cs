@@ -90,7 +90,7 @@ internal ref struct MessageWriter
     }
 
     /// <summary>Writes a bitmap with one bit for each slot.</summary>
-    public void Write(SlotSet slots) => Write(slots.ToBytes());
+    public void Write(SlotSet slots) => Write(slots.AsBytes());
 
     /// <summary>Writes a string as UTF-8 with a 16-bit length prefix.</summary>
     public void Write(string text)

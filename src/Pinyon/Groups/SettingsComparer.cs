@@ -54,10 +54,10 @@ internal static class SettingsComparer
         string[] differences =
         [
             .. from setting in settings
-            let here = setting.Get(options)
-            let there = other.GetValue(setting)
-            where here != there
-            select $"{setting.Name} is {setting.Format(here)} here and {setting.Format(there)} there",
+            where setting.Get(options) != other.GetValue(setting)
+            let here = setting.Format(setting.Get(options))
+            let there = setting.Format(other.GetValue(setting))
+            select $"{setting.Name} is {here} here and {there} there",
         ];
         return differences.Length == 0 ? null : string.Join("; ", differences);
     }

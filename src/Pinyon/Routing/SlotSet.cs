@@ -6,7 +6,7 @@ namespace Pinyon.Routing;
 /// <summary>An immutable set of hash slots, stored as a bitmap.</summary>
 internal sealed class SlotSet : IEquatable<SlotSet>
 {
-    /// <summary>The length in bytes of the bitmap that <see cref="ToBytes"/> returns.</summary>
+    /// <summary>The length in bytes of the bitmap that <see cref="AsBytes"/> returns.</summary>
     public const int ByteLength = KeySlot.Count / 8;
 
     private const int WordCount = KeySlot.Count / 64;
@@ -68,15 +68,13 @@ internal sealed class SlotSet : IEquatable<SlotSet>
         return builder.ToSet();
     }
 
-    /// <summary>
-    /// Reads a bitmap written by <see cref="ToBytes"/>. Returns the empty set if the length is wrong.
-    /// </summary>
+    /// <summary>Reads a bitmap from <see cref="AsBytes"/>. Returns the empty set if the length is wrong.</summary>
     public static SlotSet FromBytes(ReadOnlySpan<byte> bytes) => bytes.Length == ByteLength
         ? new SlotSet(MemoryMarshal.Cast<byte, ulong>(bytes).ToArray())
         : Empty;
 
     /// <summary>Returns the set as a 2 KiB bitmap with one bit for each slot, lowest slot first.</summary>
-    public byte[] ToBytes() => MemoryMarshal.AsBytes(_bits.AsSpan()).ToArray();
+    public ReadOnlySpan<byte> AsBytes() => MemoryMarshal.AsBytes(_bits.AsSpan());
 
     public bool Contains(int slot) => (_bits[slot >> 6] & (1UL << (slot & 63))) != 0;
 

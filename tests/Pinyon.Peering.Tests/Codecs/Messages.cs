@@ -178,7 +178,7 @@ internal static class Messages
         KeyUsage usage => $"{usage.IsHot} {string.Join(',', usage.LeaseHolders)}",
         NameList names => HexOf(names.Encoded),
         WatchLeaseRenewal renewal => ListsOf(renewal.Prefixes),
-        PeerScan scan => $"{scan.Type} {HexOf(scan.FallbackSlots?.ToBytes())}",
+        PeerScan scan => $"{scan.Type} {HexOf(scan.FallbackSlots?.AsBytes().ToArray())}",
         PeerScanPage page => $"{page.IsFromFallback}",
         ForgottenRemovals removals => TextOf(removals.Slots),
         SlotStatusMessage message =>

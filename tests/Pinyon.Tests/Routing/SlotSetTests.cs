@@ -32,7 +32,7 @@ public sealed class SlotSetTests
     [Fact]
     public void Bytes_OfASet_RoundTripAndInvalidBytesAreRejected()
     {
-        SlotSet.FromBytes(Left.ToBytes()).Slots().ShouldBe(Left.Slots());
+        SlotSet.FromBytes(Left.AsBytes()).Slots().ShouldBe(Left.Slots());
         SlotSet.FromBytes(new byte[7]).IsEmpty.ShouldBeTrue();
     }
 }
