@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Membership.Gossip;
+using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Histories;
 using Pinyon.TestKit.Network;
@@ -25,6 +26,12 @@ internal sealed class World : IAsyncDisposable
     /// the ping would miss its one-second timeout, and every member would be considered lost.
     /// </summary>
     private static readonly TimeSpan MaxConnectionDelay = TimeSpan.FromMilliseconds(150);
+
+    /// <summary>
+    /// The max delay of a ping and of its reply without peer connections. A slower ping would be a failure, so only
+    /// other messages take longer.
+    /// </summary>
+    private static readonly TimeSpan MaxPingDelay = Guarantees.DetectionTime / 2;
 
     /// <summary>The time after which a node that finds no other members starts alone.</summary>
     private static readonly TimeSpan JoinTimeout = TimeSpan.FromSeconds(5);
@@ -60,7 +67,12 @@ internal sealed class World : IAsyncDisposable
         MaxMessageDelay = isTooSlow ? MaxConnectionDelay : scenario.MaxMessageDelay;
         _network = UsesConnections
             ? new SimulatedNetwork(time, NextMessageDelay)
-            : new InProcessTransport(time) { Latency = NextMessageDelay };
+            : new InProcessTransport(time)
+            {
+                Latency = NextMessageDelay,
+                BeforeDelivery = DelayUnlessPingAsync,
+                BeforeReply = DelayUnlessPingAsync,
+            };
         _gossip = new SimulatedGossip(this);
         Member[] all =
             [.. Enumerable.Range(1, scenario.Nodes).Select(i =>
@@ -99,7 +111,10 @@ internal sealed class World : IAsyncDisposable
     public TimeSpan MaxMessageDelay { get; }
 
     /// <summary>The longest time that a ping takes in a healthy network, including a new connection.</summary>
-    public TimeSpan MaxPingTime => (UsesConnections ? 6 : 2) * MaxMessageDelay;
+    public TimeSpan MaxPingTime => (UsesConnections ? 6 : 2) * MaxNetworkDelay;
+
+    /// <summary>The part of <see cref="MaxMessageDelay"/> that applies to pings too.</summary>
+    private TimeSpan MaxNetworkDelay => MaxMessageDelay < MaxPingDelay ? MaxMessageDelay : MaxPingDelay;
 
     /// <summary>The faults and member losses so far.</summary>
     public EventLog Events { get; }
@@ -304,7 +319,14 @@ internal sealed class World : IAsyncDisposable
     private TimeSpan NextMessageDelay()
     {
         bool isFast = Scenario.HasFewSlowMessages && Random.NextDouble() >= SlowMessageShare;
-        return UpTo(isFast ? FastMessageDelayShare * MaxMessageDelay : MaxMessageDelay);
+        return UpTo(isFast ? FastMessageDelayShare * MaxNetworkDelay : MaxNetworkDelay);
+    }
+
+    private async ValueTask DelayUnlessPingAsync(Member receiver, PeerRequest request)
+    {
+        bool isPing = request is { Operation: PeerOperation.RenewReadLease, Header.RingChecksum: 0 };
+        if (isPing || MaxMessageDelay == MaxNetworkDelay) return;
+        await PauseAsync(MaxMessageDelay - MaxNetworkDelay);
     }
 
     private void SetLinks(SimulatedNode node, InProcessLinkState link)
