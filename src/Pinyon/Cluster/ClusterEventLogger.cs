@@ -12,7 +12,7 @@ internal sealed class ClusterEventLogger(NodeContext node) : ILinkObserver, IVie
 
     public void OnLinkDown(MemberLink link, PeerException reason)
     {
-        if (link.IsLeaving || node.IsLeaving) return;
+        if (IsPartOfALeave(link, reason)) return;
         string name = link.Member.Name;
         string address = link.Member.Address.ToString();
         // Strip the member's name and address from the start of the error message, because the log line already
@@ -35,6 +35,14 @@ internal sealed class ClusterEventLogger(NodeContext node) : ILinkObserver, IVie
             GetOtherMembers(before).ExceptBy(GetOtherMembers(after).Select(NameOf), NameOf, StringComparer.Ordinal));
         if (joined.Length > 0) NodeLog.MembersJoined(node.Logger, after.Members.Length, after.RingChecksum, joined);
         if (left.Length > 0) NodeLog.MembersLeft(node.Logger, after.Members.Length, after.RingChecksum, left);
+    }
+
+    // Connections close during a graceful leave. But a member that stops replying delays the leave or loses entries,
+    // unless it has already handed over its slots.
+    private bool IsPartOfALeave(MemberLink link, PeerException reason)
+    {
+        bool isSilent = reason.IsUnresponsive || reason.Failure is PeerFailure.TimedOut;
+        return isSilent ? link.HasHandedOverSlots : link.IsLeaving || node.IsLeaving;
     }
 
     private static string NameOf(Member member) => member.Name;

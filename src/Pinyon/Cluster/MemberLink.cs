@@ -86,6 +86,9 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// </summary>
     public bool IsLeaving => _status is { IsLeaving: true };
 
+    /// <summary>Whether the member is leaving, and owns no more slots.</summary>
+    public bool HasHandedOverSlots => _status is { IsLeaving: true, Owned.IsEmpty: true };
+
     /// <summary>
     /// Whether the member can own slots now: it is not down, is not leaving, and is still in the cluster.
     /// </summary>

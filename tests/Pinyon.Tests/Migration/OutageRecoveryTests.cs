@@ -134,6 +134,40 @@ public sealed class OutageRecoveryTests
             cluster.Log.Texts.ShouldNotContain(line => line.Contains("importing"));
         });
 
+    [Fact]
+    public void Leave_ThatWaitsForAFrozenMember_LogsThatMember() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            cluster.Freeze('b');
+
+            await cluster['a'].LeaveAsync();
+
+            cluster.Log.Texts.ShouldContain(line => line.StartsWith("Member b at b.test:7946 is down"));
+            cluster.Thaw('b');
+        });
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void LeavingMember_ThatStopsReplying_IsLoggedUnlessItHasHandedOverItsSlots(bool hasHandedOver) =>
+        ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
+        {
+            cluster.MigrationBytesPerSecond = 10_000;
+            cluster.Start("b", "ab");
+            await cluster.ChangeAsync("ab");
+            await cluster.PassAsync(3_000);
+            foreach (CacheKey key in Keys) await cluster.SetAsync('a', key, new string('x', 1_000));
+            Task leave = cluster['b'].LeaveAsync();
+            await (hasHandedOver ? leave : cluster.PassAsync(1_000));
+
+            cluster.Freeze('b');
+            await cluster['a'].PingAsync("b");
+
+            cluster.Log.Texts.Any(line => line.Contains("b.test:7946 is down")).ShouldBe(!hasHandedOver);
+            cluster.Thaw('b');
+            await leave;
+        });
+
     // Removes the first key and many others while c is frozen, and checks that the first key stays removed.
     private static async Task RemoveDuringFreezeAsync(ChangingCluster cluster, string listOfOthers, int removals)
     {
