@@ -1,10 +1,11 @@
 """The join section: the latency of reads while a third node joins two nodes, relative to the time before.
 
 The load is an open loop on one connection. Reads start on a fixed schedule, and latency counts from the scheduled time.
-A stall therefore shows in every read that it delays.
+A stall therefore shows in every read that it delays. Reads that have become due meanwhile are sent as a pipeline.
 """
 
 import datetime
+import math
 import random
 import re
 import socket
@@ -16,9 +17,10 @@ from command import OPTIMIZE_AT_ONCE
 from processes import KEY_FORMAT, TIMEOUT_SECONDS, Processes, free_ports, http_request, wait_until_ready
 from rounds import progress
 
-READS_PER_SECOND = 2000
+READS_PER_SECOND = 1000
 ROUNDS = 3
-SECONDS_BEFORE = 3
+WARMUP_SECONDS = 2
+SECONDS_BEFORE = 4
 FILL_BYTES = 256 << 10
 CASES = {"100 B": (100, 300_000), "10 KB": (10_000, 40_000)}  # The size of a value, and the number of entries.
 
@@ -46,10 +48,17 @@ def measure_join(build, value_bytes, count):
         wait_until_ready(start_node(0, "--resp", resp_port), lambda: http_request(http_ports[0], "/healthz/ready"))
         wait_until_ready(start_node(1), lambda: http_request(http_ports[1], "/healthz/ready"))
         with Reader(resp_port, b"x" * value_bytes, count) as reader:
-            time.sleep(1 + SECONDS_BEFORE)
+            time.sleep(WARMUP_SECONDS + SECONDS_BEFORE)
             earlier, started = len(processes.read_log()), time.time()
-            wait_until_ready(start_node(2), lambda: http_request(http_ports[2], "/healthz/ready"))
-            time.sleep(0.2)  # The sources log the end of the migration after the new node is ready.
+            joining = start_node(2)
+
+            # Watch the log instead of the readiness probe, because HTTP requests would delay the reading thread.
+            def check_migrated():
+                if processes.read_log().count("Finished migrating to node2") < 2:
+                    raise BlockingIOError("The join is in progress.")
+
+            wait_until_ready(joining, check_migrated)
+            wait_until_ready(joining, lambda: http_request(http_ports[2], "/healthz/ready"))
         log = processes.read_log()[earlier:]
 
     first = min(map(parse_time, re.findall(r"^(\S+) Migrating \d+ slots", log, re.MULTILINE)))
@@ -89,7 +98,8 @@ class Reader:
         for first in range(0, self.count, batch_size):
             numbers = range(first, min(first + batch_size, self.count))
             commands = (b"*3\r\n$3\r\nSET\r\n" + encode_key(number) + self.encoded_value for number in numbers)
-            self.exchange(b"".join(commands), b"+OK\r\n" * len(numbers))
+            self.connection.sendall(b"".join(commands))
+            self.expect(b"+OK\r\n" * len(numbers))
         self.thread.start()
         return self
 
@@ -110,16 +120,18 @@ class Reader:
         scheduled = time.time()
         try:
             while not self.is_stopping:
-                scheduled += 1 / READS_PER_SECOND
-                command = b"*2\r\n$3\r\nGET\r\n" + encode_key(chance.randrange(self.count))
                 time.sleep(max(0, scheduled - time.time()))
-                self.exchange(command, self.encoded_value)
-                self.reads.append((scheduled, time.time() - scheduled))
+                due = max(1, math.ceil((time.time() - scheduled) * READS_PER_SECOND))
+                keys = (encode_key(chance.randrange(self.count)) for _ in range(due))
+                self.connection.sendall(b"".join(b"*2\r\n$3\r\nGET\r\n" + key for key in keys))
+                for _ in range(due):
+                    self.expect(self.encoded_value)
+                    self.reads.append((scheduled, time.time() - scheduled))
+                    scheduled += 1 / READS_PER_SECOND
         except (OSError, RuntimeError) as error:
             self.error = error
 
-    def exchange(self, commands, expected):
-        self.connection.sendall(commands)
+    def expect(self, expected):
         reply = self.replies.readline()
         if expected.startswith(reply):
             reply += self.replies.read(len(expected) - len(reply))
