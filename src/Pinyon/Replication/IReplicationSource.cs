@@ -6,9 +6,7 @@ namespace Pinyon.Replication;
 /// </summary>
 internal interface IReplicationSource
 {
-    /// <summary>
-    /// Sends a member the state of some keys, unless the member no longer needs them. Does not throw.
-    /// </summary>
-    /// <returns>The writes that the member did not accept, which must be retried.</returns>
+    /// <summary>Sends a member the state of some keys, unless the member no longer needs them.</summary>
+    /// <returns>The writes that the member did not accept or answer, which must be retried.</returns>
     Task<IReadOnlyList<ReplicaWrite>> SendAsync(string member, IReadOnlyList<ReplicaWrite> writes);
 }

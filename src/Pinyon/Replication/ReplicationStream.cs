@@ -1,4 +1,5 @@
 using Pinyon.Cluster;
+using Pinyon.Diagnostics;
 using Pinyon.Routing;
 
 namespace Pinyon.Replication;
@@ -10,7 +11,7 @@ namespace Pinyon.Replication;
 /// <param name="member">The name of the receiving member.</param>
 /// <param name="node">The shared services of this node.</param>
 /// <param name="onOverflow">
-/// Called, under the stream's lock, before the queued keys are dropped for lack of space.
+/// Called, under the stream's lock, before queued keys are dropped for lack of space or after an unexpected failure.
 /// </param>
 internal sealed class ReplicationStream(string member, NodeContext node, Action onOverflow)
 {
@@ -157,17 +158,33 @@ internal sealed class ReplicationStream(string member, NodeContext node, Action 
         int refusals = 0;
         while (TakeBatch() is { Count: > 0 } batch)
         {
-            int refusedCount = 0;
+            refusals = await SendBatchAsync(batch) ? 0 : refusals + 1;
+            if (refusals > 0) await Task.Delay(GetRetryDelay(refusals), node.TimeProvider, node.Tasks.Stopping);
+        }
+    }
+
+    // Queues the refused keys again. Returns false if the member has refused all keys.
+    private async Task<bool> SendBatchAsync(List<(IReplicationSource Source, ReplicaWrite Write)> batch)
+    {
+        int refusedCount = 0;
+        try
+        {
             foreach (var group in batch.GroupBy(each => each.Source, each => each.Write))
             {
                 IReadOnlyList<ReplicaWrite> refused = await group.Key.SendAsync(member, [.. group]);
                 refusedCount += refused.Count;
                 Mark(group.Key, [.. refused]);
             }
-
-            refusals = refusedCount == batch.Count ? refusals + 1 : 0;
-            if (refusals > 0) await Task.Delay(GetRetryDelay(refusals), node.TimeProvider, node.Tasks.Stopping);
         }
+        catch (Exception exception)
+        {
+            // An unexpected failure, such as a full heap, must not stop the stream. A scan replaces the lost batch.
+            NodeLog.BackgroundTaskFailed(node.Logger, exception);
+            lock (_lock) onOverflow();
+            return false;
+        }
+
+        return refusedCount < batch.Count;
     }
 
     // Also completes the flush, because no key is in flight between two batches.

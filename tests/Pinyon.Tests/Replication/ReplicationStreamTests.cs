@@ -103,6 +103,20 @@ public sealed class ReplicationStreamTests
     });
 
     [Fact]
+    public void Mark_AfterTheSourceHasThrown_ReportsTheLostKeysAndIsSent() => Run(async stream =>
+    {
+        _source.Refuses = key => key == "oak" ? throw new InsufficientMemoryException() : false;
+        stream.Mark(_source, Write("oak"));
+        await Task.Delay(Second, _time);
+
+        stream.Mark(_source, Write("pine"));
+        await Task.Delay(Second, _time);
+
+        _source.Accepted.ShouldBe(["pine=1"]);
+        _overflows.ShouldBe(1);
+    });
+
+    [Fact]
     public void Mark_BehindManyRefusedKeys_IsSent() => Run(async stream =>
     {
         _source.Refuses = key => key != "pine";
