@@ -63,15 +63,19 @@ public sealed class MissedClearTests
     public async Task Owner_CutOffDuringAClear_RetainsLaterWrites()
     {
         await using ReplicaCluster cluster = With(replicas: 0);
-        cluster.Set(cluster.Owner, InProcessLinkState.Refused);
-        await ClearAsync(cluster, cluster.Other, isTag: false);
-        cluster.Time.Advance(TimeSpan.FromSeconds(1));
-        await SetAsync(cluster, cluster.Owner, "new");
+        cluster.Run(async () =>
+        {
+            cluster.Set(cluster.Owner, InProcessLinkState.Refused);
+            await ClearAsync(cluster, cluster.Other, isTag: false);
+            await Task.Delay(TimeSpan.FromSeconds(1), cluster.Time);
+            await SetAsync(cluster, cluster.Owner, "new");
 
-        cluster.Set(cluster.Owner, InProcessLinkState.Up);
-        await cluster.PingAsync();
+            cluster.Set(cluster.Owner, InProcessLinkState.Up);
+            await cluster.PingAsync();
+            await Task.Delay(TimeSpan.FromMilliseconds(1), cluster.Time); // the fallback node hands the slot back
 
-        (await cluster.GetAsync(cluster.Other)).ShouldBe("new");
+            (await cluster.GetAsync(cluster.Other)).ShouldBe("new");
+        });
     }
 
     [Theory]
