@@ -130,7 +130,7 @@ def leave(processes, node):
     node.terminate()
     node.wait(TIMEOUT_SECONDS)
     log = processes.read_log()[earlier:]
-    [start] = re.findall(r"^(\S+) Migrating \d+ slots", log, re.MULTILINE)
+    [start] = re.findall(r"^(\S+) Migrating [\d,]+ slots", log, re.MULTILINE)
     [(end, entries)] = re.findall(r"^(\S+) Finished migrating .* ([\d,]+) entries", log, re.MULTILINE)
     start_time, end_time = (datetime.datetime.strptime(text, "%H:%M:%S.%f") for text in (start, end))
     elapsed = (end_time - start_time) % datetime.timedelta(days=1)

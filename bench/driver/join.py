@@ -61,7 +61,7 @@ def measure_join(build, value_bytes, count):
             wait_until_ready(joining, lambda: http_request(http_ports[2], "/healthz/ready"))
         log = processes.read_log()[earlier:]
 
-    first = min(map(parse_time, re.findall(r"^(\S+) Migrating \d+ slots", log, re.MULTILINE)))
+    first = min(map(parse_time, re.findall(r"^(\S+) Migrating [\d,]+ slots", log, re.MULTILINE)))
     finished = re.findall(r"^(\S+) Finished migrating .* ([\d,]+) entries", log, re.MULTILINE)
     last = max(parse_time(end) for end, _ in finished)
     return {
