@@ -23,6 +23,7 @@ internal sealed class KeepAliveMonitor(ClientConnection connection, PeerConnecti
     private TimeSpan _timerDelay;
     private int _state;
     private bool _isIdle;
+    private bool _isInSecondHalf;
     private volatile bool _isStopped;
 
     private TimeSpan IdleTime => _time.GetElapsedTime(Volatile.Read(ref _lastReceived));
@@ -99,7 +100,8 @@ internal sealed class KeepAliveMonitor(ClientConnection connection, PeerConnecti
         }
 
         int next = connection.Version == 0 ? AwaitingHello : AwaitingPong;
-        if (next == state && !wasPaused)
+        bool isUnanswered = next == state && !wasPaused;
+        if (isUnanswered && _isInSecondHalf)
         {
             string expected = next == AwaitingHello ? "the hello" : "a ping";
             string reason = $"it did not answer {expected} within {_responseTimeout.TotalSeconds:0.###} s";
@@ -107,8 +109,14 @@ internal sealed class KeepAliveMonitor(ClientConnection connection, PeerConnecti
             return;
         }
 
-        Volatile.Write(ref _state, next);
-        if (next == AwaitingPong) connection.Writer.Add(0, FrameType.Ping);
-        CheckAfter(_responseTimeout);
+        // Wait for the answer in two halves. After a prompt answer, the next ping is due before the timeout ends.
+        _isInSecondHalf = isUnanswered;
+        if (!isUnanswered)
+        {
+            Volatile.Write(ref _state, next);
+            if (next == AwaitingPong) connection.Writer.Add(0, FrameType.Ping);
+        }
+
+        CheckAfter(_responseTimeout / 2);
     }
 }

@@ -45,6 +45,18 @@ public sealed class PeerConnectionVirtualTimeTests
     });
 
     [Fact]
+    public void Call_SoonAfterAnAnsweredPing_FindsTheMemberUnreachableAsFastAsAnyOther() => Run(async world =>
+    {
+        await world.SendAsync(PeerOperation.Load, 600); // long enough for one ping
+        TimeSpan began = _time.Elapsed;
+        world.ServersEnd.IsCut = true;
+
+        await ThrowsAsync<PeerException>(world.SendAsync(PeerOperation.Get, 0));
+
+        (_time.Elapsed - began).ShouldBeInRange(TimeSpan.FromSeconds(1), TimeSpan.FromMilliseconds(1_501));
+    });
+
+    [Fact]
     public void Connection_ThatIsIdle_HasNoTimerUntilItsNextRequest() => Run(async world =>
     {
         await world.SendAsync(PeerOperation.Get, 0);
