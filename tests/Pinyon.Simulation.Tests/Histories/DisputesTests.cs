@@ -33,6 +33,22 @@ public sealed class DisputesTests
     public void Read_DuringAFailure_DoesNotReturnAKeyThatWasDeletedBeforeIt() =>
         Allows(Set(1, 0, 1), Delete(2, 3), Failure(), Get(1, 13, 14)).ShouldBeFalse();
 
+    [Theory]
+    [InlineData(9, false)]
+    [InlineData(12, true)]
+    public void Read_DuringAFailure_MissesAWriteThatWasReadBeforeOnlyIfItWasUnacknowledged(int end, bool isAllowed) =>
+        Allows(Set(1, 0, 1), Set(2, 2, end), Get(2, 3, 4), Failure(), Get(1, 13, 14)).ShouldBe(isAllowed);
+
+    [Fact]
+    public void Write_ThatOutlastsAFailure_MayOverwriteThePreviousOneAfterTheFailure()
+    {
+        Operation[] history = [Failure(), Set(1, 11, 12), Set(2, 13, 14), Set(3, 18, 25)];
+
+        Allows([.. history, Get(2, 21, 22)]).ShouldBeTrue();
+        Allows([.. history, Get(1, 21, 22)]).ShouldBeFalse("it was overwritten during the failure");
+        Allows([.. history, Get(2, 26, 27)]).ShouldBeFalse("the last write has completed");
+    }
+
     [Fact]
     public void Read_DuringASecondFailure_DoesNotReturnTheWriteThatLostInTheFirst()
     {

@@ -79,9 +79,15 @@ internal sealed class DisputedReadRule
         && (get.Value is not null || !_consistency.MayLose)
         && !Array.Exists(_changes, get.Overlaps);
 
-    private static bool IsAnchor(Operation operation, Operation? dispute) => dispute is null
-        ? operation.IsCertain
+    private bool IsAnchor(Operation operation, Operation? dispute) => dispute is null
+        ? operation.IsCertain && !MayHaveReadUnreplicatedWrite(operation)
         : Disputes.IsDurable(operation, dispute);
+
+    // An owner serves a write before its replicas have it. They can miss the write if a failure begins meanwhile.
+    private bool MayHaveReadUnreplicatedWrite(Operation get) => !get.IsWrite && _operations
+        .Where(write => write is { IsWrite: true, Kind: not OperationKind.Change } && write.Overlaps(get))
+        .Where(write => !write.HasKnownResult || write.Value == get.Value)
+        .Any(write => Disputes.FindDispute(write, _changes)?.Start.Order > get.End.Order);
 
     private bool MayMissDuring(Operation change) =>
         _consistency.MayLose || change.Excuse.MayMiss || change.Outcome is not OperationOutcome.Failed;

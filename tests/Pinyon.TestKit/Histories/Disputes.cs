@@ -58,6 +58,8 @@ internal static class Disputes
     {
         Operation[] durable = [.. writes.Where(write => IsDurable(write, change))];
         Operation? last = durable.MaxBy(write => write.Start.Order);
+        Operation? lastCompleted =
+            durable.Where(write => write.End.Order < change.End.Order).MaxBy(write => write.Start.Order);
         foreach (Operation write in writes.Where(write => write.Outcome is not OperationOutcome.Failed))
         {
             bool isInside = change.Start.Order < write.Start.Order && write.End.Order < change.End.Order;
@@ -76,7 +78,16 @@ internal static class Disputes
                 yield return first with { DisputedUntil = Math.Max(until, write.End.Order) };
             }
 
-            if (write.HasKnownResult && !IsOverwritten(write, last, change)) yield return Repeat(write, change);
+            if (!write.HasKnownResult) continue;
+            if (!IsOverwritten(write, last, change))
+            {
+                yield return Repeat(write, change);
+            }
+            else if (!IsOverwritten(write, lastCompleted, change))
+            {
+                // The last write outlasts the dispute, so this value remains until that write takes effect.
+                yield return write with { Kind = OperationKind.Load, DisputedUntil = write.End.Order };
+            }
         }
     }
 
