@@ -16,8 +16,8 @@ namespace Pinyon.Replication;
 internal sealed class ReplicaMonitor(
     ViewPublisher views, IEnumerable<ReplicaCounts> replicaCounts, bool pingsReplicas, NodeContext node)
 {
-    /// <summary>The fewest checks between two pings to one replica. Each check pings at most one replica.</summary>
-    private const int MinChecksPerPing = 5;
+    /// <summary>The number of checks per ping. One ping per second tripled the CPU time of an idle node.</summary>
+    private const int ChecksPerPing = 5;
 
     /// <summary>The number of checks for which missing replicas are not logged, so that they can be replaced.</summary>
     private const int ChecksBeforeFirstWarning = 30;
@@ -54,13 +54,13 @@ internal sealed class ReplicaMonitor(
         : null;
 
     /// <summary>
-    /// Pings the next replica, and logs a lasting problem once per minute. Call it once per second, and not
-    /// concurrently.
+    /// Pings the next replica if a ping is due, and logs a lasting problem once per minute. Call it once per second,
+    /// and not concurrently.
     /// </summary>
     public void Check()
     {
         if (node.IsLeaving) return;
-        if (pingsReplicas) PingNextReplica(views.Current);
+        if (pingsReplicas && ++_checks % ChecksPerPing == 0) PingNextReplica(views.Current);
         if (Problem is not { } problem)
         {
             _failedChecks = 0;
@@ -74,10 +74,9 @@ internal sealed class ReplicaMonitor(
     // The replicas take turns, so that the cost for an idle node does not grow with the size of the cluster.
     private void PingNextReplica(ClusterView view)
     {
-        if (GetReplicaCount(view) == 0) return;
         PeerSlots[] replicas = view.States.Recipients;
-        long turn = _checks++ % Math.Max(replicas.Length, MinChecksPerPing);
-        if (turn >= replicas.Length) return;
+        if (replicas.Length == 0 || GetReplicaCount(view) == 0) return;
+        long turn = _checks / ChecksPerPing % replicas.Length;
         if (view.FindLink(replicas[turn].Member.Name) is { State: not LinkState.Down } link) link.StartProbe();
     }
 

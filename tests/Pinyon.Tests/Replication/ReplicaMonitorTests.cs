@@ -34,10 +34,10 @@ public sealed class ReplicaMonitorTests
         {
             cluster.Freeze('c');
 
-            await cluster.PassAsync(8_000);
+            await cluster.PassAsync(12_000);
             CountUnderReplicated(cluster, "ab").ShouldBeGreaterThan(KeySlot.Count / 2);
 
-            await cluster.PassAsync(12_000);
+            await cluster.PassAsync(13_000);
             CountUnderReplicated(cluster, "ab").ShouldBe(0);
             cluster.Thaw('c');
         });
@@ -53,7 +53,7 @@ public sealed class ReplicaMonitorTests
             for (int i = 0; i < 1_000; i++) await cluster.SetAsync('a', $"key-{i}", new string('x', 1_000));
             await cluster.StopAsync('c');
 
-            await cluster.PassAsync(10_000);
+            await cluster.PassAsync(12_000);
             CountUnderReplicated(cluster, "ab").ShouldBePositive();
 
             await cluster.PassAsync(120_000);
@@ -73,7 +73,7 @@ public sealed class ReplicaMonitorTests
         });
 
     [Theory]
-    [InlineData("abcdefghijkl", 1, 60)]
+    [InlineData("abcdefghijkl", 1, 12)]
     [InlineData("ab", 1, 12)]
     [InlineData("abc", 0, 0)]
     public void IdleNode_SendsFewPings(string members, int replicas, int pingsPerMinute) =>
