@@ -17,7 +17,7 @@ internal sealed class ReplicaMonitor(
     ViewPublisher views, IEnumerable<ReplicaCounts> replicaCounts, bool pingsReplicas, NodeContext node)
 {
     /// <summary>The number of checks per ping. One ping per second tripled the CPU time of an idle node.</summary>
-    private const int ChecksPerPing = 5;
+    private const int ChecksPerPing = 10;
 
     /// <summary>The number of checks for which missing replicas are not logged, so that they can be replaced.</summary>
     private const int ChecksBeforeFirstWarning = 30;

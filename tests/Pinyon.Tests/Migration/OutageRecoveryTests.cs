@@ -34,8 +34,8 @@ public sealed class OutageRecoveryTests
     [Theory]
     [InlineData(true, 1_000, true)]
     [InlineData(false, 15_000, true)]
-    [InlineData(true, 11_000, false)]
-    [InlineData(false, 25_000, false)]
+    [InlineData(true, 21_000, false)]
+    [InlineData(false, 35_000, false)]
     public void Member_ThatStaysDownInAStaticList_IsReplacedAsAReplica(bool hasExited, int milliseconds, bool isCalled) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {

@@ -74,7 +74,7 @@ public sealed class SpareReplicaTests
     public void Spare_CutOffFromTheOwner_ServesTheSlotUntilTheyReconnect() => Run('b', async (cluster, key) =>
     {
         cluster.SetLinks("a", "b", InProcessLinkState.Refused);
-        await cluster.PassAsync(11_000);
+        await cluster.PassAsync(21_000);
         cluster['a'].View.IsServing(key.Slot).ShouldBeTrue();
         (await cluster.GetAsync('a', key)).ShouldBe("kept");
         await cluster.SetAsync('a', key, "newer");

@@ -73,8 +73,8 @@ public sealed class ReplicaMonitorTests
         });
 
     [Theory]
-    [InlineData("abcdefghijkl", 1, 12)]
-    [InlineData("ab", 1, 12)]
+    [InlineData("abcdefghijkl", 1, 6)]
+    [InlineData("ab", 1, 6)]
     [InlineData("abc", 0, 0)]
     public void IdleNode_SendsFewPings(string members, int replicas, int pingsPerMinute) =>
         ChangingCluster.Run(members, ChangingCluster.Group(replicas), async cluster =>
