@@ -105,7 +105,7 @@ public sealed class ReplicationStreamTests
     [Fact]
     public void Mark_AfterTheSourceHasThrown_ReportsTheLostKeysAndIsSent() => Run(async stream =>
     {
-        _source.Refuses = key => key == "oak" ? throw new InsufficientMemoryException() : false;
+        _source.Refuses = key => key == "oak" ? throw new InvalidOperationException() : false;
         stream.Mark(_source, Write("oak"));
         await Task.Delay(Second, _time);
 
