@@ -466,7 +466,8 @@ internal sealed class EntryStore : IDisposable
     /// <remarks>
     /// The guarantees are the same as for an unfiltered scan. One scan can serve several consumers, because the filter
     /// returns the set of consumers that want each entry. Entries are visited in hash order. To process the most
-    /// frequently read keys first, start with <see cref="GetHotKeys"/>.
+    /// frequently read keys first, start with <see cref="GetHotKeys"/>. An expired tombstone is not visited, but the
+    /// tombstone watermark covers it after the scan.
     /// </remarks>
     /// <param name="cursor">0 to start a scan; otherwise the cursor that the previous call returned.</param>
     /// <param name="count">

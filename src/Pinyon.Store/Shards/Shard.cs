@@ -177,6 +177,7 @@ internal sealed class Shard : IDisposable
             foreach (uint entry in group[..count])
             {
                 if (_memory.GetExpirationOrNever(entry) > now) buffer.AddIfMatches(_memory, entry, ref filter);
+                else if (_memory.IsTombstone(entry)) _registry.Tombstones.RaiseWatermark(entry);
             }
 
             return count;

@@ -89,6 +89,19 @@ public abstract class TombstoneKit(StoreSetup setup) : StoreKit(setup)
     }
 
     [Fact]
+    public void Scan_ExpiredTombstoneThatIsNotRemovedYet_RaisesTheWatermarkToItsVersion()
+    {
+        EntryStore store = Create();
+        store.Delete("removed", Removal);
+
+        store.ScanAll(now: End - 1, withTombstones: true);
+        store.GetWatermark(0).ShouldBe(0UL);
+
+        store.ScanAll(now: End, withTombstones: true);
+        store.GetWatermark(0).ShouldBe(10UL);
+    }
+
+    [Fact]
     public void RemoveExpired_Tombstone_RaisesTheWatermarkToItsVersion()
     {
         EntryStore store = Create();
