@@ -89,7 +89,9 @@ def measure(names, plan, results_directory, build):
         names = [name for name in names if name != "eviction"]
     if build:
         builds.build_current()
-        if {"command", "dump"} & set(names):
+        if "join" in names:
+            builds.build_native()
+        elif {"command", "dump"} & set(names):
             builds.build_command()
     if "go" in programs:
         builds.build_groupcache()

@@ -29,11 +29,24 @@ class Build:
         return self.checkout / "src/Pinyon.Server" / RELEASE / "pinyon-server.dll"
 
     @property
+    def launch_command(self):
+        return "dotnet", self.server
+
+    @property
     def has_rest_api(self):
         return (self.checkout / "src/Pinyon.Server/Rest").exists()
 
 
+class NativeBuild(Build):
+    """A revision whose server is the native executable."""
+
+    @property
+    def launch_command(self):
+        return (self.checkout / "artifacts/native/pinyon-server",)
+
+
 CURRENT = Build(ROOT, ROOT / "bench/Pinyon.Benchmarks" / RELEASE / "Pinyon.Benchmarks.dll")
+NATIVE = NativeBuild(CURRENT.checkout, CURRENT.worker)
 
 
 def build_current():
@@ -45,6 +58,11 @@ def build_current():
 def build_command():
     progress("Building the native pinyon command")
     run(["./build.sh", "native-cli", "-p:RunAnalyzers=false"])
+
+
+def build_native():
+    progress("Building the native server and the native pinyon command")
+    run(["./build.sh", "native", "-p:PinyonSql=false", "-p:RunAnalyzers=false"])
 
 
 def build_baseline(checkout):

@@ -12,7 +12,7 @@ import socket
 import threading
 import time
 
-from builds import CURRENT
+from builds import CURRENT, NATIVE
 from command import OPTIMIZE_AT_ONCE
 from processes import KEY_FORMAT, TIMEOUT_SECONDS, Processes, free_ports, http_request, wait_until_ready
 from rounds import progress
@@ -23,14 +23,19 @@ WARMUP_SECONDS = 2
 SECONDS_BEFORE = 4
 FILL_BYTES = 256 << 10
 CASES = {"100 B": (100, 300_000), "10 KB": (10_000, 40_000)}  # The size of a value, and the number of entries.
+BUILDS = {"native": NATIVE, "JIT": CURRENT}
 
 
 def measure(plan):
-    """Returns {case: [sample per round]}."""
+    """Returns {build: {case: [sample per round]}}."""
+    return {name: measure_build(plan, build) for name, build in BUILDS.items()}
+
+
+def measure_build(plan, build):
     results = {case: [] for case in CASES}
     for _ in range(min(plan.rounds, ROUNDS)):
         for case, (value_bytes, count) in CASES.items():
-            sample = measure_join(CURRENT, value_bytes, count // 5 if plan.quick else count)
+            sample = measure_join(build, value_bytes, count // 5 if plan.quick else count)
             progress(f"  {case}: p99 {sample['migrating']['p99'] / sample['before']['p99']:.2f} times that before")
             results[case].append(sample)
     return results

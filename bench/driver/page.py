@@ -1,6 +1,7 @@
 """Renders the benchmark page from stored results. The text describes the method; every result is computed."""
 
 import inspect
+import itertools
 import statistics
 import textwrap
 
@@ -377,19 +378,20 @@ def render_join(page, data):
     page.prose(f"""
         Two nodes without replicas store {counts}, and a third node joins by gossip. One client reads
         {join.READS_PER_SECOND:,} random keys per second from the first node over the Redis protocol, and every read is
-        a hit. Reads start on schedule, and latency includes the Python client. The nodes run with tiered compilation
-        off. The new process starts on the same cores, so its start is shown apart from the migration, which is
-        throttled.""")
+        a hit. Reads start on schedule, and latency includes the Python client. The new process starts on the same
+        cores, so its start is shown apart from the migration, which is throttled. JIT nodes, like embedded ones, also
+        compile the code of their first migration while they serve. They run with tiered compilation off.""")
     phases = ("before", "starting", "migrating")
     rows = []
-    for case, samples in data.items():
+    for build, case in itertools.product(data, join.CASES):
+        samples = data[build][case]
         reads = {phase: [sample[phase] for sample in samples] for phase in phases}
-        rows.append([case, *(duration(median(reads[phase], "p99")) for phase in phases),
+        rows.append([build, case, *(duration(median(reads[phase], "p99")) for phase in phases),
                      duration(median(reads["migrating"], "max")), rate(median(samples, "rate"))])
-        page.aim(f"p99 of reads of {case} while slots migrate to a new node ÷ before",
+        page.aim(f"p99 of reads of {case} while slots migrate to a new {build} node ÷ before",
                  reads["migrating"], reads["before"], "p99", at_most=2)
-    page.table(["Values", "p99 before", "p99 while the process starts", "p99 while slots migrate",
-                "Slowest while slots migrate", "Entries migrated"], rows)
+    page.table(["Server", "Values", "p99 before", "p99 while the process starts", "p99 while slots migrate",
+                "Slowest while slots migrate", "Entries migrated"], rows, text_columns=2)
 
 
 SECTIONS = {

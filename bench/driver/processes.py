@@ -73,7 +73,7 @@ class Processes:
         return self.start_workers(*(["dotnet", build.worker, "pinyon", name, *members] for name in names))
 
     def start_node(self, build, name, http_port, peer_port, *flags):
-        return self.start("dotnet", build.server, "--name", name, "--http", http_port, "--peer-listen", peer_port,
+        return self.start(*build.launch_command, "--name", name, "--http", http_port, "--peer-listen", peer_port,
                           "--memory", "1GB", *flags)
 
     def start_cluster(self, build, count, *flags, grpc_ports=(), resp_ports=()):
