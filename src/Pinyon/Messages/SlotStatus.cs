@@ -51,7 +51,10 @@ internal sealed record SlotStatus(ulong RunId)
     /// <summary>A number that changes whenever the sender may have dropped entries that the receiver sent.</summary>
     public long Generation { get; init; }
 
-    /// <summary>The run ID of the process whose status the following properties acknowledge.</summary>
+    /// <summary>
+    /// The run ID of the receiver's process, as far as the sender knows. Any other process ignores the acknowledgements
+    /// below, and also <see cref="Synced"/>, <see cref="Transfer"/> and <see cref="Generation"/>.
+    /// </summary>
     public ulong AcknowledgedRunId { get; init; }
 
     /// <summary>The receiver's latest <see cref="Generation"/> that the sender has seen.</summary>

@@ -103,7 +103,7 @@ internal sealed class PeerSynchronizer(
         {
             // Start over later, because no other scan to the member starts while this one is unfinished.
             await Task.Delay(LogInterval, node.TimeProvider, scan.CancellationToken);
-            await coordinator.ApplyAsync(machine => machine.OnWritesDropped(name));
+            await coordinator.ApplyAsync(machine => machine.OnResyncNeeded(name));
             throw;
         }
 

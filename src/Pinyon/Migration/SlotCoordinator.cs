@@ -171,7 +171,7 @@ internal sealed class SlotCoordinator(
     public void OnGroupsChanged(string[] membersWithMoreReplicas) => Apply(machine =>
     {
         machine.OnReplicaCountsChanged(GetReplicaCounts());
-        Array.ForEach(membersWithMoreReplicas, machine.OnWritesDropped);
+        Array.ForEach(membersWithMoreReplicas, machine.OnResyncNeeded);
     });
 
     /// <inheritdoc/>
@@ -269,7 +269,7 @@ internal sealed class SlotCoordinator(
         }
 
         machine.OnPeerDown(name, isAbsent: hasExited);
-        if (hasExited) machine.OnWritesDropped(name);
+        if (hasExited) machine.OnResyncNeeded(name);
     });
 
     internal void OnPeerSilent(string name) => Apply(machine => machine.OnPeerSilent(name));
@@ -343,7 +343,7 @@ internal sealed class SlotCoordinator(
 
         if (link is null && downtime.TotalMilliseconds >= ExpirationPolicy.TombstoneLifetime)
         {
-            Apply(machine => machine.OnWritesDropped(peer.Name));
+            Apply(machine => machine.OnResyncNeeded(peer.Name));
         }
 
         bool isReachable = link is null ? peer.IsUp : link.State is not LinkState.Down;
@@ -433,7 +433,7 @@ internal sealed class SlotCoordinator(
     private void OnOverflow(string name) => Apply(machine =>
     {
         if (machine.FindPeer(name)?.Status is { } status) replication.Outages.Begin(name, status.RunId);
-        machine.OnWritesDropped(name);
+        machine.OnResyncNeeded(name);
     });
 
     // Publishes pending events first, so that the condition holds for the published view too.

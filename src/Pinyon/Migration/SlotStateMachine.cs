@@ -293,9 +293,9 @@ internal sealed class SlotStateMachine
     }
 
     /// <summary>
-    /// Handles the loss of writes that were queued for a member, which must then be sent all entries.
+    /// Handles a member that must be sent all entries again, for example because its queued writes were dropped.
     /// </summary>
-    public void OnWritesDropped(string name)
+    public void OnResyncNeeded(string name)
     {
         if (_peers.TryGetValue(name, out PeerState? peer)) ClearSynced(peer, _slots);
         Step();

@@ -22,7 +22,7 @@ internal readonly record struct MachineEvent(MachineEventKind Kind, int Argument
                 machine.OnPeerDown(Peer, isAbsent: Kind is MachineEventKind.PeerAbsent);
                 break;
             case MachineEventKind.WritesDropped:
-                machine.OnWritesDropped(Peer);
+                machine.OnResyncNeeded(Peer);
                 break;
             case MachineEventKind.ScanCompleted:
                 machine.OnScanCompleted(Peer, machine.FindPeer(Peer)!.Scan!);

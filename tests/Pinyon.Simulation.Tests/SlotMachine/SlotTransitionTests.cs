@@ -123,7 +123,7 @@ public sealed class SlotTransitionTests
         {
             "all answer" => () => Array.ForEach(["A", "C"], peer => Receive(peer, _statuses[peer])),
             "A is down" => () => _machine.OnPeerDown("A", isAbsent: false),
-            "the stream overflows" => () => _machine.OnWritesDropped("A"),
+            "the stream overflows" => () => _machine.OnResyncNeeded("A"),
             "the scan completes" => () => _machine.OnScanCompleted("A", a.Scan.ShouldNotBeNull()),
             "the old scan completes" => () => _machine.OnScanCompleted("A", earlier!.Scan.ShouldNotBeNull()),
             "the flush completes" => () => _machine.OnFlushCompleted("A", a.Flush.ShouldNotBeNull()),
