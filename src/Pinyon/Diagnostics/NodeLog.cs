@@ -77,7 +77,7 @@ internal static partial class NodeLog
     public static partial void MigrationStarted(ILogger logger, int slots, string member);
 
     [LoggerMessage(19, LogLevel.Information,
-        "Finished migrating to {Member}: {Slots:N0} slots, {Entries:N0} entries, {Bytes:N0} bytes.")]
+        "Finished migrating to {Member}: {Slots} slots, {Entries:N0} entries, {Bytes:N0} bytes.")]
     public static partial void MigrationCompleted(ILogger logger, int slots, string member, long entries, long bytes);
 
     [LoggerMessage(20, LogLevel.Information,
