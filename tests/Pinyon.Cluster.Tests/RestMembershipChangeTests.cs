@@ -18,6 +18,9 @@ public sealed class RestMembershipChangeTests
         await StartAsync(cluster, count: 2);
         using var client = new RestClient(cluster.Nodes[0].Http);
 
+        // On a busy machine, the first large write between two nodes can time out while its code is compiled.
+        for (int i = 0; i < 8; i++) await client.SendBytesAsync($"PUT {Group}/keys/warm-up{i}", LargeValue);
+
         await RepeatDuringAsync(() => StartAsync(cluster, count: 3), round => RunRoundAsync(client, round));
         await RepeatDuringAsync(LeaveAsync, round => RunRoundAsync(client, round));
 
