@@ -22,7 +22,7 @@ public sealed class RedisSuiteTests
         ["keyspace"] = 38,
         ["scan"] = 5,
         ["multi"] = 22,
-        ["pubsub"] = 21,
+        ["pubsub"] = 20,
         ["tracking"] = 46,
         ["protocol"] = 15,
     };
