@@ -25,6 +25,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
 
     // The membership can change during a broadcast. The broadcast is also sent to a member that joins meanwhile,
     // because that member may already store older entries, and to a leaving member until it has migrated its slots.
+    // While member lists differ, a slot's owner can be missing from this node's list. Such an owner is known from its
+    // slot status, and receives both rounds over a temporary connection.
 
     // A member that is down does not fail the broadcast. No other node serves the invalidated entries, whether as
     // replicas, fallback entries or near-cache entries, and the member receives the watermark when it reconnects. The
@@ -125,7 +127,9 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         PeerHeader header = request.Header with { NotAfter = ulong.MaxValue };
         Task<PeerResult[]> local =
             localGroup.Writes.WriteAsync(request with { Header = header }, cancellationToken).AsTask();
-        await SendToAllAsync(request, round, deadline, cancellationToken);
+        await Task.WhenAll(
+            SendToAllAsync(request, round, deadline, cancellationToken),
+            SendToUnlistedOwnersAsync(request, round, cancellationToken));
         round.AddWatermark((await local)[0].Version);
         if (!round.Skipped.IsEmpty) await RequestRelayAsync(request, round, cancellationToken);
     }
@@ -146,6 +150,38 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             if (outcome is null) round.Skipped.Enqueue(link);
             else if (outcome.Value.Error is { } error) round.Failures.Enqueue(new MemberFailure(link, error));
             else round.AddWatermark(outcome.Value.Result.Version);
+        }
+    }
+
+    // Sends a round to the slot owners to which this node has no link. An owner that does not apply the request is
+    // skipped. Its entries become invalid when they migrate to a member that has the watermark.
+    private Task SendToUnlistedOwnersAsync(
+        PeerRequest request, BroadcastRound round, CancellationToken cancellationToken)
+    {
+        // As in SendAsync, the first round is valid only while this node waits for the reply.
+        TimeSpan timeout = FailoverPolicy.SmallWriteAttemptTimeout;
+        ulong now = node.Clock.Now;
+        ulong notAfter = IsSecondRound(request) ? ulong.MaxValue : HybridClock.Add(now, timeout);
+        PeerHeader header = request.Header with { Clock = now, NotAfter = notAfter };
+        request = WithRelay(request, RelayMode.Never) with { Header = header };
+
+        HashSet<string> linked = [.. views.CurrentAndDepartingLinks.Select(link => link.Member.Name)];
+        return Task.WhenAll(views.Current.States.Peers
+            .Where(peer => !peer.Served.IsEmpty && !linked.Contains(peer.Member.Name))
+            .Select(peer => SendToOwnerAsync(peer.Member)));
+
+        async Task SendToOwnerAsync(Member owner)
+        {
+            try
+            {
+                using IPeer connection = views.Connect(owner);
+                PeerResult result = (await connection.SendAsync(request, timeout, cancellationToken)).Results[0];
+                if (result.Status is PeerStatus.Stored) round.AddWatermark(result.Version);
+            }
+            catch (PeerException)
+            {
+                // An unreachable owner does not fail the broadcast, like a member that is down.
+            }
         }
     }
 

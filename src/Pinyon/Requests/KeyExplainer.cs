@@ -22,8 +22,7 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
         // Read the view after the request, which may have found a member unreachable.
         ClusterView view = views.Current;
         int slot = GetSlot(key);
-        view.ChooseTarget(slot, out MemberLink? ownerLink);
-        Member owner = ownerLink?.Member ?? view.Self;
+        Member owner = GetServingMember(view, slot);
         int replicaCount = router.LocalGroup.Replicas.ReplicaCount;
         IEnumerable<Member> successors = view.Slots.Replicas(slot, ClusterView.MaxFallbackNodes)
             .Prepend(view.Slots.OwnerOf(slot))
@@ -44,6 +43,16 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
             IsHot = usage is { IsHot: true },
             LeaseHolders = usage?.LeaseHolders ?? [],
         };
+    }
+
+    private static Member GetServingMember(ClusterView view, int slot)
+    {
+        // The current owner has no link if it is this node, or is missing from this node's member list.
+        Member owner = view.GetCurrentOwner(slot);
+        if (view.FindLink(owner.Name) is null) return owner;
+
+        view.ChooseTarget(slot, out MemberLink? target);
+        return target?.Member ?? view.Self;
     }
 
     private int GetSlot(CacheKey key) => key.WithHashTags(router.LocalGroup.UsesHashTags).Slot;

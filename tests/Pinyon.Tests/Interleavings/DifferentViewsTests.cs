@@ -196,6 +196,54 @@ public sealed class DifferentViewsTests
             cluster.ShouldBeSettled("bc");
         });
 
+    [Theory]
+    [InlineData("clear", 0)]
+    [InlineData("tag", 0)]
+    [InlineData("prefix", 0)]
+    [InlineData("clear", 200)]
+    public void Invalidation_ThroughANodeThatKnowsTheOwnerOnlyByIntroduction_ReachesTheOwner(
+        string kind, int ownerClockAhead) => ChangingCluster.Run(
+        "ab",
+        ChangingCluster.Group(),
+        async cluster =>
+        {
+            CacheKey key = await IntroduceRemovedOwnerAsync(cluster);
+            await cluster.SetAsync('a', key, "value");
+
+            if (kind == "clear") await cluster.On('c').ClearAsync();
+            else if (kind == "tag") await cluster.On('c').RemoveByTagAsync("tag");
+            else await cluster.On('c').RemoveByPrefixAsync("key-");
+
+            foreach (char name in "abc") (await cluster.GetAsync(name, key)).ShouldBeNull($"at {name}");
+        },
+        ahead: name => TimeSpan.FromMilliseconds(name == "a" ? ownerClockAhead : 0));
+
+    [Fact]
+    public void Clear_ThatCannotReachAnIntroducedOwner_TakesEffectWhenTheListsAgree() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = await IntroduceRemovedOwnerAsync(cluster);
+            await cluster.SetAsync('a', key, "value");
+            await cluster.PassAsync(10);
+            cluster.SetLinks("c", "a", InProcessLinkState.Refused);
+
+            await cluster.On('c').ClearAsync();
+
+            cluster.SetLinks("c", "a", InProcessLinkState.Up);
+            await cluster.ChangeAsync("bc");
+            await cluster.PassAsync(5_000);
+            foreach (char name in "abc") (await cluster.GetAsync(name, key)).ShouldBeNull($"at {name}");
+        });
+
+    [Fact]
+    public void Explain_ThroughANodeThatKnowsTheOwnerOnlyByIntroduction_NamesTheOwner() =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = await IntroduceRemovedOwnerAsync(cluster);
+
+            (await cluster.On('c').ExplainAsync(key)).Owner.Name.ShouldBe("a");
+        });
+
     [Fact]
     public void Join_OfTwoNodesThatDoNotListEachOther_KeepsOneOwner() =>
         ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
@@ -279,6 +327,20 @@ public sealed class DifferentViewsTests
 
         static string OwnerOf(MembershipSnapshot list, CacheKey key) =>
             list.Members[SlotTable.Of(list).OwnerOf(key.Slot)].Name;
+    }
+
+    /// <summary>
+    /// Replaces a with c in every member list but a's own, and returns a key that a still serves. The lists of b and c
+    /// are equal, so b does not relay the broadcasts of c.
+    /// </summary>
+    private static async Task<CacheKey> IntroduceRemovedOwnerAsync(ChangingCluster cluster)
+    {
+        CacheKey key = ChangingCluster.KeyOf(("ab", 'a'), ("bc", 'c'));
+        cluster.SetAt('b', "bc");
+        cluster.Start("c", "bc");
+        await cluster.PassAsync(10_000);
+        cluster['a'].View.IsServing(key.Slot).ShouldBeTrue();
+        return key;
     }
 
     /// <summary>Asserts that every node reads the previous value and each node's write.</summary>
