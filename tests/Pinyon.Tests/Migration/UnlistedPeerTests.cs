@@ -1,5 +1,7 @@
 using Pinyon.Messages;
 using Pinyon.Migration;
+using Pinyon.Routing;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Migration;
 
@@ -22,16 +24,66 @@ public sealed class UnlistedPeerTests
             (await SendStatusAsync(cluster['a'], "surplus")).ShouldBe(PeerStatus.Found);
         });
 
-    private static async Task<PeerStatus> SendStatusAsync(PinyonNode node, string name)
+    [Fact]
+    public void Status_WithMoreOwnersToIntroduceThanTheLimit_OmitsThoseKnownLongest() =>
+        ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
+        {
+            Member[] owners = CreateSilentMembers(cluster, SlotStatusMessage.MaxIntroductions + 2);
+            var owning = new SlotStatus(RunId: 1) { Owned = SlotSet.All };
+            foreach (Member owner in owners)
+            {
+                await ExchangeAsync(cluster['a'], CreateMessage(owner.Name) with { Status = owning });
+            }
+
+            PeerResult reply = await ExchangeAsync(cluster['a'], CreateMessage("newcomer"));
+
+            reply.Detail.ShouldBeOfType<SlotStatusMessage>().Introductions.ShouldBe(owners[2..], ignoreOrder: true);
+        });
+
+    [Fact]
+    public void Introductions_OfMoreProcessesThanTheLimit_AreIgnored() =>
+        ChangingCluster.Run("b", ChangingCluster.Group(), async cluster =>
+        {
+            // A node follows introductions only while it knows no owner for some slot.
+            cluster.Start("a", "ab", isReady: false);
+            cluster.SetLinks("a", "b", InProcessLinkState.Held);
+            _ = cluster['a'].JoinAsync();
+            await cluster.PassAsync(1);
+            Member[] introduced = CreateSilentMembers(cluster, SlotCoordinator.MaxUnlistedPeers + 10);
+
+            foreach (Member[] chunk in introduced.Chunk(SlotStatusMessage.MaxIntroductions))
+            {
+                await ExchangeAsync(cluster['a'], CreateMessage("b") with { Introductions = chunk });
+            }
+
+            cluster['a'].View.States.Peers.Count(peer => peer.Member.Name != "b")
+                .ShouldBe(SlotCoordinator.MaxUnlistedPeers);
+        });
+
+    /// <summary>Returns members that never reply, and that a node therefore tracks until a request times out.</summary>
+    private static Member[] CreateSilentMembers(ChangingCluster cluster, int count)
     {
-        var sender = new Member(name, $"{name}:7946");
-        var message = new SlotStatusMessage(new SlotStatus(RunId: 1), Sequence: 1, sender, OutageStart: 0);
+        Member[] members = [.. Enumerable.Range(0, count).Select(i => CreateMember($"unlisted-{i}"))];
+        foreach (Member member in members) cluster.Transport.SetLink(member, InProcessLinkState.Silent);
+        return members;
+    }
+
+    private static Member CreateMember(string name) => new(name, $"{name}:7946");
+
+    private static SlotStatusMessage CreateMessage(string sender) =>
+        new(new SlotStatus(RunId: 1), Sequence: 1, CreateMember(sender), OutageStart: 0);
+
+    private static async Task<PeerStatus> SendStatusAsync(PinyonNode node, string sender) =>
+        (await ExchangeAsync(node, CreateMessage(sender))).Status;
+
+    private static async Task<PeerResult> ExchangeAsync(PinyonNode node, SlotStatusMessage message)
+    {
         PeerRequest request = PeerRequest.CreatePing(clock: 0) with
         {
             Operation = PeerOperation.ExchangeSlotStatus,
             Items = [new PeerItem { Detail = message }],
         };
         PeerReply reply = await node.Handler.HandleAsync(request, CancellationToken.None);
-        return reply.Results[0].Status;
+        return reply.Results[0];
     }
 }
