@@ -14,6 +14,9 @@ internal sealed class MonotonicTime(TimeProvider time)
     /// </summary>
     public long Now => (time.GetElapsedTime(_start).Ticks / TimeSpan.TicksPerMillisecond) + 1;
 
+    /// <summary>The value of <see cref="Now"/> before it is rounded down to whole milliseconds.</summary>
+    public TimeSpan PreciseNow => time.GetElapsedTime(_start) + TimeSpan.FromMilliseconds(1);
+
     /// <summary>
     /// Waits until <see cref="Now"/> has reached <paramref name="dueTime"/>, even if a timer fires early.
     /// </summary>

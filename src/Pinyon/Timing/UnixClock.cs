@@ -6,6 +6,8 @@ namespace Pinyon.Timing;
 /// <remarks>
 /// The offset between the two clocks stays the same until the wall clock is set, so a date that is converted and
 /// converted back is unchanged. Subtracting two fresh readings instead would be off by a millisecond half of the time.
+/// The two clocks start their milliseconds at different moments, so the offset is rounded up. An entry can therefore
+/// expire up to a millisecond before its date, but not after it.
 /// </remarks>
 internal sealed class UnixClock
 {
@@ -24,7 +26,7 @@ internal sealed class UnixClock
     {
         _entryTime = entryTime;
         _wallClock = wallClock;
-        _offset = wallClock.GetUtcNow().ToUnixTimeMilliseconds() - entryTime.Now;
+        _offset = MeasureOffset();
     }
 
     /// <summary>The current time on the clock by which entries expire, in milliseconds.</summary>
@@ -38,10 +40,18 @@ internal sealed class UnixClock
         return Volatile.Read(ref _offset);
     }
 
+    // Reads the entry clock first, so that the time between the two readings can only raise the offset.
+    private long MeasureOffset()
+    {
+        TimeSpan entryTime = _entryTime.PreciseNow;
+        TimeSpan unixTime = _wallClock.GetUtcNow() - DateTimeOffset.UnixEpoch;
+        return (long)Math.Ceiling((decimal)(unixTime - entryTime).Ticks / TimeSpan.TicksPerMillisecond);
+    }
+
     private void FollowWallClock()
     {
         long now = _entryTime.Now;
-        long offset = _wallClock.GetUtcNow().ToUnixTimeMilliseconds() - now;
+        long offset = MeasureOffset();
         // If the thread was interrupted between the two readings, their difference is wrong. The next call tries again.
         if (_entryTime.Now != now) return;
 
