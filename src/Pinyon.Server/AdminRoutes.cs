@@ -53,7 +53,7 @@ internal sealed class AdminRoutes(
     private NodeLeaver Leaver => services.GetRequiredService<NodeLeaver>();
 
     private HealthReport CreateHealthReport() =>
-        new("ready", node.Self.Name, node.Members.Length, $"{node.RingChecksum:x16}", _health.Problem);
+        new(_health.Status, node.Self.Name, node.Members.Length, $"{node.RingChecksum:x16}", _health.Problem);
 
     private StatisticsReport CreateStatisticsReport() => new(
         node.Statistics,

@@ -3,7 +3,7 @@ using System.Diagnostics.CodeAnalysis;
 namespace Pinyon.Server.Supervision;
 
 /// <summary>
-/// Implements <c>pinyon-server --health</c>, which asks the server on the same machine whether it is ready. Container
+/// Implements <c>pinyon-server --health</c>, which checks that the server on the same machine responds. Container
 /// health checks use this command because the image does not include curl.
 /// </summary>
 internal static class HealthProbe
@@ -13,7 +13,7 @@ internal static class HealthProbe
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(3);
 
     /// <summary>Requests the health endpoint, and prints the response or the reason for the failure.</summary>
-    /// <returns>True if the node is ready.</returns>
+    /// <returns>True if the node responds, even if it is not ready.</returns>
     [SuppressMessage("Security", "CA5359", Justification = "It sends nothing secret, and only to its own machine.")]
     [SuppressMessage("Security", "MA0039", Justification = "The certificate has the name that clients use.")]
     public static async Task<bool> CheckAsync(Uri healthUrl, TextWriter output)

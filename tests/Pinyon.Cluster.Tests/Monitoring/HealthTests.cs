@@ -20,20 +20,22 @@ public sealed class HealthTests
 
         await second.StartAsync(cluster.Nodes);
         (await ProbesAsync(second)).ShouldBe("200 live, 503 joining");
+        (await StatusAsync(second, "healthz")).ShouldBe("200 joining");
         (await ProbesAsync(first)).ShouldBe("200 live, 200 ready");
 
         Signals.SendTerminate(first.Process.Id);
         await Tool.UntilAsync(() => ProbesAsync(first), "200 live, 503 draining");
+        (await StatusAsync(first, "healthz")).ShouldBe("200 draining");
 
         Signals.SendKill(first.Process.Id); // the slots will never arrive, and the node must still become ready
         await Tool.UntilAsync(() => ProbesAsync(second), "200 live, 200 ready");
 
         async Task<string> ProbesAsync(ServerNode node) =>
-            $"{await ProbeAsync(node, "live")}, {await ProbeAsync(node, "ready")}";
+            $"{await StatusAsync(node, "healthz/live")}, {await StatusAsync(node, "healthz/ready")}";
 
-        async Task<string> ProbeAsync(ServerNode node, string name)
+        async Task<string> StatusAsync(ServerNode node, string path)
         {
-            HttpResponseMessage answer = await cluster.GetAsync(node, $"healthz/{name}");
+            HttpResponseMessage answer = await cluster.GetAsync(node, path);
             return $"{answer.StatusCode:D} {(await answer.Content.ReadAsStringAsync(Cancellation)).Split('"')[3]}";
         }
     }
