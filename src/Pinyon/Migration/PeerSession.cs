@@ -22,7 +22,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     private static readonly TimeSpan ReplyTimeout = TimeSpan.FromSeconds(2);
 
     private readonly Lock _lock = new();
-    private SlotStatusMessage? _message;
+    private OutgoingStatus? _outgoing;
 
     /// <summary>The sequence number of the status for whose delivery a scan waits.</summary>
     private ulong _awaitedSequence;
@@ -49,12 +49,12 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     public required PeerSynchronizer Synchronizer { get; init; }
 
     /// <summary>Replaces the status, and sends it if it has changed and <paramref name="send"/> is set.</summary>
-    public void SetStatus(SlotStatusMessage message, bool send)
+    public void SetStatus(OutgoingStatus outgoing, bool send)
     {
         lock (_lock)
         {
-            bool isUnchanged = message.Status == _message?.Status;
-            _message = isUnchanged ? message with { Sequence = _message!.Sequence } : message;
+            bool isUnchanged = outgoing.Status == _outgoing?.Status;
+            _outgoing = isUnchanged ? outgoing with { Sequence = _outgoing!.Sequence } : outgoing;
             if (isUnchanged) return;
         }
 
@@ -67,7 +67,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         lock (_lock)
         {
             _mustSend = true;
-            if (_isSending || _message is null) return;
+            if (_isSending || _outgoing is null) return;
             _isSending = true;
         }
 
@@ -78,7 +78,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
     public async Task DeliverAsync(CancellationToken cancellationToken)
     {
         ulong sequence;
-        lock (_lock) sequence = _awaitedSequence = _message?.Sequence ?? 0;
+        lock (_lock) sequence = _awaitedSequence = _outgoing?.Sequence ?? 0;
         while (true)
         {
             Task delivered;
@@ -136,9 +136,13 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
 
     private SlotStatusMessage? TakeMessageLocked()
     {
-        if (_message is null) return null;
+        if (_outgoing is null) return null;
         _mustSend = false;
-        return _message with { Sender = views.Current.Self, OutageStart = coordinator.GetOutageStart(Member.Name) };
+        ulong outageStart = coordinator.GetOutageStart(Member.Name);
+        return new SlotStatusMessage(_outgoing.Status, _outgoing.Sequence, views.Current.Self, outageStart)
+        {
+            Introductions = _outgoing.Introductions,
+        };
     }
 
     private SlotStatusMessage? TakeNextMessage()

@@ -350,7 +350,8 @@ internal sealed class SlotCoordinator(
         if (isReachable && !(_machine!.IsSettled && peer.IsUp)) session.Send();
     }
 
-    // Returns whether a member has been sent all writes of this node, and has no other entries in this node's slots.
+    // Returns whether a member has received all removals that it missed during an outage. That is certain once the
+    // member is reachable, no slot is moving, and neither a scan nor a queued key for the member remains.
     private bool HasAllRemovals(string name)
     {
         lock (_lock)
@@ -359,7 +360,7 @@ internal sealed class SlotCoordinator(
             if (!isSynced || _machine is not { IsSettled: true, HasAllWrites: true }) return false;
         }
 
-        // Read the stream without the lock, because a stream that overflows raises its event under its own lock.
+        // Read the stream without the lock, because the stream calls OnKeysLost under its own lock.
         return replication.Streams.GetValueOrDefault(name) is { IsEmpty: true };
     }
 
@@ -392,27 +393,25 @@ internal sealed class SlotCoordinator(
 
         return new Decisions(
             machine.GetStates(GetMember),
-            [.. machine.Peers.Select(peer => (_sessions[peer.Name], peer.Clone(), CreateMessage(peer)))],
+            [.. machine.Peers.Select(peer => (_sessions[peer.Name], peer.Clone(), CreateStatus(peer)))],
             forgotten,
             machine.HasAllWrites ? _resumingUntil : 0);
 
         Member GetMember(PeerState peer) => _sessions[peer.Name].Member;
 
-        SlotStatusMessage CreateMessage(PeerState peer) =>
-            new(machine.GetStatus(peer), _sequence, view.Self, OutageStart: 0)
-            {
-                Introductions =
-                    [.. machine.GetIntroductions(peer).Take(SlotStatusMessage.MaxIntroductions).Select(GetMember)],
-            };
+        OutgoingStatus CreateStatus(PeerState peer) => new(
+            machine.GetStatus(peer),
+            _sequence,
+            [.. machine.GetIntroductions(peer).Take(SlotStatusMessage.MaxIntroductions).Select(GetMember)]);
     }
 
     private void CarryOut(Decisions decisions, bool sendsStatus)
     {
         Interlocked.CompareExchange(ref _resumingUntil, 0, decisions.CompletedResume);
         foreach (PeerSession session in decisions.Forgotten) session.Dispose();
-        foreach ((PeerSession session, PeerState peer, SlotStatusMessage message) in decisions.Peers)
+        foreach ((PeerSession session, PeerState peer, OutgoingStatus status) in decisions.Peers)
         {
-            session.SetStatus(message, sendsStatus);
+            session.SetStatus(status, sendsStatus);
             session.Synchronizer.Update(peer, canSend: peer.IsUp && views.Current.FindLink(peer.Name) is not null);
         }
     }
@@ -421,7 +420,7 @@ internal sealed class SlotCoordinator(
     {
         string name = member.Name;
         if (_sessions.TryGetValue(name, out PeerSession? known)) return known;
-        var stream = new ReplicationStream(name, node, onOverflow: () => OnOverflow(name));
+        var stream = new ReplicationStream(name, node, onKeysLost: () => OnKeysLost(name));
         replication.Streams[name] = stream;
         return _sessions[name] = new PeerSession(member, this, views, node)
         {
@@ -429,8 +428,8 @@ internal sealed class SlotCoordinator(
         };
     }
 
-    // The dropped keys may include removals, so an overflow counts as an outage even if the member is reachable.
-    private void OnOverflow(string name) => Apply(machine =>
+    // The lost keys may include removals, so their loss counts as an outage even if the member is reachable.
+    private void OnKeysLost(string name) => Apply(machine =>
     {
         if (machine.FindPeer(name)?.Status is { } status) replication.Outages.Begin(name, status.RunId);
         machine.OnResyncNeeded(name);
@@ -470,7 +469,7 @@ internal sealed class SlotCoordinator(
     /// <remarks><c>CompletedResume</c> is the deadline of the wait after a pause that these states end, or 0.</remarks>
     private sealed record Decisions(
         SlotStates States,
-        (PeerSession Session, PeerState State, SlotStatusMessage Message)[] Peers,
+        (PeerSession Session, PeerState State, OutgoingStatus Status)[] Peers,
         PeerSession[] Forgotten,
         long CompletedResume);
 }

@@ -43,9 +43,10 @@ internal sealed class SlotStateMachine
     // A node claims the slots that are Owner or Sealed. Sealed slots are recorded with their target, in PeerState.
     // Replica slots are those that are stored, but neither claimed nor draining.
     //
-    // A member is synced in a slot once this node has sent it all entries, and the member then has a complete copy. A
-    // member that drops entries while it considers their sender down changes its generation for that sender, which
-    // then sends all entries again.
+    // A member is synced in a slot once this node has sent it all entries, and the member then has a complete copy.
+    // A replica that considers the owner down can drop that copy without the owner's knowledge. Each status therefore
+    // carries a generation number, which the replica changes after such a drop. When the owner sees a new generation,
+    // it no longer counts the replica as synced, and sends all entries again.
     //
     // The preferred member of a slot is the first one in its preference list that is neither leaving nor unreachable
     // (see Placement). A slot that no reachable member owns is taken over by its heir: the first member with a complete
@@ -70,7 +71,10 @@ internal sealed class SlotStateMachine
     private Placement? _placement;
     private long _lastId;
 
-    /// <summary>The ownerless slots that each member is expected to take over, so requests go to that member.</summary>
+    /// <summary>
+    /// Maps a member's name to the ownerless slots that the member is expected to take over. Requests for those slots
+    /// are already routed to that member.
+    /// </summary>
     private Dictionary<string, SlotSet> _heirs = [];
 
     /// <summary>

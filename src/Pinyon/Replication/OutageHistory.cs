@@ -72,7 +72,10 @@ internal sealed class OutageHistory(NodeContext node)
     /// Records that a member has received every removal that it missed, so that no later scan makes it drop entries.
     /// </summary>
     /// <param name="member">The member's name.</param>
-    /// <param name="hasAllRemovals">Checks the member's state. It is called only if the member had an outage.</param>
+    /// <param name="hasAllRemovals">
+    /// Returns whether the member has received those removals. If it returns false, nothing is recorded. It is called
+    /// without the lock, and only if the member has returned from an outage and has not caught up yet.
+    /// </param>
     public void CatchUpIf(string member, Func<bool> hasAllRemovals)
     {
         if (Find(member) is not { MissedSince: not 0, EndedAt: not null } outage || !hasAllRemovals()) return;

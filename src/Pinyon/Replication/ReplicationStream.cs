@@ -10,10 +10,10 @@ namespace Pinyon.Replication;
 /// </summary>
 /// <param name="member">The name of the receiving member.</param>
 /// <param name="node">The shared services of this node.</param>
-/// <param name="onOverflow">
+/// <param name="onKeysLost">
 /// Called, under the stream's lock, before queued keys are dropped for lack of space or after an unexpected failure.
 /// </param>
-internal sealed class ReplicationStream(string member, NodeContext node, Action onOverflow)
+internal sealed class ReplicationStream(string member, NodeContext node, Action onKeysLost)
 {
     // One stream carries loaded entries, writes for which no caller waits, writes to a migrating slot, and the writes
     // that a member misses while it is unreachable (hinted handoff). Existing entries are sent by a scan (SlotScan).
@@ -120,7 +120,7 @@ internal sealed class ReplicationStream(string member, NodeContext node, Action 
         MemoryPlan memory = node.MemoryPlan;
         if (_writes.Count >= memory.QueueKeys || _keyBytes + write.Key.Bytes.Length > memory.QueueBytes)
         {
-            onOverflow();
+            onKeysLost();
             ClearLocked();
             return;
         }
@@ -180,7 +180,7 @@ internal sealed class ReplicationStream(string member, NodeContext node, Action 
         {
             // An unexpected failure, such as a full heap, must not stop the stream. A scan replaces the lost batch.
             NodeLog.BackgroundTaskFailed(node.Logger, exception);
-            lock (_lock) onOverflow();
+            lock (_lock) onKeysLost();
             return false;
         }
 

@@ -190,7 +190,7 @@ public sealed class ReplicationStreamTests
     {
         using var meter = new NodeMeter(factory: null, "a", _time);
         var node = new NodeContext(_time, meter, NullLogger.Instance) { MemoryPlan = Memory };
-        var stream = new ReplicationStream("b", node, onOverflow: () => _overflows++);
+        var stream = new ReplicationStream("b", node, onKeysLost: () => _overflows++);
         await test(stream);
         stream.SetPaused(true);
     });
