@@ -37,7 +37,14 @@ internal sealed class PeerListener : IConnectionListener
     /// </summary>
     private const int MaxThreadStartAttempts = 5;
 
+    /// <summary>How often the timeouts of unfinished handshakes are checked.</summary>
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
+
+    /// <summary>
+    /// The longest wait for a connection while no handshake is unfinished. It limits the time to unbind on systems such
+    /// as macOS, where closing the listening socket does not end the wait.
+    /// </summary>
+    private static readonly TimeSpan IdlePollInterval = TimeSpan.FromSeconds(2);
 
     /// <summary>
     /// How long the listener pauses between polls of its sockets when many connections are in their handshake. Polling
@@ -126,6 +133,7 @@ internal sealed class PeerListener : IConnectionListener
     public async ValueTask UnbindAsync(CancellationToken cancellationToken = default)
     {
         _closing.Set();
+        _listenSocket.Dispose(); // Ends the thread's wait for a connection.
         await _closed.Task;
         ServerConnectionDriver[] connections = _peerConnections.ToArray();
         Array.ForEach(connections, static connection => connection.Dispose());
@@ -163,6 +171,8 @@ internal sealed class PeerListener : IConnectionListener
             }
             catch (Exception exception)
             {
+                if (_closing.IsSet) break;
+
                 // The process is probably out of file descriptors or memory. Close the oldest pending connection to
                 // free some, and retry after a pause.
                 IdentityLog.ConnectionRejected(_context.Logger, null, exception.Message);
@@ -171,7 +181,6 @@ internal sealed class PeerListener : IConnectionListener
             }
         }
 
-        _listenSocket.Dispose();
         foreach (PendingConnection pending in _pending.Values) pending.Dispose();
         _http2Connections.Writer.TryComplete();
         _closed.TrySetResult();
@@ -180,7 +189,7 @@ internal sealed class PeerListener : IConnectionListener
     private void PollSockets()
     {
         List<Socket> ready = [_listenSocket, .. _pending.Keys];
-        Socket.Select(ready, null, null, PollInterval);
+        Socket.Select(ready, null, null, _pending.Count > 0 ? PollInterval : IdlePollInterval);
         foreach (Socket socket in ready)
         {
             if (socket != _listenSocket) ContinueHandshake(_pending[socket]);

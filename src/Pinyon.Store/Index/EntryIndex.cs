@@ -38,6 +38,7 @@ internal sealed unsafe class EntryIndex
     // Hashing with Partial Expansions", 1980, without its uneven load.
     private const int BucketsShift = 32;
     private const int DepthShift = 40;
+    private const int CacheLineBytes = 64;
     // The index directory can grow to this size without reserving pages from the memory budget, because the shard's
     // fixed overhead already includes these bytes.
     private const int PrechargedDirectoryBytes = 4096;
@@ -137,7 +138,6 @@ internal sealed unsafe class EntryIndex
     /// </summary>
     public void PrefetchEntry(ulong hash)
     {
-        const int CacheLineBytes = 64;
         if (!Sse.IsSupported) return;
         byte* start = _entries.GetAddress(GetGroup(hash).FindFirstCandidate(hash));
         Sse.Prefetch0(start);
@@ -514,8 +514,13 @@ internal sealed unsafe class EntryIndex
         int count = GetGroup(hash).CopyTo(references);
         if (Sse.IsSupported)
         {
-            // Prefetch all entries before hashing the first one, so that the cache misses overlap.
-            foreach (uint entry in references[..count]) Sse.Prefetch0(_entries.GetAddress(entry));
+            // Prefetch all entries before hashing the first one, so that the cache misses overlap. Entries are not
+            // aligned to cache lines, so even a short key often ends in the next line.
+            foreach (uint entry in references[..count])
+            {
+                Sse.Prefetch0(_entries.GetAddress(entry));
+                Sse.Prefetch0(_entries.GetAddress(entry) + CacheLineBytes);
+            }
         }
 
         for (int i = 0; i < count; i++) hashes[i] = _entries.ComputeHash(references[i]);

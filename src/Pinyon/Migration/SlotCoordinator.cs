@@ -163,6 +163,7 @@ internal sealed class SlotCoordinator(
             }
         }
 
+        if (replication.Outages.Count == 0) return;
         foreach (string name in _sessions.Keys) replication.Outages.CatchUpIf(name, () => HasAllRemovals(name));
     }
 

@@ -65,15 +65,11 @@ internal sealed class ReplicationReceiver(
             }
 
             PeerResult result = entries.Apply(item, request.Header.NotAfter, received, out bool hasChanged);
-            var write = new ReplicaWrite(item.Key, item.State!.Version, item.State.IsRemoved)
-            {
-                IsCopy = item.State.IsProvisional,
-            };
 
             // Read the states again, because this node may have taken the slot over meanwhile.
             states = views.Current.States;
             isOwner |= states.Served.Contains(slot);
-            if (isOwner && hasChanged) replicator.ForwardToReplicas(write, except: request.Header.Sender);
+            if (isOwner && hasChanged) Forward(item, request.Header.Sender);
 
             // Report no conflict if the higher version may be this node's own write. The sender would reissue its older
             // value above that version, and so undo the write.
@@ -128,6 +124,13 @@ internal sealed class ReplicationReceiver(
             .Where(replica => replica.Member.Name != sender)
             .Select(replica => replicator.Sender.TrySendAsync(
                 replica.Member.Name, removals with { Slots = served & replica.Outgoing.Any })));
+    }
+
+    private void Forward(in PeerItem item, string sender)
+    {
+        PeerEntryState state = item.State!;
+        var write = new ReplicaWrite(item.Key, state.Version, state.IsRemoved) { IsCopy = state.IsProvisional };
+        replicator.ForwardToReplicas(write, except: sender);
     }
 
     private bool IsReplica(SlotStates states, string sender, in PeerItem item)
