@@ -21,8 +21,9 @@ public sealed partial class TimeoutTableTests
     [
         // Timers within one node.
         "ConnectionThread", "FileReloader`1", "GossipParameters.IdleTickInterval", "GossipParameters.TickInterval",
-        "HotKeyTracker", "MessageBudget.CheckInterval", "PeerListener.OverloadPause", "PeerListener.PollInterval",
-        "PeerSynchronizer.LogInterval", "PendingRequests", "ReadLoopWatchdog", "UnstoredCopyCounter", "ViewPublisher",
+        "HotKeyTracker", "MessageBudget.CheckInterval", "PeerListener.IdlePollInterval", "PeerListener.OverloadPause",
+        "PeerListener.PollInterval", "PeerSynchronizer.LogInterval", "PendingRequests", "ReadLoopWatchdog",
+        "UnstoredCopyCounter", "ViewPublisher",
 
         // The ranges of timers and numbers.
         "BulkCallTimeouts.MaxTimeout", "ItemMapper.MaxMilliseconds", "MessageBudget.MaxTimeout",
