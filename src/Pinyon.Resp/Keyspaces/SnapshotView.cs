@@ -105,6 +105,18 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
         return Store(snapshot, value, snapshot.Entry?.Attributes ?? _defaults);
     }
 
+    public WriteStatus Patch(ReadOnlySpan<byte> key, ulong version, ValuePatch patch)
+    {
+        KeySnapshot snapshot = Read(key);
+        if (snapshot.Entry is not { } entry || entry.Version != version) return WriteStatus.NotFound;
+        if (patch.Length > MaxResultLength) return WriteStatus.TooLarge;
+
+        byte[] value = new byte[patch.Length];
+        snapshot.Value[..Math.Min(snapshot.Value.Length, patch.Length)].CopyTo(value);
+        patch.ApplyTo(value);
+        return Store(snapshot, value, entry.Attributes);
+    }
+
     public WriteStatus SetExpiration(ReadOnlySpan<byte> key, long expiresAt, long timeToIdle)
     {
         KeySnapshot snapshot = Read(key);

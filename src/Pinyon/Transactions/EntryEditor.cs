@@ -114,6 +114,18 @@ internal sealed class EntryEditor(
         }
     }
 
+    /// <summary>Applies a patch to an existing entry, which retains its attributes.</summary>
+    public WriteStatus Patch(
+        in CacheKey key, in EntryLookupResult lookup, in EntryMetadata old, ValuePatch patch, in WriteOptions options)
+    {
+        if (patch.Length > MaxValueLength) return WriteStatus.TooLarge;
+        byte[] value = new byte[patch.Length];
+        Span<byte> retained = value.AsSpan(0, (int)Math.Min(old.Length, patch.Length));
+        if (!reader.TryReadRange(key, lookup.Version, old.PrefixLength, retained)) return WriteStatus.ConditionFailed;
+        patch.ApplyTo(value);
+        return Write(key, value, EntryAttributes.Of(lookup, old), options).Status;
+    }
+
     /// <summary>
     /// Gives an existing entry the version, expiration time and time to idle in <paramref name="options"/>, without
     /// copying a large value. Like any other write, the change makes a provisional entry a regular one.

@@ -78,6 +78,18 @@ internal interface ITransactionView
     WriteStatus WriteRange(ReadOnlySpan<byte> key, long offset, ReadOnlySpan<byte> bytes);
 
     /// <summary>
+    /// Changes the length and some ranges of an existing value. The entry retains its attributes and gets a new version.
+    /// </summary>
+    /// <param name="key">The key to write.</param>
+    /// <param name="version">The version of the entry to change.</param>
+    /// <param name="patch">The change. The caller may reuse it afterwards.</param>
+    /// <returns>
+    /// <see cref="WriteStatus.Stored"/>; <see cref="WriteStatus.NotFound"/> if the key no longer has that version; or
+    /// the reason why the value does not fit, in which case the entry is unchanged.
+    /// </returns>
+    WriteStatus Patch(ReadOnlySpan<byte> key, ulong version, ValuePatch patch);
+
+    /// <summary>
     /// Sets an entry's <see cref="EntryAttributes.ExpiresAt"/> and <see cref="EntryAttributes.TimeToIdle"/>.
     /// </summary>
     /// <returns>

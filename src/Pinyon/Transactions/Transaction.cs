@@ -199,6 +199,16 @@ internal sealed class Transaction : ITransactionView, IDisposable
     }
 
     /// <inheritdoc/>
+    public WriteStatus Patch(ReadOnlySpan<byte> key, ulong version, ValuePatch patch)
+    {
+        ref DeclaredKey declared = ref GetWritableKey(key);
+        WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out EntryMetadata metadata);
+        if (version == 0 || lookup.VisibleVersion != version) return WriteStatus.NotFound;
+        WriteStatus status = Entries.Patch(declared.Key, lookup, metadata, patch, options);
+        return status is WriteStatus.ConditionFailed ? WriteStatus.NotFound : Record(ref declared, status, options);
+    }
+
+    /// <inheritdoc/>
     public WriteStatus SetExpiration(ReadOnlySpan<byte> key, long expiresAt, long timeToIdle)
     {
         ref DeclaredKey declared = ref GetWritableKey(key);

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Pinyon.Messages;
+using Pinyon.Store;
 using Pinyon.Transactions;
 
 namespace Pinyon.Tests.Transactions;
@@ -54,6 +55,7 @@ internal static class Script
             "fill" => Set(view, key, new string('x', (int)ToNumber(step[2]))),
             "add" => Add(view, key, ToNumber(step[2])),
             "write" => $"{view.WriteRange(key, ToNumber(step[2]), Encoding.ASCII.GetBytes(step[3]))}",
+            "patch" => Patch(view, key, (int)ToNumber(step[2]), step[3..]),
             "expire" => $"{view.SetExpiration(key, view.Now + ToNumber(step[2]), timeToIdle: 0)}",
             "remove" => $"{view.Remove(key)}",
             "stamp" => $"{view.GetChangeStamp(key)}",
@@ -67,6 +69,20 @@ internal static class Script
 
     private static string Set(ITransactionView view, byte[] key, string value) =>
         $"{view.Set(key, Encoding.ASCII.GetBytes(value), view.CreateAttributes())}";
+
+    // Each range is an offset followed by a text.
+    private static string Patch(ITransactionView view, byte[] key, int length, string[] ranges)
+    {
+        var patch = new ValuePatch();
+        patch.Reset(length);
+        foreach (string[] range in ranges.Chunk(2))
+        {
+            patch.Add((int)ToNumber(range[0]), Encoding.ASCII.GetBytes(range[1]));
+        }
+
+        view.TryPeek(key, out TransactionEntry entry);
+        return $"{view.Patch(key, entry.Version, patch)}";
+    }
 
     private static string Add(ITransactionView view, byte[] key, long amount)
     {

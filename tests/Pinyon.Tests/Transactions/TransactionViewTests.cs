@@ -29,6 +29,8 @@ public sealed class TransactionViewTests : IAsyncDisposable
     [InlineData("expire a 5; set a 1; expire a 5; get a", "NotFound Stored Stored 1")]
     [InlineData("set a 1; write a 999999999 x; fill a 20000000; get a", "Stored TooLarge TooLarge 1")]
     [InlineData("fill a 3000000; write a 3000000 yz; range a 2999999 9", "Stored Stored xyz")]
+    [InlineData("set a xyz; patch a 6 5 b 0 a; get a; patch a 2; get a", "Stored Stored ayz\0\0b Stored ay")]
+    [InlineData("patch a 1; set a 1; patch a 999999999; get a", "NotFound Stored TooLarge 1")]
     public async Task Script_RunLocallyOrRouted_SeesItsOwnWrites(string script, string expected)
     {
         _group.TryRun(script).ShouldBe(expected);

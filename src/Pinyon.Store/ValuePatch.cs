@@ -1,0 +1,46 @@
+using System.Buffers;
+
+namespace Pinyon.Store;
+
+/// <summary>
+/// A reusable description of a change to a value: the value's new length, and the ranges that get new bytes.
+/// </summary>
+internal sealed class ValuePatch
+{
+    private const int MaxRetainedBytes = 64 * 1024;
+
+    private ArrayBufferWriter<byte> _ranges = new();
+
+    /// <summary>The length of the changed value.</summary>
+    public int Length { get; private set; }
+
+    /// <summary>The added ranges, which are valid until the patch changes.</summary>
+    public PatchRanges Ranges => new(_ranges.WrittenSpan);
+
+    /// <summary>Removes all ranges, and sets the value's new length.</summary>
+    /// <param name="length">The new length. A value that grows is padded with zeros, and one that shrinks is cut.</param>
+    public void Reset(int length)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(length);
+        Length = length;
+        if (_ranges.Capacity > MaxRetainedBytes) _ranges = new();
+        _ranges.ResetWrittenCount();
+    }
+
+    /// <summary>Adds a copy of <paramref name="bytes"/> as a range, which must lie within the new length.</summary>
+    public void Add(int offset, ReadOnlySpan<byte> bytes)
+    {
+        ArgumentOutOfRangeException.ThrowIfNegative(offset);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(offset, Length - bytes.Length);
+        PatchRanges.Write(_ranges, offset, bytes);
+    }
+
+    /// <summary>Writes the ranges to a value that already has the new length.</summary>
+    public void ApplyTo(Span<byte> value)
+    {
+        for (PatchRanges ranges = Ranges; ranges.TryRead(out int offset, out ReadOnlySpan<byte> bytes);)
+        {
+            bytes.CopyTo(value[offset..]);
+        }
+    }
+}
