@@ -13,15 +13,18 @@ namespace Pinyon.Resp.Cluster;
 /// </remarks>
 internal sealed class ClusterRedirector(PinyonNode node, ClientAddressDirectory addresses)
 {
-    /// <summary>Checks a command with keys before it is executed or queued in a transaction.</summary>
+    /// <summary>Checks a command before it is executed or queued in a transaction.</summary>
     /// <returns>An error such as MOVED or CROSSSLOT, or null if this node is to execute the command.</returns>
     public string? FindRedirect(Command command, CommandArguments arguments)
     {
         KeyPositions keys = command.Keys;
-        int slot = KeySlot.Of(arguments[keys.First], useHashTags: true);
-        for (int i = keys.First + keys.Step; i <= keys.GetLast(arguments.Count); i += keys.Step)
+        int count = keys.Count(arguments);
+        if (count == 0) return null;
+
+        int slot = KeySlot.Of(keys.GetKey(arguments, 0), useHashTags: true);
+        for (int i = 1; i < count; i++)
         {
-            if (KeySlot.Of(arguments[i], useHashTags: true) != slot)
+            if (KeySlot.Of(keys.GetKey(arguments, i), useHashTags: true) != slot)
             {
                 return "CROSSSLOT Keys in request don't hash to the same slot";
             }

@@ -26,6 +26,9 @@ internal readonly ref struct CommandArguments
 
     public ReadOnlySpan<byte> this[int index] => Encoded.Slice(_ranges[index].Start, _ranges[index].Length);
 
+    /// <summary>Returns the arguments from an index on. <see cref="Encoded"/> remains the whole command.</summary>
+    public CommandArguments Skip(int count) => new(Encoded, _ranges[count..]);
+
     /// <summary>Returns true if an argument equals an ASCII keyword, ignoring case.</summary>
     public bool Is(int index, ReadOnlySpan<byte> word) => Ascii.EqualsIgnoreCase(this[index], word);
 

@@ -23,6 +23,10 @@ internal static class CommandTableCommands
         ("keyspace", command => command.Family is "generic"),
         ("read", command => command.Has(CommandFlags.ReadOnly)),
         ("write", command => command.Has(CommandFlags.Write)),
+        ("set", command => command.Family is "set"),
+        ("sortedset", command => command.Family is "sorted-set"),
+        ("list", command => command.Family is "list"),
+        ("hash", command => command.Family is "hash"),
         ("string", command => command.Family is "string"),
         ("pubsub", command => command.Has(CommandFlags.PubSub)),
         ("admin", command => command.Has(CommandFlags.Admin)),
@@ -31,6 +35,7 @@ internal static class CommandTableCommands
         ("dangerous", command => command.Has(CommandFlags.Admin)),
         ("connection", command => command.Family is "connection"),
         ("transaction", command => command.Family is "transactions"),
+        ("scripting", command => command.Family is "scripting"),
     ];
 
     public static Command[] Rows { get; } =
@@ -74,31 +79,48 @@ internal static class CommandTableCommands
         reply.WriteArrayHeader(10);
         reply.WriteBulkString(command.Name);
         reply.WriteInteger(command.Arity);
-        WriteSet([.. FlagNames.Where(each => command.Has(each.Flag)).Select(each => each.Name)], reply);
+        string[] flags = [.. FlagNames.Where(each => command.Has(each.Flag)).Select(each => each.Name)];
+        WriteSet(command.Keys.CountIndex > 0 ? [.. flags, "movablekeys"] : flags, reply);
         reply.WriteInteger(command.Keys.First);
         reply.WriteInteger(command.Keys.Last);
         reply.WriteInteger(command.Keys.Step);
         WriteSet([.. Categories.Where(each => each.Includes(command)).Select(each => $"@{each.Name}")], reply);
 
         reply.WriteSetHeader(0); // the tips for cluster-aware clients
-        reply.WriteSetHeader(command.Keys.First > 0 ? 1 : 0);
-        if (command.Keys.First > 0) WriteKeySpecification(command, reply);
+        WriteKeySpecifications(command, reply);
         reply.WriteArrayHeader(command.Subcommands.Count);
         foreach (Command subcommand in command.Subcommands) WriteDescription(subcommand, reply);
     }
 
-    private static void WriteKeySpecification(Command command, RespWriter reply)
+    private static void WriteKeySpecifications(Command command, RespWriter reply)
     {
         KeyPositions keys = command.Keys;
-        reply.WriteMapHeader(3);
-        reply.WriteBulkString("flags"u8);
-        WriteSet([command.Has(CommandFlags.Write) ? "RW" : "RO"], reply);
-        BeginStep("begin_search", "index", fieldCount: 1);
-        reply.WritePair("index", keys.First);
-        BeginStep("find_keys", "range", fieldCount: 3);
-        reply.WritePair("lastkey", keys.Last < 0 ? keys.Last : keys.Last - keys.First);
-        reply.WritePair("keystep", keys.Step);
-        reply.WritePair("limit", 0);
+        reply.WriteSetHeader(Math.Sign(keys.First) + Math.Sign(keys.CountIndex));
+        if (keys.First > 0)
+        {
+            BeginSpecification(keys.First, "range");
+            reply.WritePair("lastkey", keys.Last < 0 ? keys.Last : keys.Last - keys.First);
+            reply.WritePair("keystep", keys.Step);
+            reply.WritePair("limit", 0);
+        }
+
+        if (keys.CountIndex > 0)
+        {
+            BeginSpecification(keys.CountIndex, "keynum");
+            reply.WritePair("keynumidx", 0);
+            reply.WritePair("firstkey", 1);
+            reply.WritePair("keystep", 1);
+        }
+
+        void BeginSpecification(int index, string type)
+        {
+            reply.WriteMapHeader(3);
+            reply.WriteBulkString("flags"u8);
+            WriteSet([command.Has(CommandFlags.ReadOnly) ? "RO" : "RW"], reply);
+            BeginStep("begin_search", "index", fieldCount: 1);
+            reply.WritePair("index", index);
+            BeginStep("find_keys", type, fieldCount: 3);
+        }
 
         void BeginStep(string name, string type, int fieldCount)
         {
@@ -172,7 +194,7 @@ internal static class CommandTableCommands
         {
             reply.WriteError("ERR Invalid command specified");
         }
-        else if (command.Keys.First == 0)
+        else if (command.Keys == KeyPositions.None)
         {
             reply.WriteError("ERR The command has no key arguments");
         }
@@ -182,10 +204,24 @@ internal static class CommandTableCommands
         }
         else
         {
-            KeyPositions keys = command.Keys;
-            int last = keys.GetLast(count);
-            reply.WriteArrayHeader(((last - keys.First) / keys.Step) + 1);
-            for (int i = keys.First; i <= last; i += keys.Step) reply.WriteBulkString(arguments[NameIndex + i]);
+            WriteKeys(command, arguments.Skip(NameIndex), reply);
         }
+    }
+
+    private static void WriteKeys(Command command, CommandArguments call, RespWriter reply)
+    {
+        KeyPositions keys = command.Keys;
+        int count = keys.Count(call);
+        int rangeCount = (keys with { CountIndex = 0 }).Count(call);
+
+        // Only a script is valid without any counted key.
+        if (keys.CountIndex > 0 && count == rangeCount && command.Family is not "scripting")
+        {
+            reply.WriteError("ERR Invalid arguments specified for command");
+            return;
+        }
+
+        reply.WriteArrayHeader(count);
+        for (int i = 0; i < count; i++) reply.WriteBulkString(keys.GetKey(call, i));
     }
 }

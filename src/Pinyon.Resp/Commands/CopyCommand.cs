@@ -20,6 +20,7 @@ internal static class CopyCommand
         new("copy", -3, CommandFlags.Write | CommandFlags.DenyOom, "Copies a key, also to another database.", Copy)
         {
             Keys = KeyPositions.Two,
+            Target = TargetKey.Last,
             Permissions = RespPermissions.Read | RespPermissions.Write,
             AccessesValue = true,
             CopiedLength = static (_, length) => length,

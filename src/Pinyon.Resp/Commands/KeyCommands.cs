@@ -30,11 +30,17 @@ internal static class KeyCommands
         new DataCommand("type", 2, ReadOnly | Fast, "Returns the type of a key's value.", GetTypeName),
         new DataCommand("rename", 3, Write, "Renames a key, replacing the new key's value.", Rename)
         {
-            Keys = KeyPositions.Two, AccessesValue = true, CopiedLength = static (_, length) => length,
+            Keys = KeyPositions.Two,
+            Target = TargetKey.Last,
+            AccessesValue = true,
+            CopiedLength = static (_, length) => length,
         },
         new DataCommand("renamenx", 3, Write | Fast, "Renames a key unless the new key exists.", RenameIfAbsent)
         {
-            Keys = KeyPositions.Two, AccessesValue = true, CopiedLength = static (_, length) => length,
+            Keys = KeyPositions.Two,
+            Target = TargetKey.Last,
+            AccessesValue = true,
+            CopiedLength = static (_, length) => length,
         },
         CopyCommand.Row,
     ];

@@ -110,7 +110,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
     {
         if (command is PublishCommand) return PublishCommand.FindError(session, arguments);
         if ((command as DataCommand)?.FindKeyError(arguments, session.Server.Options) is { } error) return error;
-        return command.Keys.First > 0 ? _redirector?.FindRedirect(command, arguments) : null;
+        return _redirector?.FindRedirect(command, arguments);
     }
 
     private void ExecuteSessionCommand(Command command, CommandArguments arguments, RespWriter output)
@@ -139,6 +139,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
             return true;
         }
 
+        if (command.CountKeys(arguments) == 0) return TryExecuteWithoutKeys(command, arguments, output);
         if (_pipeline?.CanAdd(command, arguments) is false) return false;
 
         long startedAt = session.NextCommandStartsAt;
@@ -159,6 +160,16 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         _pipeline ??= new Pipeline(session, Group, _procedure, _recorder);
         if (!tracking.IsCompletedSuccessfully) _pipeline.StartAfter(tracking.AsTask());
         _pipeline.Add(command, arguments, startedAt, isMissing);
+        return true;
+    }
+
+    private bool TryExecuteWithoutKeys(DataCommand command, CommandArguments arguments, RespWriter output)
+    {
+        if (HasPending) return false;
+        long startedAt = _recorder.GetTimestamp();
+        long errorCount = output.ErrorCount;
+        _procedure.RunWithoutKeys(Group, command, arguments, output);
+        _recorder.Record(command, arguments, startedAt, isError: output.ErrorCount != errorCount);
         return true;
     }
 

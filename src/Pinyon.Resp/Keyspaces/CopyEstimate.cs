@@ -21,13 +21,15 @@ internal struct CopyEstimate(ITransactionView view)
     public void Add(DataCommand command, CommandArguments arguments, bool isLast)
     {
         bool copies = command.CopiesValues(arguments);
-        long longest = 0;
-        for (int i = command.CountSourceKeys(arguments) - 1; i >= 0; i--)
+        long written = 0;
+        Range sources = command.GetSourceKeys(arguments);
+        for (int i = sources.Start.Value; i < sources.End.Value; i++)
         {
             long length = GetLength(command.GetKey(arguments, i));
             long copied = copies ? command.CopiedLength?.Invoke(arguments, length) ?? length : 0;
             Bytes += copied;
-            longest = Math.Max(longest, Math.Max(length, copied));
+            length = Math.Max(length, copied);
+            written = command.Target is TargetKey.First ? written + length : Math.Max(written, length);
         }
 
         if (isLast || command.GetKind(arguments) is TransactionKind.ReadOnly) return;
@@ -35,7 +37,7 @@ internal struct CopyEstimate(ITransactionView view)
         for (int i = command.CountKeys(arguments) - 1; i >= 0; i--)
         {
             ReadOnlySpan<byte> key = command.GetKey(arguments, i);
-            _writtenLengths[KeyHash.Compute(key)] = Math.Max(GetLength(key), longest + arguments.Encoded.Length);
+            _writtenLengths[KeyHash.Compute(key)] = Math.Max(GetLength(key), written + arguments.Encoded.Length);
         }
     }
 

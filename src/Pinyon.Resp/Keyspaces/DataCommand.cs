@@ -19,6 +19,8 @@ internal sealed class DataCommand : Command
 
     public DataRoute Route { get; init; }
 
+    public TargetKey Target { get; init; }
+
     /// <summary>Whether the reply can contain a stored value, and can therefore be large.</summary>
     public bool ReturnsValue { get; init; }
 
@@ -66,11 +68,16 @@ internal sealed class DataCommand : Command
         return IsPlainWrite?.Invoke(arguments) is true ? TransactionKind.PlainWrite : TransactionKind.Update;
     }
 
-    /// <summary>Returns the number of key arguments of a call, including repeated keys.</summary>
-    public int CountKeys(CommandArguments arguments) => ((Keys.GetLast(arguments.Count) - Keys.First) / Keys.Step) + 1;
+    /// <summary>Returns the number of key arguments of a call, including repeated keys. It can be 0.</summary>
+    public int CountKeys(CommandArguments arguments) => Keys.Count(arguments);
 
-    /// <summary>Returns the number of a call's leading keys whose values it can use, which omits a target.</summary>
-    public int CountSourceKeys(CommandArguments arguments) => Keys == KeyPositions.Two ? 1 : CountKeys(arguments);
+    /// <summary>Returns the numbers of the keys whose values a call can use, which omits the target.</summary>
+    public Range GetSourceKeys(CommandArguments arguments) => Target switch
+    {
+        TargetKey.First => 1..CountKeys(arguments),
+        TargetKey.Last => ..(CountKeys(arguments) - 1),
+        _ => ..CountKeys(arguments),
+    };
 
     /// <summary>Returns whether the memory that a call needs depends on more than its own size.</summary>
     public bool CopiesValues(CommandArguments arguments) =>
@@ -95,8 +102,7 @@ internal sealed class DataCommand : Command
     }
 
     /// <summary>Returns the key with the given number, counted from 0 among the keys of a call.</summary>
-    public ReadOnlySpan<byte> GetKey(CommandArguments arguments, int number) =>
-        arguments[Keys.First + (number * Keys.Step)];
+    public ReadOnlySpan<byte> GetKey(CommandArguments arguments, int number) => Keys.GetKey(arguments, number);
 
     /// <summary>Returns copies of the keys of a call for which <see cref="FindKeyError"/> returned null.</summary>
     public CacheKey[] GetKeys(CommandArguments arguments)

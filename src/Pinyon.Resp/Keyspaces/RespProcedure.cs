@@ -72,20 +72,13 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
         if (command.CopiesValues(arguments)) copies.Add(command, arguments, isLast: true);
         if (copies.Bytes > CommandMemory.UnreservedBytes) return false;
 
-        int start = reply.Length;
-        var keyspace = new Keyspace(transaction, clock, Observer, (long)start + transaction.MaxResultLength);
-        try
-        {
-            command.Handler(arguments, keyspace, reply);
-        }
-        catch (CacheException exception)
-        {
-            reply.Truncate(start);
-            reply.WriteError(FailureErrors.ToError(exception));
-        }
-
+        RunHandler(transaction, command, arguments, reply);
         return true;
     }
+
+    /// <summary>Runs a call that names no key, and therefore has no owner, on this node.</summary>
+    public void RunWithoutKeys(CacheGroup group, DataCommand command, CommandArguments arguments, RespWriter reply) =>
+        RunHandler(new SnapshotView(group, keys: [], clock.EntryTime, maxCopiedBytes: 0), command, arguments, reply);
 
     /// <summary>
     /// Returns the replies to a routed transaction. If the transaction needs memory, reserves it and sends the
@@ -100,6 +93,21 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
             PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure => RunOnSnapshotAsync(session, group, kind, item),
             _ => new(TransactionResults.GetValue(result)),
         };
+
+    private void RunHandler(ITransactionView view, DataCommand command, CommandArguments arguments, RespWriter reply)
+    {
+        int start = reply.Length;
+        var keyspace = new Keyspace(view, clock, Observer, (long)start + view.MaxResultLength);
+        try
+        {
+            command.Handler(arguments, keyspace, reply);
+        }
+        catch (CacheException exception)
+        {
+            reply.Truncate(start);
+            reply.WriteError(FailureErrors.ToError(exception));
+        }
+    }
 
     private async ValueTask<ReadOnlyMemory<byte>> RunWithMemoryAsync(
         RespSession session, CacheGroup group, TransactionKind kind, PeerItem item, PeerResult refusal)
@@ -203,7 +211,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
         HashSet<CacheKey> keys = [];
         while (TryTake(ref rest, out DataCommand? command, out CommandArguments arguments))
         {
-            if (command.AccessesValue) keys.UnionWith(command.GetKeys(arguments)[..command.CountSourceKeys(arguments)]);
+            if (command.AccessesValue) keys.UnionWith(command.GetKeys(arguments)[command.GetSourceKeys(arguments)]);
         }
 
         return keys;

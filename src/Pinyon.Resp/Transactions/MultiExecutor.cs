@@ -274,7 +274,10 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
 
     private int[] GetPending(int start, int end) => [.. Enumerable.Range(start, end - start).Where(IsPending)];
 
-    private bool IsPending(int index) => _queue[index].Row is DataCommand && !_replies.Contains(index);
+    // A data command without keys has no owner, so it runs afterwards like PING.
+    private bool IsPending(int index) => _queue[index].Row is DataCommand command
+        && command.CountKeys(_queue[index].Call.Arguments) > 0
+        && !_replies.Contains(index);
 
     // Returns the slot of all keys of a data command, or SeveralSlots.
     private int GetSlot(int index)
