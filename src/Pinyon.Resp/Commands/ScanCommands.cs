@@ -1,4 +1,3 @@
-using System.Globalization;
 using Pinyon.Requests;
 using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Codec;
@@ -12,15 +11,8 @@ internal static class ScanCommands
     /// <summary>The reply to <c>KEYS</c> may use the buffer budget divided by this number.</summary>
     public const int KeysBudgetDivisor = 4;
 
-    private const int DefaultScanCount = 10;
-
-    /// <summary>The number of entries that <c>KEYS</c> examines per request.</summary>
-    private const int KeysPageSize = 10_000;
-
     /// <summary>The number of listed keys that need as much memory as one key of a data command.</summary>
     private const int ListedKeysPerRoutedKey = 4;
-
-    private static readonly string PatternTooLong = $"ERR a pattern can have at most {KeyPattern.MaxLength} bytes";
 
     public static Command[] Rows { get; } =
     [
@@ -36,12 +28,8 @@ internal static class ScanCommands
 
     private static async ValueTask ScanAsync(RespSession session, StoredCommand command, RespWriter reply)
     {
-        // Redis accepts whatever C's strtoul does, including a sign and the empty string.
-        Int128 cursor = 0;
-        bool isNumber = command[1].IsEmpty || Int128.TryParse(
-            command[1].Span, NumberStyles.AllowLeadingSign, CultureInfo.InvariantCulture, out cursor);
-        string? error = ParseScanOptions(command, out ScanOptions options);
-        if (!isNumber || cursor > ulong.MaxValue || cursor < -(Int128)ulong.MaxValue) error = "ERR invalid cursor";
+        string? optionError = ScanOptions.Parse(command.Arguments, scansKeys: true, out ScanOptions options);
+        string? error = ScanOptions.ParseCursor(command[1].Span, out ulong cursor) ?? optionError;
         if (error is not null)
         {
             reply.WriteError(error);
@@ -50,50 +38,18 @@ internal static class ScanCommands
 
         (List<ReadOnlyMemory<byte>> keys, ulong next) = options.HasUnknownType
             ? ([], 0)
-            : await ListAsync(session, (ulong)cursor, options);
+            : await ListAsync(session, cursor, options);
         reply.WriteArrayHeader(2);
         reply.WriteBulkString((long)next);
         reply.WriteArrayHeader(keys.Count);
         foreach (ReadOnlyMemory<byte> key in keys) reply.WriteBulkString(key.Span);
     }
 
-    private static string? ParseScanOptions(StoredCommand command, out ScanOptions options)
-    {
-        CommandArguments arguments = command.Arguments;
-        options = new ScanOptions(DefaultScanCount, Pattern: null);
-        for (int i = 2; i < arguments.Count; i += 2)
-        {
-            if (i + 1 == arguments.Count) return RespErrors.Syntax;
-            if (arguments.Is(i, "COUNT"u8))
-            {
-                if (!arguments.TryGetInt64(i + 1, out long count)) return RespErrors.NotInteger;
-                if (count < 1) return RespErrors.Syntax;
-                options = options with { Count = (int)Math.Min(count, KeysPageSize) };
-            }
-            else if (arguments.Is(i, "MATCH"u8))
-            {
-                if (arguments[i + 1].Length > KeyPattern.MaxLength) return PatternTooLong;
-                options = options with { Pattern = command[i + 1] };
-            }
-            else if (arguments.Is(i, "TYPE"u8))
-            {
-                EntryType? type = TypeNames.Find(arguments[i + 1]);
-                options = options with { Type = type, HasUnknownType = type is null };
-            }
-            else
-            {
-                return RespErrors.Syntax;
-            }
-        }
-
-        return null;
-    }
-
     private static async ValueTask KeysAsync(RespSession session, StoredCommand command, RespWriter reply)
     {
         if (command[1].Length > KeyPattern.MaxLength)
         {
-            reply.WriteError(PatternTooLong);
+            reply.WriteError(ScanOptions.PatternTooLong);
             return;
         }
 
@@ -105,7 +61,7 @@ internal static class ScanCommands
         do
         {
             (List<ReadOnlyMemory<byte>> keys, cursor) =
-                await ListAsync(session, cursor, new ScanOptions(KeysPageSize, command[1]));
+                await ListAsync(session, cursor, new ScanOptions(ScanOptions.MaxCount, command[1]));
             foreach (ReadOnlyMemory<byte> key in keys) collected.WriteBulkString(key.Span);
             count += keys.Count;
             if (collected.Length <= maxBytes) continue;
@@ -143,13 +99,5 @@ internal static class ScanCommands
         }
 
         return (keys, next);
-    }
-
-    private sealed record ScanOptions(int Count, ReadOnlyMemory<byte>? Pattern)
-    {
-        public EntryType? Type { get; init; }
-
-        /// <summary>Whether the client asked for a type that no entry can have.</summary>
-        public bool HasUnknownType { get; init; }
     }
 }

@@ -65,6 +65,17 @@ internal readonly struct Keyspace(
         return StringLookup.Missing;
     }
 
+    /// <summary>Checks that stored bytes may be added to a reply. Call this before the command changes a key.</summary>
+    /// <exception cref="CacheException">The reply would become too large.</exception>
+    public void CheckReplyLength(RespWriter reply, long addedBytes)
+    {
+        if (addedBytes <= maxReplyLength - reply.Length) return;
+        throw new CacheException(
+            CacheFailure.TooLarge,
+            $"The values in one reply can have at most {view.MaxResultLength} bytes. Read each string with GET, and "
+                + "a collection in parts.");
+    }
+
     /// <summary>Returns the Unix time at which an entry's time to live ends, or null if it has none.</summary>
     public long? GetExpiresAt(in TransactionEntry entry) => entry.Attributes.ExpiresAt == 0
         ? null
@@ -158,13 +169,7 @@ internal readonly struct Keyspace(
     private bool TryWriteRange(ReadOnlySpan<byte> key, ulong version, long offset, int count, RespWriter reply)
     {
         int start = reply.Length;
-        if (count > maxReplyLength - start)
-        {
-            throw new CacheException(
-                CacheFailure.TooLarge,
-                $"The values in one reply can have at most {view.MaxResultLength} bytes. Read each with GET.");
-        }
-
+        CheckReplyLength(reply, count);
         reply.WriteBulkHeader(count);
         if (!view.TryCopy(key, version, offset, reply.GetSpan(count + "\r\n"u8.Length)[..count]))
         {

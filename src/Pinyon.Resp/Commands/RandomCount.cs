@@ -1,0 +1,62 @@
+using Pinyon.Resp.Codec;
+
+namespace Pinyon.Resp.Commands;
+
+/// <summary>The arguments of HRANDFIELD, SRANDMEMBER and ZRANDMEMBER that follow the key.</summary>
+/// <param name="Count">The number of distinct items, or the negated number of items that may repeat.</param>
+/// <param name="WithValues">Whether each field's value or member's score is returned too.</param>
+internal readonly record struct RandomCount(long Count, bool WithValues)
+{
+    /// <summary>The most items that a negative count may ask for.</summary>
+    public const int MaxRepeatedItems = 100_000;
+
+    private const int CountIndex = 2;
+
+    /// <summary>Parses a call that has a count. Returns an error text if the call is invalid.</summary>
+    /// <param name="arguments">The whole command.</param>
+    /// <param name="option">The option that may follow the count, such as <c>WITHVALUES</c>.</param>
+    /// <param name="result">The parsed arguments.</param>
+    public static string? Parse(CommandArguments arguments, ReadOnlySpan<byte> option, out RandomCount result)
+    {
+        result = default;
+        if (!arguments.TryGetInt64(CountIndex, out long count)) return RespErrors.NotInteger;
+        if (count == long.MinValue)
+        {
+            return $"ERR value is out of range, value must between {-long.MaxValue} and {long.MaxValue}";
+        }
+
+        bool hasOption = arguments.Count == CountIndex + 2 && arguments.Is(CountIndex + 1, option);
+        if (arguments.Count > CountIndex + 1 && !hasOption) return RespErrors.Syntax;
+        if (hasOption && Math.Abs(count) > long.MaxValue / 2) return "ERR value is out of range";
+        if (count < -MaxRepeatedItems)
+        {
+            return $"ERR value is out of range: a negative count must not be below {-MaxRepeatedItems}";
+        }
+
+        result = new RandomCount(count, hasOption);
+        return null;
+    }
+
+    /// <summary>Returns random positions in a collection with <paramref name="size"/> items, in random order.</summary>
+    public int[] PickIndexes(int size)
+    {
+        if (size == 0) return [];
+        int[] indexes = new int[Count < 0 ? -Count : Math.Min(Count, size)];
+        if (Count < 0)
+        {
+            for (int i = 0; i < indexes.Length; i++) indexes[i] = Random.Shared.Next(size);
+            return indexes;
+        }
+
+        // Floyd's algorithm: each step extends the range by one position, and takes that position after a collision.
+        HashSet<int> picked = new(indexes.Length);
+        for (int last = size - indexes.Length; last < size; last++)
+        {
+            if (!picked.Add(Random.Shared.Next(last + 1))) picked.Add(last);
+        }
+
+        picked.CopyTo(indexes);
+        Random.Shared.Shuffle(indexes);
+        return indexes;
+    }
+}
