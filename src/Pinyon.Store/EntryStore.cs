@@ -376,6 +376,31 @@ internal sealed class EntryStore : IDisposable
         return GetShard(key).LargeValues.TryReadRange(key, version, start, target, now);
     }
 
+    /// <summary>Overwrites ranges of a value in place, and sets the entry's version, flags and expiration.</summary>
+    /// <param name="key">The key of the entry to change.</param>
+    /// <param name="ranges">The ranges to write.</param>
+    /// <param name="origin">The position in the value from which the offsets of the ranges count.</param>
+    /// <param name="options">The entry's new metadata, and the condition for the change.</param>
+    /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
+    /// <returns>
+    /// False if nothing has changed: the key has no entry that meets the condition, or the change requires writing a
+    /// new entry. It does if the value is pinned or too short, or if the new metadata does not fit in the entry.
+    /// </returns>
+    public bool TryPatch(
+        scoped EntryKey key, scoped PatchRanges ranges, int origin, scoped in WriteOptions options, long now)
+    {
+        ThrowIfInvalid(now, options.ExpiresAt, options.TimeToIdle, options.When);
+        ArgumentOutOfRangeException.ThrowIfNegative(origin);
+        return GetShard(key).LargeValues.TryPatch(key, ranges, origin, in options, now);
+    }
+
+    /// <summary>
+    /// Returns a checksum of a value that is the same in every store, or null if the key has no entry with the given
+    /// version. For a value above 64 KB, the store remembers the checksum, and <see cref="TryPatch"/> updates it.
+    /// </summary>
+    public ulong? GetChecksum(scoped EntryKey key, ulong version, long now) =>
+        GetShard(key).LargeValues.GetChecksum(key, version, now);
+
     /// <summary>
     /// Removes a key's entry. If <paramref name="options"/> has a version and an expiration time, the removal leaves a
     /// tombstone.

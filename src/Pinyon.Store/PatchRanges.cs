@@ -4,15 +4,29 @@ using System.Buffers.Binary;
 namespace Pinyon.Store;
 
 /// <summary>
-/// Reads the ranges of a <see cref="ValuePatch"/>. Each range is encoded as its offset and its length, which are 32-bit
-/// little-endian integers, followed by its bytes.
+/// Reads the ranges that a patch writes to a value. A range is encoded as its offset and its length, which are 32-bit
+/// little-endian integers, followed by its bytes. A later range overwrites an earlier one.
 /// </summary>
-internal ref struct PatchRanges(ReadOnlySpan<byte> encoded)
+internal ref struct PatchRanges
 {
     private const int HeaderLength = 2 * sizeof(int);
 
-    /// <summary>The ranges that have not been read yet.</summary>
-    public ReadOnlySpan<byte> Encoded { get; private set; } = encoded;
+    private readonly int _onlyOffset;
+    private ReadOnlySpan<byte> _onlyBytes;
+    private ReadOnlySpan<byte> _encoded;
+
+    /// <summary>Reads encoded ranges.</summary>
+    public PatchRanges(ReadOnlySpan<byte> encoded) => _encoded = encoded;
+
+    /// <summary>Reads a single range, which need not be encoded.</summary>
+    public PatchRanges(int offset, ReadOnlySpan<byte> bytes)
+    {
+        _onlyOffset = offset;
+        _onlyBytes = bytes;
+    }
+
+    /// <summary>The encoded length of the ranges that have not been read yet.</summary>
+    public readonly int EncodedLength => _onlyBytes.IsEmpty ? _encoded.Length : HeaderLength + _onlyBytes.Length;
 
     /// <summary>Appends one encoded range to <paramref name="output"/>.</summary>
     public static void Write(IBufferWriter<byte> output, int offset, scoped ReadOnlySpan<byte> bytes)
@@ -27,16 +41,46 @@ internal ref struct PatchRanges(ReadOnlySpan<byte> encoded)
     /// <summary>Reads the next range. Returns false at the end, or if the range is malformed.</summary>
     public bool TryRead(out int offset, out ReadOnlySpan<byte> bytes)
     {
-        offset = 0;
-        bytes = default;
-        if (Encoded.Length < HeaderLength) return false;
+        offset = _onlyOffset;
+        bytes = _onlyBytes;
+        _onlyBytes = default;
+        if (!bytes.IsEmpty) return true;
+        if (_encoded.Length < HeaderLength) return false;
 
-        offset = BinaryPrimitives.ReadInt32LittleEndian(Encoded);
-        int length = BinaryPrimitives.ReadInt32LittleEndian(Encoded[sizeof(int)..]);
-        if (offset < 0 || (uint)length > Encoded.Length - HeaderLength) return false;
+        offset = BinaryPrimitives.ReadInt32LittleEndian(_encoded);
+        int length = BinaryPrimitives.ReadInt32LittleEndian(_encoded[sizeof(int)..]);
+        if (length < 0 || length > _encoded.Length - HeaderLength) return false;
 
-        bytes = Encoded.Slice(HeaderLength, length);
-        Encoded = Encoded[(HeaderLength + length)..];
+        bytes = _encoded.Slice(HeaderLength, length);
+        _encoded = _encoded[(HeaderLength + length)..];
         return true;
+    }
+
+    /// <summary>Returns whether all ranges are well-formed and lie within a value of the given length.</summary>
+    public readonly bool AreWithin(long length)
+    {
+        PatchRanges ranges = this;
+        while (ranges.TryRead(out int offset, out ReadOnlySpan<byte> bytes))
+        {
+            if (offset < 0 || offset > length - bytes.Length) return false;
+        }
+
+        return ranges.EncodedLength == 0;
+    }
+
+    /// <summary>Writes the ranges to a value.</summary>
+    public readonly void ApplyTo(Span<byte> value)
+    {
+        PatchRanges ranges = this;
+        while (ranges.TryRead(out int offset, out ReadOnlySpan<byte> bytes)) bytes.CopyTo(value[offset..]);
+    }
+
+    /// <summary>Returns a copy of the ranges in encoded form.</summary>
+    public readonly ReadOnlyMemory<byte> Encode()
+    {
+        if (_onlyBytes.IsEmpty) return _encoded.ToArray();
+        var output = new ArrayBufferWriter<byte>(EncodedLength);
+        Write(output, _onlyOffset, _onlyBytes);
+        return output.WrittenMemory;
     }
 }

@@ -89,6 +89,21 @@ internal sealed class UncommittedEntry : IDisposable
         }
     }
 
+    /// <summary>Replaces bytes that have already been written.</summary>
+    public void Overwrite(int offset, scoped ReadOnlySpan<byte> bytes)
+    {
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(offset, BytesWritten - bytes.Length);
+        for (int i = 0; !bytes.IsEmpty; i++)
+        {
+            Span<byte> segment = _segments[i].GetSpan();
+            int skipped = Math.Min(offset, segment.Length);
+            int count = Math.Min(segment.Length - skipped, bytes.Length);
+            bytes[..count].CopyTo(segment[skipped..]);
+            offset -= skipped;
+            bytes = bytes[count..];
+        }
+    }
+
     /// <summary>
     /// Abandons the write and releases the entry's reserved memory to the store. Does nothing if the entry was
     /// committed.

@@ -18,7 +18,7 @@ internal sealed class ValuePatch
     public PatchRanges Ranges => new(_ranges.WrittenSpan);
 
     /// <summary>Removes all ranges, and sets the value's new length.</summary>
-    /// <param name="length">The new length. A value that grows is padded with zeros, and one that shrinks is cut.</param>
+    /// <param name="length">The new length. The value is truncated, or padded with zeros.</param>
     public void Reset(int length)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(length);
@@ -36,11 +36,5 @@ internal sealed class ValuePatch
     }
 
     /// <summary>Writes the ranges to a value that already has the new length.</summary>
-    public void ApplyTo(Span<byte> value)
-    {
-        for (PatchRanges ranges = Ranges; ranges.TryRead(out int offset, out ReadOnlySpan<byte> bytes);)
-        {
-            bytes.CopyTo(value[offset..]);
-        }
-    }
+    public void ApplyTo(Span<byte> value) => Ranges.ApplyTo(value);
 }

@@ -7,6 +7,9 @@ namespace Pinyon.Store.Entries;
 /// </summary>
 internal sealed unsafe class EntryBlocks(EntryMemory entries, SlabAllocator allocator)
 {
+    /// <summary>Reads and overwrites ranges of the entries' values.</summary>
+    public ValueRangeAccessor Ranges { get; } = new(entries);
+
     /// <summary>
     /// Allocates an entry's main block and segments, links the segments, and returns the entry's reference. The caller
     /// must have freed enough space for <paramref name="plan"/>.
@@ -54,9 +57,9 @@ internal sealed unsafe class EntryBlocks(EntryMemory entries, SlabAllocator allo
         }
 
         var payload = new PayloadReader(entries, entry, in shape);
-        Fill(ref payload, key);
-        Fill(ref payload, valuePrefix);
-        Fill(ref payload, value);
+        payload.Overwrite(key);
+        payload.Overwrite(valuePrefix);
+        payload.Overwrite(value);
     }
 
     /// <summary>Frees the entry's main block and all of its segments.</summary>
@@ -67,6 +70,7 @@ internal sealed unsafe class EntryBlocks(EntryMemory entries, SlabAllocator allo
             ? entries.FirstSegment(entry)
             : 0;
         allocator.Free(entry);
+        if (segment != 0) Ranges.Forget(segment);
         while (segment != 0)
         {
             uint next = entries.NextSegment(segment);
@@ -131,15 +135,5 @@ internal sealed unsafe class EntryBlocks(EntryMemory entries, SlabAllocator allo
         int bytes = allocator.Classes.GetBlockBytes(sizeClass);
         Buffer.MemoryCopy(entries.GetAddress(from), entries.GetAddress(to), bytes, bytes);
         return to;
-    }
-
-    private static void Fill(scoped ref PayloadReader payload, scoped ReadOnlySpan<byte> bytes)
-    {
-        while (!bytes.IsEmpty)
-        {
-            ReadOnlySpan<byte> destination = payload.ReadNext(bytes.Length);
-            fixed (byte* start = destination) bytes[..destination.Length].CopyTo(new(start, destination.Length));
-            bytes = bytes[destination.Length..];
-        }
     }
 }

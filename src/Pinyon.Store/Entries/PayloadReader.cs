@@ -14,7 +14,7 @@ internal unsafe ref struct PayloadReader
     private int _fullSegmentsLeft;
     private int _quarterSegmentsLeft;
 
-    public PayloadReader(EntryMemory entries, uint entry, in EntryShape shape)
+    public PayloadReader(EntryMemory entries, uint entry, scoped in EntryShape shape)
     {
         _entries = entries;
         byte* start = entries.GetAddress(entry) + shape.PayloadOffset;
@@ -54,9 +54,37 @@ internal unsafe ref struct PayloadReader
         }
     }
 
+    /// <summary>Skips bytes from the start of the payload without following the chain of full-page segments.</summary>
+    /// <param name="count">The number of bytes to skip.</param>
+    /// <param name="fullSegments">The entry's full-page segments, or an empty span if they are not known.</param>
+    public void Skip(int count, scoped ReadOnlySpan<uint> fullSegments)
+    {
+        int capacity = EntryShape.GetFullSegmentCapacity(_entries.Classes);
+        int skippedSegments = Math.Min((count - _current.Length) / capacity, fullSegments.Length - 1);
+        if (skippedSegments > 0)
+        {
+            _nextSegment = fullSegments[skippedSegments];
+            _fullSegmentsLeft -= skippedSegments;
+            count -= skippedSegments * capacity;
+        }
+
+        Skip(count);
+    }
+
+    /// <summary>Overwrites the next payload bytes, which must exist.</summary>
+    public void Overwrite(scoped ReadOnlySpan<byte> bytes)
+    {
+        while (!bytes.IsEmpty)
+        {
+            ReadOnlySpan<byte> destination = ReadNext(bytes.Length);
+            fixed (byte* start = destination) bytes[..destination.Length].CopyTo(new(start, destination.Length));
+            bytes = bytes[destination.Length..];
+        }
+    }
+
     /// <summary>Copies the next payload bytes into <paramref name="target"/> until it is full.</summary>
     /// <returns>False if the payload ended before the target was full.</returns>
-    public bool TryCopyTo(Span<byte> target)
+    public bool TryCopyTo(scoped Span<byte> target)
     {
         while (!target.IsEmpty)
         {

@@ -7,7 +7,7 @@ namespace Pinyon.Store.Shards;
 
 /// <summary>
 /// Implements a shard's operations on large values, which avoid copying a whole value: incremental writes through
-/// <see cref="UncommittedEntry"/>, pinning, and range reads.
+/// <see cref="UncommittedEntry"/>, pinning, range reads and patches.
 /// </summary>
 /// <param name="shardLock">The shard's lock.</param>
 /// <param name="readBuffer">The buffer that records reads for the eviction policy.</param>
@@ -109,9 +109,38 @@ internal sealed class LargeValueAccessor(
             if (entry == 0) return false;
             EntryShape shape = registry.Memory.ReadShape(entry);
             if (registry.Memory.Version(entry) != version || shape.ValueLength - target.Length < start) return false;
-            var value = new PayloadReader(registry.Memory, entry, in shape);
-            value.Skip(shape.KeyLength + (int)start);
-            return value.TryCopyTo(target);
+            return registry.Blocks.Ranges.TryRead(entry, in shape, (int)start, target);
+        }
+    }
+
+    /// <inheritdoc cref="EntryStore.TryPatch"/>
+    public bool TryPatch(
+        scoped EntryKey key, scoped PatchRanges ranges, int origin, scoped in WriteOptions options, long now)
+    {
+        lock (shardLock)
+        {
+            uint entry = registry.FindLive(key, now);
+            if (entry == 0 || !ConditionEvaluator.IsMet(in options, registry.Memory.Version(entry))) return false;
+            if (!ranges.AreWithin(registry.Memory.ReadShape(entry).ValueLength - origin)) return false;
+            if (ranges.EncodedLength > 0 && registry.Held.IsPinned(entry)) return false;
+            long expirationTime = Expiry.Compute(options.ExpiresAt, options.InitialIdleTime, now);
+            if (expirationTime <= now) return false;
+
+            StoreOutcome? outcome = writer.ChangeInPlace(entry, key, ranges, origin, in options, expirationTime, now);
+            if (outcome is not StoreOutcome.Replaced) return false;
+            writer.RecordOutcome(StoreOutcome.Replaced, key, in options);
+            return true;
+        }
+    }
+
+    /// <inheritdoc cref="EntryStore.GetChecksum"/>
+    public ulong? GetChecksum(scoped EntryKey key, ulong version, long now)
+    {
+        lock (shardLock)
+        {
+            uint entry = registry.FindLive(key, now);
+            if (entry == 0 || registry.Memory.Version(entry) != version) return null;
+            return registry.Blocks.Ranges.GetChecksum(entry, registry.Memory.ReadShape(entry));
         }
     }
 

@@ -86,7 +86,7 @@ internal sealed class ScanBuffer : IScanValueSource
         return isCopied;
     }
 
-    private ReadOnlySpan<byte> CopyKey(EntryMemory memory, uint entry, in EntryShape shape)
+    private ReadOnlySpan<byte> CopyKey(EntryMemory memory, uint entry, scoped in EntryShape shape)
     {
         Span<byte> key = GetKeyBuffer(shape.KeyLength);
         _ = new PayloadReader(memory, entry, in shape).TryCopyTo(key);

@@ -358,7 +358,8 @@ internal sealed class Shard : IDisposable
         EntryShape shape = _memory.ReadShape(entry);
         EntryInfo info = _memory.ReadInfo(entry, shape);
         WriteOptions updated = options with { Flags = info.Flags, IsMarked = info.IsMarked };
-        if (_writer.SetExpirationInPlace(entry, key, prefix, in updated, expirationTime, now) is { } inPlace)
+        var ranges = new PatchRanges(offset: 0, prefix);
+        if (_writer.ChangeInPlace(entry, key, ranges, origin: 0, in updated, expirationTime, now) is { } inPlace)
         {
             return inPlace;
         }

@@ -21,6 +21,9 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
     // The number of lock-free attempts after which a read takes the shard's lock instead. An attempt finds the entry
     // and copies the value, and is repeated if the sequence lock shows that a write happened in the meantime.
     private const int MaxOptimisticAttempts = 8;
+
+    // A read under the lock copies this much of a value if the sink has not asked for more.
+    private const int MinLockedCopyLength = 64 << 10;
     private const int SlowPathStateBits =
         EntryLayout.ExtendedSection | EntryLayout.IdleSection | EntryLayout.TombstoneBit;
 
@@ -169,7 +172,7 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
             return ReadStatus.Found;
         }
 
-        return ReadLocked(key, now, ref sink, isAccess);
+        return ReadLocked(key, now, ref sink, isAccess, Math.Max(target.Length, MinLockedCopyLength));
     }
 
     /// <summary>
@@ -201,10 +204,11 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
 
     /// <summary>
     /// Reads an entry under the shard's lock, after lock-free attempts have repeatedly conflicted with writers. The
-    /// value is copied to a temporary buffer, so that the sink runs after the lock is released.
+    /// value is copied to a temporary buffer, so that the sink runs after the lock is released. The read is repeated if
+    /// the sink then asks for more than <paramref name="maxLength"/> bytes.
     /// </summary>
     [SuppressMessage("Reliability", "CA2000", Justification = "The array is returned to the pool below.")]
-    private ReadStatus ReadLocked<TSink>(scoped EntryKey key, long now, ref TSink sink, bool isAccess)
+    private ReadStatus ReadLocked<TSink>(scoped EntryKey key, long now, ref TSink sink, bool isAccess, int maxLength)
         where TSink : IEntrySink, allows ref struct
     {
         byte[] copy;
@@ -226,13 +230,17 @@ internal sealed class ShardReader(Lock shardLock, SequenceLock sequence, ReadBuf
 
             EntryShape shape = _memory.ReadShape(entry);
             info = _memory.ReadInfo(entry, shape);
-            copy = ArrayPool<byte>.Shared.Rent(shape.ValueLength);
-            _memory.TryCopyValue(entry, in shape, copy.AsSpan(0, shape.ValueLength));
+            maxLength = Math.Min(maxLength, shape.ValueLength);
+            copy = ArrayPool<byte>.Shared.Rent(maxLength);
+            _memory.TryCopyValue(entry, in shape, copy.AsSpan(0, maxLength));
         }
 
         Span<byte> target = TrimBuffer<TSink>(sink.Reserve(in info), info.Length);
-        if (!target.IsEmpty) copy.AsSpan(0, target.Length).CopyTo(target);
+        bool hasCopiedEnough = target.Length <= maxLength;
+        if (hasCopiedEnough) copy.AsSpan(0, target.Length).CopyTo(target);
         ArrayPool<byte>.Shared.Return(copy);
+        if (!hasCopiedEnough) return ReadLocked(key, now, ref sink, isAccess: false, int.MaxValue);
+
         sink.Commit(in info);
         return ReadStatus.Found;
     }

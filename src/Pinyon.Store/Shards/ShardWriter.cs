@@ -234,14 +234,15 @@ internal sealed class ShardWriter(
     }
 
     /// <summary>
-    /// Updates an entry's version and expiration in place, and overwrites the start of its value with
-    /// <paramref name="prefix"/>, if the entry has the required header sections.
+    /// Updates an entry's version and expiration in place, and overwrites ranges of its value, if the entry has the
+    /// required header sections. The offsets of the ranges count from <paramref name="origin"/>.
     /// </summary>
     /// <returns>Null if the entry needs different header sections. In that case the entry is unchanged.</returns>
-    public StoreOutcome? SetExpirationInPlace(
+    public StoreOutcome? ChangeInPlace(
         uint entry,
         scoped EntryKey key,
-        scoped ReadOnlySpan<byte> prefix,
+        scoped PatchRanges ranges,
+        int origin,
         scoped in WriteOptions options,
         long expirationTime,
         long now)
@@ -260,7 +261,11 @@ internal sealed class ShardWriter(
         _registry.UnscheduleExpiration(entry);
         _sequence.BeginWrite();
         _memory.WriteHeader(entry, in shape, in options, expirationTime);
-        if (!prefix.IsEmpty) _blocks.Fill(entry, in shape, key.Bytes, prefix);
+        while (ranges.TryRead(out int offset, out ReadOnlySpan<byte> bytes))
+        {
+            _blocks.Ranges.Write(entry, in shape, origin + offset, bytes);
+        }
+
         _sequence.EndWrite();
         _registry.ScheduleExpiration(entry);
         _registry.RecordOverwrite(entry, key.Hash, now);

@@ -26,6 +26,9 @@ internal readonly record struct EntryMetadata(
     /// <inheritdoc cref="EntryPrefix.IsProvisional"/>
     public bool IsProvisional { get; init; }
 
+    /// <summary>Whether the prefix has a refresh time or a provisional mark, which a caller's write changes.</summary>
+    public bool HasLoaderState => RefreshAt != 0 || IsProvisional;
+
     /// <summary>Extracts an entry's metadata from the store's fields and the entry's prefix.</summary>
     /// <param name="info">The store's metadata for the entry.</param>
     /// <param name="stored">The entry's stored bytes. They must include the whole prefix if the entry has one.</param>

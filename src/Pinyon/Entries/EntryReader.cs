@@ -135,6 +135,9 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public bool TryReadRange(in CacheKey key, ulong version, long valueOffset, Span<byte> target) =>
         store.TryReadRange(key.StoreKey, version, valueOffset, target, time.Now);
 
+    /// <inheritdoc cref="EntryStore.GetChecksum"/>
+    public ulong? GetChecksum(in CacheKey key, ulong version) => store.GetChecksum(key.StoreKey, version, time.Now);
+
     /// <summary>Looks up a key, and returns both its value and the metadata that an update must preserve.</summary>
     /// <param name="key">The key to look up.</param>
     /// <param name="maxLength">The length of the longest value to copy. A longer value is returned as empty.</param>

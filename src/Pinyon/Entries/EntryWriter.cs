@@ -110,6 +110,10 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
     public bool MergeUsage(in CacheKey key, ulong version, EntryUsage usage) =>
         store.MergeUsage(key.StoreKey, version, usage, time.Now);
 
+    /// <summary>Overwrites ranges of the value that follows an entry's prefix, if that is possible in place.</summary>
+    public bool TryPatch(in CacheKey key, int prefixLength, PatchRanges ranges, in WriteOptions options) =>
+        store.TryPatch(key.StoreKey, ranges, prefixLength, options with { IsMarked = prefixLength > 0 }, time.Now);
+
     /// <summary>Changes an entry's version and expiration without rewriting its value.</summary>
     /// <param name="key">The key of the entry.</param>
     /// <param name="options">The new version and expiration, and the condition for the change.</param>

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Pinyon.Entries;
+using Pinyon.Store;
 
 namespace Pinyon.Transactions;
 
@@ -44,4 +45,12 @@ internal readonly record struct EntryAttributes
     /// <summary>Returns the attributes that are stored in front of the value.</summary>
     public EntryPrefix ToPrefix() =>
         new() { Type = Type, ContentType = ContentTypeCodec.Encode(ContentType), Tags = Tags.Span };
+
+    /// <summary>Returns <paramref name="options"/> with the attributes for which the store has fields.</summary>
+    public WriteOptions AddTo(in WriteOptions options) => options with
+    {
+        Flags = Flags,
+        ExpiresAt = ExpiresAt,
+        TimeToIdle = TimeToIdle,
+    };
 }

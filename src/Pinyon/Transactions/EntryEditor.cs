@@ -46,29 +46,11 @@ internal sealed class EntryEditor(
         ReadOnlySpan<byte> value,
         in EntryAttributes attributes,
         in WriteOptions options,
-        UncommittedEntry? uncommitted = null)
-    {
-        WriteOptions complete = options with
-        {
-            Flags = attributes.Flags,
-            ExpiresAt = attributes.ExpiresAt,
-            TimeToIdle = attributes.TimeToIdle,
-        };
-        return writer.Write(key, attributes.ToPrefix(), value, complete, uncommitted);
-    }
+        UncommittedEntry? uncommitted = null) =>
+        writer.Write(key, attributes.ToPrefix(), value, attributes.AddTo(options), uncommitted);
 
-    /// <summary>
-    /// Overwrites or extends a value at an offset, and fills any gap with zeros. A large value is copied within the
-    /// store, unless the store has no space for both the old and the new value.
-    /// </summary>
-    /// <param name="key">The key of the entry.</param>
-    /// <param name="oldVersion">The version of the value to change, or 0 to start with an empty value.</param>
-    /// <param name="old">The metadata of the value to change.</param>
-    /// <param name="offset">The position at which to write.</param>
-    /// <param name="bytes">The bytes to write.</param>
-    /// <param name="attributes">The attributes of the changed entry.</param>
-    /// <param name="options">The new version and the condition.</param>
-    /// <param name="maxBufferLength">The length of the longest value that may be changed outside the store.</param>
+    /// <summary>Overwrites or extends a value at an offset, and fills any gap with zeros.</summary>
+    /// <remarks>See <see cref="Patch"/> for the other parameters.</remarks>
     public WriteStatus WriteRange(
         in CacheKey key,
         ulong oldVersion,
@@ -80,50 +62,43 @@ internal sealed class EntryEditor(
         int maxBufferLength = int.MaxValue)
     {
         if (offset > MaxValueLength - bytes.Length) return WriteStatus.TooLarge;
-        int oldLength = oldVersion == 0 ? 0 : (int)old.Length;
-        int length = Math.Max(oldLength, (int)offset + bytes.Length);
-        bool isLarge = length > PeerResult.MaxInlineValueLength;
-        if (isLarge && TryWriteRangeInStore(key, oldVersion, offset, bytes, attributes, options) is { } status)
-        {
-            return status;
-        }
-
-        if (length > maxBufferLength)
-        {
-            bool hasChanged = reader.Peek(key, out _).VisibleVersion != oldVersion;
-            return hasChanged ? WriteStatus.ConditionFailed : WriteStatus.TooLarge;
-        }
-
-        using Lock.Scope scope = isLarge ? LargeBufferLock.EnterScope() : default;
-        byte[] buffer = isLarge ? GC.AllocateUninitializedArray<byte>(length) : ArrayPool<byte>.Shared.Rent(length);
-        try
-        {
-            Span<byte> value = buffer.AsSpan(0, length);
-            if (oldLength > 0 && !reader.TryReadRange(key, oldVersion, old.PrefixLength, value[..oldLength]))
-            {
-                return WriteStatus.ConditionFailed;
-            }
-
-            value[oldLength..].Clear();
-            bytes.CopyTo(value[(int)offset..]);
-            return Write(key, value, attributes, options).Status;
-        }
-        finally
-        {
-            if (!isLarge) ArrayPool<byte>.Shared.Return(buffer);
-        }
+        int length = Math.Max(oldVersion == 0 ? 0 : (int)old.Length, (int)offset + bytes.Length);
+        var range = new PatchRanges((int)offset, bytes);
+        return Patch(key, oldVersion, old, length, range, attributes, options, maxBufferLength);
     }
 
-    /// <summary>Applies a patch to an existing entry, which retains its attributes.</summary>
+    /// <summary>
+    /// Changes the length and some ranges of a value. The change is made in place if the length stays the same and no
+    /// reader has pinned the value. Otherwise the value is copied.
+    /// </summary>
+    /// <param name="key">The key of the entry.</param>
+    /// <param name="oldVersion">The version of the value to change, or 0 to start with an empty value.</param>
+    /// <param name="old">The metadata of the value to change.</param>
+    /// <param name="length">The new length. The value is truncated, or padded with zeros.</param>
+    /// <param name="ranges">The ranges to write, which must lie within the new length.</param>
+    /// <param name="attributes">
+    /// The attributes of the changed entry. An existing entry must retain its data type, content type and tags.
+    /// </param>
+    /// <param name="options">The new version and the condition.</param>
+    /// <param name="maxBufferLength">The length of the longest value that may be changed outside the store.</param>
     public WriteStatus Patch(
-        in CacheKey key, in EntryLookupResult lookup, in EntryMetadata old, ValuePatch patch, in WriteOptions options)
+        in CacheKey key,
+        ulong oldVersion,
+        in EntryMetadata old,
+        int length,
+        PatchRanges ranges,
+        in EntryAttributes attributes,
+        in WriteOptions options,
+        int maxBufferLength = int.MaxValue)
     {
-        if (patch.Length > MaxValueLength) return WriteStatus.TooLarge;
-        byte[] value = new byte[patch.Length];
-        Span<byte> retained = value.AsSpan(0, (int)Math.Min(old.Length, patch.Length));
-        if (!reader.TryReadRange(key, lookup.Version, old.PrefixLength, retained)) return WriteStatus.ConditionFailed;
-        patch.ApplyTo(value);
-        return Write(key, value, EntryAttributes.Of(lookup, old), options).Status;
+        if (length > MaxValueLength) return WriteStatus.TooLarge;
+        bool keepsPrefix = oldVersion != 0 && !old.HasLoaderState;
+        bool isInPlace = keepsPrefix
+            && length == old.Length
+            && writer.TryPatch(key, old.PrefixLength, ranges, attributes.AddTo(options));
+        return isInPlace
+            ? WriteStatus.Stored
+            : Rewrite(key, oldVersion, old, length, ranges, attributes, options, maxBufferLength);
     }
 
     /// <summary>
@@ -133,7 +108,7 @@ internal sealed class EntryEditor(
     public WriteStatus SetExpiration(
         in CacheKey key, in EntryLookupResult lookup, in EntryMetadata metadata, in WriteOptions options)
     {
-        if (metadata is { RefreshAt: 0, IsProvisional: false }) return writer.Expire(key, options).Status;
+        if (!metadata.HasLoaderState) return writer.Expire(key, options).Status;
 
         EntryPrefix prefix = EntryAttributes.Of(lookup, metadata).ToPrefix();
         if (metadata.RefreshAt == 0) return writer.Expire(key, options, prefix.Encode([])).Status;
@@ -159,26 +134,70 @@ internal sealed class EntryEditor(
     public WriteStatus Remove(in CacheKey key, in WriteOptions options) =>
         writer.Remove(key, options with { ExpiresAt = time.Now + ExpirationPolicy.TombstoneLifetime }).Status;
 
-    // Returns null if the store has no space for both values, or if the old value has changed.
-    private WriteStatus? TryWriteRangeInStore(
+    // Writes a patched copy of a value. A large value is copied within the store, unless the store has no space for
+    // both the old and the new value.
+    private WriteStatus Rewrite(
         in CacheKey key,
         ulong oldVersion,
-        long offset,
-        ReadOnlySpan<byte> bytes,
+        in EntryMetadata old,
+        int length,
+        PatchRanges ranges,
+        in EntryAttributes attributes,
+        in WriteOptions options,
+        int maxBufferLength)
+    {
+        bool isLarge = length > PeerResult.MaxInlineValueLength;
+        if (isLarge && TryRewriteInStore(key, oldVersion, length, ranges, attributes, options))
+        {
+            return WriteStatus.Stored;
+        }
+
+        if (length > maxBufferLength)
+        {
+            bool hasChanged = reader.Peek(key, out _).VisibleVersion != oldVersion;
+            return hasChanged ? WriteStatus.ConditionFailed : WriteStatus.TooLarge;
+        }
+
+        using Lock.Scope scope = isLarge ? LargeBufferLock.EnterScope() : default;
+        byte[] buffer = isLarge ? GC.AllocateUninitializedArray<byte>(length) : ArrayPool<byte>.Shared.Rent(length);
+        try
+        {
+            Span<byte> value = buffer.AsSpan(0, length);
+            int retained = oldVersion == 0 ? 0 : (int)Math.Min(old.Length, length);
+            if (retained > 0 && !reader.TryReadRange(key, oldVersion, old.PrefixLength, value[..retained]))
+            {
+                return WriteStatus.ConditionFailed;
+            }
+
+            value[retained..].Clear();
+            ranges.ApplyTo(value);
+            return Write(key, value, attributes, options).Status;
+        }
+        finally
+        {
+            if (!isLarge) ArrayPool<byte>.Shared.Return(buffer);
+        }
+    }
+
+    // Returns false if the store has no space for both values, or if the old value has changed.
+    private bool TryRewriteInStore(
+        in CacheKey key,
+        ulong oldVersion,
+        int length,
+        PatchRanges ranges,
         in EntryAttributes attributes,
         in WriteOptions options)
     {
         EntryPrefix prefix = attributes.ToPrefix();
         byte[] prefixBytes = prefix.IsNeeded ? prefix.Encode([]) : [];
-        if (largeValues.TryWriteRange(key, oldVersion, prefixBytes, offset, bytes) is not { } uncommitted) return null;
+        if (largeValues.TryCopyPatched(key, oldVersion, prefixBytes, length, ranges) is not { } copy) return false;
         try
         {
-            WriteStatus status = Write(key, default, attributes, options, uncommitted).Status;
-            return status is WriteStatus.Stored ? status : null;
+            return Write(key, default, attributes, options, copy).Status is WriteStatus.Stored;
         }
         finally
         {
-            largeValues.Writer.Release(uncommitted);
+            largeValues.Writer.Release(copy);
         }
     }
 }

@@ -78,7 +78,7 @@ internal interface ITransactionView
     WriteStatus WriteRange(ReadOnlySpan<byte> key, long offset, ReadOnlySpan<byte> bytes);
 
     /// <summary>
-    /// Changes the length and some ranges of an existing value. The entry retains its attributes and gets a new version.
+    /// Changes the length and some ranges of an existing value. The entry retains its attributes.
     /// </summary>
     /// <param name="key">The key to write.</param>
     /// <param name="version">The version of the entry to change.</param>

@@ -153,9 +153,16 @@ internal sealed class Transaction : ITransactionView, IDisposable
     public bool TryCopy(ReadOnlySpan<byte> key, ulong version, long offset, Span<byte> destination)
     {
         if (destination.IsEmpty) return true;
-        CacheKey declared = GetKey(key).Key;
-        return Entries.Reader.Peek(declared, out EntryMetadata metadata).VisibleVersion == version
-            && Entries.Reader.TryReadRange(declared, version, metadata.PrefixLength + offset, destination);
+        ref DeclaredKey declared = ref GetKey(key);
+        if (version == 0) return false;
+        if (declared.CopiedVersion != version)
+        {
+            if (Entries.Reader.Peek(declared.Key, out EntryMetadata metadata).VisibleVersion != version) return false;
+            declared.CopiedVersion = version;
+            declared.PrefixLength = metadata.PrefixLength;
+        }
+
+        return Entries.Reader.TryReadRange(declared.Key, version, declared.PrefixLength + offset, destination);
     }
 
     /// <inheritdoc/>
@@ -204,7 +211,9 @@ internal sealed class Transaction : ITransactionView, IDisposable
         ref DeclaredKey declared = ref GetWritableKey(key);
         WriteOptions options = PrepareChange(declared, out EntryLookupResult lookup, out EntryMetadata metadata);
         if (version == 0 || lookup.VisibleVersion != version) return WriteStatus.NotFound;
-        WriteStatus status = Entries.Patch(declared.Key, lookup, metadata, patch, options);
+        var attributes = EntryAttributes.Of(lookup, metadata);
+        WriteStatus status = Entries.Patch(
+            declared.Key, version, metadata, patch.Length, patch.Ranges, attributes, options, MaxResultLength);
         return status is WriteStatus.ConditionFailed ? WriteStatus.NotFound : Record(ref declared, status, options);
     }
 

@@ -31,6 +31,9 @@ public sealed class TransactionViewTests : IAsyncDisposable
     [InlineData("fill a 3000000; write a 3000000 yz; range a 2999999 9", "Stored Stored xyz")]
     [InlineData("set a xyz; patch a 6 5 b 0 a; get a; patch a 2; get a", "Stored Stored ayz\0\0b Stored ay")]
     [InlineData("patch a 1; set a 1; patch a 999999999; get a", "NotFound Stored TooLarge 1")]
+    [InlineData(
+        "fill a 300000; patch a 400000 399999 b 7 a; patch a 400000 300001 c; range a 6 2; range a 299999 3",
+        "Stored Stored Stored xa x\0c")]
     public async Task Script_RunLocallyOrRouted_SeesItsOwnWrites(string script, string expected)
     {
         _group.TryRun(script).ShouldBe(expected);

@@ -27,20 +27,20 @@ internal sealed class LargeValueStore
     public LargeValueWriter Writer { get; }
 
     /// <summary>
-    /// Builds an uncommitted copy of a value with <paramref name="bytes"/> written at <paramref name="offset"/>. The
-    /// unchanged parts are copied within the store.
+    /// Builds an uncommitted copy of a value with a new length and some changed ranges. The value is copied within the
+    /// store.
     /// </summary>
     /// <param name="key">The key of the entry.</param>
     /// <param name="version">The version of the value to modify, or 0 if the key has no entry.</param>
     /// <param name="prefix">The encoded entry prefix of the new value, or an empty span.</param>
-    /// <param name="offset">The position at which to write. A gap after the old value is filled with zeros.</param>
-    /// <param name="bytes">The bytes to write.</param>
+    /// <param name="length">The new length. The value is truncated, or padded with zeros.</param>
+    /// <param name="ranges">The ranges to write.</param>
     /// <returns>
     /// The uncommitted entry, which the caller must release through <see cref="Writer"/>. Null if the store has no
     /// space for both values, or if the entry's version has changed.
     /// </returns>
-    public UncommittedEntry? TryWriteRange(
-        in CacheKey key, ulong version, ReadOnlySpan<byte> prefix, long offset, ReadOnlySpan<byte> bytes)
+    public UncommittedEntry? TryCopyPatched(
+        in CacheKey key, ulong version, ReadOnlySpan<byte> prefix, int length, PatchRanges ranges)
     {
         EntryPin? old = null;
         byte[] oldPrefix = [];
@@ -51,16 +51,17 @@ internal sealed class LargeValueStore
 
             int start = oldPrefix.Length > 0 ? EntryPrefix.Read(oldPrefix).Length : 0;
             long oldLength = old is null ? 0 : old.Info.Length - start;
-            long endOffset = offset + bytes.Length;
-            long length = prefix.Length + Math.Max(oldLength, endOffset);
-            if (length > StoreOptions.MaxValueBytesLimit) return null;
-            if (Writer.TryReserve(key, length) is not { } uncommitted) return null;
+            if (prefix.Length + length > StoreOptions.MaxValueBytesLimit) return null;
+            if (Writer.TryReserve(key, prefix.Length + length) is not { } uncommitted) return null;
 
             uncommitted.Append(prefix);
-            Copy(old, start, Math.Min(offset, oldLength), uncommitted);
-            for (long gap = offset - oldLength; gap > 0;) gap -= AppendZeros(uncommitted, gap);
-            uncommitted.Append(bytes);
-            Copy(old, start + endOffset, oldLength - endOffset, uncommitted);
+            Copy(old, start, Math.Min(length, oldLength), uncommitted);
+            for (long gap = length - oldLength; gap > 0;) gap -= AppendZeros(uncommitted, gap);
+            while (ranges.TryRead(out int offset, out ReadOnlySpan<byte> bytes))
+            {
+                uncommitted.Overwrite(prefix.Length + offset, bytes);
+            }
+
             return uncommitted;
         }
         finally
