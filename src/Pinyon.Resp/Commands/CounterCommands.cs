@@ -10,7 +10,11 @@ namespace Pinyon.Resp.Commands;
 internal static class CounterCommands
 {
     /// <summary>The length of the longest 64-bit integer in decimal digits, including a minus sign.</summary>
-    private const int MaxIntegerLength = 20;
+    public const int MaxIntegerLength = 20;
+
+    public const string OverflowError = "ERR increment or decrement would overflow";
+    public const string NotFloatError = "ERR value is not a valid float";
+    public const string InfiniteSumError = "ERR increment would produce NaN or Infinity";
 
     public static Command[] Rows { get; } =
     [
@@ -57,7 +61,7 @@ internal static class CounterCommands
         if (lookup is StringLookup.Found && !RespNumbers.TryParseInt64(old, out number)) return RespErrors.NotInteger;
 
         sum = number + amount;
-        if (sum != (Int128)number + amount) return "ERR increment or decrement would overflow";
+        if (sum != (Int128)number + amount) return OverflowError;
 
         Span<byte> text = stackalloc byte[MaxIntegerLength];
         sum.TryFormat(text, out int length, provider: CultureInfo.InvariantCulture);
@@ -84,11 +88,11 @@ internal static class CounterCommands
         if (ExtendedFloat.Parse(lookup is StringLookup.Found ? old : "0"u8) is not { } number
             || ExtendedFloat.Parse(amountText) is not { } amount)
         {
-            return "ERR value is not a valid float";
+            return NotFloatError;
         }
 
         ExtendedFloat sum = number.Add(amount);
-        if (sum.IsInfinite) return "ERR increment would produce NaN or Infinity";
+        if (sum.IsInfinite) return InfiniteSumError;
 
         sumText = sum.Format();
         EntryAttributes attributes = lookup is StringLookup.Found ? entry.Attributes : keyspace.CreateAttributes();

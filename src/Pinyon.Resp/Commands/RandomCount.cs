@@ -37,6 +37,13 @@ internal readonly record struct RandomCount(long Count, bool WithValues)
         return null;
     }
 
+    /// <summary>Returns the <c>ReturnedItems</c> of a call, which may be invalid.</summary>
+    public static long CountItems(CommandArguments arguments)
+    {
+        if (arguments.Count <= CountIndex || !arguments.TryGetInt64(CountIndex, out long count)) return 1;
+        return count < -MaxRepeatedItems ? 0 : count;
+    }
+
     /// <summary>Returns random positions in a collection with <paramref name="size"/> items, in random order.</summary>
     public int[] PickIndexes(int size)
     {

@@ -66,6 +66,10 @@ internal sealed record ScanOptions(int Count, ReadOnlyMemory<byte>? Pattern)
         return null;
     }
 
+    /// <summary>Returns the <c>ReturnedItems</c> of a collection's scan, which may be invalid.</summary>
+    public static long CountItems(CommandArguments arguments) =>
+        Parse(arguments, scansKeys: false, out ScanOptions options) is null ? options.Count : 0;
+
     /// <summary>Returns whether a field or member matches <see cref="Pattern"/>.</summary>
     public bool Matches(ReadOnlySpan<byte> name)
     {

@@ -7,8 +7,18 @@ namespace Pinyon.Resp.Keyspaces;
 /// <summary>
 /// Computes, before a transaction's commands run, an upper bound for the bytes of values that they copy to the heap.
 /// </summary>
+/// <remarks>
+/// The length of a few items of a large collection is unknown, and the whole length would be far too high a bound.
+/// Until a command writes, such items therefore count with a typical length. If they are longer,
+/// <see cref="Keyspace.CheckReplyLength"/> has the transaction repeated.
+/// </remarks>
 internal struct CopyEstimate(ITransactionView view)
 {
+    private const int TypicalItemBytes = 32;
+
+    /// <summary>The factor by which the framing of a reply makes short items longer than their stored form.</summary>
+    private const int FramingFactor = 2;
+
     /// <summary>For the hash of each key that an added command writes: the most bytes that its value can have.</summary>
     private Dictionary<ulong, long>? _writtenLengths;
 
@@ -26,9 +36,9 @@ internal struct CopyEstimate(ITransactionView view)
         for (int i = sources.Start.Value; i < sources.End.Value; i++)
         {
             long length = GetLength(command.GetKey(arguments, i));
-            long copied = copies ? command.CopiedLength?.Invoke(arguments, length) ?? length : 0;
+            long copied = copies ? GetCopiedLength(command, arguments, length) : 0;
             Bytes += copied;
-            length = Math.Max(length, copied);
+            if (command.ReturnedItems is null) length = Math.Max(length, copied);
             written = command.Target is TargetKey.First ? written + length : Math.Max(written, length);
         }
 
@@ -39,6 +49,16 @@ internal struct CopyEstimate(ITransactionView view)
             ReadOnlySpan<byte> key = command.GetKey(arguments, i);
             _writtenLengths[KeyHash.Compute(key)] = Math.Max(GetLength(key), written + arguments.Encoded.Length);
         }
+    }
+
+    private readonly long GetCopiedLength(DataCommand command, CommandArguments arguments, long length)
+    {
+        if (command.ReturnedItems is null) return command.CopiedLength?.Invoke(arguments, length) ?? length;
+
+        long items = Math.Clamp(command.ReturnedItems(arguments), -int.MaxValue, int.MaxValue);
+        long bound = Math.Min(length, view.MaxResultLength) * Math.Max(-items, FramingFactor);
+        if (_writtenLengths is null) bound = Math.Min(bound, Math.Abs(items) * TypicalItemBytes);
+        return Math.Min(bound, view.MaxResultLength);
     }
 
     private readonly long GetLength(ReadOnlySpan<byte> key)

@@ -22,7 +22,18 @@ internal sealed class DataCommand : Command
     public TargetKey Target { get; init; }
 
     /// <summary>Whether the reply can contain a stored value, and can therefore be large.</summary>
-    public bool ReturnsValue { get; init; }
+    public bool ReturnsValue
+    {
+        get => field || ReturnedItems is not null;
+        init;
+    }
+
+    /// <summary>
+    /// Returns the most items of a collection that a call returns: <see cref="long.MaxValue"/> for all, and a negated
+    /// number if items can repeat. Null if the command returns no items.
+    /// </summary>
+    /// <remarks>The handler must call <see cref="Keyspace.CheckReplyLength"/> for each item.</remarks>
+    public Func<CommandArguments, long>? ReturnedItems { get; init; }
 
     /// <summary>
     /// Whether the handler reads a value or counts as an access. If not, a snapshot for the command holds only

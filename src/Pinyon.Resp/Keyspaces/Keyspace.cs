@@ -25,6 +25,9 @@ internal readonly struct Keyspace(
     /// <inheritdoc cref="ITransactionView.MaxValueLength"/>
     public int MaxValueLength => view.MaxValueLength;
 
+    /// <summary>Whether <see cref="CheckReplyLength"/> may end the running command in order to get memory.</summary>
+    public bool IsRepeatable { get; init; }
+
     public bool Contains(ReadOnlySpan<byte> key) => view.TryPeek(key, out _);
 
     /// <summary>Reads an entry's metadata without counting as an access.</summary>
@@ -67,8 +70,16 @@ internal readonly struct Keyspace(
 
     /// <summary>Checks that stored bytes may be added to a reply. Call this before the command changes a key.</summary>
     /// <exception cref="CacheException">The reply would become too large.</exception>
+    /// <exception cref="ReplyMemoryException">The transaction must be repeated with more memory.</exception>
     public void CheckReplyLength(RespWriter reply, long addedBytes)
     {
+        const int GrowthFactor = 4;
+        long replyBytes = reply.Length + addedBytes - (maxReplyLength - view.MaxResultLength);
+        if (IsRepeatable && !view.MayCopy(replyBytes) && !view.MayCopy(GrowthFactor * replyBytes))
+        {
+            throw new ReplyMemoryException();
+        }
+
         if (addedBytes <= maxReplyLength - reply.Length) return;
         throw new CacheException(
             CacheFailure.TooLarge,

@@ -72,8 +72,18 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
         if (command.CopiesValues(arguments)) copies.Add(command, arguments, isLast: true);
         if (copies.Bytes > CommandMemory.UnreservedBytes) return false;
 
-        RunHandler(transaction, command, arguments, reply);
-        return true;
+        int start = reply.Length;
+        if (command.ReturnedItems is not null) transaction.MaxCopiedBytes = CommandMemory.UnreservedBytes;
+        try
+        {
+            RunHandler(transaction, command, arguments, reply);
+            return true;
+        }
+        catch (ReplyMemoryException)
+        {
+            reply.Truncate(start);
+            return false;
+        }
     }
 
     /// <summary>Runs a call that names no key, and therefore has no owner, on this node.</summary>
@@ -100,7 +110,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
         var keyspace = new Keyspace(view, clock, Observer, (long)start + view.MaxResultLength);
         try
         {
-            command.Handler(arguments, keyspace, reply);
+            command.Handler(arguments, keyspace with { IsRepeatable = command.ReturnedItems is not null }, reply);
         }
         catch (CacheException exception)
         {
@@ -139,8 +149,23 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
         ITransactionView view, ReadOnlySpan<byte> rest, RespProtocol protocol, IKeyspaceObserver? observer)
     {
         long copiedBytes = CopiesValues(rest) ? EstimateCopiedBytes(view, rest) : 0;
-        if (!view.MayCopy(copiedBytes)) return default;
+        try
+        {
+            return view.MayCopy(copiedBytes) ? Run(view, rest, protocol, observer, copiedBytes) : default;
+        }
+        catch (ReplyMemoryException)
+        {
+            return default;
+        }
+    }
 
+    private ReadOnlyMemory<byte> Run(
+        ITransactionView view,
+        ReadOnlySpan<byte> rest,
+        RespProtocol protocol,
+        IKeyspaceObserver? observer,
+        long copiedBytes)
+    {
         using var replies = new RespWriter(protocol);
         replies.Buffer.ExpectedLength = (int)Math.Min(copiedBytes, view.MaxResultLength) + FramingBytes;
         var keyspace = new Keyspace(view, clock, observer, view.MaxResultLength);
@@ -175,7 +200,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
 
         try
         {
-            command.Handler(arguments, keyspace, replies);
+            command.Handler(arguments, keyspace with { IsRepeatable = command.ReturnedItems is not null }, replies);
             return null;
         }
         catch (CacheException exception)

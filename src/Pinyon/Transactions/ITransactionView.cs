@@ -27,7 +27,7 @@ internal interface ITransactionView
     /// <summary>
     /// Returns whether the caller has reserved memory for copies of stored values with the given total length. Call
     /// this method before the first write. If it returns false, return at once: the caller then reserves the memory and
-    /// repeats the transaction.
+    /// repeats the transaction. A transaction that has changed the store cannot be repeated, and always gets true.
     /// </summary>
     bool MayCopy(long bytes);
 

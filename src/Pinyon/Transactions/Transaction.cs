@@ -114,7 +114,7 @@ internal sealed class Transaction : ITransactionView, IDisposable
     public bool MayCopy(long bytes)
     {
         int neededBytes = (int)Math.Min(bytes, MaxResultLength);
-        RefusedBytes = neededBytes > MaxCopiedBytes ? neededBytes : 0;
+        RefusedBytes = neededBytes > MaxCopiedBytes && !HasWritten() ? neededBytes : 0;
         return RefusedBytes == 0;
     }
 
@@ -282,6 +282,16 @@ internal sealed class Transaction : ITransactionView, IDisposable
         key.IsRemoved = status is WriteStatus.Removed;
         key.HasChanged |= status is WriteStatus.Stored;
         return status;
+    }
+
+    private bool HasWritten()
+    {
+        foreach (ref DeclaredKey key in Keys)
+        {
+            if (key.Version != 0) return true;
+        }
+
+        return false;
     }
 
     private ref DeclaredKey GetKey(scoped ReadOnlySpan<byte> key)
