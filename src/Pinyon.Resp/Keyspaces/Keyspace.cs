@@ -28,6 +28,9 @@ internal readonly struct Keyspace(
     /// <summary>Whether <see cref="CheckReplyLength"/> may end the running command in order to get memory.</summary>
     public bool IsRepeatable { get; init; }
 
+    /// <summary>The underlying entries, of which collections read and patch ranges.</summary>
+    public ITransactionView View => view;
+
     public bool Contains(ReadOnlySpan<byte> key) => view.TryPeek(key, out _);
 
     /// <summary>Reads an entry's metadata without counting as an access.</summary>

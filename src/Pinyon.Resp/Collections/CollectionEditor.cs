@@ -1,0 +1,280 @@
+using System.IO.Hashing;
+using System.Runtime.InteropServices;
+using Pinyon.Resp.Keyspaces;
+using Pinyon.Store;
+using Pinyon.Transactions;
+
+namespace Pinyon.Resp.Collections;
+
+/// <summary>Loads the parts of a key's collection that a command uses, and writes the changed parts back.</summary>
+/// <remarks>
+/// Spans and items that a collection returns are valid until it is changed or disposed, so copy them before passing
+/// them to a method that changes the same collection. Any method can throw a <see cref="CacheException"/> if the value
+/// is malformed or has just been evicted. The stored collection is then unchanged.
+/// </remarks>
+internal sealed class CollectionEditor : IDisposable
+{
+    // A collection is one entry, so it expires, is evicted and migrates as a whole. Its value has one of two formats:
+    //
+    //     packed   0 · item · item · …
+    //     paged    CollectionHeader, which starts with 1 · extent · extent · … · spare space
+    //
+    // A packed collection is the single leaf of an ItemTree, and each change rewrites it. When that leaf splits, the
+    // collection becomes paged for good: each node gets an extent, and a change is a patch of a few ranges. The value
+    // grows by an eighth at a time, and is rewritten when less than a quarter of it is in use.
+
+    private const byte PackedFormat = 0;
+    private const byte PagedFormat = 1;
+    private const int MaxLevel = 16;
+    private const int HashBits = 52;
+
+    /// <summary>The bytes that the first read returns, which is the whole value of most packed collections.</summary>
+    private const int FirstReadLength = 1 + (2 * ExtentAllocator.PageLength);
+
+    private const int MaxRetainedLength = 16 << 10;
+
+    /// <summary>The part of a value's maximum length that is left for the entry's attributes.</summary>
+    private const int AttributeBytes = 4 << 10;
+
+    [ThreadStatic]
+    private static CollectionEditor? _unused;
+
+    private readonly ExtentAllocator _extents;
+    private readonly ValuePatch _patch = new();
+    private readonly List<TreeNode> _changed = [];
+    private CollectionHeader _header;
+    private Keyspace _keyspace;
+    private TransactionEntry? _entry;
+    private EntryType _type;
+    private OpenMode _mode;
+    private byte[] _key = [];
+    private int _keyLength;
+
+    private CollectionEditor()
+    {
+        _extents = new ExtentAllocator(this);
+        Items = new ItemTree(this);
+        Index = new ItemTree(this);
+    }
+
+    /// <summary>The collection's items, in the order of its type.</summary>
+    public ItemTree Items { get; }
+
+    /// <summary>The items of a large sorted set once more, ordered by hash. Empty for other collections.</summary>
+    public ItemTree Index { get; }
+
+    public ref CollectionHeader Header => ref _header;
+
+    private ReadOnlySpan<byte> Key => _key.AsSpan(0, _keyLength);
+
+    private int MaxLength => _keyspace.MaxValueLength - AttributeBytes;
+
+    /// <summary>Opens a key's collection, which is empty if the key is missing. Dispose it exactly once.</summary>
+    /// <exception cref="CacheException">The key has a value of another type, which is Redis's WRONGTYPE.</exception>
+    public static CollectionEditor Open(Keyspace keyspace, ReadOnlySpan<byte> key, EntryType type, OpenMode mode)
+    {
+        CollectionEditor editor = _unused ?? new CollectionEditor();
+        _unused = null;
+        editor._keyspace = keyspace;
+        editor._type = type;
+        editor._mode = mode;
+        if (key.Length > editor._key.Length) editor._key = new byte[2 * key.Length];
+        key.CopyTo(editor._key);
+        editor._keyLength = key.Length;
+        editor.Items.Reset(type switch
+        {
+            EntryType.List => ItemOrder.Position,
+            EntryType.SortedSet => ItemOrder.Score,
+            _ => ItemOrder.Hash,
+        });
+        editor.Index.Reset(ItemOrder.Hash);
+        if (mode is not OpenMode.Replace) editor.LoadRoots();
+        return editor;
+    }
+
+    /// <summary>Returns the hash by which a name is ordered. As a scan's cursor, it fits a Lua number.</summary>
+    public ulong GetHash(ReadOnlySpan<byte> name)
+    {
+        if (_header.Seed == 0) _header.Seed = Random.Shared.NextInt64(1, long.MaxValue);
+        return XxHash3.HashToUInt64(name, _header.Seed) >> (64 - HashBits);
+    }
+
+    /// <summary>Returns a working copy of a stored node.</summary>
+    public TreeNode Load(NodeReference reference, int level)
+    {
+        CheckExtent(reference.Offset, reference.Length);
+        var node = new TreeNode(level);
+        Copy(reference.Offset, node.Reset(reference.Length));
+        if (!node.IsLeaf)
+        {
+            if (node.Length % NodeReference.Size != 0) throw CollectionErrors.Malformed();
+            CollectionsMarshal.SetCount(node.Children, node.References.Length);
+        }
+
+        bool isValid = level <= MaxLevel && reference.Count > 0 && reference.Count <= _header.End;
+        if (!isValid || node.CountItems() != reference.Count) throw CollectionErrors.Malformed();
+        node.Count = reference.Count;
+        node.StoredOffset = reference.Offset;
+        node.StoredLength = reference.Length;
+        return node;
+    }
+
+    /// <inheritdoc cref="ExtentAllocator.Free"/>
+    public void Free(TreeNode node) => _extents.Free(node);
+
+    /// <summary>Throws unless the extent of a node with the given length lies within the stored value.</summary>
+    public void CheckExtent(int offset, int length)
+    {
+        long end = Math.Min(_header.End, _entry!.Value.Length);
+        if (offset < CollectionHeader.Size || length <= 0 || length > end) throw CollectionErrors.Malformed();
+        if (offset > end - ExtentAllocator.GetCapacity(length)) throw CollectionErrors.Malformed();
+    }
+
+    /// <summary>Copies a range of the stored value.</summary>
+    public void Copy(int offset, Span<byte> destination)
+    {
+        if (!_keyspace.View.TryCopy(Key, _entry!.Value.Version, offset, destination)) throw CollectionErrors.Evicted();
+    }
+
+    /// <summary>
+    /// Stores the changes, or removes the key if the collection is empty. Reports no keyspace event. Call this method
+    /// at most once, and afterwards use only the collection's count.
+    /// </summary>
+    /// <returns>An error text if the write was refused and the key is unchanged.</returns>
+    public string? Commit()
+    {
+        if (Items.Count == 0)
+        {
+            if (_entry is not null || _mode is OpenMode.Replace) _keyspace.Remove(Key);
+            return null;
+        }
+
+        if (_header.Format is PagedFormat) return WritePatch();
+        if (!Items.Root.IsLeaf || Index.Count > 0) return WritePaged();
+        if (!Items.Root.IsChanged) return null;
+
+        Items.Root.Splice(0, 0, 1)[0] = PackedFormat;
+        return Write(Items.Root.Bytes);
+    }
+
+    public void Dispose()
+    {
+        Items.Release(MaxRetainedLength);
+        Index.Release(MaxRetainedLength);
+        _extents.Reset();
+        _changed.Clear();
+        _patch.Reset(0);
+        _header = default;
+        _entry = null;
+        _keyspace = default;
+        _unused = this;
+    }
+
+    private void LoadRoots()
+    {
+        ITransactionView view = _keyspace.View;
+        bool exists = view.TryRead(Key, out TransactionEntry entry, out ReadOnlySpan<byte> start, 0, FirstReadLength);
+        if (_mode is OpenMode.Read) view.CountRead(exists);
+        if (!exists) return;
+        if (entry.Attributes.Type != _type) throw CollectionErrors.WrongType();
+
+        _entry = entry;
+        if (start is [PackedFormat, ..])
+        {
+            Span<byte> items = Items.Root.Reset((int)entry.Length - 1);
+            start[1..].CopyTo(items);
+            Copy(start.Length, items[(start.Length - 1)..]);
+            Items.Root.Count = (int)Items.Root.CountItems();
+            return;
+        }
+
+        bool isPaged = start is [PagedFormat, ..] && MemoryMarshal.TryRead(start, out _header);
+        if (!isPaged || _header.End > entry.Length) throw CollectionErrors.Malformed();
+        Items.Root = Load(_header.Items, _header.ItemsLevel);
+        if (_header.Index.Count != 0) Index.Root = Load(_header.Index, _header.IndexLevel);
+    }
+
+    private string? Write(ReadOnlySpan<byte> value)
+    {
+        if (value.Length > MaxLength) throw CollectionErrors.TooLarge(MaxLength);
+        return _keyspace.Set(Key, value, _entry?.Attributes ?? _keyspace.CreateAttributes() with { Type = _type });
+    }
+
+    // Writes the whole collection in the paged format, without free extents.
+    private string? WritePaged()
+    {
+        long remainingBytes = MaxLength;
+        Detach(Items, Items.Root, ref remainingBytes);
+        Detach(Index, Index.Root, ref remainingBytes);
+        _header = new CollectionHeader { Format = PagedFormat, Seed = _header.Seed, End = CollectionHeader.Size };
+        PlaceTrees();
+
+        byte[] value = new byte[_header.End];
+        MemoryMarshal.Write(value, _header);
+        foreach (TreeNode node in _changed) node.Bytes.CopyTo(value.AsSpan(node.StoredOffset));
+        return Write(value);
+    }
+
+    private string? WritePatch()
+    {
+        TransactionEntry entry = _entry!.Value;
+        bool isSparse = entry.Length > MaxRetainedLength && _header.UsedBytes < entry.Length / 4;
+        if (isSparse && _header.UsedBytes <= _keyspace.View.MaxResultLength) return WritePaged();
+
+        PlaceTrees();
+        if (_changed.Count == 0 && _extents.IsUnchanged) return null;
+        _extents.LinkFreedExtents();
+        int end = _header.End;
+        _patch.Reset(end <= entry.Length ? (int)entry.Length : Math.Min(end + (end / 8), MaxLength));
+        _patch.Add(0, MemoryMarshal.AsBytes(new ReadOnlySpan<CollectionHeader>(in _header)));
+        foreach ((int offset, int next) in _extents.Links) _patch.Add(offset, BitConverter.GetBytes(next));
+        foreach (TreeNode node in _changed)
+        {
+            _patch.Add(node.StoredOffset + node.ChangedRange.Start.Value, node.Bytes[node.ChangedRange]);
+        }
+
+        // A collection that has been evicted since it was read counts as evicted after the change.
+        WriteStatus status = _keyspace.View.Patch(Key, entry.Version, _patch);
+        return status is WriteStatus.NotFound ? null : KeyspaceErrors.ForStatus(status);
+    }
+
+    // Loads all nodes, and makes them forget their extents.
+    private void Detach(ItemTree tree, TreeNode node, ref long remainingBytes)
+    {
+        remainingBytes -= node.Length;
+        if (remainingBytes < 0) throw CollectionErrors.TooLarge(MaxLength);
+        node.StoredOffset = 0;
+        for (int i = 0; !node.IsLeaf && i < node.Children.Count; i++)
+        {
+            Detach(tree, tree.GetChild(node, i), ref remainingBytes);
+        }
+    }
+
+    private void PlaceTrees()
+    {
+        if (Index.Count == 0) Free(Index.Root);
+        _header.Items = Place(Items.Root, sortKey: 0);
+        _header.Index = Index.Count == 0 ? default : Place(Index.Root, sortKey: 0);
+        _header.ItemsLevel = (byte)Items.Root.Level;
+        _header.IndexLevel = (byte)Index.Root.Level;
+    }
+
+    // Gives a node and its loaded descendants extents of the right size, and collects those that have changed.
+    private NodeReference Place(TreeNode node, ulong sortKey)
+    {
+        for (int i = 0; !node.IsLeaf && i < node.Children.Count; i++)
+        {
+            if (node.Children[i] is { } child) node.SetReference(i, Place(child, node.References[i].SortKey));
+        }
+
+        if (ExtentAllocator.GetCapacity(node.Length) != ExtentAllocator.GetCapacity(node.StoredLength)) Free(node);
+        if (node.StoredOffset == 0)
+        {
+            node.StoredOffset = _extents.Allocate(node.Length, MaxLength);
+            node.MarkChanged(0, node.Length);
+        }
+
+        if (node.IsChanged) _changed.Add(node);
+        return new NodeReference(sortKey, node.StoredOffset, node.Length, node.Count);
+    }
+}

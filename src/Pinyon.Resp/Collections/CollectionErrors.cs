@@ -1,0 +1,16 @@
+namespace Pinyon.Resp.Collections;
+
+/// <summary>The failures that end a command on a collection before the command has changed the collection.</summary>
+internal static class CollectionErrors
+{
+    public static CacheException WrongType() => new(CacheFailure.WrongType, "The key has a value of another type.");
+
+    public static CacheException Malformed() =>
+        new(CacheFailure.InvalidReply, "The key's value is not a valid collection. Delete the key.");
+
+    public static CacheException Evicted() =>
+        new(CacheFailure.Busy, "The key expired or was evicted while the command was reading it.");
+
+    public static CacheException TooLarge(int maxLength) => new(
+        CacheFailure.TooLarge, $"A collection can have at most {maxLength} bytes. Divide it among several keys.");
+}

@@ -1,0 +1,71 @@
+namespace Pinyon.Resp.Collections;
+
+/// <summary>
+/// One item of a collection: a field and its value, a member and its score, or a member or element without a value.
+/// </summary>
+internal readonly ref struct Item(ReadOnlySpan<byte> name, ReadOnlySpan<byte> value = default)
+{
+    // An item is encoded as follows. The lengths are unsigned LEB128 numbers.
+    //
+    //     2 × name length + (1 if the value is not empty) · [value length] · name · [value]
+
+    /// <summary>The field of a hash, the member of a set or sorted set, or the element of a list.</summary>
+    public ReadOnlySpan<byte> Name { get; } = name;
+
+    /// <summary>The value of a hash's field, or the encoded score of a sorted set's member.</summary>
+    public ReadOnlySpan<byte> Value { get; } = value;
+
+    /// <summary>The score of a sorted set's member.</summary>
+    public double Score =>
+        Value.Length == sizeof(double) ? BitConverter.ToDouble(Value) : throw CollectionErrors.Malformed();
+
+    public int EncodedLength =>
+        GetNumberLength(2 * Name.Length) + Name.Length + (Value.IsEmpty ? 0 : GetNumberLength(Value.Length))
+        + Value.Length;
+
+    /// <summary>Decodes the item at <paramref name="position"/>, and advances the position past the item.</summary>
+    /// <exception cref="CacheException">The bytes are not an item.</exception>
+    public static Item Read(ReadOnlySpan<byte> items, scoped ref int position)
+    {
+        uint header = ReadNumber(items, ref position);
+        uint nameLength = header >> 1;
+        uint valueLength = (header & 1) == 0 ? 0 : ReadNumber(items, ref position);
+        if ((long)nameLength + valueLength > items.Length - position) throw CollectionErrors.Malformed();
+
+        ReadOnlySpan<byte> bytes = items.Slice(position, (int)(nameLength + valueLength));
+        position += bytes.Length;
+        return new Item(bytes[..(int)nameLength], bytes[(int)nameLength..]);
+    }
+
+    /// <summary>Encodes the item into <see cref="EncodedLength"/> bytes.</summary>
+    public void WriteTo(Span<byte> destination)
+    {
+        int position = WriteNumber(destination, (2 * Name.Length) + (Value.IsEmpty ? 0 : 1));
+        if (!Value.IsEmpty) position += WriteNumber(destination[position..], Value.Length);
+        Name.CopyTo(destination[position..]);
+        Value.CopyTo(destination[(position + Name.Length)..]);
+    }
+
+    private static int GetNumberLength(int number) => (int.Log2(number) / 7) + 1;
+
+    private static uint ReadNumber(ReadOnlySpan<byte> bytes, ref int position)
+    {
+        uint number = 0;
+        for (int shift = 0; shift < 32 && position < bytes.Length; shift += 7)
+        {
+            byte next = bytes[position++];
+            number |= (uint)(next & 0x7F) << shift;
+            if (next < 0x80) return number;
+        }
+
+        throw CollectionErrors.Malformed();
+    }
+
+    private static int WriteNumber(Span<byte> destination, int number)
+    {
+        int length = 0;
+        for (; number >= 0x80; number >>= 7) destination[length++] = (byte)(number | 0x80);
+        destination[length] = (byte)number;
+        return length + 1;
+    }
+}

@@ -1,0 +1,37 @@
+namespace Pinyon.Resp.Collections;
+
+/// <summary>
+/// Consecutive items of a collection, for <c>foreach</c>. Do not change the collection during the loop.
+/// </summary>
+/// <param name="tree">The collection's items.</param>
+/// <param name="start">The rank of the item that is returned first.</param>
+/// <param name="count">The number of items.</param>
+/// <param name="isReversed">Whether the ranks descend from <paramref name="start"/>.</param>
+internal ref struct ItemRange(ItemTree tree, int start, int count, bool isReversed = false)
+{
+    private TreeNode? _leaf;
+    private int _offset;
+    private int _returned;
+
+    public readonly int Count => count;
+
+    public Item Current { get; private set; }
+
+    public readonly ItemRange GetEnumerator() => this;
+
+    public bool MoveNext()
+    {
+        if (_returned >= count) return false;
+        if (isReversed || _leaf is null || _offset == _leaf.Length)
+        {
+            ItemPosition next = tree.Seek(isReversed ? start - _returned : start + _returned);
+            if (_leaf != next.Leaf && _leaf is not null) ItemTree.Unload(_leaf);
+            _leaf = next.Leaf;
+            _offset = next.Offset;
+        }
+
+        Current = Item.Read(_leaf.Bytes, ref _offset);
+        _returned++;
+        return true;
+    }
+}

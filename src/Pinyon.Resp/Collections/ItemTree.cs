@@ -1,0 +1,313 @@
+namespace Pinyon.Resp.Collections;
+
+/// <summary>
+/// A sequence of items that finds an item by rank, by name or by score in logarithmic time. It loads only the nodes
+/// that an operation needs, and changes only their working copies.
+/// </summary>
+/// <param name="editor">Loads nodes from the collection's value.</param>
+internal sealed class ItemTree(CollectionEditor editor)
+{
+    // This is a counted B+ tree: a branch records the number of items below each child, and a lower bound of their sort
+    // keys. See Comer, "The Ubiquitous B-Tree" (1979), and Tatham, "Counted B-Trees" (2004).
+    //
+    // A node splits when it exceeds a page, unless it has only one item. It merges with a sibling when both fit in half
+    // a page. A root that is a leaf may grow further, so that a small collection is a single list of items.
+
+    private const int MaxRootLeafLength = 2 * ExtentAllocator.PageLength;
+
+    /// <summary>The number of items up to which a root is not split, however large the items are.</summary>
+    private const int MaxLargeRootItems = 4;
+
+    private TreeNode _reusedLeaf = new(level: 0);
+
+    public ItemOrder Order { get; private set; }
+
+    public TreeNode Root { get; set; } = new(level: 0);
+
+    public int Count => Root.Count;
+
+    /// <summary>Drops the working copy of an unchanged leaf, so that a long loop needs little memory.</summary>
+    public static void Unload(TreeNode leaf)
+    {
+        if (!leaf.IsChanged && leaf.Parent is { } parent && leaf.Index is >= 0 and int index)
+        {
+            parent.Children[index] = null;
+        }
+    }
+
+    /// <summary>Empties the tree.</summary>
+    public void Reset(ItemOrder order)
+    {
+        Order = order;
+        Root = _reusedLeaf;
+        Root.Reset(0);
+    }
+
+    /// <summary>Drops the nodes, but retains one small buffer for the next collection.</summary>
+    public void Release(int maxRetainedLength)
+    {
+        if (_reusedLeaf.Capacity > maxRetainedLength) _reusedLeaf = new TreeNode(level: 0);
+        Reset(Order);
+    }
+
+    /// <summary>Returns the position of the item with a rank, or the end if the rank is <see cref="Count"/>.</summary>
+    public ItemPosition Seek(int rank)
+    {
+        TreeNode node = Root;
+        while (!node.IsLeaf)
+        {
+            int index = 0;
+            while (index < node.Children.Count - 1 && rank >= node.GetChildCount(index))
+            {
+                rank -= node.GetChildCount(index++);
+            }
+
+            node = GetChild(node, index);
+        }
+
+        if (rank == node.Count) return new ItemPosition(node, node.Length);
+        int offset = 0;
+        for (; rank > 0; rank--) Item.Read(node.Bytes, ref offset);
+        return new ItemPosition(node, offset);
+    }
+
+    /// <summary>Returns the position of a point in a tree that is ordered by score.</summary>
+    /// <param name="bound">The point.</param>
+    /// <param name="rank">The number of items before the point.</param>
+    public ItemPosition Seek(scoped in ScoreBound bound, out int rank)
+    {
+        TreeNode node = Root;
+        while (!node.IsLeaf)
+        {
+            int low = 0;
+            for (int high = node.Children.Count - 1; low < high;)
+            {
+                int middle = (low + high + 1) / 2;
+                bool isAfter = bound.IsAfter(node.References[middle].SortKey)
+                    ?? bound.IsAfter(GetFirstItem(GetChild(node, middle)));
+                if (isAfter) low = middle;
+                else high = middle - 1;
+            }
+
+            node = GetChild(node, low);
+        }
+
+        rank = CountItemsBefore(node);
+        int offset = 0;
+        for (int next = 0; next < node.Length && bound.IsAfter(Item.Read(node.Bytes, ref next)); rank++) offset = next;
+        return new ItemPosition(node, offset);
+    }
+
+    /// <summary>Looks up a name in a tree that is ordered by hash.</summary>
+    /// <param name="name">The name.</param>
+    /// <param name="position">The position of the item, or the position at which to insert a missing item.</param>
+    public bool TryFind(ReadOnlySpan<byte> name, out ItemPosition position)
+    {
+        TreeNode leaf = Root.IsLeaf ? Root : FindLeaf(editor.GetHash(name));
+        ReadOnlySpan<byte> items = leaf.Bytes;
+        int offset = 0;
+        for (int next = 0; next < items.Length && !Item.Read(items, ref next).Name.SequenceEqual(name);) offset = next;
+        position = new ItemPosition(leaf, offset);
+        return offset < items.Length;
+    }
+
+    /// <summary>Returns whole leaves of a tree that is ordered by hash, with at least the given count.</summary>
+    /// <param name="cursor">A hash in the first leaf. It becomes the next leaf's lowest hash, or 0 at the end.</param>
+    /// <param name="minCount">The number of items to return if that many are left.</param>
+    public ItemRange Scan(scoped ref ulong cursor, int minCount)
+    {
+        int start = CountItemsBefore(FindLeaf(cursor));
+        TreeNode last = Seek((int)Math.Min(Count, start + Math.Max(minCount, 1) - 1L)).Leaf;
+        TreeNode node = last;
+        while (node.Parent is { } parent && node.Index == parent.Children.Count - 1) node = parent;
+        cursor = node.Parent?.References[node.Index + 1].SortKey ?? 0;
+        return new ItemRange(this, start, CountItemsBefore(last) + last.Count - start);
+    }
+
+    /// <summary>Inserts an item, whose bytes must not be part of this tree.</summary>
+    public void Insert(ItemPosition position, scoped Item item)
+    {
+        (TreeNode leaf, int offset) = position;
+        bool isAppended = offset == leaf.Length && Order is not ItemOrder.Hash;
+        item.WriteTo(leaf.Splice(offset, 0, item.EncodedLength));
+        AddToCounts(leaf, 1);
+        SplitIfFull(leaf, isAppended ? offset : null);
+    }
+
+    /// <summary>Replaces an item with one that has the same sort key, and is not part of this tree.</summary>
+    public void Replace(ItemPosition position, scoped Item item)
+    {
+        int end = position.Offset;
+        Item.Read(position.Leaf.Bytes, ref end);
+        item.WriteTo(position.Leaf.Splice(position.Offset, end - position.Offset, item.EncodedLength));
+        SplitIfFull(position.Leaf);
+    }
+
+    /// <summary>Removes up to <paramref name="count"/> items from one leaf, and returns how many it removed.</summary>
+    public int Remove(ItemPosition position, int count = 1)
+    {
+        (TreeNode leaf, int end) = position;
+        int removed = 0;
+        for (; removed < count && end < leaf.Length; removed++) Item.Read(leaf.Bytes, ref end);
+        leaf.Splice(position.Offset, end - position.Offset, 0);
+        AddToCounts(leaf, -removed);
+        for (TreeNode node = leaf; node.Parent is { } parent && TryMerge(node, parent);) node = parent;
+        while (!Root.IsLeaf && Root.Children.Count <= 1)
+        {
+            editor.Free(Root);
+            Root = Root.Children.Count == 0 ? new TreeNode(level: 0) : GetChild(Root, 0);
+            Root.Parent = null;
+        }
+
+        return removed;
+    }
+
+    /// <summary>Removes the items with the ranks from <paramref name="start"/> on, which must exist.</summary>
+    public void RemoveRange(int start, int count)
+    {
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(count, Count - start);
+        while (count > 0) count -= Remove(Seek(start), count);
+    }
+
+    public TreeNode GetChild(TreeNode branch, int index)
+    {
+        TreeNode child = branch.Children[index] ??= editor.Load(branch.References[index], branch.Level - 1);
+        child.Parent = branch;
+        return child;
+    }
+
+    private static void AddToCounts(TreeNode leaf, int count)
+    {
+        for (TreeNode? node = leaf; node is not null; node = node.Parent) node.Count += count;
+    }
+
+    private static int CountItemsBefore(TreeNode node)
+    {
+        int count = 0;
+        for (; node.Parent is { } parent; node = parent)
+        {
+            for (int i = node.Index - 1; i >= 0; i--) count += parent.GetChildCount(i);
+        }
+
+        return count;
+    }
+
+    private static bool IsFull(TreeNode node) => node is { IsLeaf: true, Parent: null }
+        ? node is { Length: > MaxRootLeafLength, Count: > MaxLargeRootItems }
+        : node is { Length: > ExtentAllocator.PageLength, Count: > 1 };
+
+    private Item GetFirstItem(TreeNode node)
+    {
+        while (!node.IsLeaf) node = GetChild(node, 0);
+        return new ItemPosition(node, 0).Item;
+    }
+
+    private TreeNode FindLeaf(ulong hash)
+    {
+        TreeNode node = Root;
+        while (!node.IsLeaf)
+        {
+            ReadOnlySpan<NodeReference> references = node.References;
+            int index = 1;
+            while (index < references.Length && references[index].SortKey <= hash) index++;
+            node = GetChild(node, index - 1);
+        }
+
+        return node;
+    }
+
+    private ulong GetSortKey(Item item) => Order switch
+    {
+        ItemOrder.Hash => editor.GetHash(item.Name),
+        ItemOrder.Score => ScoreBound.ToSortKey(item.Score),
+        _ => 0,
+    };
+
+    // Splits a full node in the middle, or at the given offset. Splitting before an appended item leaves full leaves
+    // behind when a list or a sorted set grows at its end.
+    private void SplitIfFull(TreeNode node, int? offset = null)
+    {
+        if (!IsFull(node)) return;
+        int start = node.IsLeaf ? offset ?? FindMiddle(node) : node.Children.Count / 2 * NodeReference.Size;
+        if (start == 0) return;
+
+        var right = new TreeNode(node.Level);
+        if (node.Parent is null)
+        {
+            Root = new TreeNode(node.Level + 1) { Count = node.Count };
+            Root.InsertChild(0, 0, node);
+        }
+
+        node.MoveTail(start, right);
+        ulong sortKey = right.IsLeaf ? GetSortKey(GetFirstItem(right)) : right.References[0].SortKey;
+        TreeNode parent = node.Parent!;
+        parent.InsertChild(node.Index + 1, sortKey, right);
+        SplitIfFull(parent);
+        SplitIfFull(node);
+        SplitIfFull(right);
+    }
+
+    // Returns the offset of the item nearest to the middle at which a leaf can be split, or 0 if there is none. Items
+    // with the same hash stay together, so that a lookup needs only one leaf.
+    private int FindMiddle(TreeNode leaf)
+    {
+        if (Order is ItemOrder.Hash) SortByHash(leaf);
+        int middle = leaf.Length / 2;
+        int best = 0;
+        ulong previousKey = 0;
+        for (int next = 0; next < leaf.Length;)
+        {
+            int offset = next;
+            ulong sortKey = GetSortKey(Item.Read(leaf.Bytes, ref next));
+            bool canSplit = Order is not ItemOrder.Hash || sortKey != previousKey;
+            if (canSplit && (best == 0 || Math.Abs(offset - middle) < Math.Abs(best - middle))) best = offset;
+            previousKey = sortKey;
+        }
+
+        return best;
+    }
+
+    private void SortByHash(TreeNode leaf)
+    {
+        byte[] items = leaf.Bytes.ToArray();
+        ulong[] hashes = new ulong[leaf.Count];
+        var ranges = new Range[leaf.Count];
+        for (int i = 0, next = 0; i < ranges.Length; i++)
+        {
+            int start = next;
+            hashes[i] = GetSortKey(Item.Read(items, ref next));
+            ranges[i] = start..next;
+        }
+
+        Array.Sort(hashes, ranges);
+        Span<byte> rest = leaf.Splice(0, items.Length, items.Length);
+        foreach (Range range in ranges)
+        {
+            ReadOnlySpan<byte> item = items.AsSpan(range);
+            item.CopyTo(rest);
+            rest = rest[item.Length..];
+        }
+    }
+
+    // Removes an empty node, or merges a small node with a sibling. Returns whether the parent has lost a child.
+    private bool TryMerge(TreeNode node, TreeNode parent)
+    {
+        int index = node.Index;
+        if (node.Count > 0)
+        {
+            if (!CanMergeIntoPrevious(parent, index) && !CanMergeIntoPrevious(parent, ++index)) return false;
+            node = GetChild(parent, index);
+            ulong sortKey = parent.References[index].SortKey;
+            if (!node.IsLeaf) node.SetReference(0, node.References[0] with { SortKey = sortKey });
+            node.MoveTail(0, GetChild(parent, index - 1));
+        }
+
+        parent.RemoveChild(index);
+        editor.Free(node);
+        return true;
+    }
+
+    private static bool CanMergeIntoPrevious(TreeNode parent, int index) => index > 0
+        && index < parent.Children.Count
+        && (long)parent.GetChildLength(index - 1) + parent.GetChildLength(index) <= ExtentAllocator.PageLength / 2;
+}

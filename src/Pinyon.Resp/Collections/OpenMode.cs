@@ -1,0 +1,14 @@
+namespace Pinyon.Resp.Collections;
+
+/// <summary>The purpose for which a command opens a collection.</summary>
+internal enum OpenMode
+{
+    /// <summary>The command only reads, which counts as a hit or a miss.</summary>
+    Read,
+
+    /// <summary>The command may change the collection.</summary>
+    Write,
+
+    /// <summary>The collection starts empty, and replaces the key's value of any type, and its expiration.</summary>
+    Replace,
+}

@@ -1,0 +1,106 @@
+using Pinyon.Resp.Keyspaces;
+
+namespace Pinyon.Resp.Collections;
+
+/// <summary>
+/// A sorted set. Ranks count from 0 for the lowest score, and must be in range. Changes take effect with
+/// <see cref="Commit"/>.
+/// </summary>
+/// <inheritdoc cref="CollectionEditor" path="/remarks"/>
+internal readonly struct SortedSetCollection(CollectionEditor editor) : IDisposable
+{
+    /// <summary>The number of members above which a second tree finds their scores, instead of a search.</summary>
+    private const int MaxUnindexedMembers = 128;
+
+    /// <summary>The number of members, which is 0 for a missing key.</summary>
+    public int Count => editor.Items.Count;
+
+    private bool IsIndexed => editor.Index.Count > 0;
+
+    public Item this[int rank] => editor.Items.Seek(rank).Item;
+
+    /// <inheritdoc cref="CollectionEditor.Open"/>
+    public static SortedSetCollection Open(Keyspace keyspace, ReadOnlySpan<byte> key, OpenMode mode) =>
+        new(CollectionEditor.Open(keyspace, key, EntryType.SortedSet, mode));
+
+    /// <summary>Returns the members from a rank on, toward higher or, if reversed, toward lower ranks.</summary>
+    public ItemRange GetRange(int start, int count, bool isReversed = false) =>
+        new(editor.Items, start, count, isReversed);
+
+    /// <summary>Returns a member's score, or null if the member is missing.</summary>
+    public double? GetScore(ReadOnlySpan<byte> member)
+    {
+        if (IsIndexed) return editor.Index.TryFind(member, out ItemPosition position) ? position.Item.Score : null;
+        foreach (Item item in GetRange(0, Count))
+        {
+            if (item.Name.SequenceEqual(member)) return item.Score;
+        }
+
+        return null;
+    }
+
+    /// <summary>Returns the number of members before a point, which is the rank of the next member.</summary>
+    public int GetRank(scoped in ScoreBound bound)
+    {
+        editor.Items.Seek(bound, out int rank);
+        return rank;
+    }
+
+    /// <summary>Adds a member or changes its score, which must not be NaN. Returns true if the member is new.</summary>
+    public bool Set(ReadOnlySpan<byte> member, double score)
+    {
+        bool isNew = !Remove(member);
+        Span<byte> value = stackalloc byte[sizeof(double)];
+        BitConverter.TryWriteBytes(value, score);
+        var item = new Item(member, value);
+        editor.Items.Insert(editor.Items.Seek(new ScoreBound(score, member, isAfterEqual: false), out _), item);
+        if (IsIndexed)
+        {
+            AddToIndex(item);
+        }
+        else if (Count > MaxUnindexedMembers)
+        {
+            foreach (Item each in GetRange(0, Count)) AddToIndex(each);
+        }
+
+        return isNew;
+    }
+
+    /// <summary>Removes a member, and returns whether it existed.</summary>
+    public bool Remove(ReadOnlySpan<byte> member)
+    {
+        if (GetScore(member) is not { } score) return false;
+        int rank = GetRank(new ScoreBound(score, member, isAfterEqual: false));
+        if (rank == Count) throw CollectionErrors.Malformed();
+        RemoveRange(rank, 1);
+        return true;
+    }
+
+    public void RemoveRange(int start, int count)
+    {
+        foreach (Item item in GetRange(start, IsIndexed ? count : 0))
+        {
+            if (editor.Index.TryFind(item.Name, out ItemPosition position)) editor.Index.Remove(position);
+        }
+
+        editor.Items.RemoveRange(start, count);
+    }
+
+    /// <inheritdoc cref="HashCollection.Scan"/>
+    public ItemRange Scan(scoped ref ulong cursor, int minCount)
+    {
+        if (IsIndexed) return editor.Index.Scan(ref cursor, minCount);
+        cursor = 0;
+        return GetRange(0, Count);
+    }
+
+    /// <inheritdoc cref="CollectionEditor.Commit"/>
+    public string? Commit() => editor.Commit();
+
+    public void Dispose() => editor.Dispose();
+
+    private void AddToIndex(scoped Item item)
+    {
+        if (!editor.Index.TryFind(item.Name, out ItemPosition position)) editor.Index.Insert(position, item);
+    }
+}

@@ -1,0 +1,147 @@
+using System.Runtime.InteropServices;
+
+namespace Pinyon.Resp.Collections;
+
+/// <summary>
+/// The working copy of a node of an <see cref="ItemTree"/>. A leaf's bytes are encoded items, and a branch's bytes are
+/// one <see cref="NodeReference"/> for each child.
+/// </summary>
+/// <param name="level">0 for a leaf, and one more than the level of the children for a branch.</param>
+internal sealed class TreeNode(int level)
+{
+    private byte[] _buffer = [];
+    private int _changeStart = int.MaxValue;
+    private int _changeEnd;
+
+    public int Level => level;
+
+    public bool IsLeaf => level == 0;
+
+    public TreeNode? Parent { get; set; }
+
+    /// <summary>A branch's children. A child that has not been loaded is null.</summary>
+    public List<TreeNode?> Children => field ??= [];
+
+    /// <summary>The number of items in and below the node.</summary>
+    public int Count { get; set; }
+
+    public int Length { get; private set; }
+
+    /// <summary>The size of the node's buffer.</summary>
+    public int Capacity => _buffer.Length;
+
+    /// <summary>The position of the node's stored copy within the collection's value, or 0 if it has none.</summary>
+    public int StoredOffset { get; set; }
+
+    /// <summary>The length of the node's stored copy.</summary>
+    public int StoredLength { get; set; }
+
+    public bool IsChanged => _changeStart != int.MaxValue;
+
+    public Span<byte> Bytes => _buffer.AsSpan(0, Length);
+
+    /// <summary>The range of <see cref="Bytes"/> that differs from the stored copy.</summary>
+    public Range ChangedRange => Math.Min(_changeStart, Length)..Math.Min(_changeEnd, Length);
+
+    /// <summary>A branch's references. Those of loaded children are current only after a commit.</summary>
+    public ReadOnlySpan<NodeReference> References => MemoryMarshal.Cast<byte, NodeReference>(Bytes);
+
+    /// <summary>The node's position among the children of its parent.</summary>
+    public int Index => Parent!.Children.IndexOf(this);
+
+    public int GetChildCount(int index) => Children[index]?.Count ?? References[index].Count;
+
+    public int GetChildLength(int index) => Children[index]?.Length ?? References[index].Length;
+
+    /// <summary>Empties the node, and returns the bytes into which the caller copies a stored node.</summary>
+    public Span<byte> Reset(int length)
+    {
+        if (length > _buffer.Length) _buffer = GC.AllocateUninitializedArray<byte>(length);
+        Length = length;
+        Parent = null;
+        Count = 0;
+        StoredOffset = 0;
+        _changeStart = int.MaxValue;
+        _changeEnd = 0;
+        return Bytes;
+    }
+
+    /// <summary>Counts the items of a node whose bytes have been loaded or moved.</summary>
+    /// <exception cref="CacheException">The bytes are malformed.</exception>
+    public long CountItems()
+    {
+        long count = 0;
+        if (IsLeaf)
+        {
+            ReadOnlySpan<byte> items = Bytes;
+            for (int position = 0; position < items.Length; count++) Item.Read(items, ref position);
+            return count;
+        }
+
+        for (int i = 0; i < Children.Count; i++)
+        {
+            count += GetChildCount(i) > 0 ? GetChildCount(i) : throw CollectionErrors.Malformed();
+        }
+
+        return count;
+    }
+
+    /// <summary>Replaces a range of the bytes with a range of another length, which the caller must fill.</summary>
+    public Span<byte> Splice(int start, int oldLength, int newLength)
+    {
+        int length = Length - oldLength + newLength;
+        if (length > _buffer.Length) Array.Resize(ref _buffer, length + Math.Min(length, ExtentAllocator.PageLength));
+        _buffer.AsSpan((start + oldLength)..Length).CopyTo(_buffer.AsSpan(start + newLength));
+        Length = length;
+        MarkChanged(start, oldLength == newLength ? start + newLength : length);
+        return _buffer.AsSpan(start, newLength);
+    }
+
+    public void MarkChanged(int start, int end)
+    {
+        _changeStart = Math.Min(_changeStart, start);
+        _changeEnd = Math.Max(_changeEnd, end);
+    }
+
+    public void SetReference(int index, in NodeReference reference)
+    {
+        if (References[index] == reference) return;
+        MemoryMarshal.Write(Splice(index * NodeReference.Size, NodeReference.Size, NodeReference.Size), reference);
+    }
+
+    public void InsertChild(int index, ulong sortKey, TreeNode child)
+    {
+        var reference = new NodeReference { SortKey = sortKey };
+        MemoryMarshal.Write(Splice(index * NodeReference.Size, 0, NodeReference.Size), reference);
+        Children.Insert(index, child);
+        child.Parent = this;
+    }
+
+    public void RemoveChild(int index)
+    {
+        Splice(index * NodeReference.Size, NodeReference.Size, 0);
+        Children.RemoveAt(index);
+    }
+
+    /// <summary>Moves the items or children from byte <paramref name="start"/> on to the end of a sibling.</summary>
+    public void MoveTail(int start, TreeNode sibling)
+    {
+        Bytes[start..].CopyTo(sibling.Splice(sibling.Length, 0, Length - start));
+        Splice(start, Length - start, 0);
+        if (!IsLeaf)
+        {
+            int first = start / NodeReference.Size;
+            foreach (TreeNode? child in Children[first..])
+            {
+                child?.Parent = sibling;
+                sibling.Children.Add(child);
+            }
+
+            Children.RemoveRange(first, Children.Count - first);
+        }
+
+        int total = Count + sibling.Count;
+        Count = (int)CountItems();
+        sibling.Count = total - Count;
+    }
+}
