@@ -1,5 +1,6 @@
 using System.IO.Hashing;
 using System.Runtime.InteropServices;
+using System.Security.Cryptography;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Store;
 using Pinyon.Transactions;
@@ -95,7 +96,7 @@ internal sealed class CollectionEditor : IDisposable
     /// <summary>Returns the hash by which a name is ordered. As a scan's cursor, it fits a Lua number.</summary>
     public ulong GetHash(ReadOnlySpan<byte> name)
     {
-        if (_header.Seed == 0) _header.Seed = Random.Shared.NextInt64(1, long.MaxValue);
+        if (_header.Seed == 0) _header.Seed = BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) | 1;
         return XxHash3.HashToUInt64(name, _header.Seed) >> (64 - HashBits);
     }
 
