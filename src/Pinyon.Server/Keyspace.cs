@@ -179,6 +179,15 @@ internal sealed class Keyspace(CacheGroup group, CancellationToken shutdown = de
     public ValueTask<EntryScanPage> ScanEntriesAsync(ScanRequest scan, CancellationToken cancellationToken) =>
         AwaitPageAsync(group.ScanEntriesAsync(scan.Cursor, scan.Count, scan.Pattern, cancellationToken));
 
+    /// <summary>Returns one page of the group's entries, including its Redis collections.</summary>
+    public ValueTask<EntryScanPage> ScanAllTypesAsync(ScanRequest scan, CancellationToken cancellationToken) =>
+        AwaitPageAsync(group.ScanAllTypesAsync(scan.Cursor, scan.Count, scan.Pattern, cancellationToken));
+
+    /// <summary>Opens a string or the encoded value of a Redis collection, without loading a missing key.</summary>
+    /// <returns>A stream that the caller must dispose, or null if the key is not found.</returns>
+    public async ValueTask<CacheEntryStream?> OpenAnyTypeAsync(CacheKey key, CancellationToken cancellationToken) =>
+        await group.OpenAnyTypeAsync(key, cancellationToken) is { } entry ? new CacheEntryStream(entry) : null;
+
     /// <summary>Removes the entries with a tag, or those whose keys start with a prefix, on every member.</summary>
     public ValueTask InvalidateAsync(string? tag, string? prefix, CancellationToken cancellationToken)
     {

@@ -580,7 +580,16 @@ public sealed class CacheGroup
         int count,
         KeyPattern pattern = default,
         CancellationToken cancellationToken = default) =>
-        _scanner.ExportAsync(cursor, count, pattern, cancellationToken);
+        _scanner.ExportAsync(cursor, count, pattern, includesCollections: false, cancellationToken);
+
+    /// <summary>Works like <see cref="ScanEntriesAsync"/>, but also returns Redis collections.</summary>
+    internal ValueTask<EntryScanPage> ScanAllTypesAsync(
+        ScanCursor cursor, int count, KeyPattern pattern, CancellationToken cancellationToken) =>
+        _scanner.ExportAsync(cursor, count, pattern, includesCollections: true, cancellationToken);
+
+    /// <summary>Works like <see cref="OpenIfPresentAsync"/>, but also returns a collection's encoded value.</summary>
+    internal ValueTask<CacheEntry?> OpenAnyTypeAsync(CacheKey key, CancellationToken cancellationToken) =>
+        _router.ReadAnyTypeAsync(key, cancellationToken);
 
     /// <summary>
     /// Enumerates the group's keys across the whole cluster by calling <see cref="ScanAsync"/> for 1,000 entries at a

@@ -41,4 +41,7 @@ public readonly record struct CacheValue(
     /// owner remembers the 1,024 most recently marked keys.
     /// </summary>
     public bool IsHot { get; init; }
+
+    /// <summary>The data type. Only the restore of a dump stores a value that is not a string.</summary>
+    internal EntryType Type { get; init; }
 }

@@ -32,4 +32,7 @@ public readonly record struct ExportedEntry
 
     /// <summary>The time without access after which the entry expires, or null for no idle limit.</summary>
     public TimeSpan? TimeToIdle { get; init; }
+
+    /// <summary>The data type. The value of a collection is in Pinyon's own encoding.</summary>
+    internal EntryType Type { get; init; }
 }

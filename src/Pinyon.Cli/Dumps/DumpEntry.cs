@@ -22,6 +22,9 @@ internal sealed class DumpEntry
 
     public IReadOnlyList<string>? Tags { get; init; }
 
+    /// <summary>The type of a Redis collection, such as <c>hash</c>, or null for a string.</summary>
+    public string? Type { get; init; }
+
     /// <summary>The value, unless the entry has a <see cref="LargeValue"/>.</summary>
     public ReadOnlyMemory<byte> Value { get; init; }
 

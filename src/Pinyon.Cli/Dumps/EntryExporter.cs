@@ -21,7 +21,7 @@ internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWr
     /// </summary>
     public async Task ExportAsync(string group, int groupIndex, CancellationToken cancellationToken)
     {
-        string path = $"{ApiPath.Group(group)}/entries?count=10000";
+        string path = $"{ApiPath.Group(group)}/entries?count=10000&collections=true";
         Task<PendingPage>? next = RequestPageAsync(path, cancellationToken);
         while (next is not null)
         {
@@ -64,6 +64,7 @@ internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWr
         Flags = scanned.Flags,
         ContentType = scanned.ContentType,
         Tags = scanned.Tags,
+        Type = scanned.Type,
     };
 
     private async Task<PendingPage> RequestPageAsync(string path, CancellationToken cancellationToken)
@@ -89,6 +90,7 @@ internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWr
     {
         // The condition prevents storing a new value with the tags and the expiration time of the scanned one.
         string path = ApiPath.Key(group, entry.Key).With("load", "false");
+        if (entry.Type is not null) path = path.With("collections", "true");
         var request = new NodeRequest(HttpMethod.Get, path) { IfVersion = scanned.Version };
         try
         {

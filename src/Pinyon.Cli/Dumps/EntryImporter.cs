@@ -67,6 +67,7 @@ internal sealed class EntryImporter(NodeClient client, TimeProvider time, DumpHe
             IdleMs = entry.IdleMs,
             Tags = entry.Tags,
             Flags = entry.Flags,
+            Type = entry.Type,
             IfAbsent = true,
         };
     }
@@ -235,6 +236,7 @@ internal sealed class EntryImporter(NodeClient client, TimeProvider time, DumpHe
         string path = ApiPath.Key(header.Groups[entry.GroupIndex], entry.Key)
             .With("idle", ToDuration(entry.IdleMs))
             .With("flags", entry.Flags?.ToString())
+            .With("type", entry.Type)
             .WithEach("tag", entry.Tags);
         try
         {

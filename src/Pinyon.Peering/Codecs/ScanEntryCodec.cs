@@ -7,11 +7,12 @@ internal static class ScanEntryCodec
 {
     // Wire format: key length u16 | key | value length u32 | value, only if it has at most 64 KB | version u64
     //              | flags u32 | time to live ms i64 | time to idle ms i64 | content type, or an empty string | tags
+    //              | data type u8
 
     /// <summary>The encoded size in bytes of an entry with a one-byte key and no value, content type or tags.</summary>
     public const int MinSize = FixedSize + 1 + sizeof(ushort) + 1;
 
-    private const int FixedSize = sizeof(ushort) + 2 * sizeof(uint) + 3 * sizeof(long);
+    private const int FixedSize = sizeof(ushort) + 2 * sizeof(uint) + 3 * sizeof(long) + sizeof(EntryType);
 
     public static void Write(in PeerScanEntry entry, ref MessageWriter message)
     {
@@ -25,6 +26,7 @@ internal static class ScanEntryCodec
         message.Write(entry.TimeToIdle);
         message.Write(entry.ContentType ?? "");
         TagsCodec.Write(entry.Tags, ref message);
+        message.Write((byte)entry.Type);
     }
 
     /// <summary>Decodes and validates one entry. Returns <see cref="ProtocolError.None"/> on success.</summary>
@@ -43,8 +45,12 @@ internal static class ScanEntryCodec
             TimeToLive: message.ReadInt64(),
             TimeToIdle: message.ReadInt64(),
             ContentType: message.ReadContentType(),
-            Tags: TagsCodec.Read(ref message, out ProtocolError error));
+            Tags: TagsCodec.Read(ref message, out ProtocolError error))
+        {
+            Type = (EntryType)message.ReadByte(),
+        };
         if (key.IsEmpty) return ProtocolError.EmptyKey;
+        if (error is ProtocolError.None && !Enum.IsDefined(entry.Type)) return ProtocolError.Unsupported;
         return (entry.TimeToLive | entry.TimeToIdle) < 0 ? ProtocolError.BadDuration : error;
     }
 }

@@ -29,6 +29,8 @@ internal readonly record struct PeerScanEntry(
     /// <summary>The approximate memory in bytes that a tag needs in addition to its characters.</summary>
     private const int TagOverheadBytes = 40;
 
+    public EntryType Type { get; init; }
+
     /// <summary>The number of bytes that the entry counts against <see cref="EntryScanPage.MaxBytes"/>.</summary>
     public int Bytes => OverheadBytes + Key.Length + Value.Length + (ContentType?.Length ?? 0)
         + (Tags.IsDefault ? 0 : Tags.Sum(static tag => TagOverheadBytes + tag.Length));

@@ -94,7 +94,7 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
     private PeerScanEntry? ReadEntry(in CacheKey key)
     {
         EntryLookupResult lookup = reader.PeekValue(key, PeerResult.MaxInlineValueLength, out EntryMetadata metadata);
-        if (lookup is not { State: EntryState.Found, Type: EntryType.String }) return null;
+        if (lookup.State is not EntryState.Found) return null;
 
         return new PeerScanEntry(
             key.Bytes,
@@ -105,7 +105,10 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
             lookup.TimeToLive,
             metadata.TimeToIdle,
             lookup.ContentType,
-            metadata.Tags.IsEmpty ? default : TagList.Decode(metadata.Tags.Span));
+            metadata.Tags.IsEmpty ? default : TagList.Decode(metadata.Tags.Span))
+        {
+            Type = lookup.Type,
+        };
     }
 
     private struct PageCollector(EntryReader reader, SlotSet slots, PeerScan scan, bool hasNoLoader)

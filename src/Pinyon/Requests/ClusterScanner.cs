@@ -43,12 +43,13 @@ internal sealed class ClusterScanner(RequestRouter router, ViewPublisher views, 
     /// <summary>Returns the next page of entries from the member that <paramref name="cursor"/> points to.</summary>
     /// <exception cref="CacheException">That member is up, but did not reply.</exception>
     public async ValueTask<EntryScanPage> ExportAsync(
-        ScanCursor cursor, int count, KeyPattern pattern, CancellationToken cancellationToken)
+        ScanCursor cursor, int count, KeyPattern pattern, bool includesCollections, CancellationToken cancellationToken)
     {
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(count);
         var scan = new PeerScan(Cursor: 0, count, pattern.Bytes) { ReturnsEntries = true };
         (PeerScanPage page, ScanCursor next) = await ScanAsync(cursor, scan, cancellationToken);
-        return new EntryScanPage(page.Entries.Select(ItemMapper.ToExportedEntry).ToArray(), next)
+        var entries = page.Entries.Where(entry => includesCollections || entry.Type is EntryType.String);
+        return new EntryScanPage(entries.Select(ItemMapper.ToExportedEntry).ToArray(), next)
         {
             IsFromFallback = page.IsFromFallback,
         };

@@ -50,6 +50,7 @@ internal static class ItemMapper
             Flags = value.Flags,
             ContentType = value.ContentType,
             IsHot = value.IsHot,
+            Type = value.Type,
             TimeToLive = ExpirationPolicy.ToMilliseconds(value.TimeToLive),
             TimeToIdle = ExpirationPolicy.ToMilliseconds(value.TimeToIdle),
             Tags = tags.Count == 0
@@ -79,13 +80,19 @@ internal static class ItemMapper
     /// <exception cref="CacheException">The entry is not a string. The result's stream has been disposed.</exception>
     public static CacheEntry? ToEntry(in PeerResult result)
     {
-        if (result.Status is not PeerStatus.Found) return null;
-        if (result.Type is not EntryType.String)
+        if (result.Status is PeerStatus.Found && result.Type is not EntryType.String)
         {
             result.Stream?.Dispose();
             throw FailureMapper.CreateWrongTypeException();
         }
 
+        return ToEntryOfAnyType(result);
+    }
+
+    /// <summary>Returns the entry that a read found, even if it is a collection, or null for a miss.</summary>
+    public static CacheEntry? ToEntryOfAnyType(PeerResult result)
+    {
+        if (result.Status is not PeerStatus.Found) return null;
         return new CacheEntry(result.Value, result.Flags, result.Version, ToTimeSpan(result.TimeToLive))
         {
             ContentType = result.ContentType,
@@ -108,6 +115,7 @@ internal static class ItemMapper
         Tags = entry.Tags.IsDefault ? [] : [.. entry.Tags.Select(static tag => Encoding.UTF8.GetString(tag.Span))],
         TimeToLive = ToTimeSpan(entry.TimeToLive),
         TimeToIdle = ToTimeSpan(entry.TimeToIdle),
+        Type = entry.Type,
     };
 
     /// <summary>

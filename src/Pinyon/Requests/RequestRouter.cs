@@ -148,6 +148,17 @@ internal sealed class RequestRouter(
         return RouteSingleAsync(call, static result => ItemMapper.ToEntry(result), cancellationToken);
     }
 
+    /// <summary>Reads an entry of any type without loading it. A large value is returned as a stream.</summary>
+    public ValueTask<CacheEntry?> ReadAnyTypeAsync(CacheKey key, CancellationToken cancellationToken)
+    {
+        PeerItem[] items = [ItemMapper.ToItem(key.WithHashTags(LocalGroup.UsesHashTags))];
+        var call = new RoutedRequest(views.Current, PeerOperation.Get, items, CreateDeadline())
+        {
+            StreamsLargeValue = true,
+        };
+        return RouteSingleAsync(call, ItemMapper.ToEntryOfAnyType, cancellationToken);
+    }
+
     /// <summary>Executes a get or a load on a batch of keys, with one request per owner.</summary>
     public ValueTask<ItemOutcome[]> ReadManyAsync(RoutedRequest call, CancellationToken cancellationToken)
     {

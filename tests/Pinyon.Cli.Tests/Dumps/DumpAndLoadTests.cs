@@ -111,7 +111,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
 
         await ShouldBeRefusedAsync([.. dump, 0], "is damaged");
         await ShouldBeRefusedAsync([.. "{\"a\": \"file of JSON\"}"u8], "is not a file that 'pinyon dump' wrote");
-        await ShouldBeRefusedAsync([.. "PINYDUMP"u8, 2], "format version 2");
+        await ShouldBeRefusedAsync([.. "PINYDUMP"u8, 3], "format version 3");
         (await ScanAsync(_source, "default")).ShouldBeEmpty();
 
         async Task ShouldBeRefusedAsync(byte[] bytes, string error)

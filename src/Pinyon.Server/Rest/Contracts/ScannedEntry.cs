@@ -31,4 +31,7 @@ internal sealed record ScannedEntry : KeyedItem
 
     [Description("The application-defined flags of the entry. Absent if they are 0.")]
     public long? Flags { get; set; }
+
+    [Description("The type of a Redis collection: hash, set, zset or list. Absent for any other entry.")]
+    public string? Type { get; set; }
 }

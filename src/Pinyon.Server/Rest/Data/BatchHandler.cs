@@ -134,6 +134,7 @@ internal sealed partial class BatchHandler(
             ApiArguments.Duration("idleMs", entry.IdleMs),
             entry.Tags,
             ApiArguments.Flags(entry.Flags));
+        value = CollectionValues.WithType(value, entry.Type);
         ulong? version = entry.IfVersion is { } text ? ApiArguments.Version("ifVersion", text) : null;
         WriteCondition condition = ApiArguments.Condition(entry.IfAbsent is true, version);
         return new BatchWrite(ApiArguments.Key(entry.GetKeyBytes()), value, condition);

@@ -34,7 +34,7 @@ internal sealed class DataEndpoints(
         new("Get", "GET", Key, Read, _reads.GetAsync)
         {
             Summary = "Reads a value. Loads a missing key if the group has an origin.",
-            Parameters = [Load, Lease, RestKey.Encoding, IfMatch, IfNoneMatch, ByteRange, IfRange],
+            Parameters = [Load, Lease, Collections, RestKey.Encoding, IfMatch, IfNoneMatch, ByteRange, IfRange],
             Responses =
             [
                 new(200, "The value, with its stored content type.", typeof(Stream))
@@ -53,7 +53,10 @@ internal sealed class DataEndpoints(
         new("Set", "PUT", Key, Write, _writes.SetAsync)
         {
             Summary = "Stores the request body as a value, with the request's content type.",
-            Parameters = [TimeToLive, TimeToIdle, Tags, Flags, RestKey.Encoding, IfMatch, IfNoneMatch, LeaseToken],
+            Parameters =
+            [
+                TimeToLive, TimeToIdle, Tags, Flags, CollectionType, RestKey.Encoding, IfMatch, IfNoneMatch, LeaseToken,
+            ],
             RequestType = typeof(Stream),
             Responses = [new(204, "The value is stored.") { Headers = [ETag] }],
             Errors = [ApiError.LeaseRefused, ApiError.ConditionFailed, ApiError.OutcomeUnknown, ApiError.OutOfMemory],
@@ -126,7 +129,7 @@ internal sealed class DataEndpoints(
         new("ScanEntries", "GET", Group + "/entries", Read, _groups.ScanEntriesAsync)
         {
             Summary = "Lists one page of the group's entries, with their values and metadata.",
-            Parameters = [Cursor, Count, Prefix, Match],
+            Parameters = [Cursor, Count, Prefix, Match, Collections],
             Responses = [new(200, "A page of entries.", typeof(ScanEntriesResponse)) { Headers = [NextCursor] }],
         },
         new("Invalidate", "POST", Group + "/invalidate", Write, GroupHandler.InvalidateAsync)

@@ -37,6 +37,12 @@ internal static class DataParameters
     public static readonly RestParameter Flags =
         new("flags", typeof(long), "The flags that a scan of entries returned, for restoring the entry.");
 
+    public static readonly RestParameter CollectionType =
+        new("type", typeof(string), "The type that a scan of entries returned, for restoring a Redis collection.");
+
+    public static readonly RestParameter Collections = new(
+        "collections", typeof(bool), "If true, Redis collections are returned too, in an opaque encoding for backups.");
+
     public static readonly RestParameter Amount =
         new("by", typeof(long), "The amount to add, which may be negative. Defaults to 1.");
 

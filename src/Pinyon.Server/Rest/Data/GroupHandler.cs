@@ -27,7 +27,9 @@ internal sealed class GroupHandler(BatchLimiter batches, StreamingResponse strea
     {
         ScanRequest scan = ReadScan(request.Query);
         using BatchReservation memory = await batches.ReservePageAsync(request.Aborted);
-        EntryScanPage page = await request.Keyspace.ScanEntriesAsync(scan, request.Aborted);
+        EntryScanPage page = request.Query.GetBoolean(DataParameters.Collections) is true
+            ? await request.Keyspace.ScanAllTypesAsync(scan, request.Aborted)
+            : await request.Keyspace.ScanEntriesAsync(scan, request.Aborted);
         var response = new ScanEntriesResponse
         {
             Entries = [.. page.Entries.Select(ToScannedEntry)],
@@ -84,6 +86,7 @@ internal sealed class GroupHandler(BatchLimiter batches, StreamingResponse strea
             IdleMs = JsonFields.Milliseconds(entry.TimeToIdle),
             Tags = entry.Tags.Count > 0 ? entry.Tags : null,
             Flags = entry.Flags != 0 ? entry.Flags : null,
+            Type = CollectionValues.GetTypeName(entry.Type),
         };
     }
 }

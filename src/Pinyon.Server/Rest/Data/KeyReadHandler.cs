@@ -104,6 +104,14 @@ internal sealed class KeyReadHandler(StreamingResponse streaming, TimeProvider t
             return;
         }
 
+        if (request.Query.GetBoolean(DataParameters.Collections) is true)
+        {
+            if (leaseDuration is not null) throw ApiException.Invalid("collections cannot be combined with lease.");
+            await using CacheEntryStream? any = await request.Keyspace.OpenAnyTypeAsync(request.Key, request.Aborted);
+            await SendAsync(context, any, conditions, range: null);
+            return;
+        }
+
         // 2. Read the value from the first byte that is needed. HEAD needs none.
         Index start = isHead ? ^0 : range?.Start ?? Index.Start;
         await using CacheEntryStream? value = leaseDuration is { } duration

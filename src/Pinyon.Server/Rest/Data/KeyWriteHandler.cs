@@ -28,6 +28,7 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies)
         // 2. Receive the whole value, so that an upload that breaks off stores nothing.
         using RequestBody body = await bodies.ReadAsync(request.Context);
         value = ApiArguments.WithFlags(value with { Bytes = body.Bytes }, flags);
+        value = CollectionValues.WithType(value, request.Query.GetString(DataParameters.CollectionType));
 
         // 3. Send the value to the key's owner.
         WriteCondition? condition = lease is { } token
