@@ -231,7 +231,7 @@ public sealed class FolderAllowListTests
             Server, Root, Api, Reports, Membership, "Pinyon.Server.Access", "Pinyon.Server.Rest", RestContracts),
         new("Pinyon.Server.Rest.Data",
             Server, Root, Api, "Pinyon.Membership.Member", "Pinyon.Server.Access", "Pinyon.Server.Http.*",
-            "Pinyon.Server.Rest", RestContracts),
+            "Pinyon.Server.Rest", RestContracts, "Pinyon.Resp.Commands.TypeNames"),
         new("Pinyon.Server.Rest.OpenApi",
             Api, "Pinyon.Server.Access", "Pinyon.Server.Http.Responses", "Pinyon.Server.Rest", RestContracts),
         new("Pinyon.Server.Logging", "Pinyon.Server.ControlCharacters"),

@@ -30,6 +30,13 @@ internal static class RespCommandRows
         },
         new()
         {
+            Resource = "Items that a negative count of `SRANDMEMBER`, `HRANDFIELD` or `ZRANDMEMBER` asks for",
+            Bound = "{RandomCount.MaxRepeatedItems}",
+            WhenFull = "The command gets an error",
+            Test = "SetCommandTests.RandomMembers_AreDistinctUnlessTheCountIsNegative",
+        },
+        new()
+        {
             Resource = "Reply to `KEYS`",
             Bound = "A quarter of the memory for buffers",
             WhenFull = "The command gets an error that recommends `SCAN`",

@@ -1,8 +1,11 @@
 using System.Buffers.Text;
+using System.Net.Sockets;
 using System.Security.Cryptography;
+using System.Text;
 using System.Text.Json;
 using Pinyon.Cli.Dumps;
 using Pinyon.Server.Rest.Contracts;
+using Pinyon.TestKit;
 
 namespace Pinyon.Cli.Tests.Dumps;
 
@@ -45,6 +48,24 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
         summary.GetProperty("entries").GetInt32().ShouldBe(1);
         summary.GetProperty("groups").EnumerateArray().Select(group => group.GetString())
             .ShouldBe(["db5", "default", "other"]);
+    }
+
+    [Fact]
+    public async Task Load_OfSmallAndLargeCollections_RestoresTheirTypesAndItems()
+    {
+        int sourcePort = Ports.Next();
+        int targetPort = Ports.Next();
+        await using TestServer source = await TestServer.StartAsync("--resp", $"{sourcePort}");
+        await using TestServer target = await TestServer.StartAsync("--resp", $"{targetPort}");
+        IEnumerable<string> additions = Enumerable.Range(0, 2000).Select(i => $"SADD large {i:d100}");
+        await SendToRedisPortAsync(sourcePort, ["HSET small a 1", .. additions]);
+
+        (await _cli.RunAsync("dump", DumpFile, "--node", source.Address)).ShouldSucceed();
+        (await _cli.RunAsync("load", DumpFile, "--node", target.Address)).ShouldSucceed();
+
+        (await SendToRedisPortAsync(targetPort, "HGET small a", "SCARD large", $"SISMEMBER large {1234:d100}"))
+            .ShouldBe("$1\r\n1\r\n:2000\r\n:1\r\n+OK\r\n");
+        (await ScanAsync(target, "default")).ShouldBeEmpty("a scan returns collections only on request");
     }
 
     [Theory]
@@ -212,6 +233,15 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
         }
 
         return entries;
+    }
+
+    private static async Task<string> SendToRedisPortAsync(int port, params string[] commands)
+    {
+        using var client = new TcpClient();
+        await client.ConnectAsync("127.0.0.1", port, Token);
+        await client.GetStream().WriteAsync(Encoding.ASCII.GetBytes($"{string.Join('\n', commands)}\nQUIT\n"), Token);
+        using var reader = new StreamReader(client.GetStream());
+        return await reader.ReadToEndAsync(Token);
     }
 
     private static string PathOf(string group, byte[] key) =>

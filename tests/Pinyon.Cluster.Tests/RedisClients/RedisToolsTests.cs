@@ -45,11 +45,12 @@ public sealed class RedisToolsTests(SharedClusters clusters)
     [InlineData(Deployment.ThreeNodes, false)]
     [InlineData(Deployment.ThreeNodes, true)]
     [InlineData(Deployment.SecureNode, false)]
-    public async Task Benchmark_OfTheStringCommands_ReportsNoError(Deployment deployment, bool clusterMode)
+    public async Task Benchmark_OfStringsHashesAndSets_ReportsNoError(Deployment deployment, bool clusterMode)
     {
         string[] address = clusters[deployment].GetArguments(0, clusterMode);
         string[] mode = clusterMode ? ["--cluster"] : [];
-        string[] load = ["-t", "ping,set,get,incr,mset", "-n", "960", "-c", "6", "-P", "16", "-r", "1000"];
+        const string Tests = "ping,set,get,incr,mset,hset,sadd,spop";
+        string[] load = ["-t", Tests, "-n", "960", "-c", "6", "-P", "16", "-r", "1000"];
 
         // The program exits with an error code after any error reply, except for redirects.
         string report = await Tool.RunAsync("redis-benchmark", [.. address, .. mode, .. load, "--csv"]);

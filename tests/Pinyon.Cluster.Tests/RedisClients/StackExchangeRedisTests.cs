@@ -1,3 +1,5 @@
+using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.Caching.StackExchangeRedis;
 using StackExchange.Redis;
 
 namespace Pinyon.Cluster.Tests.RedisClients;
@@ -76,6 +78,33 @@ public sealed class StackExchangeRedisTests(SharedClusters clusters) : IAsyncDis
             ChannelMessage received = await queue.ReadAsync(TestContext.Current.CancellationToken);
             ((int)received.Message).ShouldBe(i);
         }
+    }
+
+    // Microsoft's implementation of IDistributedCache stores each entry as a hash.
+    [Theory]
+    [MemberData(nameof(Setups))]
+    public async Task RedisCache_SlidingEntry_IsReadRefreshedAndRemovedThroughAnotherNode(
+        Deployment deployment, RedisProtocol protocol, bool clusterMode)
+    {
+        CancellationToken token = TestContext.Current.CancellationToken;
+        (IDatabase first, IDatabase other) = await ConnectAsync(deployment, protocol, clusterMode);
+        using RedisCache writer = CreateCache(first);
+        using RedisCache reader = CreateCache(other);
+        string key = $"{Guid.NewGuid()}";
+        byte[] value = new byte[100_000];
+        new Random(1).NextBytes(value);
+
+        var sliding = new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromHours(1) };
+        await writer.SetAsync(key, value, sliding, token);
+        (await first.KeyExpireAsync(key, TimeSpan.FromMinutes(1))).ShouldBeTrue();
+
+        (await reader.GetAsync(key, token)).AsSpan().SequenceEqual(value).ShouldBeTrue();
+        (await other.KeyTimeToLiveAsync(key)).ShouldNotBeNull().TotalMinutes.ShouldBeInRange(58, 60);
+        await reader.RemoveAsync(key, token);
+        (await writer.GetAsync(key, token)).ShouldBeNull();
+
+        static RedisCache CreateCache(IDatabase database) =>
+            new(new RedisCacheOptions { ConnectionMultiplexerFactory = () => Task.FromResult(database.Multiplexer) });
     }
 
     public async ValueTask DisposeAsync()

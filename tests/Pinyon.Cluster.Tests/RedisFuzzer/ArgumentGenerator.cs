@@ -55,12 +55,22 @@ internal sealed class ArgumentGenerator(Random random)
     {
         "<all-keys>" => Keys,
         "<many-pairs>" => AllKeys.SelectMany(key => new[] { key, "1" }),
+        "<many-members>" => Enumerable.Range(random.Next(300), 2 * random.Next(1, 400)).Select(ToLongMember),
         _ => [GenerateOne(placeholder)],
     };
+
+    // A few hundred of these members need several nodes of a collection's tree.
+    private static string ToLongMember(int number) => $"member-{number:d24}";
 
     private string GenerateOne(string placeholder) => placeholder switch
     {
         "<key>" => Pick(_keys),
+        "<member>" => Usually(Pick("a", "b", "c", "1", "2"), "", "01", "-1", "a\0b", ToLongMember(random.Next(500))),
+        "<numkeys>" => Usually($"{random.Next(1, 4)}", ["0", "-1", .. ExtremeIntegers, .. InvalidIntegers]),
+        "<all-or-none>" => Usually(Pick("0", "100000"), ["-1", "9223372036854775807", .. InvalidIntegers]),
+
+        // Redis would try to return billions of items for a large negative count.
+        "<count>" => Usually($"{random.Next(-6, 7)}", "5000", "9223372036854775807", "-9223372036854775808", "1.0", ""),
         "<value>" => GenerateValue(),
         "<integer>" => GenerateInteger(),
         "<float>" => GenerateFloat(),
@@ -76,7 +86,7 @@ internal sealed class ArgumentGenerator(Random random)
         "<database>" => Usually(Pick(Databases), ["16", "-1", .. ExtremeIntegers, .. InvalidIntegers]),
         "<protocol>" => Usually(Pick("2", "3"), "1", "4", "three", ""),
         "<cursor>" => Usually("0", "", "00", "+0", "-0", " 0", "0 ", "-", "x", "0.0", "18446744073709551616"),
-        "<type>" => Pick("string", "STRING", "hash", "none", ""),
+        "<type>" => Pick("string", "STRING", "hash", "set", "zset", "list", "none", ""),
         _ => throw new ArgumentException($"There is no placeholder {placeholder}.", nameof(placeholder)),
     };
 

@@ -90,6 +90,8 @@ internal static class CommandTemplates
     public static CommandTemplate[] Scans { get; } =
     [
         new("SCAN <cursor> [MATCH <pattern>|MATCH <pattern>|COUNT <integer>|TYPE <type>]", Comparison.Scan),
+        new("HSCAN <key> <cursor> [MATCH <pattern>|COUNT <integer>|TYPE <type>]", Comparison.Scan, Weight: 3),
+        new("SSCAN <key> <cursor> [MATCH <pattern>|COUNT <integer>|TYPE <type>]", Comparison.Scan, Weight: 3),
     ];
 
     /// <summary>The commands with a confirmation for each name. Pinyon refuses them inside a transaction.</summary>

@@ -11,6 +11,12 @@ internal enum Comparison
     /// <summary>The replies have the same elements, in any order.</summary>
     Unordered,
 
+    /// <summary>The replies have the same fields with the same values, in any order.</summary>
+    UnorderedPairs,
+
+    /// <summary>The replies have the same types and numbers of elements, which each server chose at random.</summary>
+    SameSize,
+
     /// <summary>Like <see cref="Unordered"/> if the command has no arguments, and otherwise exact.</summary>
     UnorderedWithoutArguments,
 

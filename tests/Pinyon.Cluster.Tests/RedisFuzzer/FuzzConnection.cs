@@ -78,7 +78,10 @@ internal sealed class FuzzConnection : IDisposable
         string[] arguments = [.. scan.Arguments];
         arguments[scan.Name is "SCAN" ? 1 : 2] = cursor.Text;
         RespReply rest = (await SendAsync([scan with { Arguments = arguments }], cancellationToken))[0];
-        return rest with { Items = [.. elements.Items.UnionBy(rest.Items, item => item.Raw, StringComparer.Ordinal)] };
+        int size = scan.Name is "HSCAN" or "ZSCAN" ? 2 : 1;
+        IEnumerable<RespReply[]> items =
+            elements.Items.Chunk(size).UnionBy(rest.Items.Chunk(size), item => item[0].Raw, StringComparer.Ordinal);
+        return rest with { Items = [.. items.SelectMany(item => item)] };
     }
 
     private async Task<RespReply> ReadReplyAsync(CancellationToken cancellationToken)

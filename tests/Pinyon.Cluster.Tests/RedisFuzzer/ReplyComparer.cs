@@ -44,6 +44,11 @@ internal sealed class ReplyComparer
         Flatten(expected).Order(StringComparer.Ordinal)
             .SequenceEqual(Flatten(actual).Order(StringComparer.Ordinal), StringComparer.Ordinal);
 
+    private static IEnumerable<string> GetPairs(RespReply map) =>
+        map.Items.Chunk(2).Select(pair => pair[0].Raw + pair[1].Raw).Order(StringComparer.Ordinal);
+
+    private static IEnumerable<char> GetTypes(RespReply reply) => Flatten(reply).Select(element => element[0]);
+
     private static IEnumerable<string> GetFixedProperties(RespReply hello) => hello.Items.Chunk(2)
         .Select(pair => pair[0].Text is "version" or "id" ? pair[0].Raw : pair[0].Raw + pair[1].Raw);
 
@@ -55,6 +60,8 @@ internal sealed class ReplyComparer
     {
         Comparison.Unordered or Comparison.Scan => HaveSameElements(expected, actual),
         Comparison.UnorderedWithoutArguments => command.Arguments.Length == 1 && HaveSameElements(expected, actual),
+        Comparison.UnorderedPairs => GetPairs(expected).SequenceEqual(GetPairs(actual), StringComparer.Ordinal),
+        Comparison.SameSize => GetTypes(expected).SequenceEqual(GetTypes(actual)),
         Comparison.AnyString => true,
         Comparison.Seconds => AreClose(expected, actual, Math.Ceiling(TimeTolerance.TotalSeconds)),
         Comparison.Milliseconds => AreClose(expected, actual, TimeTolerance.TotalMilliseconds),

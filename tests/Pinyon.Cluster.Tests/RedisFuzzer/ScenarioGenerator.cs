@@ -19,6 +19,9 @@ internal sealed class ScenarioGenerator
     private readonly Random _random;
     private readonly ArgumentGenerator _arguments;
 
+    /// <summary>The commands of the scenario's collection type, or null for a scenario with only strings.</summary>
+    private readonly CommandTemplate[]? _collection;
+
     /// <summary>For each connection, whether a transaction may be open.</summary>
     private readonly bool[] _isQueuing = new bool[ConnectionCount];
 
@@ -26,6 +29,7 @@ internal sealed class ScenarioGenerator
     {
         _random = new Random(seed);
         _arguments = new ArgumentGenerator(_random);
+        _collection = OneIn(2) ? null : CollectionTemplates.All[_random.Next(CollectionTemplates.All.Length)];
     }
 
     public IEnumerable<Step> Generate()
@@ -55,6 +59,8 @@ internal sealed class ScenarioGenerator
         new(["SELECT", database]),
         new(["MGET", .. _arguments.Keys]),
         .. _arguments.Keys.Select(key => new FuzzCommand(["PTTL", key], Comparison.Milliseconds)),
+        .. CollectionTemplates.Reads.SelectMany(read => _arguments.Keys.Select(key => new FuzzCommand(
+            [.. read.Split(' ').Select(word => word is "<key>" ? key : word)], Comparison.Unordered))),
     ];
 
     private List<FuzzCommand> GeneratePipeline(int connection)
@@ -79,14 +85,17 @@ internal sealed class ScenarioGenerator
             return [new([OneIn(10) ? "DISCARD" : "EXEC"], Comparison.Transaction)];
         }
 
-        if (!OneIn(_isQueuing[connection] ? 50 : 12)) return Choose(CommandTemplates.General);
+        if (!OneIn(_isQueuing[connection] ? 50 : 12)) return ChooseGeneral();
         _isQueuing[connection] = true;
         FuzzCommand multi = new(["MULTI"]);
         if (OneIn(3)) return [multi];
 
         FuzzCommand watch = new([.. Expand("WATCH <key> [<key>]")]);
-        return OneIn(2) ? [watch, multi] : [watch, .. Choose(CommandTemplates.General), multi];
+        return OneIn(2) ? [watch, multi] : [watch, .. ChooseGeneral(), multi];
     }
+
+    private FuzzCommand[] ChooseGeneral() =>
+        Choose(_collection is null || OneIn(4) ? CommandTemplates.General : _collection);
 
     private FuzzCommand[] Choose(CommandTemplate[] table)
     {
@@ -97,8 +106,10 @@ internal sealed class ScenarioGenerator
         return [.. commands.Select(arguments => new FuzzCommand(arguments, template.Comparison))];
     }
 
+    // Without its count, SPOP would remove another member on each server.
     private string[] SometimesChangeArity(string[] arguments) => _random.Next(40) switch
     {
+        _ when arguments[0].Equals("SPOP", StringComparison.OrdinalIgnoreCase) => arguments,
         0 => arguments[.._random.Next(1, arguments.Length)],
         1 => [.. arguments, .. _arguments.Generate("<word>")],
         _ => arguments,

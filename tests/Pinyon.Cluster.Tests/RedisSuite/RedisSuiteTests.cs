@@ -18,6 +18,8 @@ public sealed class RedisSuiteTests
     {
         ["type/string"] = 56,
         ["type/incr"] = 21,
+        ["type/hash"] = 0,
+        ["type/set"] = 0,
         ["expire"] = 57,
         ["keyspace"] = 38,
         ["scan"] = 5,

@@ -318,7 +318,10 @@ internal static class Messages
             AnyTime(random),
             AnyTime(random),
             AnyContentType(random),
-            IsYes(random) ? default : [.. AnyByteStrings(random, random.Next(1, 4))]);
+            IsYes(random) ? default : [.. AnyByteStrings(random, random.Next(1, 4))])
+        {
+            Type = AnyOf<EntryType>(random),
+        };
     }
 
     private static string? AnyContentType(Random random) =>

@@ -11,7 +11,8 @@ internal static class CollectionValues
     public static string? GetTypeName(EntryType type) => type is EntryType.String ? null : TypeNames.Get(type);
 
     /// <summary>Returns a value with the named type, or the unchanged value if the name is null.</summary>
-    /// <exception cref="ApiException">The name is unknown, or the bytes are not a collection of that type.</exception>
+    /// <remarks>The bytes are not checked here. Redis commands check each part that they read.</remarks>
+    /// <exception cref="ApiException">The name is unknown.</exception>
     public static CacheValue WithType(in CacheValue value, string? typeName)
     {
         if (typeName is null) return value;
