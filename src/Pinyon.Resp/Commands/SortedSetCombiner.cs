@@ -1,0 +1,175 @@
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Collections;
+using Pinyon.Resp.Keyspaces;
+using Pinyon.Transactions;
+
+namespace Pinyon.Resp.Commands;
+
+/// <summary>Parses and evaluates one call of a command such as ZUNION. A plain set's scores are 1.</summary>
+/// <param name="arguments">The arguments from the number of keys on.</param>
+/// <param name="keyspace">The command's keys.</param>
+/// <param name="operation">The way in which the sources are combined.</param>
+internal ref struct SortedSetCombiner(CommandArguments arguments, Keyspace keyspace, SetOperation operation)
+{
+    private readonly CommandArguments _arguments = arguments;
+    private Source[] _sources = [];
+    private Func<double, double, double> _aggregate = Sum;
+
+    public bool WithScores { get; private set; }
+
+    /// <summary>The option <c>LIMIT</c> of ZINTERCARD, or 0 for no limit.</summary>
+    public long Limit { get; private set; }
+
+    /// <summary>Parses the arguments. Returns an error text if they are invalid.</summary>
+    /// <exception cref="CacheException">A key holds neither a sorted set nor a set.</exception>
+    public string? Parse(string commandName, bool acceptsWithScores)
+    {
+        if (!_arguments.TryGetInt64(0, out long keyCount)) return RespErrors.NotInteger;
+        if (keyCount < 1) return $"ERR at least 1 input key is needed for '{commandName}' command";
+        if (keyCount >= _arguments.Count) return RespErrors.Syntax;
+
+        // As in Redis, a key of the wrong type is reported before an invalid option.
+        _sources = new Source[keyCount];
+        for (int i = 0; i < _sources.Length; i++)
+        {
+            using var members = new SourceReader(keyspace, _arguments[i + 1], OpenMode.Write);
+            _sources[i] = new Source(i + 1, members.Count, Weight: 1);
+        }
+
+        return ParseOptions(_arguments.Skip(1 + _sources.Length), acceptsWithScores);
+    }
+
+    /// <summary>Fills an empty sorted set with the result.</summary>
+    /// <param name="result">Receives the members.</param>
+    /// <param name="isStored">Whether the result is going to be stored, and must not have a negative zero.</param>
+    public readonly void Combine(SortedSetCollection result, bool isStored)
+    {
+        // Redis starts with the smallest source too. The order determines how sums are rounded.
+        Source[] sources = operation is SetOperation.Difference ? _sources : [.. _sources.OrderBy(each => each.Count)];
+        for (int i = 0; i < sources.Length; i++)
+        {
+            using var members = new SourceReader(keyspace, _arguments[sources[i].KeyIndex], OpenMode.Read);
+            if (i == 0 || operation is SetOperation.Union) Unite(result, members, sources[i].Weight, isStored);
+            else if (operation is SetOperation.Difference) Subtract(result, members);
+            else Intersect(result, members, sources[i].Weight, isStored);
+        }
+    }
+
+    private static double Sum(double total, double score) => ZeroIfNaN(total + score);
+
+    private static double ZeroIfNaN(double score) => double.IsNaN(score) ? 0 : score;
+
+    private static void Subtract(SortedSetCollection result, SourceReader members)
+    {
+        if (members.Count < result.Count)
+        {
+            foreach (Item member in members.All) result.Remove(member.Name);
+            return;
+        }
+
+        for (int rank = result.Count - 1; rank >= 0; rank--)
+        {
+            if (members.Find(result[rank].Name) is not null) result.RemoveRange(rank, 1);
+        }
+    }
+
+    private readonly void Unite(SortedSetCollection result, SourceReader members, double weight, bool isStored)
+    {
+        foreach (Item member in members.All)
+        {
+            double score = ZeroIfNaN(weight * members.GetScore(member));
+            if (result.GetScore(member.Name) is { } total) score = _aggregate(total, score);
+            result.Set(member.Name, isStored ? Scores.Normalize(score) : score);
+        }
+    }
+
+    private readonly void Intersect(SortedSetCollection result, SourceReader members, double weight, bool isStored)
+    {
+        // A new score moves a member, so the common members are collected first.
+        List<(byte[] Name, double Score)> common = [];
+        foreach (Item member in result.GetRange(0, result.Count))
+        {
+            if (members.Find(member.Name) is not { } score) continue;
+            common.Add((member.Name.ToArray(), _aggregate(member.Score, weight * score)));
+        }
+
+        result.RemoveRange(0, result.Count);
+        foreach ((byte[] name, double score) in common) result.Set(name, isStored ? Scores.Normalize(score) : score);
+    }
+
+    private string? ParseOptions(scoped CommandArguments options, bool acceptsWithScores)
+    {
+        bool combinesScores = operation is SetOperation.Union or SetOperation.Intersection;
+        for (int i = 0; i < options.Count; i++)
+        {
+            int remaining = options.Count - i - 1;
+            if (combinesScores && remaining >= _sources.Length && options.Is(i, "WEIGHTS"u8))
+            {
+                foreach (ref Source source in _sources.AsSpan())
+                {
+                    if (!Scores.TryParse(options[++i], out double weight)) return "ERR weight value is not a float";
+                    source = source with { Weight = weight };
+                }
+            }
+            else if (combinesScores && remaining > 0 && options.Is(i, "AGGREGATE"u8))
+            {
+                if (options.Is(++i, "SUM"u8)) _aggregate = Sum;
+                else if (options.Is(i, "MIN"u8)) _aggregate = static (total, score) => score < total ? score : total;
+                else if (options.Is(i, "MAX"u8)) _aggregate = static (total, score) => score > total ? score : total;
+                else return RespErrors.Syntax;
+            }
+            else if (acceptsWithScores && options.Is(i, "WITHSCORES"u8))
+            {
+                WithScores = true;
+            }
+            else if (operation is SetOperation.IntersectionCount && remaining > 0 && options.Is(i, "LIMIT"u8))
+            {
+                if (!options.TryGetInt64(++i, out long limit) || limit < 0) return "ERR LIMIT can't be negative";
+                Limit = limit;
+            }
+            else
+            {
+                return RespErrors.Syntax;
+            }
+        }
+
+        return null;
+    }
+
+    private readonly record struct Source(int KeyIndex, int Count, double Weight);
+
+    /// <summary>Reads a sorted set or a plain set.</summary>
+    private readonly struct SourceReader : IDisposable
+    {
+        private const double PlainScore = 1;
+
+        private readonly HashCollection? _plain;
+        private readonly SortedSetCollection _sorted;
+
+        public SourceReader(Keyspace keyspace, ReadOnlySpan<byte> key, OpenMode mode)
+        {
+            bool isPlain = keyspace.TryPeek(key, out TransactionEntry entry) && entry.Attributes.Type is EntryType.Set;
+            if (isPlain) _plain = HashCollection.Open(keyspace, key, EntryType.Set, mode);
+            else _sorted = SortedSetCollection.Open(keyspace, key, mode);
+        }
+
+        public int Count => _plain?.Count ?? _sorted.Count;
+
+        public ItemRange All => _plain is { } plain ? plain.All : _sorted.GetRange(0, _sorted.Count);
+
+        public double GetScore(Item member) => _plain is null ? member.Score : PlainScore;
+
+        /// <summary>Returns a member's score, or null if the member is missing.</summary>
+        public double? Find(ReadOnlySpan<byte> member)
+        {
+            if (_plain is not { } plain) return _sorted.GetScore(member);
+            return plain.Contains(member) ? PlainScore : null;
+        }
+
+        public void Dispose()
+        {
+            if (_plain is { } plain) plain.Dispose();
+            else _sorted.Dispose();
+        }
+    }
+}
