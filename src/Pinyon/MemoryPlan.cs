@@ -28,6 +28,7 @@ internal sealed record MemoryPlan
     //   large messages between members      1/8
     //   buffers of peer connections         1/8
     //   queues of keys, and load leases     1/32 each
+    //   patches for replicas                1/32
     //   watermarks of removed key prefixes  1/32
     //   tracked keys, and watched keys      1/16 each
     //
@@ -138,7 +139,7 @@ internal sealed record MemoryPlan
     /// <summary>The total size of one member's requests of one kind that are waiting at this node.</summary>
     public long WaitingRequestBytes => Math.Clamp(WorkingBytes / 8, 8 * Megabyte, 256 * Megabyte);
 
-    /// <summary>The total key size of one replication stream, and the memory for load leases.</summary>
+    /// <summary>The total key size of one replication stream, and the memory for load leases or patches.</summary>
     public long QueueBytes => Math.Min(WorkingBytes / 32, MaxQueueBytes);
 
     /// <summary>The number of keys in one replication stream, and of watched missing keys.</summary>

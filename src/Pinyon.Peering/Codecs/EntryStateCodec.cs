@@ -5,7 +5,8 @@ namespace Pinyon.Peering.Codecs;
 
 /// <summary>
 /// Wire format: version u64 | marks u8 | refresh ms i64 | stale-if-error ms i64 | remaining idle ms i64 | known until
-/// u64. Bits 3 and 4 of the marks are the access frequency.
+/// u64. Bits 3 and 4 of the marks are the access frequency. With the mark for patches, these fields follow: value
+/// length u32 | checksum u64 | count u32 | for each patch: base version u64 | base checksum u64 | length u32 | ranges.
 /// </summary>
 internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
 {
@@ -20,6 +21,7 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
         Negative = 2,
         Provisional = 4,
         ForOwner = 32,
+        Patches = 64,
     }
 
     public override PeerEntryState? Read(ref MessageReader message)
@@ -39,7 +41,9 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
             Frequency = (AccessFrequency)(((int)marks >> FrequencyShift) & FrequencyMask),
         };
         bool hasNegativeDuration = (state.RefreshIn | state.StaleIfError | state.IdleRemaining) < 0;
-        return version == 0 || hasNegativeDuration ? null : state;
+        if (version == 0 || hasNegativeDuration) return null;
+        if (!marks.HasFlag(Marks.Patches)) return state;
+        return !state.IsRemoved && ReadChain(ref message) is { } chain ? state with { Chain = chain } : null;
     }
 
     protected override void Write(PeerEntryState detail, ref MessageWriter message)
@@ -47,12 +51,49 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
         Marks marks = (detail.IsRemoved ? Marks.Removed : Marks.None)
             | (detail.IsNegative ? Marks.Negative : Marks.None)
             | (detail.IsProvisional ? Marks.Provisional : Marks.None)
-            | (detail.IsForOwner ? Marks.ForOwner : Marks.None);
+            | (detail.IsForOwner ? Marks.ForOwner : Marks.None)
+            | (detail.Chain is null ? Marks.None : Marks.Patches);
         message.Write(detail.Version);
         message.Write((byte)((int)marks | ((int)detail.Frequency << FrequencyShift)));
         message.Write(detail.RefreshIn);
         message.Write(detail.StaleIfError);
         message.Write(detail.IdleRemaining);
         message.Write(detail.KnownUntil);
+        if (detail.Chain is { } chain) WriteChain(chain, ref message);
+    }
+
+    private static PeerPatchChain? ReadChain(ref MessageReader message)
+    {
+        const int MaxCount = PeerPatchChain.MaxBytes / PeerPatch.HeaderBytes;
+        int length = message.ReadClampedInt32();
+        ulong checksum = message.ReadUInt64();
+        if (message.ReadCount(MaxCount, PeerPatch.HeaderBytes, out int count) is not ProtocolError.None) return null;
+
+        var patches = new PeerPatch[count];
+        for (int i = 0; i < count; i++)
+        {
+            ulong baseVersion = message.ReadUInt64();
+            ulong baseChecksum = message.ReadUInt64();
+            ReadOnlyMemory<byte> ranges = message.ReadBytes(message.ReadClampedInt32());
+            if (!new PatchRanges(ranges.Span).AreWithin(length)) return null;
+            patches[i] = new PeerPatch(baseVersion, baseChecksum, ranges);
+        }
+
+        var chain = new PeerPatchChain(length, checksum, patches);
+        return chain.Bytes <= PeerPatchChain.MaxBytes ? chain : null;
+    }
+
+    private static void WriteChain(PeerPatchChain chain, ref MessageWriter message)
+    {
+        message.Write((uint)chain.Length);
+        message.Write(chain.Checksum);
+        message.Write((uint)chain.Patches.Length);
+        foreach (PeerPatch patch in chain.Patches)
+        {
+            message.Write(patch.BaseVersion);
+            message.Write(patch.BaseChecksum);
+            message.Write((uint)patch.Ranges.Length);
+            message.Write(patch.Ranges.Span);
+        }
     }
 }

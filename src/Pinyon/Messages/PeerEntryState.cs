@@ -55,4 +55,10 @@ internal sealed record PeerEntryState(ulong Version) : PeerDetail
     /// policy treats like a local write.
     /// </summary>
     public AccessFrequency Frequency { get; init; }
+
+    /// <summary>The patches that stand for the entry's value, or null if the item contains the value.</summary>
+    public PeerPatchChain? Chain { get; init; }
+
+    /// <inheritdoc/>
+    public override long Bytes => Chain?.Bytes ?? 0;
 }

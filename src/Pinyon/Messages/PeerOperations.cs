@@ -55,7 +55,8 @@ internal static class PeerOperations
         },
         new(PeerOperation.Explain, ForOwner, [Found, NotFound, NotSent, Busy]),
         new(PeerOperation.Invalidate, Urgent, [Found]) { MinItems = 0 },
-        new(PeerOperation.Replicate, Writes | Urgent, [Stored, ConditionFailed, DeadlineExceeded, Refused, .. NoSpace])
+        new(PeerOperation.Replicate,
+            Writes | Urgent, [Stored, NotFound, ConditionFailed, DeadlineExceeded, Refused, .. NoSpace])
         {
             AppliedStatuses = [Stored],
             Detail = typeof(PeerEntryState),
@@ -215,6 +216,7 @@ internal static class PeerOperations
         operation.GetDefinition().CanReturn(status) && status switch
         {
             ConditionFailed => HasCondition(operation, item),
+            NotFound when operation is PeerOperation.Replicate => item.State?.Chain is not null,
             NotFound => item.Update is null or { NeedsEntry: true },
             Stored => item.Update is null or { NeedsEntry: false },
             Unchanged => item.Detail is CachedCopy,

@@ -131,9 +131,14 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         node.Watermarks.Add(Invalidator);
         FullGroupMonitor = new FullGroupMonitor(Name, _store, node);
         UnstoredCopies = new UnstoredCopyCounter(options, node);
+        var entries = new EntryMutator(_reader, _largeValues, writer, times, node.Clock, node.EntryTime);
+        var patcher = new ReplicaPatcher(
+            Name, entries.Editor, replication.Patches, slot => Replicas!.HasRecipient(slot), node);
+        entries.Editor.Observer = patcher;
         var replicated = new ReplicaStore(_reader, _largeValues.Reader, writer, _watermarks, node.Clock, node.EntryTime)
         {
             UnstoredCopies = UnstoredCopies,
+            Patcher = patcher,
             IsDraining = slot => views.Current.States.Draining.Contains(slot),
         };
         Replicas = new GroupReplicator(options, replicated, views, replication, node, replicaTimeout);
@@ -142,7 +147,6 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         _hitReporter = NearCache is null
             ? null
             : new NearCacheHitReporter(Name, NearCache, _reader, new ReadReportPeriod(_store), views, node);
-        var entries = new EntryMutator(_reader, _largeValues, writer, times, node.Clock, node.EntryTime);
         _receiver = new ReplicationReceiver(replicated, _watermarks, Replicas, replication.Outages, views, node);
         KeyWriter = new KeyWriter(entries, _receiver, Invalidator, flights, _hotKeys, views)
         {

@@ -79,6 +79,17 @@ internal sealed class GroupReplicator(
         version,
         IsRemoval: operation is PeerOperation.Delete || item.Update?.Has(UpdateTraits.Removes) == true);
 
+    /// <summary>Returns whether another member receives this group's writes to a slot.</summary>
+    public bool HasRecipient(int slot)
+    {
+        foreach (PeerSlots peer in views.Current.States.Recipients)
+        {
+            if (Sender.IsRecipient(peer, slot)) return true;
+        }
+
+        return false;
+    }
+
     /// <summary>
     /// Returns whether the owner's write to a slot must wait for another member. Otherwise
     /// <see cref="ForwardToReplicas"/> is enough.
@@ -142,7 +153,8 @@ internal sealed class GroupReplicator(
         // 1. Send the entry to all replicas at once.
         var deadline = Deadline.After(timeout, node.TimeProvider);
         InlineArray4<(string Replica, ValueTask<PeerReply> Reply)> calls = default;
-        bool needsResend = !entries.TryRead(write, out PeerItem item);
+        PeerItem item = default;
+        bool needsResend = entries.Patcher?.HasPatches(write) is true || !entries.TryRead(write, out item);
         int callCount = needsResend ? 0 : SendToReplicas(write, [item], calls, out needsResend);
 
         // 2. Collect the replies. A replica that does not reply gets the write through its stream.
@@ -173,7 +185,7 @@ internal sealed class GroupReplicator(
 
         if (!needsResend && conflictingVersion == 0) return write.Version;
 
-        // 3. Stream a large value, or resolve a replica's refusal. Sending a state twice is harmless.
+        // 3. Send patches or a large value, or resolve a replica's refusal. Sending a state twice is harmless.
         PeerResult[] results = [new(PeerStatus.Stored, Version: write.Version)];
         ReplicaWrite retry = Reissue(write with { ItemIndex = 0 }, conflictingVersion, results);
         if (needsResend || retry.Version != write.Version) await ReplicateWithRetriesAsync([retry], results, deadline);

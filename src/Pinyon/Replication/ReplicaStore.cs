@@ -43,6 +43,16 @@ internal sealed class ReplicaStore(
     /// </summary>
     public Func<int, bool> IsDraining { get; init; } = static _ => false;
 
+    /// <summary>Replicates patches instead of values, or null if this store only handles whole values.</summary>
+    public ReplicaPatcher? Patcher { get; init; }
+
+    /// <inheritdoc cref="ReplicaPatcher.Read"/>
+    public PeerItem? ReadPatches(in ReplicaWrite write, string member, ulong? memberVersion = null)
+    {
+        if (Patcher?.Read(write, member, memberVersion) is not { } item) return null;
+        return IsDraining(write.Key.Slot) ? item with { State = item.State! with { IsForOwner = true } } : item;
+    }
+
     /// <summary>Reads the state of a key for replication: the current entry, or a removal if there is none.</summary>
     /// <returns>False if the value is large and must be streamed with <see cref="OpenAsync"/> instead.</returns>
     public bool TryRead(in ReplicaWrite write, out PeerItem item)
@@ -135,7 +145,8 @@ internal sealed class ReplicaStore(
     /// <param name="hasChanged">Set to true if the item changed this node's state.</param>
     /// <returns>
     /// <c>Stored</c>; <c>ConditionFailed</c> with the higher local version; <c>TooLarge</c>; <c>DeadlineExceeded</c>
-    /// for a version that is too far ahead; or <c>Refused</c> if the sender should retry.
+    /// for a version that is too far ahead; <c>NotFound</c> if the patches do not apply; or <c>Refused</c> if the
+    /// sender should retry.
     /// </returns>
     public PeerResult Apply(in PeerItem item, ulong notAfter, UncommittedEntry? received, out bool hasChanged)
     {
@@ -147,6 +158,8 @@ internal sealed class ReplicaStore(
         {
             return new PeerResult(PeerStatus.DeadlineExceeded) { Detail = new ClockRejection(now) };
         }
+
+        if (state.Chain is not null) return Patcher?.Apply(item, out hasChanged) ?? new(PeerStatus.NotFound);
 
         // A removal counts as a change only once. Otherwise two members that both serve a slot would forward it to each
         // other forever.
@@ -312,7 +325,11 @@ internal sealed class ReplicaStore(
             IdleRemaining = state.IdleRemaining,
         };
         WriteResult result = writer.Write(item.Key, prefix, item.Value.Span, options, received);
-        if (result.Status is WriteStatus.ConditionFailed)
+        if (result.Status is WriteStatus.Stored)
+        {
+            Patcher?.OnReplaced(item.Key);
+        }
+        else if (result.Status is WriteStatus.ConditionFailed)
         {
             // This node may already have the entry, but not know how much the entry has been used.
             writer.MergeUsage(item.Key, state.Version, new EntryUsage(state.Frequency, state.IdleRemaining));

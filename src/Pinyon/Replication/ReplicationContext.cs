@@ -13,4 +13,6 @@ internal sealed class ReplicationContext(NodeContext node)
     public ConcurrentDictionary<string, ReplicationStream> Streams { get; } = new(StringComparer.Ordinal);
 
     public OutageHistory Outages { get; } = new(node);
+
+    public PatchLog Patches { get; } = new(node.MemoryPlan.QueueBytes);
 }

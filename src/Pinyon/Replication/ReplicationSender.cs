@@ -63,10 +63,11 @@ internal sealed class ReplicationSender(
     public StripedCounter Skipped { get; } = new();
 
     /// <summary>
-    /// Returns true if a write must be retried, because the member did not reply or is not ready for it.
+    /// Returns true if a write must be retried, because the member did not reply, is not ready for it, or still
+    /// lacks the entry.
     /// </summary>
     public static bool NeedsRetry(PeerResult? result) =>
-        result is null or { Status: PeerStatus.Busy or PeerStatus.Refused };
+        result is null or { Status: PeerStatus.Busy or PeerStatus.Refused or PeerStatus.NotFound };
 
     /// <summary>Returns whether a member receives the group's writes to a slot.</summary>
     public bool IsRecipient(PeerSlots peer, int slot) =>
@@ -93,21 +94,32 @@ internal sealed class ReplicationSender(
         CancellationToken cancellationToken = writerDeadline is null ? _disposed.Token : CancellationToken.None;
         try
         {
+            // 1. Send batches of small values and patches, and leave out the large values.
             for (int next = 0; next < writes.Length && link.State is not LinkState.Down;)
             {
-                PeerItem[] items = ReadBatch(writes.AsSpan(next));
+                PeerItem[] items = ReadBatch(link.Member.Name, writes.AsSpan(next));
                 if (items.Length > 0)
                 {
-                    TimeSpan timeout = writerDeadline?.Remaining ?? BackgroundTimeout;
-                    PeerReply reply = await CallAsync(link, PeerOperation.Replicate, items, timeout, cancellationToken);
+                    PeerReply reply = await SendItemsAsync(link, items, writerDeadline, cancellationToken);
                     for (int i = 0; i < items.Length; i++) results[next + i] = reply.Results[i];
                     next += items.Length;
                 }
                 else
                 {
-                    results[next] = await SendLargeValueAsync(link, writes[next], writerDeadline, cancellationToken);
-                    next++;
+                    results[next++] = new PeerResult(PeerStatus.NotFound);
                 }
+            }
+
+            // 2. Send the entries that the member still lacks one by one. That covers a key's other writes too.
+            Dictionary<CacheKey, PeerResult>? resent = null;
+            for (int i = 0; i < writes.Length && link.State is not LinkState.Down; i++)
+            {
+                if (results[i] is not { Status: PeerStatus.NotFound } missing) continue;
+                resent ??= [];
+                results[i] = resent.TryGetValue(writes[i].Key, out PeerResult last) && last.Version >= writes[i].Version
+                    ? last
+                    : await SendMissingAsync(link, writes[i], missing.Version, writerDeadline, cancellationToken);
+                if (results[i] is { Status: PeerStatus.Stored } stored) resent[writes[i].Key] = stored;
             }
         }
         catch (PeerException)
@@ -181,6 +193,26 @@ internal sealed class ReplicationSender(
         else if (!NeedsRetry(result) && result?.Status is not PeerStatus.ConditionFailed) Skipped.Add(1);
     }
 
+    private ValueTask<PeerReply> SendItemsAsync(
+        MemberLink link, PeerItem[] items, Deadline? writerDeadline, CancellationToken cancellationToken) =>
+        CallAsync(
+            link, PeerOperation.Replicate, items, writerDeadline?.Remaining ?? BackgroundTimeout, cancellationToken);
+
+    // Sends the patches that follow the member's version if possible, and otherwise the whole state.
+    private async Task<PeerResult?> SendMissingAsync(
+        MemberLink link, ReplicaWrite write, ulong memberVersion, Deadline? deadline, CancellationToken cancellation)
+    {
+        if (memberVersion != 0 && entries.ReadPatches(write, link.Member.Name, memberVersion) is { } patches)
+        {
+            PeerResult result = (await SendItemsAsync(link, [patches], deadline, cancellation)).Results[0];
+            if (result.Status is not PeerStatus.NotFound) return result;
+        }
+
+        return entries.TryRead(write, out PeerItem item)
+            ? (await SendItemsAsync(link, [item], deadline, cancellation)).Results[0]
+            : await SendLargeValueAsync(link, write, deadline, cancellation);
+    }
+
     // A large value is streamed from pinned store memory, and the store limits how much can be pinned at once. The
     // replica receives the value directly into its store, which is limited too. Two owners that each pin a value and
     // wait for the other to receive it could therefore deadlock:
@@ -226,18 +258,19 @@ internal sealed class ReplicationSender(
     }
 
     /// <summary>
-    /// Reads the entries for one call, stopping at the size limit or before the first large value. Returns an empty
-    /// array if the first value is large.
+    /// Reads the entries for one call, stopping at the size limit or before the first large value without patches.
+    /// Returns an empty array if that is the first value.
     /// </summary>
-    private PeerItem[] ReadBatch(ReadOnlySpan<ReplicaWrite> writes)
+    private PeerItem[] ReadBatch(string member, ReadOnlySpan<ReplicaWrite> writes)
     {
         var items = new PeerItem[Math.Min(writes.Length, InitialBatchCapacity)];
         int count = 0;
         for (long bytes = 0; count < writes.Length && bytes < MaxBytesPerCall; count++)
         {
             if (count == items.Length) Array.Resize(ref items, Math.Min(writes.Length, 2 * count));
-            if (!entries.TryRead(writes[count], out items[count])) break;
-            bytes += items[count].Key.Bytes.Length + items[count].Value.Length;
+            if (entries.ReadPatches(writes[count], member) is { } patches) items[count] = patches;
+            else if (!entries.TryRead(writes[count], out items[count])) break;
+            bytes += items[count].KeyBytes + items[count].Value.Length;
         }
 
         return count == items.Length ? items : items[..count];

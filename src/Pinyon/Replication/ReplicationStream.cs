@@ -18,8 +18,8 @@ internal sealed class ReplicationStream(string member, NodeContext node, Action 
     // One stream carries loaded entries, writes for which no caller waits, writes to a migrating slot, and the writes
     // that a member misses while it is unreachable (hinted handoff). Existing entries are sent by a scan (SlotScan).
     //
-    // The stream stores each key once, without its value. The source decides how to send a key's state, so it could
-    // also send only the changed parts of a large value. Each key is copied, because it is usually a slice of a request
+    // The stream stores each key once, without its value. The source decides how to send a key's state, and may
+    // send only the changed parts of a large value. Each key is copied, because it is usually a slice of a request
     // that also contains the value. If the keys do not fit, the stream drops them all, and a scan replaces them.
 
     private const int MaxKeysPerBatch = 512;

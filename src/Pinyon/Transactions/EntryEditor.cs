@@ -19,6 +19,9 @@ internal sealed class EntryEditor(
 
     public EntryReader Reader => reader;
 
+    /// <summary>Receives the patches and expiration changes, or null if nobody listens.</summary>
+    public IPatchObserver? Observer { get; set; }
+
     /// <inheritdoc cref="EntryWriter.MissingKeys"/>
     public MissingKeyStamps MissingKeys => writer.MissingKeys;
 
@@ -93,12 +96,14 @@ internal sealed class EntryEditor(
     {
         if (length > MaxValueLength) return WriteStatus.TooLarge;
         bool keepsPrefix = oldVersion != 0 && !old.HasLoaderState;
+        PeerPatch? patch = keepsPrefix && length >= old.Length ? Describe(key, oldVersion, old, ranges) : null;
         bool isInPlace = keepsPrefix
             && length == old.Length
             && writer.TryPatch(key, old.PrefixLength, ranges, attributes.AddTo(options));
-        return isInPlace
+        WriteStatus status = isInPlace
             ? WriteStatus.Stored
             : Rewrite(key, oldVersion, old, length, ranges, attributes, options, maxBufferLength);
+        return Report(key, patch, options, status);
     }
 
     /// <summary>
@@ -108,7 +113,11 @@ internal sealed class EntryEditor(
     public WriteStatus SetExpiration(
         in CacheKey key, in EntryLookupResult lookup, in EntryMetadata metadata, in WriteOptions options)
     {
-        if (!metadata.HasLoaderState) return writer.Expire(key, options).Status;
+        if (!metadata.HasLoaderState)
+        {
+            PeerPatch? patch = Describe(key, lookup.Version, metadata, ranges: default);
+            return Report(key, patch, options, writer.Expire(key, options).Status);
+        }
 
         EntryPrefix prefix = EntryAttributes.Of(lookup, metadata).ToPrefix();
         if (metadata.RefreshAt == 0) return writer.Expire(key, options, prefix.Encode([])).Status;
@@ -133,6 +142,19 @@ internal sealed class EntryEditor(
     /// <summary>Removes an entry, and leaves a tombstone with the version in <paramref name="options"/>.</summary>
     public WriteStatus Remove(in CacheKey key, in WriteOptions options) =>
         writer.Remove(key, options with { ExpiresAt = time.Now + ExpirationPolicy.TombstoneLifetime }).Status;
+
+    // Describes a change that is about to be applied, or returns null if the observer does not want it.
+    private PeerPatch? Describe(in CacheKey key, ulong oldVersion, in EntryMetadata old, PatchRanges ranges)
+    {
+        if (Observer?.WantsPatch(key, old.Length, ranges.EncodedLength) is not true) return null;
+        return reader.GetChecksum(key, oldVersion) is { } checksum ? new(oldVersion, checksum, ranges.Encode()) : null;
+    }
+
+    private WriteStatus Report(in CacheKey key, PeerPatch? patch, in WriteOptions options, WriteStatus status)
+    {
+        if (status is WriteStatus.Stored && patch is { } applied) Observer?.OnPatched(key, applied, options.Version);
+        return status;
+    }
 
     // Writes a patched copy of a value. A large value is copied within the store, unless the store has no space for
     // both the old and the new value.

@@ -54,7 +54,7 @@ public sealed class FolderAllowListTests
         new(ReadLeases, Messages, Timing, Diagnostics),
         new(Replication,
             Root, Store, Cluster, Slots, Membership, Routing, Messages, Budget, Entries, LargeValues,
-            Loading, Timing, Diagnostics, $"{ReadLeases}.ReadLeaseGrantor"),
+            Loading, Transactions, Timing, Diagnostics, $"{ReadLeases}.ReadLeaseGrantor"),
         new(Migration,
             Root, Cluster, Slots, Replication, Membership, Routing, Messages, Timing, Diagnostics,
             "Pinyon.Entries.ExpirationPolicy"),

@@ -381,6 +381,14 @@ internal static class LimitTable
         },
         new()
         {
+            Resource = "Recent patches of large values, which replicas receive instead of the values",
+            Bound = "{MemoryPlan.MaxQueueBytes:bytes} for all groups, or less in a small container; "
+                + "{PeerPatchChain.MaxBytes:bytes} in one message for one key",
+            WhenFull = "The oldest patches are dropped, and a member that lacks them receives the whole value",
+            Test = "PatchReplicationTests.Patches_MissedByTheReplica_AreResentUnlessTheyWereDropped",
+        },
+        new()
+        {
             Resource = "Entries of a slot migration or resync that the receiver has not acknowledged",
             Bound = "{SendWindow.WindowBytes:bytes} for each group and receiver, or "
                 + "{SendWindow.WindowBytesWhileLeaving:bytes} while this node is leaving",

@@ -229,7 +229,15 @@ public sealed class RequestCodecTests
         JudgeState(new PeerEntryState(1) { RefreshIn = -1 }).ShouldBe(ProtocolError.BadDetail);
         JudgeState(new PeerEntryState(1) { StaleIfError = -1 }).ShouldBe(ProtocolError.BadDetail);
         JudgeState(new PeerEntryState(1) { IdleRemaining = -1 }).ShouldBe(ProtocolError.BadDetail);
+        JudgeState(Patched([3, 0, 0, 0, 1, 0, 0, 0, 9])).ShouldBe(ProtocolError.None);
+        JudgeState(Patched([4, 0, 0, 0, 1, 0, 0, 0, 9])).ShouldBe(ProtocolError.BadDetail);
+        JudgeState(Patched([0, 0, 0, 0, 2, 0, 0, 0, 9])).ShouldBe(ProtocolError.BadDetail);
+        JudgeState(Patched([0, 0, 0, 255, 1, 0, 0, 0, 9])).ShouldBe(ProtocolError.BadDetail);
+        JudgeState(Patched([]) with { IsRemoved = true }).ShouldBe(ProtocolError.BadDetail);
         Validate(Of(PeerOperation.ReportReads, new PeerItem("k"))).ShouldBe(ProtocolError.WrongDetail);
+
+        static PeerEntryState Patched(byte[] ranges) =>
+            new(2) { Chain = new PeerPatchChain(Length: 4, Checksum: 7, [new PeerPatch(1, 5, ranges)]) };
 
         static ProtocolError JudgeState(PeerEntryState? state) =>
             Validate(Of(PeerOperation.Replicate, new PeerItem("k") { State = state }));

@@ -39,6 +39,9 @@ internal sealed class TestCluster : IAsyncDisposable
     /// <summary>The memory limits of the nodes that are started from now on.</summary>
     public MemoryPlan MemoryPlan { get; init; } = MemoryPlan.Embedded;
 
+    /// <summary>The memory for each node's entries.</summary>
+    public long MemoryBytes { get; init; } = 16 << 20;
+
     public PinyonNode this[string name] => _nodes[name];
 
     public static TestCluster Of(params IEnumerable<string> names) => new TestCluster().StartAll(names);
@@ -58,7 +61,7 @@ internal sealed class TestCluster : IAsyncDisposable
             Name = name,
             Membership = new StaticMembership(members),
             Transport = Transport,
-            MemoryBytes = 16 << 20,
+            MemoryBytes = MemoryBytes,
             MemoryPlan = MemoryPlan,
             TimeProvider = time is null ? Time : new WatchedTimeProvider(time, static () => { }), // as virtual time
             RequestTimeout = RequestTimeout,

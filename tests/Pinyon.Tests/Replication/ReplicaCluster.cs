@@ -19,9 +19,10 @@ internal sealed class ReplicaCluster : IAsyncDisposable
     /// <summary>Starts the nodes.</summary>
     /// <param name="group">The group of all nodes.</param>
     /// <param name="ahead">How far each node's clock is ahead of the test's clock.</param>
-    public ReplicaCluster(GroupOptions? group = null, Func<string, TimeSpan>? ahead = null)
+    /// <param name="memoryBytes">The memory for each node's entries.</param>
+    public ReplicaCluster(GroupOptions? group = null, Func<string, TimeSpan>? ahead = null, long memoryBytes = 16 << 20)
     {
-        _cluster = new TestCluster { Groups = [group ?? Group] };
+        _cluster = new TestCluster { Groups = [group ?? Group], MemoryBytes = memoryBytes };
         foreach (Member member in Members)
         {
             var time = new NodeTimeProvider(Time, ahead?.Invoke(member.Name) ?? default);
