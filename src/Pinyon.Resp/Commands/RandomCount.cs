@@ -1,3 +1,4 @@
+using System.Security.Cryptography;
 using Pinyon.Resp.Codec;
 
 namespace Pinyon.Resp.Commands;
@@ -11,6 +12,13 @@ internal readonly record struct RandomCount(long Count, bool WithValues)
     public const int MaxRepeatedItems = 100_000;
 
     private const int CountIndex = 2;
+
+    [ThreadStatic]
+    private static Random? _generator;
+
+    /// <summary>This thread's source of random items.</summary>
+    /// <remarks>A fixed seed would not make tests reproducible, because each collection has a random order.</remarks>
+    public static Random Generator => _generator ??= new Random(RandomNumberGenerator.GetInt32(int.MaxValue));
 
     /// <summary>Parses a call that has a count. Returns an error text if the call is invalid.</summary>
     /// <param name="arguments">The whole command.</param>
@@ -51,7 +59,7 @@ internal readonly record struct RandomCount(long Count, bool WithValues)
         int[] indexes = new int[Count < 0 ? -Count : Math.Min(Count, size)];
         if (Count < 0)
         {
-            for (int i = 0; i < indexes.Length; i++) indexes[i] = Random.Shared.Next(size);
+            for (int i = 0; i < indexes.Length; i++) indexes[i] = Generator.Next(size);
             return indexes;
         }
 
@@ -59,11 +67,11 @@ internal readonly record struct RandomCount(long Count, bool WithValues)
         HashSet<int> picked = new(indexes.Length);
         for (int last = size - indexes.Length; last < size; last++)
         {
-            if (!picked.Add(Random.Shared.Next(last + 1))) picked.Add(last);
+            if (!picked.Add(Generator.Next(last + 1))) picked.Add(last);
         }
 
         picked.CopyTo(indexes);
-        Random.Shared.Shuffle(indexes);
+        Generator.Shuffle(indexes);
         return indexes;
     }
 }

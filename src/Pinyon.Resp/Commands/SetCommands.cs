@@ -131,7 +131,7 @@ internal static class SetCommands
 
         for (int i = 0; i < popped; i++)
         {
-            byte[] member = set[Random.Shared.Next(set.Count)].Name.ToArray();
+            byte[] member = set[RandomCount.Generator.Next(set.Count)].Name.ToArray();
             WriteStored(member, keyspace, reply);
             set.Remove(member);
         }

@@ -5,7 +5,7 @@ using System.Text;
 using System.Text.Json;
 using Pinyon.Cli.Dumps;
 using Pinyon.Server.Rest.Contracts;
-using Pinyon.TestKit;
+using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Cli.Tests.Dumps;
 

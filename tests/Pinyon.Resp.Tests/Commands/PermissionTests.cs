@@ -42,6 +42,8 @@ public sealed class PermissionTests
     [InlineData("SET a 1 GET", "tenant", "read", "write")]
     [InlineData("PINYON.SET a 1 GET TAGS t", "tenant", "read", "write")]
     [InlineData("GETEX a", "tenant", "read", "write")]
+    [InlineData("SPOP a", "tenant", "read", "write")]
+    [InlineData("SUNIONSTORE a b", "tenant", "read", "write")]
     [InlineData("PINYON.DELTAG t", "write", "operator")]
     [InlineData("PINYON.DELPREFIX p", "write", "operator")]
     [InlineData("KEYS *", "read", "write", "admin")]
