@@ -16,17 +16,17 @@ public sealed class RedisSuiteTests
     /// <summary>The units, each with the number of its tests that are not in the <see cref="SkipList"/>.</summary>
     private static readonly Dictionary<string, int> TestCounts = new(StringComparer.Ordinal)
     {
-        ["type/string"] = 56,
-        ["type/incr"] = 21,
-        ["type/hash"] = 0,
-        ["type/set"] = 0,
-        ["expire"] = 57,
+        ["type/string"] = 59,
+        ["type/incr"] = 23,
+        ["type/hash"] = 70,
+        ["type/set"] = 95,
+        ["expire"] = 58,
         ["keyspace"] = 38,
-        ["scan"] = 5,
-        ["multi"] = 22,
-        ["pubsub"] = 20,
-        ["tracking"] = 46,
-        ["protocol"] = 15,
+        ["scan"] = 17,
+        ["multi"] = 25,
+        ["pubsub"] = 25,
+        ["tracking"] = 47,
+        ["protocol"] = 18,
     };
 
     public static MatrixTheoryData<string, int> UnitsAndNodes => new(TestCounts.Keys, [1, 3]);
