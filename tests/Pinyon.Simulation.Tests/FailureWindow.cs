@@ -42,6 +42,11 @@ internal sealed class FailureWindow(Scenario scenario, Moment[] start)
     /// <summary>The number of joins, leaves and graceful restarts.</summary>
     public int Changes { get; set; }
 
+    /// <summary>
+    /// How far the target of a migration may be behind at the first fault, or zero if no change preceded that fault.
+    /// </summary>
+    public TimeSpan MigrationLag { get; set; }
+
     /// <summary>The keys whose owner was frozen, cut off or killed.</summary>
     public HashSet<(string Group, string Key)> KeysOfVictims { get; } = [];
 
@@ -65,6 +70,9 @@ internal sealed class FailureWindow(Scenario scenario, Moment[] start)
             MayMiss = isAffected && !hasLiveCopy,
             MayReorderWrites = areClocksWrong,
             MayLoseWrites = forgetsWrites || MayLoseInKill(group),
+
+            // Without replicas, a write reaches the target of a migration in the background (exception 4).
+            MaxCopyLag = GetReplicas(group) == 0 ? MigrationLag : TimeSpan.Zero,
             Reloads = Restarts + (isAffected ? Outages + Kills : 0),
         };
     }

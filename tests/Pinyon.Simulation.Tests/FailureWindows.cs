@@ -109,7 +109,14 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
     private FailureWindow BeginFault(IReadOnlyList<SimulatedNode> victims)
     {
         FailureWindow window = Open();
-        window.FaultStart ??= Now();
+        if (window.FaultStart is null)
+        {
+            // Only a membership change opens a window before its first fault.
+            window.FaultStart = Now();
+            TimeSpan sinceChange = window.FaultStart[0].Time - window.Start[0].Time;
+            window.MigrationLag = sinceChange < TransferTime ? sinceChange : TransferTime;
+        }
+
         if (victims is not [var victim]) return window;
 
         foreach (KeySet set in keySets)

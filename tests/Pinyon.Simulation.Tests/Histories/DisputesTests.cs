@@ -29,6 +29,18 @@ public sealed class DisputesTests
         Allows(Set(1, 0, 1), Set(2, 2, 3), Failure(), Set(3, 11, 12), Get(value, 13, 14), Set(4, 15, 16))
             .ShouldBe(isAllowed);
 
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(2, true)]
+    public void Read_FromAMigrationTarget_LacksOnlyTheLatestWritesBeforeAFailure(long value, bool isAllowed)
+    {
+        Operation failure = Failure(new() { MaxCopyLag = TimeSpan.FromSeconds(4) });
+        Operation[] history = [Set(1, 0, 1), Set(2, 2, 3), Set(3, 7, 8), failure];
+
+        Allows([.. history, Get(value, 13, 14)]).ShouldBe(isAllowed);
+        Allows([.. history, Get(value, 21, 22)]).ShouldBeFalse("the failure is over");
+    }
+
     [Fact]
     public void Read_DuringAFailure_DoesNotReturnAKeyThatWasDeletedBeforeIt() =>
         Allows(Set(1, 0, 1), Delete(2, 3), Failure(), Get(1, 13, 14)).ShouldBeFalse();

@@ -96,11 +96,17 @@ internal sealed class DisputedReadRule
     private long GetEarliestVisibleOrder(Operation read, Operation change)
     {
         long since = Math.Min(read.Start.Order, change.Start.Order);
-        if (change.Excuse.MaxStaleness is not { } staleness) return since;
+        if (change.Excuse.MaxCopyLag > TimeSpan.Zero)
+        {
+            since = Math.Min(since, GetLastEndBefore(change.Start.Time - change.Excuse.MaxCopyLag) + 1);
+        }
 
-        TimeSpan oldest = read.Start.Time - staleness;
-        return Math.Max(since, _operations.Max(each => each.End.Time < oldest ? each.End.Order : 0));
+        if (change.Excuse.MaxStaleness is not { } staleness) return since;
+        return Math.Max(since, GetLastEndBefore(read.Start.Time - staleness));
     }
+
+    /// <summary>Returns the order at which the last operation before <paramref name="time"/> ended, or 0.</summary>
+    private long GetLastEndBefore(TimeSpan time) => _operations.Max(each => each.End.Time < time ? each.End.Order : 0);
 
     private Effect? FindAnchor(long since)
     {

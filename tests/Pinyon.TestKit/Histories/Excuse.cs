@@ -29,6 +29,12 @@ internal sealed record Excuse
     /// </summary>
     public TimeSpan? MaxStaleness { get; init; }
 
+    /// <summary>
+    /// How far the target of a migration may be behind its source when the change begins. Reads can return a value that
+    /// was overwritten within this time before the change.
+    /// </summary>
+    public TimeSpan MaxCopyLag { get; init; }
+
     /// <summary>The number of times that the key may be loaded again.</summary>
     public int Reloads { get; init; }
 }
