@@ -204,12 +204,29 @@ internal sealed class ReplicaStore(
     /// <param name="outage">The clock values between which the sender may have missed removals.</param>
     public bool MayHaveBeenRemoved(in PeerItem item, (ulong Start, ulong End) outage)
     {
-        // An earlier owner of the slot may have forgotten any removal that is older than the tombstone lifetime.
-        ulong expired = HybridClock.Subtract(outage.End, TimeSpan.FromMilliseconds(ExpirationPolicy.TombstoneLifetime));
-        ulong forgottenUpTo = Math.Max(writer.GetTombstoneWatermark(item.Key), expired);
+        ulong forgottenUpTo = GetMaxForgottenVersion(item.Key, outage.End);
         return !item.State!.IsRemoved
             && forgottenUpTo >= Math.Max(outage.Start, item.State.Version)
             && writer.HasNoEntryOrTombstone(item.Key);
+    }
+
+    /// <summary>Stores a tombstone with a version above every forgotten removal of a key.</summary>
+    /// <param name="key">The key, for which <see cref="MayHaveBeenRemoved"/> has returned true.</param>
+    /// <param name="outageEnd">The clock value at which the outage ended.</param>
+    /// <returns>The removal, for replication.</returns>
+    public ReplicaWrite RepeatForgottenRemoval(in CacheKey key, ulong outageEnd)
+    {
+        ulong version = GetMaxForgottenVersion(key, outageEnd) + 1;
+        long expiresAt = time.Now + ExpirationPolicy.TombstoneLifetime;
+        writer.Remove(key, new WriteOptions(version, ExpiresAt: expiresAt, When: Condition.IfNewer));
+        return new ReplicaWrite(key, version, IsRemoval: true);
+    }
+
+    // An earlier owner of the slot may have forgotten any removal that is older than the tombstone lifetime.
+    private ulong GetMaxForgottenVersion(in CacheKey key, ulong outageEnd)
+    {
+        ulong expired = HybridClock.Subtract(outageEnd, TimeSpan.FromMilliseconds(ExpirationPolicy.TombstoneLifetime));
+        return Math.Max(writer.GetTombstoneWatermark(key), expired);
     }
 
     /// <summary>

@@ -60,6 +60,12 @@ internal sealed class ReplicationReceiver(
             if (isOwner && outages.FindPeriod(request.Header.Sender) is { } outage
                 && entries.MayHaveBeenRemoved(item, outage))
             {
+                // The sender and other replicas may still have the entry, and would serve it after a failover.
+                if (OutranksSender(request, item))
+                {
+                    replicator.ForwardToReplicas(entries.RepeatForgottenRemoval(item.Key, outage.End));
+                }
+
                 node.Counters.EntriesDroppedAfterOutage.Add(1);
                 return new PeerResult(PeerStatus.Stored);
             }
@@ -124,6 +130,15 @@ internal sealed class ReplicationReceiver(
             .Where(replica => replica.Member.Name != sender)
             .Select(replica => replicator.Sender.TrySendAsync(
                 replica.Member.Name, removals with { Slots = served & replica.Outgoing.Any })));
+    }
+
+    // Returns whether this owner will keep the item's slot if the sender has served the slot too. Otherwise the sender
+    // may be the owner that remains, and a tombstone from this node would remove its valid entry.
+    private bool OutranksSender(PeerRequest request, in PeerItem item)
+    {
+        if (item.State!.IsForOwner) return true;
+        ClusterView view = views.Current;
+        return request.Header.RingChecksum == view.RingChecksum && view.IsAssignedOwner(item.Key.Slot);
     }
 
     private void Forward(in PeerItem item, string sender)

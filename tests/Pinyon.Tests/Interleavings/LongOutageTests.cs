@@ -38,6 +38,25 @@ public sealed class LongOutageTests
             cluster.StoredAt('c', OfA[0]).ShouldBeNull();
         });
 
+    [Theory]
+    [InlineData("ab")]
+    [InlineData("abc")]
+    public void Entry_ThatTheOwnerRejectsAsTooOld_IsRemovedFromTheReplicas(string members) =>
+        ChangingCluster.Run(members, ChangingCluster.Group(replicas: members.Length - 1), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyInOrder(members);
+            string replicas = members[1..];
+            await cluster.CutOffAsync('a', replicas);
+            await cluster.SetAsync('b', key, "of the fallback node");
+            await cluster.PassAsync(TooLong);
+
+            cluster.SetLinks("a", replicas, InProcessLinkState.Up);
+            await cluster.PassAsync(10_000);
+
+            members.Select(name => cluster.StoredAt(name, key)).ShouldAllBe(value => value == null);
+            cluster['a'].Statistics.Migration.EntriesDropped.ShouldBe(1);
+        });
+
     [Fact]
     public void Member_ThatReturnsInTime_RetainsOldEntries() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
