@@ -203,7 +203,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     void IPeerObserver.OnFailure(PeerException exception)
     {
         CountFailedCalls(1);
-        if (IsBrokenConnection(exception)) StartProbe();
+        if (exception.IsBrokenConnection) StartProbe();
         else if (exception.Failure is PeerFailure.Unreachable) MarkDown(exception);
     }
 
@@ -239,12 +239,12 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
                 // and the member may have replied in time.
                 bool wasPaused = exception.Failure is PeerFailure.TimedOut
                     && _node.TimeProvider.GetElapsedTime(sentAt) > timeout + timeout / 2;
-                if ((IsBrokenConnection(exception) || wasPaused) && attempt < MaxAttempts) continue;
+                if ((exception.IsBrokenConnection || wasPaused) && attempt < MaxAttempts) continue;
 
                 // Mark the member as down, unless it has left the cluster and only its connection broke. Such a member
                 // may still be running, and may pass a write that it has applied to the new owner. Marking it as down
                 // would let the caller retry that write, so that it is applied twice.
-                if (!IsBrokenConnection(exception) || !_isClosed) MarkDown(exception);
+                if (!exception.IsBrokenConnection || !_isClosed) MarkDown(exception);
                 return false;
             }
         }
@@ -283,13 +283,6 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         StartProbe();
         _node.Tasks.Observe(_prober.ProbeUntilRecoveredAsync());
     }
-
-    /// <summary>
-    /// Returns true if the failure is only a broken connection. That does not prove that the member is down; an attempt
-    /// to reconnect decides it.
-    /// </summary>
-    private static bool IsBrokenConnection(PeerException exception) =>
-        exception is { Failure: PeerFailure.Unreachable, IsUnresponsive: false, IsConnectionRefused: false };
 
     /// <summary>
     /// Stops new work on the link because the member has left or restarted, and grants it no more read leases. The

@@ -23,6 +23,12 @@ internal sealed class PeerException(PeerFailure failure, string message, Excepti
         InnerException is SocketException { SocketErrorCode: SocketError.ConnectionRefused } or ForeignNodeException;
 
     /// <summary>
+    /// Whether the failure is only a broken connection. That does not prove that the peer is down; an attempt to
+    /// reconnect decides it.
+    /// </summary>
+    public bool IsBrokenConnection => Failure is PeerFailure.Unreachable && !IsUnresponsive && !IsConnectionRefused;
+
+    /// <summary>
     /// Whether the failure occurred before a connection was established, so that the peer has certainly not received
     /// the request.
     /// </summary>

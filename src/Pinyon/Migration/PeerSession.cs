@@ -179,7 +179,8 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
             catch (Exception exception) when (exception is PeerException or ObjectDisposedException)
             {
                 if (link is { State: not LinkState.Down }) await link.ProbeAsync();
-                if (link?.State is LinkState.Down || (link is null && IsUnreachable(exception)))
+                bool isLastAttempt = failures + 1 >= MaxAttempts;
+                if (link is null ? IsUnreachable(exception, isLastAttempt) : link.State is LinkState.Down)
                 {
                     bool hasExited = link?.HasExited ?? exception is PeerException { IsConnectionRefused: true };
                     if (views.Current.FindLink(Member.Name) == link) coordinator.OnPeerDown(Member.Name, hasExited);
@@ -195,12 +196,16 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
                 }
             }
         }
-
-        static bool IsUnreachable(Exception exception) => exception is PeerException
-        {
-            Failure: PeerFailure.Unreachable or PeerFailure.TimedOut,
-        };
     }
+
+    // Returns whether a failed exchange shows that a process without a link is down. As with a link's pings, a broken
+    // connection counts only if the reconnects fail too, because the process may still be serving its slots.
+    private static bool IsUnreachable(Exception exception, bool isLastAttempt) => exception switch
+    {
+        PeerException { IsBrokenConnection: true } => isLastAttempt,
+        PeerException { Failure: PeerFailure.Unreachable or PeerFailure.TimedOut } => true,
+        _ => false,
+    };
 
     // A process that answers a request is running, even if another process with its name had replaced it before.
     private Task HandleReplyAsync(SlotStatusMessage reply, long replacementsBeforeRequest)

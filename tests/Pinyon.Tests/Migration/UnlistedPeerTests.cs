@@ -60,6 +60,28 @@ public sealed class UnlistedPeerTests
                 .ShouldBe(SlotCoordinator.MaxUnlistedPeers);
         });
 
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(2, false)]
+    [InlineData(3, true)]
+    public void UnlistedOwner_WhoseConnectionBreaks_IsDownOnlyIfTheReconnectsFailToo(int breaks, bool isDown) =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyInOrder("ab");
+            cluster.SetAt('b', "b");
+            await cluster.PassAsync(5_000);
+            int requests = 0;
+            cluster.Transport.BeforeDelivery = (to, request) =>
+                to.Name == "a" && request.Operation is PeerOperation.ExchangeSlotStatus && ++requests <= breaks
+                    ? throw new PeerException(PeerFailure.Unreachable, "The connection was closed.")
+                    : default;
+
+            await cluster.PassAsync(5_000);
+
+            requests.ShouldBeGreaterThanOrEqualTo(breaks);
+            cluster['b'].View.IsServing(key.Slot).ShouldBe(isDown);
+        });
+
     /// <summary>Returns members that never reply, and that a node therefore tracks until a request times out.</summary>
     private static Member[] CreateSilentMembers(ChangingCluster cluster, int count)
     {
