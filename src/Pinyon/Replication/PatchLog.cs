@@ -3,7 +3,7 @@ using Pinyon.Messages;
 
 namespace Pinyon.Replication;
 
-/// <summary>Remembers the latest patches of all groups for replication, and forgets the oldest ones when full.</summary>
+/// <summary>Remembers the latest patches of all groups for replication, and drops the oldest when full.</summary>
 /// <param name="maxBytes">The memory for the patches and their keys.</param>
 internal sealed class PatchLog(long maxBytes)
 {

@@ -42,7 +42,8 @@ internal sealed class ReplicationReceiver(
     /// </param>
     /// <returns>
     /// <c>Stored</c>; <c>ConditionFailed</c> if this replica has a higher version; <c>TooLarge</c>;
-    /// <c>DeadlineExceeded</c>; <c>NotFound</c> if the patches do not apply; or <c>Refused</c> if the sender should retry.
+    /// <c>DeadlineExceeded</c>; <c>NotFound</c> if the patches do not apply; or <c>Refused</c> if the sender
+    /// should retry.
     /// </returns>
     public PeerResult Receive(PeerRequest request, in PeerItem item, UncommittedEntry? received)
     {
