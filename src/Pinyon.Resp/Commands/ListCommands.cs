@@ -294,6 +294,9 @@ internal static class ListCommands
         if (list.Count == 0) return null;
 
         var retained = RankRange.FromIndexes(first, last, list.Count);
+
+        // As in Redis, WATCH notices the command even if it removes nothing.
+        if (retained.Count == list.Count) list.Replace(0, list[0].ToArray());
         list.RemoveRange(retained.End, list.Count - retained.End);
         list.RemoveRange(0, retained.Start);
         return Commit(list, TrimEvent, arguments[1], keyspace);

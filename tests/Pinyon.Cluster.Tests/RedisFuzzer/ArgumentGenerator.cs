@@ -54,6 +54,7 @@ internal sealed class ArgumentGenerator(Random random)
     public IEnumerable<string> Generate(string placeholder) => placeholder switch
     {
         "<all-keys>" => Keys,
+        "<many-scored-members>" => Generate("<many-members>").SelectMany(name => new[] { $"{random.Next(9)}", name }),
         "<many-pairs>" => AllKeys.SelectMany(key => new[] { key, "1" }),
         "<many-members>" => Enumerable.Range(random.Next(300), 2 * random.Next(1, 400)).Select(ToLongMember),
         _ => [GenerateOne(placeholder)],
@@ -66,6 +67,16 @@ internal sealed class ArgumentGenerator(Random random)
     {
         "<key>" => Pick(_keys),
         "<member>" => Usually(Pick("a", "b", "c", "1", "2"), "", "01", "-1", "a\0b", ToLongMember(random.Next(500))),
+        "<side>" => Usually(Pick("LEFT", "right"), "RIGHT", "up"),
+        "<score-bound>" => Pick("", "(") + Usually(Pick(GenerateScore(), "-inf", "+inf"), "", " 1", "1e999", "1\0x"),
+        "<member-bound>" => Usually(Pick("[", "(") + GenerateOne("<member>"), "-", "+", "-", "+", "", "a", "+a"),
+        "<score>" => GenerateScore(),
+
+        // Redis overflows when it negates the lowest rank.
+        "<rank>" => Usually($"{random.Next(-3, 4)}", "9223372036854775807", "-9223372036854775807", "x"),
+
+        // A weight of 0 or less could produce a negative zero.
+        "<weight>" => Usually($"{random.Next(1, 4)}", "0.1", "inf", "nan", "x"),
         "<numkeys>" => Usually($"{random.Next(1, 4)}", ["0", "-1", .. ExtremeIntegers, .. InvalidIntegers]),
         "<all-or-none>" => Usually(Pick("0", "100000"), ["-1", "9223372036854775807", .. InvalidIntegers]),
 
@@ -114,6 +125,15 @@ internal sealed class ArgumentGenerator(Random random)
         < 5 => $"{random.Next(-9, 10)}.{random.NextInt64()}e{random.Next(-25, 25)}",
         < 7 => GenerateInteger(),
         _ => Pick(UnusualFloats),
+    };
+
+    // No score is a negative zero or a whole number of 18 or 19 digits, which Redis formats by the size of the set.
+    private string GenerateScore() => random.Next(10) switch
+    {
+        < 6 => $"{random.Next(-3, 9)}",
+        < 8 => $"{random.Next(-9, 10)}.{random.NextInt64()}e{random.Next(-25, 9)}",
+        < 9 => Pick("inf", "-inf", "1e308", "1e-310", "0x1p-25", "1000000000000000.25"),
+        _ => Pick([.. UnusualFloats.Where(text => text is not ("-0.0" or "0x1p-16445" or "-1e4932"))]),
     };
 
     // A range never ends in a byte above 127, because Redis compares such bytes differently on each processor.

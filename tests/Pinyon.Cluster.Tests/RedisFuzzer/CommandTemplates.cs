@@ -91,6 +91,7 @@ internal static class CommandTemplates
     [
         new("SCAN <cursor> [MATCH <pattern>|MATCH <pattern>|COUNT <integer>|TYPE <type>]", Comparison.Scan),
         new("HSCAN <key> <cursor> [MATCH <pattern>|COUNT <integer>|TYPE <type>]", Comparison.Scan, Weight: 3),
+        new("ZSCAN <key> <cursor> [MATCH <pattern>|COUNT <integer>|TYPE <type>]", Comparison.Scan, Weight: 3),
         new("SSCAN <key> <cursor> [MATCH <pattern>|COUNT <integer>|TYPE <type>]", Comparison.Scan, Weight: 3),
     ];
 

@@ -20,6 +20,8 @@ public sealed class RedisSuiteTests
         ["type/incr"] = 23,
         ["type/hash"] = 70,
         ["type/set"] = 95,
+        ["type/zset"] = 262,
+        ["type/list"] = 123,
         ["expire"] = 58,
         ["keyspace"] = 38,
         ["scan"] = 17,

@@ -1,3 +1,5 @@
+using System.Text.RegularExpressions;
+
 namespace Pinyon.Cluster.Tests.RedisSuite;
 
 /// <summary>Reads skipped-tests.txt, in which the indentation tells units, reasons and test names apart.</summary>
@@ -22,6 +24,10 @@ internal static class SkipList
         lines.Take(1).Where(IsTest).ShouldBeEmpty("a skipped test needs a reason above it");
         return [.. lines.Where(IsTest).Select(line => line[TestIndent.Length..])];
     }
+
+    /// <summary>Returns whether an entry, which is a name or a slash and a regular expression, skips a test.</summary>
+    public static bool Matches(string entry, string testName) =>
+        entry.StartsWith('/') ? Regex.IsMatch(testName, entry[1..], RegexOptions.NonBacktracking) : entry == testName;
 
     private static bool IsTest(string line) => line.StartsWith(TestIndent, StringComparison.Ordinal);
 }

@@ -71,4 +71,13 @@ public sealed class ListCommandTests
         RPOPLPUSH a b => 1
         EXISTS a => :0
         """);
+
+    [Fact]
+    public void Trim_ThatRemovesNothing_IsNoticedByWatch() => Transcript.ExpectEverywhere("""
+        RPUSH l a => :1
+        WATCH l => OK
+        LTRIM l 0 -1 => OK
+        MULTI => OK
+        EXEC => (nil)
+        """);
 }
