@@ -119,6 +119,7 @@ internal sealed class MemberChanges(World world)
     private async Task LeaveAsync(SimulatedNode node)
     {
         world.Events.AddFault($"{node.Member.Name} leaves");
+        node.IsLeaving = true;
         Task leave = node.Node.LeaveAsync();
         await Task.WhenAny(leave, world.PassAsync(Guarantees.MigrationTimeout));
         if (!leave.IsCompleted) throw new RuleException("A leave outlasted its migration timeout.", node.Member.Name);
@@ -155,8 +156,15 @@ internal sealed class MemberChanges(World world)
     };
 
     /// <summary>Returns either all members, or one dead seed and one live seed.</summary>
-    private Member[] Seeds() =>
-        _random.Next(2) == 0 ? [.. world.Nodes.Select(node => node.Member)] : [DeadSeed, world.AnyNode().Member];
+    private Member[] Seeds()
+    {
+        Member[] all = [.. world.Nodes.Select(node => node.Member)];
+        if (_random.Next(2) == 0) return all;
+
+        // A leaving node cannot be the only live seed, because it may exit before the first request reaches it.
+        SimulatedNode seed = world.AnyNode();
+        return seed.IsLeaving ? all : [DeadSeed, seed.Member];
+    }
 
     private Member[] WithOneLessOrMore()
     {

@@ -14,6 +14,9 @@ internal sealed record SimulatedNode(
     /// <summary>Whether the node has not joined yet. A real host accepts no clients before the join.</summary>
     public bool IsStarting { get; set; }
 
+    /// <summary>Whether the node has begun to leave, and may exit at any moment.</summary>
+    public bool IsLeaving { get; set; }
+
     public Member Member => Node.Self;
 
     public CacheGroup Group { get; } = Node.GetGroup(PinyonNodeOptions.DefaultGroup);

@@ -317,10 +317,10 @@ internal sealed class ClusterView
         FindLink(member.Name) is { State: not LinkState.Down } link && !GetPrecedingLinks(slot, rank).Contains(link);
 
     // A fallback node answers reads from its own entries even before it has noticed the owner's failure, unless another
-    // member serves the slot or has a better copy.
+    // member serves the slot or has a better copy. A joining node cannot rule that out yet, so its callers retry.
     private bool ServesFallbackReads(int slot, int rank)
     {
-        if (rank == 0) return false;
+        if (rank == 0 || States.IsJoining) return false;
         if (FindOtherOwner(slot) is { } other && (FindLink(other.Name) is null || IsAlternative(other, slot, rank)))
         {
             return false;

@@ -327,7 +327,10 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
                 [.. GetLiteMembers(snapshot, self).Select(member => GetOrCreateLink(member, before, createdLinks))];
             int selfIndex = owners.IndexOf(self.Name);
             SlotStates states = before?.States
-                ?? new SlotStates(Served: SlotSet.Empty, Importing: slots.SlotsAtRank(selfIndex, rank: 0));
+                ?? new SlotStates(Served: SlotSet.Empty, Importing: slots.SlotsAtRank(selfIndex, rank: 0))
+                {
+                    IsJoining = true,
+                };
             var after = new ClusterView(self, slots, links, liteMembers, states)
             {
                 Coordinator = before?.Coordinator,

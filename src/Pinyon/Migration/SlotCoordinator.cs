@@ -51,6 +51,7 @@ internal sealed class SlotCoordinator(
     private volatile SlotStateMachine? _machine;
     private TaskCompletionSource _published = new();
     private bool _hasChanged;
+    private bool _isJoining = true;
     private ulong _sequence = node.Clock.Now;
     private long _repeatedAt;
     private long _lastLossAt = int.MinValue;
@@ -392,8 +393,9 @@ internal sealed class SlotCoordinator(
             replication.Streams.TryRemove(name, out _);
         }
 
+        _isJoining = _isJoining && machine.Peers.Any(peer => peer.Presence is Presence.Unknown);
         return new Decisions(
-            machine.GetStates(GetMember),
+            machine.GetStates(GetMember) with { IsJoining = _isJoining },
             [.. machine.Peers.Select(peer => (_sessions[peer.Name], peer.Clone(), CreateStatus(peer)))],
             forgotten,
             machine.HasAllWrites ? _resumingUntil : 0);

@@ -44,6 +44,29 @@ public sealed class ChangeDuringLossTests
             (await cluster.GetAsync('d', key)).ShouldBe("second");
         });
 
+    [Theory]
+    [InlineData('b')]
+    [InlineData('L')]
+    public void Fallback_ThatIsStillJoining_DoesNotReportAReplicatedKeyAsMissing(char reader) =>
+        ChangingCluster.Run("abcL", ChangingCluster.Group(replicas: 2), async cluster =>
+        {
+            CacheKey key = ChangingCluster.KeyInOrder("abc");
+            await cluster.SetAsync('a', key, "kept");
+            await cluster.StopAsync('a');
+            await cluster.StopAsync('b');
+            (await cluster.GetAsync('L', key)).ShouldBe("kept");
+
+            cluster.SetLinks("b", "c", InProcessLinkState.Held);
+            cluster.Start("b", "abcL");
+            await cluster.PassAsync(10);
+            (await cluster['L'].PingAsync("b")).ShouldBeTrue();
+            Task<string?> read = cluster.GetAsync(reader, key);
+            await cluster.PassAsync(100);
+            cluster.SetLinks("b", "c", InProcessLinkState.Up);
+
+            (await read).ShouldBe("kept");
+        });
+
     [Fact]
     public void Write_OfAFallback_ThatTheNewOwnerHasRemoved_StaysRemovedWhenTheOwnerReturns() =>
         ChangingCluster.Run("ac", ChangingCluster.Group(), async cluster =>

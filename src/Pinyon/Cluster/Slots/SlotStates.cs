@@ -28,6 +28,11 @@ internal sealed record SlotStates(SlotSet Served, SlotSet Importing)
     /// <summary>The slots of which this node has a complete copy.</summary>
     public SlotSet Complete { get; init; } = SlotSet.Empty;
 
+    /// <summary>
+    /// Whether this node has started and has yet to hear from some member, which may own or store any slot.
+    /// </summary>
+    public bool IsJoining { get; init; }
+
     /// <summary>The roles of the other members.</summary>
     public ImmutableArray<PeerSlots> Peers { get; init; } = [];
 
@@ -49,6 +54,7 @@ internal sealed record SlotStates(SlotSet Served, SlotSet Importing)
         other is not null
         && (Served, Importing, Sealed, Draining).Equals((other.Served, other.Importing, other.Sealed, other.Draining))
         && (Migrating, Stored, Complete).Equals((other.Migrating, other.Stored, other.Complete))
+        && IsJoining == other.IsJoining
         && Peers.SequenceEqual(other.Peers);
 
     public override int GetHashCode() => Served.GetHashCode();

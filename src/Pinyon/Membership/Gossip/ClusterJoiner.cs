@@ -50,6 +50,12 @@ internal sealed class ClusterJoiner(
     public bool IsAlone { get; private set; } = true;
 
     /// <summary>
+    /// The members that were listed in the introduction of the cluster that this node merged with last. The node can
+    /// complete its join through them if the sender of that introduction has exited.
+    /// </summary>
+    public IReadOnlyList<Member> IntroducedMembers { get; private set; } = [];
+
+    /// <summary>
     /// Returns the node that the latest message showed to be in a cluster that stays separate, or null. Each node is
     /// returned once.
     /// </summary>
@@ -257,6 +263,8 @@ internal sealed class ClusterJoiner(
         if (IsAlone) identity.Adopt(other.ClusterId);
         if (!seeds.Contains(other.From)) identity.HasJoined = true;
         OnMemberMessage(other, now);
+        IEnumerable<Member> members = other.Rumors.Take(MaxIntroducedMembers).Select(rumor => rumor.Member);
+        IntroducedMembers = [.. members.Where(member => member.Name != self.Name)];
         outbox.Send(other.From, GossipMessageType.Join);
     }
 

@@ -314,8 +314,8 @@ internal sealed class GossipNode
 
     /// <summary>
     /// Contacts a few seeds and dead members and requests their member tables, in order to join the cluster or heal a
-    /// network partition. Seeds that are already live members are skipped. Then schedules the next attempt, with
-    /// backoff.
+    /// network partition. Seeds that are already live members are skipped. A node that has not joined yet also contacts
+    /// the members that a seed has introduced. Then schedules the next attempt, with backoff.
     /// </summary>
     private void Reconnect()
     {
@@ -324,12 +324,13 @@ internal sealed class GossipNode
         GossipPeer[] seeds =
             [.. _seeds.Addresses.Where(seed => !liveAddresses.Contains(seed)).Select(seed => new GossipPeer(seed))];
         GossipPeer[] dead = [.. _table.DeadMembers.Select(GossipPeer.FromMember)];
+        GossipPeer[] introduced = HasJoined ? [] : [.. _joiner.IntroducedMembers.Select(GossipPeer.FromMember)];
 
         // Order the candidates, because only the first few are contacted. One seed and the two members that died most
         // recently come first, as they are the most likely to be alive on the other side of a network partition. The
         // rest follow in random order.
         _random.Shuffle(seeds);
-        GossipPeer[] others = [.. seeds.Skip(1), .. dead.Skip(2)];
+        GossipPeer[] others = [.. seeds.Skip(1), .. dead.Skip(2), .. introduced];
         _random.Shuffle(others);
         GossipPeer[] missing = [.. seeds.Take(1), .. dead.Take(2), .. others];
         foreach (GossipPeer peer in missing.Take(GossipParameters.ReconnectFanout))

@@ -21,6 +21,26 @@ public sealed class GossipJoinTests(ITestOutputHelper output)
     }
 
     [Fact]
+    public void Start_WhoseOnlyRunningSeedExitsAfterAnswering_JoinsThroughTheSeedsMembers()
+    {
+        for (int seed = 0; seed < 20; seed++)
+        {
+            var world = new GossipWorld(seed);
+            world.StartMany(3);
+            SimulatedMember exiting = world.Running[1];
+            SimulatedMember late = world.Start("late", world.NextAddress(), [world.NextAddress(), exiting.Address]);
+            world.Run(500);
+            late.Node.HasJoined.ShouldBeFalse("the node still waits for its other seed");
+
+            world.Kill(exiting);
+            world.Run(2_000);
+
+            late.Node.HasJoined.ShouldBeTrue();
+            world.RunUntil(() => world.Agree(), 60_000).ShouldBeLessThan(60_000);
+        }
+    }
+
+    [Fact]
     public void Start_ThousandThroughOneSeed_AgreeSoonAndCostLittle()
     {
         var world = new GossipWorld(1) { Reads = false };
