@@ -11,7 +11,8 @@ usage() {
 Usage: ./build.sh native [-p:PinyonSql=false] | native-cli | restore-native | pack | docs
 
   native          pinyon-server and pinyon as executables that need no .NET, in
-                  $output. Needs clang or gcc, and zlib's headers.
+                  $output, and the library liblua54 for the server's
+                  scripts. Needs clang or gcc, and zlib's headers.
                   -p:PinyonSql=false omits the database drivers.
   native-cli      only pinyon, the command-line client
   restore-native  downloads the packages for "native", for a later offline build
@@ -41,6 +42,8 @@ native_cli() {
 
 native() {
     publish_native Pinyon.Server pinyon-server pinyon-server "$@"
+    mv artifacts/native/publish/liblua54.* "$output"
+    cp src/Pinyon.Resp/Scripting/Lua/LICENSE-lua "$output"
     native_cli "$@"
 }
 

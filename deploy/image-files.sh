@@ -10,9 +10,11 @@ libraries_of() {
     ldd "$@" | grep -o '/[^ ]* (' | cut -d ' ' -f 1 | sort -u
 }
 
-install -D -t "$image/program" "$program"
+lua=$(dirname "$program")/liblua54.so
+install -D -t "$image/program" "$program" "$lua"
 install -d "$image/state/pinyon" "$system/var/lib/dpkg/status.d"
 install -D -m 644 LICENSE "$system/usr/share/doc/pinyon/copyright"
+install -D -m 644 "$(dirname "$program")/LICENSE-lua" "$system/usr/share/doc/lua/copyright"
 
 # The program loads OpenSSL and SQLite on demand, so ldd does not list them.
 directory=$(dirname "$(libraries_of "$program" | grep /libc.so)")
@@ -22,7 +24,7 @@ if [[ ${PINYON_SQL-} != false ]]; then
     loaded+=("$directory/libsqlite3.so.0")
     packages+=(libsqlite3-0)
 fi
-for library in "${loaded[@]}" $(libraries_of "$program" "${loaded[@]}"); do
+for library in "${loaded[@]}" $(libraries_of "$program" "$lua" "${loaded[@]}"); do
     install -D "$library" "$system$library"
     case $library in
         */libz.so*) packages+=(zlib1g) ;;

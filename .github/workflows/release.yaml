@@ -48,7 +48,9 @@ jobs:
         with:
           global-json-file: global.json
       - run: ./build.sh native
-      - run: tar --create --gzip --file "pinyon-server-linux-$ARCH.tar.gz" LICENSE --directory artifacts/native pinyon-server
+      - run: >-
+          tar --create --gzip --file "pinyon-server-linux-$ARCH.tar.gz" LICENSE
+          --directory artifacts/native pinyon-server liblua54.so LICENSE-lua
       - run: tar --create --gzip --file "pinyon-linux-$ARCH.tar.gz" LICENSE --directory artifacts/native pinyon
       - run: docker build --file deploy/Containerfile --tag "pinyon:$ARCH" .
       - run: docker run --rm "pinyon:$ARCH" --version

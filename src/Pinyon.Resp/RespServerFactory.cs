@@ -6,6 +6,7 @@ using Pinyon.Resp.Execution;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Monitoring;
 using Pinyon.Resp.PubSub;
+using Pinyon.Resp.Scripting;
 using Pinyon.Resp.Tracking;
 
 namespace Pinyon.Resp;
@@ -34,6 +35,7 @@ internal static class RespServerFactory
         ("sorted-set", SortedSetAlgebraCommands.Rows),
         ("server", FlushCommands.Rows),
         ("transactions", TransactionCommands.Rows),
+        ("scripting", ScriptCommands.Rows),
         ("pinyon", PinyonCommands.Rows),
         ("connection", ClientCommands.Rows),
         ("generic", MemoryCommands.ObjectRows),
@@ -52,6 +54,7 @@ internal static class RespServerFactory
         server.Features.Set(RegisterProcedure(node));
         server.Features.Set(new SubscriptionBudget(options));
         server.Features.Set(new ClientTracker(node));
+        AddScripting(server);
 
         server.Features.Set(new CommandMonitor(Commands, time));
         server.Features.Set(new InfoCounters(server));
@@ -71,5 +74,16 @@ internal static class RespServerFactory
         };
         procedure.Register(node.Procedures);
         return procedure;
+    }
+
+    private static void AddScripting(RespServer server)
+    {
+        var cache = new ScriptCache(server.Options.MaxScriptBytes / 4);
+        var locks = new ScriptLockTable(server.Time);
+        ScriptEngine engine = server.Features.Set(new ScriptEngine(server));
+        ScriptProcedure procedure = server.Features.Set(new ScriptProcedure(engine, cache, locks));
+        server.Features.Set(new ScriptExchange(server.Node, cache));
+        server.Node.Procedures.Register(ScriptProcedure.Name, procedure.Receive);
+        server.Node.Procedures.Register(ScriptLockTable.ProcedureName, locks.Receive);
     }
 }

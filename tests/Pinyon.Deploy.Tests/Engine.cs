@@ -64,7 +64,7 @@ public sealed class Engine : IAsyncDisposable
         await Shell.Local.RunAsync("./build.sh restore-native", minutes: 10);
         await shell.RunAsync("""
             tests/containers/images.sh node
-            install -D -t artifacts/native/image "$(podman image mount built)/usr/local/bin"/pinyon*
+            install -D -t artifacts/native/image "$(podman image mount built)/usr/local/bin"/*
             """, minutes: 20);
         return shell;
     }

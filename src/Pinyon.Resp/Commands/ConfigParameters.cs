@@ -4,6 +4,7 @@ using Pinyon.Groups;
 using Pinyon.KeyEvents;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Monitoring;
+using Pinyon.Resp.Scripting;
 using Pinyon.Resp.Tracking;
 
 namespace Pinyon.Resp.Commands;
@@ -24,6 +25,9 @@ internal static class ConfigParameters
         Number("tracking-table-max-keys", min: 0, long.MaxValue,
             session => session.Server.Features.GetRequired<ClientTracker>().MaxKeys,
             (session, value) => session.Server.Features.GetRequired<ClientTracker>().MaxKeys = value),
+        Number("script-undeclared-keys", min: 0, max: 1,
+            session => session.Server.Features.GetRequired<ScriptEngine>().AllowsRouting ? 1 : 0,
+            (session, value) => session.Server.Features.GetRequired<ScriptEngine>().AllowsRouting = value == 1),
         Number("slowlog-log-slower-than", min: -1, long.MaxValue,
             session => GetMonitor(session).SlowLog.ThresholdMicroseconds,
             (session, value) => GetMonitor(session).SlowLog.ThresholdMicroseconds = value),

@@ -60,6 +60,6 @@ internal static class FlushCommands
         else reply.WriteError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
     }
 
-    private static bool HasOnlyFlushMode(CommandArguments arguments, int index) => arguments.Count == index
+    public static bool HasOnlyFlushMode(CommandArguments arguments, int index) => arguments.Count == index
         || (arguments.Count == index + 1 && (arguments.Is(index, "SYNC"u8) || arguments.Is(index, "ASYNC"u8)));
 }

@@ -17,6 +17,12 @@ internal sealed record RespOptions
     /// <summary>The lowest value of <see cref="MaxTransactionKeys"/>.</summary>
     public const int MinTransactionKeys = 4096;
 
+    /// <summary>The lowest value of <see cref="MaxScriptBytes"/>.</summary>
+    public const int MinScriptBytes = 8 << 20;
+
+    /// <summary>The default of <see cref="ScriptTimeout"/>.</summary>
+    public static readonly TimeSpan DefaultScriptTimeout = TimeSpan.FromSeconds(5);
+
     /// <summary>The maximum number of connections on all listeners.</summary>
     public int MaxConnections { get; init; } = 10_000;
 
@@ -45,6 +51,12 @@ internal sealed record RespOptions
         get => field > 0 ? field : (int)Math.Min(BufferBytes / 4, MaxDefaultPushBytes);
         init;
     }
+
+    /// <summary>The memory that all running scripts share. Loaded scripts may use a quarter as much.</summary>
+    public long MaxScriptBytes => Math.Max(BufferBytes / 2, MinScriptBytes);
+
+    /// <summary>The time after which a script is stopped, including its waits.</summary>
+    public TimeSpan ScriptTimeout { get; init; } = DefaultScriptTimeout;
 
     /// <summary>
     /// The ID of the first connection. Nodes should have distant numbers, so that an ID from another node, or from

@@ -39,7 +39,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
     [ThreadStatic]
     private static CommandParser? _parser;
 
-    private readonly SnapshotExecutor _snapshots = new(clock);
+    public SnapshotExecutor Snapshots { get; } = new(clock);
 
     /// <summary>Receives the changes that commands make, or null if nobody listens.</summary>
     public IKeyspaceObserver? Observer { get; set; }
@@ -135,12 +135,12 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
         RespSession session, CacheGroup group, TransactionKind kind, PeerItem item)
     {
         RespProtocol protocol = item.Transaction!.Procedure is Resp3Name ? RespProtocol.Resp3 : RespProtocol.Resp2;
-        return _snapshots.RunAsync(
+        return Snapshots.RunAsync(
             new SnapshotClient(group, session),
             kind,
             item.Transaction.Keys,
             GetAccessedKeys(item.Value.Span),
-            view => Run(view, item.Value.Span, protocol, view),
+            view => new(Run(view, item.Value.Span, protocol, view)),
             Observer);
     }
 

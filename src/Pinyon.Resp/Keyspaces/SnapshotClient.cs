@@ -25,6 +25,9 @@ internal sealed class SnapshotClient(CacheGroup group, RespSession session)
 
     public CacheGroup Group => group;
 
+    /// <summary>Whether all slots are read and written in one transaction, unless they have several owners.</summary>
+    public bool PrefersOneTransaction { get; set; }
+
     public CommandMemory Memory => session.Memory;
 
     /// <summary>Returns one snapshot for each distinct key. Reserves memory for large values first.</summary>
@@ -37,6 +40,12 @@ internal sealed class SnapshotClient(CacheGroup group, RespSession session)
         while (true)
         {
             PeerResult[] results = await CallAsync(GetProcedure, TransactionKind.ReadOnly, slots);
+            if (PrefersOneTransaction && results is [{ Status: PeerStatus.SeveralOwners }])
+            {
+                PrefersOneTransaction = false;
+                return await ReadAsync(keys, valueKeys);
+            }
+
             if (!Array.Exists(results, static result => result.Status is PeerStatus.NeedsMemory))
             {
                 return [.. slots.Zip(results, Decode).SelectMany(static snapshots => snapshots)];
@@ -94,7 +103,7 @@ internal sealed class SnapshotClient(CacheGroup group, RespSession session)
     // Sorts the slots, so that two commands on the same keys meet in the same first slot, where one of them retries.
     private KeySnapshot[][] GroupBySlot(IEnumerable<KeySnapshot> snapshots) =>
     [
-        .. snapshots.GroupBy(snapshot => group.GetSlot(snapshot.Key))
+        .. snapshots.GroupBy(snapshot => PrefersOneTransaction ? 0 : group.GetSlot(snapshot.Key))
             .OrderBy(static slot => slot.Key)
             .Select(static slot => slot.ToArray()),
     ];

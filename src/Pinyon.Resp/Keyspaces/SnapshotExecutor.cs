@@ -40,7 +40,7 @@ internal sealed class SnapshotExecutor(UnixClock clock)
         TransactionKind kind,
         CacheKey[] keys,
         ICollection<CacheKey> valueKeys,
-        Func<SnapshotView, ReadOnlyMemory<byte>> run,
+        Func<SnapshotView, ValueTask<ReadOnlyMemory<byte>>> run,
         IKeyspaceObserver? observer)
     {
         CacheGroup group = client.Group;
@@ -70,7 +70,7 @@ internal sealed class SnapshotExecutor(UnixClock clock)
             KeySnapshot[] snapshots = await client.ReadAsync(keys, valueKeys);
             long maxCopiedBytes = client.Memory.ValueBytes / SnapshotClient.CopiesPerValue;
             var view = new SnapshotView(group, snapshots, clock.EntryTime, maxCopiedBytes);
-            ReadOnlyMemory<byte> replies = run(view);
+            ReadOnlyMemory<byte> replies = await run(view);
             neededBytes = SnapshotClient.CopiesPerValue * view.RefusedBytes;
             if (neededBytes > 0 || !await client.TryWriteAsync(kind, snapshots)) return null;
 

@@ -1,3 +1,4 @@
+using Pinyon.Resp.Codec;
 using Pinyon.Store;
 using Pinyon.Transactions;
 using Pinyon.Transactions.Snapshots;
@@ -10,9 +11,12 @@ namespace Pinyon.Resp.Keyspaces;
 /// </summary>
 internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
 {
+    private const int BytesPerEvent = 40;
+
     private readonly Dictionary<CacheKey, KeySnapshot> _keys;
     private readonly EntryAttributes _defaults;
     private readonly long _maxCopiedBytes;
+    private long _addedBytes;
 
     /// <summary>The range that <see cref="TryRead"/> has returned last, which is stored without a copy.</summary>
     private ReadOnlyMemory<byte> _lastRead;
@@ -42,6 +46,19 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
 
     /// <inheritdoc cref="Transaction.RefusedBytes"/>
     public long RefusedBytes { get; private set; }
+
+    /// <summary>
+    /// The memory by which the values and events may grow, beyond which a write throws
+    /// <see cref="BufferLimitException"/>.
+    /// </summary>
+    public long MaxAddedBytes { get; set; } = long.MaxValue;
+
+    /// <summary>Prevents the changes and events so far from taking effect. The view must not be used again.</summary>
+    public void DiscardChanges()
+    {
+        foreach (KeySnapshot snapshot in _keys.Values) snapshot.Change = SnapshotChange.None;
+        Events.Clear();
+    }
 
     public bool MayCopy(long bytes)
     {
@@ -132,6 +149,7 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
     {
         KeySnapshot snapshot = Read(key);
         bool existed = snapshot.Entry is not null;
+        CountAddedBytes(-snapshot.Value.Length);
         snapshot.Entry = null;
         snapshot.Value = default;
         snapshot.Change = SnapshotChange.Remove;
@@ -140,12 +158,22 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
 
     public ulong GetChangeStamp(ReadOnlySpan<byte> key) => Read(key).Stamp;
 
-    public void OnEvent(string group, KeyspaceEvent keyspaceEvent, ReadOnlySpan<byte> key) =>
+    public void OnEvent(string group, KeyspaceEvent keyspaceEvent, ReadOnlySpan<byte> key)
+    {
+        CountAddedBytes(BytesPerEvent + key.Length);
         Events.Add((keyspaceEvent, key.ToArray()));
+    }
+
+    private void CountAddedBytes(long bytes)
+    {
+        _addedBytes += bytes;
+        if (_addedBytes > MaxAddedBytes) throw new BufferLimitException();
+    }
 
     private WriteStatus Store(KeySnapshot snapshot, ReadOnlyMemory<byte> value, in EntryAttributes attributes)
     {
         if (value.Length > MaxValueLength) return WriteStatus.TooLarge;
+        CountAddedBytes(value.Length - snapshot.Value.Length);
         snapshot.Entry = new TransactionEntry(value.Length, Version: 0, attributes);
         snapshot.Value = value;
         snapshot.Change = SnapshotChange.Set;

@@ -16,6 +16,23 @@ internal static class RespCommandRows
         },
         new()
         {
+            Resource = "Running Lua scripts",
+            Bound = "{ScriptEngine.MaxRunning} long scripts at once; {LuaState.UnreservedBytes:bytes} for each, and "
+                + "together half as much as the buffers of Redis clients, at least {RespOptions.MinScriptBytes:bytes}; "
+                + "{LuaValues.MaxReplyValues} values in a reply; {LuaState.MaxPatternSteps} steps in a pattern search",
+            Time = "{RespOptions.DefaultScriptTimeout}",
+            WhenFull = "The script gets an error. A further long script waits",
+            Test = "SandboxTests.HostileScript_Fails_AndChangesNothing",
+        },
+        new()
+        {
+            Resource = "Loaded Lua scripts",
+            Bound = "{Script.MaxBytes:bytes} each, and together a quarter of the memory for running scripts",
+            WhenFull = "The oldest scripts are removed, and `EVALSHA` answers `NOSCRIPT` if no member has them",
+            Test = "ScriptCommandTests.ScriptCache_WhenFull_DropsTheOldestScripts",
+        },
+        new()
+        {
             Resource = "Keys that one connection watches",
             Bound = "As many as one `MULTI` can have, and at most {MultiState.MaxWatchedKeys}",
             WhenFull = "`WATCH` gets an error, and the next `EXEC` runs nothing",

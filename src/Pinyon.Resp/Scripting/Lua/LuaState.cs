@@ -1,0 +1,281 @@
+using System.Runtime.InteropServices;
+using System.Text;
+using Pinyon.Resp.Codec;
+using static Pinyon.Resp.Scripting.Lua.LuaApi;
+
+namespace Pinyon.Resp.Scripting.Lua;
+
+/// <summary>A Lua interpreter that runs one script at a time, in slices, in the environment of sandbox.lua.</summary>
+internal sealed unsafe class LuaState : IDisposable
+{
+    // Lua raises errors with longjmp, which must never cross a managed frame. A script therefore runs as a coroutine
+    // that yields its commands, callbacks return their errors, and the allocator refuses only while Lua code runs.
+    //
+    // The main stack holds the sandbox's runner, the table of compiled scripts, and the coroutine.
+
+    /// <summary>The memory that a state may use without drawing on the shared budget.</summary>
+    public const int UnreservedBytes = 512 << 10;
+
+    /// <summary>The number of comparisons after which one pattern search fails.</summary>
+    public const int MaxPatternSteps = 20_000_000;
+
+    private const int RunnerIndex = 1;
+    private const int ScriptsIndex = 2;
+    private const int SliceInstructions = 100_000;
+    private const int MaxCaptures = 32;
+    private const int MaxLogBytes = 1024;
+
+    private static readonly TimeSpan SliceTime = TimeSpan.FromMilliseconds(2);
+    private static readonly TimeSpan MaxSliceTime = TimeSpan.FromMilliseconds(250);
+    private static readonly nint Library = NativeLibrary.TryLoad(
+        LuaApi.Library, typeof(LuaState).Assembly, DllImportSearchPath.AssemblyDirectory, out nint handle) ? handle : 0;
+
+    private readonly BufferBudget _budget;
+    private readonly TimeProvider _time;
+    private readonly Action<string> _log;
+    private readonly nint _main;
+    private GCHandle _self;
+    private long _usedBytes;
+    private long _reservedBytes;
+    private bool _isRunningLua;
+    private bool _isInterrupted;
+    private bool _isIdle = true;
+    private long _sliceStart;
+    private long _instructions;
+
+    /// <summary>Creates an interpreter. <see cref="IsAvailable"/> must be true.</summary>
+    public LuaState(BufferBudget budget, TimeProvider time, Action<string> log)
+    {
+        _budget = budget;
+        _time = time;
+        _log = log;
+        _self = GCHandle.Alloc(this);
+        _main = lua_newstate(&Allocate, GCHandle.ToIntPtr(_self));
+        LoadResource("sandbox.lua");
+        lua_pushcclosure(_main, (nint)(delegate* unmanaged<nint, int>)&Match, 0);
+        lua_pushcclosure(_main, (nint)(delegate* unmanaged<nint, int>)&Hash, 0);
+        lua_pushcclosure(_main, (nint)(delegate* unmanaged<nint, int>)&Log, 0);
+        foreach (string name in (string[])["base", "string", "table", "math", "debug", "coroutine"])
+        {
+            lua_pushcclosure(_main, NativeLibrary.GetExport(Library, $"luaopen_{name}"), 0);
+            Check(lua_pcallk(_main, 0, 1, 0, 0, 0));
+        }
+
+        LoadResource("cjson.lua");
+        Check(lua_pcallk(_main, lua_gettop(_main) - 1, 1, 0, 0, 0));
+        lua_createtable(_main, 0, 0);
+        Thread = lua_newthread(_main);
+    }
+
+    /// <summary>Whether the native library was found.</summary>
+    public static bool IsAvailable => Library != 0;
+
+    /// <summary>The coroutine, whose stack holds a command's arguments or the script's result.</summary>
+    public nint Thread { get; }
+
+    /// <summary>The number of values that the script has yielded or returned.</summary>
+    public int ValueCount { get; private set; }
+
+    /// <summary>Whether the values that the host has pushed exceed the memory limit.</summary>
+    public bool IsOverdrawn => _usedBytes > UnreservedBytes + _reservedBytes;
+
+    /// <summary>Whether the last script has ended normally and has left little memory in use.</summary>
+    public bool IsReusable => _isIdle && _reservedBytes == 0 && !IsOverdrawn;
+
+    public bool IsSliceOver => _instructions >= SliceInstructions || _time.GetElapsedTime(_sliceStart) >= SliceTime;
+
+    /// <summary>Puts the runner and a script on the coroutine's stack, or returns the compiler's error.</summary>
+    public string? Prepare(Script script)
+    {
+        lua_settop(Thread, 0);
+        lua_pushvalue(_main, RunnerIndex);
+        if (lua_rawgeti(_main, ScriptsIndex, script.Id) == 0)
+        {
+            lua_settop(_main, -2);
+            _isRunningLua = true;
+            int status = Load(script.Code, "@user_script"u8);
+            _isRunningLua = false;
+            if (status != 0)
+            {
+                string error = Encoding.UTF8.GetString(GetBytes(_main, -1));
+                lua_settop(_main, -3);
+                return $"ERR Error compiling script (new function): {error}";
+            }
+
+            lua_pushvalue(_main, -1);
+            lua_rawseti(_main, ScriptsIndex, script.Id);
+        }
+
+        lua_xmove(_main, Thread, 2);
+        return null;
+    }
+
+    /// <summary>Starts a time slice, which spans all calls of <see cref="Resume"/> until the next one.</summary>
+    public void StartSlice()
+    {
+        _sliceStart = _time.GetTimestamp();
+        _instructions = 0;
+        SetHook();
+    }
+
+    /// <summary>Starts or continues the script with values from the top of the coroutine's stack.</summary>
+    /// <exception cref="ScriptException">The script has failed in a way that it cannot catch.</exception>
+    public LuaStep Resume(int valueCount)
+    {
+        _isIdle = false;
+        if (IsOverdrawn) throw ScriptException.OutOfMemory();
+        _isRunningLua = true;
+        int status = lua_resume(Thread, 0, valueCount, out int results);
+        _isRunningLua = false;
+        ValueCount = results;
+        if (_isInterrupted) throw new ScriptException("ERR Script killed: a __tostring metamethod ran for too long");
+        if (status == Yielded) return results == 0 ? LuaStep.Paused : LuaStep.Called;
+        if (status != 0) throw ScriptException.OutOfMemory();
+        _isIdle = true;
+        return LuaStep.Ended;
+    }
+
+    public void Dispose()
+    {
+        if (!_self.IsAllocated) return;
+        lua_close(_main);
+        _self.Free();
+        _budget.Release(_reservedBytes);
+    }
+
+    private static LuaState Of(nint thread)
+    {
+        _ = lua_getallocf(thread, out nint data);
+        return (LuaState)GCHandle.FromIntPtr(data).Target!;
+    }
+
+    [UnmanagedCallersOnly]
+    private static void* Allocate(nint data, void* block, nuint oldSize, nuint newSize)
+    {
+        var state = (LuaState)GCHandle.FromIntPtr(data).Target!;
+        if (newSize > int.MaxValue) return null;
+        long growth = (long)newSize - (block is null ? 0 : (long)oldSize);
+        if (growth > 0 && !state.TryReserve(growth) && state._isRunningLua) return null;
+        state._usedBytes += growth;
+        if (newSize > 0) return NativeMemory.Realloc(block, newSize);
+        NativeMemory.Free(block);
+        return null;
+    }
+
+    // Inside a hook, lua_yieldk returns normally. Where Lua cannot yield, the native lua_error becomes the hook.
+    [UnmanagedCallersOnly]
+    private static void OnInstructions(nint thread, nint debug)
+    {
+        LuaState state = Of(thread);
+        state._instructions += state.GetHookInterval();
+        if (!state.IsSliceOver) return;
+        TimeSpan elapsed = state._time.GetElapsedTime(state._sliceStart);
+        if (lua_isyieldable(thread) != 0)
+        {
+            _ = lua_yieldk(thread, 0, 0, 0);
+        }
+        else if (state._instructions > 10 * SliceInstructions || elapsed > MaxSliceTime)
+        {
+            state._isInterrupted = true;
+            lua_sethook(thread, NativeLibrary.GetExport(Library, "lua_error"), CountHook, 1);
+        }
+    }
+
+    [UnmanagedCallersOnly]
+    private static int Match(nint thread)
+    {
+        ReadOnlySpan<byte> text = GetBytes(thread, 1);
+        long position = lua_tointegerx(thread, 3, 0);
+        int start = (int)Math.Clamp(position < 0 ? text.Length + position : position - 1, 0, text.Length);
+        Span<(int Start, int Length)> captures = stackalloc (int, int)[MaxCaptures];
+        var pattern = new LuaPattern(text, GetBytes(thread, 2), captures, MaxPatternSteps);
+        int end = pattern.Find(ref start, isPlain: lua_toboolean(thread, 4) != 0);
+
+        LuaState state = Of(thread);
+        state._instructions += pattern.Steps;
+        if (pattern.Steps > SliceInstructions) state.SetHook(interval: 1);
+        captures = captures[..(end < 0 ? 0 : pattern.CaptureCount)];
+        long capturedBytes = 0;
+        foreach ((_, int length) in captures) capturedBytes += length;
+        string? error = pattern.Error ?? (state.TryReserve(capturedBytes) ? null : "not enough memory");
+
+        int top = lua_gettop(thread);
+        state._isRunningLua = false;
+        if (error is not null || lua_checkstack(thread, MaxCaptures + 2) == 0)
+        {
+            lua_pushboolean(thread, 0);
+            PushBytes(thread, Encoding.UTF8.GetBytes(error ?? "stack overflow"));
+        }
+        else if (end >= 0)
+        {
+            lua_pushinteger(thread, start + 1);
+            lua_pushinteger(thread, end);
+            foreach ((int offset, int length) in captures)
+            {
+                if (length == LuaPattern.PositionCapture) lua_pushinteger(thread, offset + 1);
+                else PushBytes(thread, text.Slice(offset, length));
+            }
+        }
+
+        state._isRunningLua = true;
+        return lua_gettop(thread) - top;
+    }
+
+    [UnmanagedCallersOnly]
+    private static int Hash(nint thread)
+    {
+        LuaState state = Of(thread);
+        state._isRunningLua = false;
+        PushBytes(thread, Encoding.ASCII.GetBytes(Script.ComputeSha(GetBytes(thread, 1))));
+        state._isRunningLua = true;
+        return 1;
+    }
+
+    [UnmanagedCallersOnly]
+    private static int Log(nint thread)
+    {
+        ReadOnlySpan<byte> message = GetBytes(thread, 2);
+        Of(thread)._log(Encoding.UTF8.GetString(message[..Math.Min(message.Length, MaxLogBytes)]));
+        return 0;
+    }
+
+    private bool TryReserve(long bytes)
+    {
+        long missingBytes = _usedBytes + bytes - UnreservedBytes - _reservedBytes;
+        if (missingBytes <= 0) return true;
+        missingBytes += UnreservedBytes / 4;
+        if (!_budget.TryReserve(missingBytes)) return false;
+        _reservedBytes += missingBytes;
+        if (Thread != 0) SetHook();
+        return true;
+    }
+
+    // One instruction can process a whole string, so the clock is read more often when strings can be large.
+    private int GetHookInterval() => _reservedBytes == 0 ? 200 : 20;
+
+    private void SetHook(int? interval = null)
+    {
+        if (_isInterrupted) return;
+        delegate* unmanaged<nint, nint, void> hook = &OnInstructions;
+        lua_sethook(Thread, (nint)hook, CountHook, interval ?? GetHookInterval());
+    }
+
+    // The mode "t" refuses binary chunks. UTF-8 literals end with a zero byte.
+    private int Load(ReadOnlySpan<byte> code, ReadOnlySpan<byte> name)
+    {
+        fixed (byte* chunkName = name, mode = "t"u8) return luaL_loadbufferx(_main, code, code.Length, chunkName, mode);
+    }
+
+    private void LoadResource(string name)
+    {
+        using Stream resource = typeof(LuaState).Assembly.GetManifestResourceStream(name)!;
+        byte[] code = new byte[resource.Length];
+        resource.ReadExactly(code);
+        Check(Load(code, "=library"u8));
+    }
+
+    private void Check(int status)
+    {
+        if (status != 0) throw new InvalidOperationException(Encoding.UTF8.GetString(GetBytes(_main, -1)));
+    }
+}

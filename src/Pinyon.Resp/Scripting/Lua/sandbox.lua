@@ -1,0 +1,421 @@
+-- Builds the environment of scripts, and returns the function that runs one script in it.
+--
+-- Scripts of all clients share this environment, so nothing in it may be changed. The host can interrupt only Lua code,
+-- so every library function whose running time is not bounded by the memory limit is replaced here.
+local host_match, host_sha1, host_log, base, string, table, math, debug, coroutine, create_cjson = ...
+
+local error, next, pcall, xpcall, select = base.error, base.next, base.pcall, base.xpcall, base.select
+local type, tonumber, tostring, rawget, rawset = base.type, base.tonumber, base.tostring, base.rawget, base.rawset
+local byte, sub, find, format, rep = string.byte, string.sub, string.find, string.format, string.rep
+local concat, pack, unpack = table.concat, table.pack, table.unpack
+local floor, ceil, math_type, tointeger = math.floor, math.ceil, math.type, math.tointeger
+local raw_getmetatable, raw_setmetatable, yield = debug.getmetatable, debug.setmetatable, coroutine.yield
+
+local function copy(source, names)
+    local target = {}
+    for name in string.gmatch(names, "%S+") do target[name] = source[name] end
+    return target
+end
+
+-- Read-only tables
+
+local is_protected = {}
+
+local function refuse_change() error("Attempt to modify a readonly table", 2) end
+
+local function protect(contents)
+    local function iterate(_, key) return next(contents, key) end
+    local proxy = raw_setmetatable({}, {
+        __index = contents,
+        __newindex = refuse_change,
+        __pairs = function() return iterate end,
+        __metatable = false,
+    })
+    is_protected[proxy] = true
+    return proxy
+end
+
+-- Numbers. Lua 5.1 has only floats, prints whole ones without a fraction, and truncates where it needs an integer.
+
+local function to_text(value)
+    if math_type(value) == "float" then return format("%.14g", value) end
+    return tostring(value)
+end
+
+local function truncate(value)
+    local number = tonumber(value)
+    if math_type(number) ~= "float" then return number or value end
+    return number < 0 and ceil(number) or floor(number)
+end
+
+local function check_string(value, name)
+    if type(value) == "string" then return value end
+    if type(value) == "number" then return to_text(value) end
+    error("bad argument to '" .. name .. "' (string expected, got " .. type(value) .. ")", 3)
+end
+
+-- The host compiles "a .. b" as "a .. joiner .. b". Lua evaluates that from the right, so the joiner sees b and then a.
+local joiner, right_operand = {}, nil
+raw_setmetatable(joiner, {
+    __metatable = false,
+    __newindex = refuse_change,
+    __concat = function(left, right)
+        if left == joiner then
+            right_operand = right
+            return joiner
+        end
+        right, right_operand = right_operand, nil
+        if math_type(left) == "float" then left = format("%.14g", left) end
+        if math_type(right) == "float" then right = format("%.14g", right) end
+        return left .. right
+    end,
+})
+is_protected[joiner] = true
+
+-- string
+
+local strings = copy(string, "byte char len lower reverse upper")
+
+function strings.sub(text, first, last) return sub(check_string(text, "sub"), truncate(first), truncate(last)) end
+
+function strings.rep(text, count)
+    text = check_string(text, "rep")
+    return text == "" and "" or rep(text, truncate(count))
+end
+
+function strings.format(template, ...)
+    local values, index, position = pack(...), 0, 1
+    while true do
+        local _, last, conversion = find(template, "%%[-+ #.%d]*(.?)", position)
+        if not last then return format(template, unpack(values, 1, values.n)) end
+        position = last + 1
+        if conversion ~= "%" then index = index + 1 end
+        if conversion == "p" then error("invalid option '%p' to 'format'", 2) end
+        if conversion == "s" then
+            values[index] = to_text(values[index])
+        elseif find("cdiouxX", conversion, 1, true) then
+            values[index] = truncate(values[index])
+        end
+    end
+end
+
+-- host_match returns the first and last position of a match and its captures; nil; or false and an error message.
+local function checked(first, ...)
+    if first == false then error((...), 2) end
+    return first, ...
+end
+
+local function captures(text, first, last, ...)
+    if not first then return nil end
+    if select("#", ...) == 0 then return sub(text, first, last) end
+    return ...
+end
+
+function strings.find(text, pattern, start, is_plain)
+    text, pattern = check_string(text, "find"), check_string(pattern, "find")
+    return checked(host_match(text, pattern, truncate(start or 1), is_plain))
+end
+
+function strings.match(text, pattern, start)
+    text, pattern = check_string(text, "match"), check_string(pattern, "match")
+    return captures(text, checked(host_match(text, pattern, truncate(start or 1))))
+end
+
+function strings.gmatch(text, pattern)
+    text, pattern = check_string(text, "gmatch"), check_string(pattern, "gmatch")
+    if sub(pattern, 1, 1) == "^" then pattern = "%" .. pattern end
+    local position = 1
+    local function advance(first, last, ...)
+        if first then position = last < first and first + 1 or last + 1 end
+        return captures(text, first, last, ...)
+    end
+    return function()
+        if position <= #text + 1 then return advance(checked(host_match(text, pattern, position))) end
+    end
+end
+
+local function expand(template, whole, values)
+    local parts, position = {}, 1
+    while true do
+        local escape = find(template, "%", position, true)
+        parts[#parts + 1] = sub(template, position, escape and escape - 1)
+        if not escape then return concat(parts) end
+        local character = sub(template, escape + 1, escape + 1)
+        local index = tonumber(character)
+        if index and index > #values then error("invalid capture index", 3) end
+        parts[#parts + 1] = index == 0 and whole or values[index] or character
+        position = escape + 2
+    end
+end
+
+function strings.gsub(text, pattern, replacement, max_count)
+    text, pattern = check_string(text, "gsub"), check_string(pattern, "gsub")
+    local kind = type(replacement)
+    if kind ~= "table" and kind ~= "function" then replacement = check_string(replacement, "gsub") end
+    max_count = truncate(max_count) or #text + 1
+    if sub(pattern, 1, 1) == "^" and max_count > 1 then max_count = 1 end
+
+    local parts, count, position, copied = {}, 0, 1, 0
+    while count < max_count and position <= #text + 1 do
+        local match = { checked(host_match(text, pattern, position)) }
+        local first, last = match[1], match[2]
+        if not first then break end
+        local whole, values, value = sub(text, first, last), { captures(text, unpack(match)) }, nil
+        if kind == "table" then
+            value = replacement[values[1]]
+        elseif kind == "function" then
+            value = replacement(unpack(values))
+        else
+            value = expand(replacement, whole, values)
+        end
+        count = count + 1
+        parts[count] = sub(text, copied + 1, first - 1) .. check_string(value or whole, "gsub")
+        copied = last
+        position = last < first and first + 1 or last + 1
+    end
+    return concat(parts) .. sub(text, copied + 1), count
+end
+
+raw_getmetatable("").__index = strings
+raw_getmetatable("").__metatable = false
+
+-- table
+
+local tables = { unpack = unpack }
+
+function tables.getn(list) return #list end
+
+function tables.insert(list, ...)
+    local count, position, value = select("#", ...), ...
+    if count == 1 then
+        list[#list + 1] = position
+        return
+    end
+    if count ~= 2 then error("wrong number of arguments to 'insert'", 2) end
+    for i = #list, position, -1 do list[i + 1] = list[i] end
+    list[position] = value
+end
+
+function tables.remove(list, position)
+    local length = #list
+    position = position or length
+    if position < 1 or position > length then return end
+    local value = list[position]
+    for i = position, length - 1 do list[i] = list[i + 1] end
+    list[length] = nil
+    return value
+end
+
+function tables.concat(list, separator, first, last)
+    local parts, offset = {}, (first or 1) - 1
+    for i = offset + 1, last or #list do parts[i - offset] = check_string(rawget(list, i), "concat") end
+    return concat(parts, separator)
+end
+
+local function is_less(left, right) return left < right end
+
+-- A bottom-up merge sort.
+function tables.sort(list, precedes)
+    precedes = precedes or is_less
+    local length, width, source, target = #list, 1, list, {}
+    while width < length do
+        for start = 1, length, 2 * width do
+            local left, right = start, start + width
+            local middle, stop = right, math.min(right + width - 1, length)
+            for i = start, stop do
+                if left >= middle or (right <= stop and precedes(source[right], source[left])) then
+                    target[i], right = source[right], right + 1
+                else
+                    target[i], left = source[left], left + 1
+                end
+            end
+        end
+        source, target, width = target, source, 2 * width
+    end
+    for i = 1, length do list[i] = source[i] end
+end
+
+-- math and bit
+
+local maths = copy(math, "abs acos asin atan ceil cos deg exp floor fmod huge log max min modf pi rad sin sqrt tan")
+local is_seeded = false
+maths.atan2, maths.mod = math.atan, math.fmod
+
+function maths.pow(value, exponent) return value ^ exponent end
+function maths.log10(value) return math.log(value, 10) end
+function maths.ldexp(value, exponent) return value * 2.0 ^ exponent end
+
+function maths.random(low, high)
+    if high then return math.random(truncate(low), truncate(high)) end
+    return low and math.random(1, truncate(low)) or math.random()
+end
+
+function maths.randomseed(seed)
+    is_seeded = true
+    math.randomseed(truncate(seed))
+end
+
+local function unsigned(value) return floor(value % 0x100000000 + 0.5) & 0xffffffff end
+local function signed(value) return ((value & 0xffffffff) ~ 0x80000000) - 0x80000000 end
+
+local function fold(combine)
+    return function(result, ...)
+        local values = pack(...)
+        result = unsigned(result)
+        for i = 1, values.n do result = combine(result, unsigned(values[i])) end
+        return signed(result)
+    end
+end
+
+local function shift(move)
+    return function(value, count) return signed(move(unsigned(value), unsigned(count) & 31)) end
+end
+
+local bit = {
+    tobit = fold(),
+    band = fold(function(a, b) return a & b end),
+    bor = fold(function(a, b) return a | b end),
+    bxor = fold(function(a, b) return a ~ b end),
+    lshift = shift(function(value, count) return value << count end),
+    rshift = shift(function(value, count) return value >> count end),
+    arshift = shift(function(value, count) return signed(value) >> count end),
+    rol = shift(function(value, count) return value << count | value >> (32 - count) end),
+    ror = shift(function(value, count) return value >> count | value << (32 - count) end),
+}
+
+function bit.bnot(value) return signed(~unsigned(value)) end
+function bit.bswap(value) return (string.unpack(">i4", string.pack("<I4", unsigned(value)))) end
+
+function bit.tohex(value, digits)
+    digits = truncate(digits or 8)
+    local text = format(digits < 0 and "%08X" or "%08x", unsigned(value))
+    return sub(text, 9 - math.min(math.abs(digits), 8))
+end
+
+-- redis. A call yields the protocol version and the arguments. The host resumes with a success flag and the reply.
+
+local redis = { LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3 }
+redis.REPL_NONE, redis.REPL_AOF, redis.REPL_SLAVE, redis.REPL_REPLICA, redis.REPL_ALL = 0, 1, 2, 2, 3
+local protocol = 2
+
+local function fail(message) error({ err = "ERR " .. message }) end
+
+function redis.call(...)
+    local succeeded, reply = yield(protocol, ...)
+    if not succeeded then error(reply) end
+    return reply
+end
+
+function redis.pcall(...)
+    local _, reply = yield(protocol, ...)
+    return reply
+end
+
+function redis.status_reply(text)
+    if type(text) ~= "string" then return { err = "ERR wrong number or type of arguments" } end
+    return { ok = text }
+end
+
+function redis.error_reply(text)
+    if type(text) ~= "string" then return { err = "ERR wrong number or type of arguments" } end
+    if byte(text) == byte("-") then text = sub(text, 2) end
+    return { err = find(text, " ", 1, true) and text or "ERR " .. text }
+end
+
+function redis.sha1hex(...)
+    if select("#", ...) ~= 1 then fail("wrong number of arguments") end
+    return host_sha1(check_string(... or "", "sha1hex"))
+end
+
+function redis.log(level, ...)
+    if select("#", ...) == 0 then fail("redis.log() requires two arguments or more.") end
+    if type(level) ~= "number" then fail("First argument must be a number (log level).") end
+    if level < redis.LOG_DEBUG or level > redis.LOG_WARNING then fail("Invalid debug level.") end
+    host_log(floor(level), tables.concat({ ... }, " "))
+end
+
+function redis.setresp(version)
+    if version ~= 2 and version ~= 3 then fail("RESP version must be 2 or 3.") end
+    protocol = tointeger(version)
+end
+
+function redis.replicate_commands() return true end
+function redis.set_repl() end
+
+-- Globals
+
+local globals = copy(base, "assert error getmetatable ipairs next pairs rawequal rawget select tonumber type")
+globals._VERSION, globals.tostring, globals.unpack = "Lua 5.1", to_text, unpack
+globals.string, globals.table, globals.math = protect(strings), protect(tables), protect(maths)
+globals.bit, globals.redis = protect(bit), protect(redis)
+globals.cjson = protect(create_cjson(base, string, table, math, protect({})))
+
+function globals.rawset(target, key, value)
+    if is_protected[target] then refuse_change() end
+    return rawset(target, key, value)
+end
+
+-- Only copies of these metamethods are installed. Finalizers and weak tables would run where the host cannot interrupt.
+local events = {}
+for name in string.gmatch("index newindex call tostring concat eq lt le unm add sub mul div mod pow", "%S+") do
+    events[#events + 1] = "__" .. name
+end
+
+function globals.setmetatable(target, metatable)
+    if type(target) ~= "table" then error("bad argument #1 to 'setmetatable' (table expected)", 2) end
+    if is_protected[target] then refuse_change() end
+    local installed = metatable and { __metatable = rawget(metatable, "__metatable") or metatable }
+    for i = 1, metatable and #events or 0 do installed[events[i]] = rawget(metatable, events[i]) end
+    return raw_setmetatable(target, installed)
+end
+
+local function unwrap_error(succeeded, ...)
+    if succeeded or type((...)) ~= "table" then return succeeded, ... end
+    return false, rawget(..., "err") or ...
+end
+
+function globals.pcall(...) return unwrap_error(pcall(...)) end
+
+-- The native xpcall can run its handler inside a hook, where the host cannot interrupt it.
+local function handle_error(handler, succeeded, ...)
+    if succeeded then return true, ... end
+    return false, (select(2, pcall(handler, ...)))
+end
+
+function globals.xpcall(body, handler, ...) return handle_error(handler, pcall(body, ...)) end
+
+raw_setmetatable(globals, {
+    __index = function(_, name)
+        error("Script attempted to access nonexistent global variable '" .. to_text(name) .. "'", 2)
+    end,
+})
+local environment = protect(globals)
+globals._G = environment
+
+-- Running a script
+
+local error_line
+
+local function record_line(problem)
+    for level = 2, 12 do
+        local frame = debug.getinfo(level, "Sl")
+        if frame and frame.source == "@user_script" then
+            error_line = frame.currentline
+            break
+        end
+    end
+    return problem
+end
+
+-- Returns the script's result, or an error message and the line of the error.
+return function(script, keys, arguments)
+    if is_seeded then math.randomseed() end
+    globals.KEYS, globals.ARGV, protocol, error_line, is_seeded = keys, arguments, 2, 0, false
+    local succeeded, result = xpcall(script, record_line, environment, joiner)
+    globals.KEYS, globals.ARGV = false, false
+    if succeeded then return result end
+
+    local message = type(result) == "table" and rawget(result, "err")
+    if type(message) == "string" then return message, error_line end
+    return "ERR " .. ((type(result) == "string" or type(result) == "number") and result or "unknown error"), error_line
+end

@@ -1,0 +1,106 @@
+using Microsoft.Extensions.Logging;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Keyspaces;
+using Pinyon.Resp.Scripting.Lua;
+
+namespace Pinyon.Resp.Scripting;
+
+/// <summary>The interpreters of a node, and the limits that its scripts share.</summary>
+internal sealed partial class ScriptEngine(RespServer server) : IDisposable
+{
+    /// <summary>The number of scripts that may be between two time slices. Further scripts wait.</summary>
+    public const int MaxRunning = 16;
+
+    private const int MaxIdleStates = 8;
+
+    private static readonly TimeSpan LogInterval = TimeSpan.FromMilliseconds(100);
+
+    private readonly Stack<LuaState> _idle = [];
+    private readonly Lock _lock = new();
+    private readonly ILogger _logger = server.Logger;
+    private long? _lastLogAt;
+    private long _routedCalls;
+    private bool _isDisposed;
+
+    public RespServer Server => server;
+
+    public IKeyspaceObserver? Observer { get; } = server.Features.GetRequired<RespProcedure>().Observer;
+
+    /// <summary>The memory of all interpreters, beyond their <see cref="LuaState.UnreservedBytes"/>.</summary>
+    public BufferBudget Memory { get; } = new(server.Options.MaxScriptBytes);
+
+    /// <summary>The permits of the scripts that <see cref="MaxRunning"/> counts.</summary>
+    public SemaphoreSlim Permits { get; } = new(MaxRunning);
+
+    /// <summary>The number of commands that scripts have sent separately, and therefore not atomically.</summary>
+    public long RoutedCalls => Interlocked.Read(ref _routedCalls);
+
+    /// <summary>Whether this node's clients may run scripts that need more than their declared keys.</summary>
+    public bool AllowsRouting { get; set; } = true;
+
+    public void CountRoutedCall() => Interlocked.Increment(ref _routedCalls);
+
+    /// <exception cref="ScriptException">Lua's native library is missing.</exception>
+    public LuaState Rent()
+    {
+        lock (_lock)
+        {
+            if (_idle.TryPop(out LuaState? state)) return state;
+        }
+
+        return LuaState.IsAvailable
+            ? new LuaState(Memory, server.Time, Log)
+            : throw new ScriptException(
+                "ERR Scripts are unavailable: the node could not load the library lua54, which belongs in the "
+                    + "directory of pinyon-server");
+    }
+
+    public void Return(LuaState state)
+    {
+        lock (_lock)
+        {
+            if (state.IsReusable && _idle.Count < MaxIdleStates && !_isDisposed)
+            {
+                _idle.Push(state);
+                return;
+            }
+        }
+
+        state.Dispose();
+    }
+
+    /// <summary>Returns the compiler's error for a script, or null if the script is valid.</summary>
+    public string? FindSyntaxError(Script script)
+    {
+        LuaState state = Rent();
+        string? error = state.Prepare(script);
+        Return(state);
+        return error;
+    }
+
+    public void Dispose()
+    {
+        lock (_lock)
+        {
+            _isDisposed = true;
+            while (_idle.TryPop(out LuaState? state)) state.Dispose();
+        }
+    }
+
+    [LoggerMessage(20, LogLevel.Information, "A script has logged: {Message}")]
+    private static partial void LogMessage(ILogger logger, string message);
+
+    // Drops messages that follow each other too closely, so that a loop cannot flood the log.
+    private void Log(string message)
+    {
+        lock (_lock)
+        {
+            if (_lastLogAt is { } last && server.Time.GetElapsedTime(last) < LogInterval) return;
+            _lastLogAt = server.Time.GetTimestamp();
+        }
+
+        string line = message.ReplaceLineEndings(" ");
+        LogMessage(_logger, line);
+    }
+}

@@ -1,0 +1,192 @@
+using Pinyon.Messages;
+using Pinyon.Requests;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Execution;
+using Pinyon.Resp.Keyspaces;
+using Pinyon.Resp.Scripting.Lua;
+using Pinyon.Resp.Tracking;
+using Pinyon.Transactions;
+
+namespace Pinyon.Resp.Scripting;
+
+/// <summary>Runs one script for a client, in the first of three ways that can complete it.</summary>
+/// <remarks>An attempt that gives up has changed nothing, so the next one starts the script again.</remarks>
+internal sealed class ScriptExecutor(RespSession session, ScriptCall call, StoredCommand command)
+{
+    /// <summary>The number of time slices after which a script leaves its processor idle for a millisecond.</summary>
+    private const int SlicesPerPause = 16;
+
+    /// <summary>A script's changes to a snapshot may use one part in this many of the memory for scripts.</summary>
+    private const int SnapshotsPerBudget = 4;
+
+    private const string RoutingForbidden =
+        "ERR The script needs more than its declared keys, which the parameter script-undeclared-keys forbids";
+
+    /// <summary>A row with the keys of EVAL, for client tracking.</summary>
+    private static readonly DataCommand DeclaredKeys = new("eval", -3, CommandFlags.ReadOnly, "", (_, _, _) => { })
+    {
+        Keys = KeyPositions.Counted(ScriptCall.FirstKeyIndex - 1),
+    };
+
+    private readonly RespServer _server = session.Server;
+    private readonly ScriptEngine _engine = session.Server.Features.GetRequired<ScriptEngine>();
+    private readonly CacheGroup _group = session.Server.Node.GetGroup(session.GroupName);
+    private readonly TrackingClient? _tracker = session.Features.Get<TrackingClient>();
+    private readonly long _startedAt = session.Server.Time.GetTimestamp();
+    private volatile bool _isKilled;
+    private volatile bool _hasWritten;
+
+    private TransactionKind Kind => call.IsReadOnly ? TransactionKind.ReadOnly : TransactionKind.Update;
+
+    private TimeSpan RemainingTime => _server.Options.ScriptTimeout - _server.Time.GetElapsedTime(_startedAt);
+
+    /// <summary>Stops the script after its current time slice, unless it has already written.</summary>
+    public bool TryKill() => _isKilled = !_hasWritten;
+
+    /// <summary>Returns the script's encoded reply.</summary>
+    /// <exception cref="ScriptException">The script is invalid, or has exceeded a limit.</exception>
+    /// <exception cref="CacheException">The declared keys could not be read or written.</exception>
+    public async ValueTask<ReadOnlyMemory<byte>> RunAsync()
+    {
+        await session.Memory.ReserveKeysAsync(call.Keys.Length);
+        if (_tracker is not null && call.Keys.Length > 0)
+        {
+            await _tracker.OnReadingAsync(DeclaredKeys, command.Arguments);
+        }
+
+        // 1. Run a short script at the owner of its keys, while they are locked.
+        ScriptProcedure procedure = _server.Features.GetRequired<ScriptProcedure>();
+        (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) = await procedure.RunAsync(_group, Kind, call, command);
+        if (outcome is ScriptOutcome.Completed) return reply;
+
+        // 2. Exclude other scripts from the keys, and run the script on a snapshot of them.
+        var locks = new ScriptLockClient(_group, call.Keys, _server.Time, _server.Options.ScriptTimeout);
+        bool hasPermit = false;
+        try
+        {
+            session.Features.Set(this);
+            await locks.AcquireAsync();
+            hasPermit = await TryTakePermitAsync();
+            if (!hasPermit) throw new CacheException(CacheFailure.Busy, "Too many long scripts are running.");
+            if (outcome is not ScriptOutcome.NeedsRouting && call.Keys.Length > 0)
+            {
+                reply = await RunOnSnapshotAsync();
+                if (!reply.IsEmpty) return reply;
+            }
+
+            // 3. The script needs more than its declared keys, so route each of its commands.
+            return await RunSlicesAsync(snapshot: null);
+        }
+        finally
+        {
+            if (hasPermit) _engine.Permits.Release();
+            session.Features.Remove<ScriptExecutor>();
+            await locks.ReleaseAsync();
+        }
+    }
+
+    private async ValueTask<bool> TryTakePermitAsync()
+    {
+        while (!await _engine.Permits.WaitAsync(0, CancellationToken.None))
+        {
+            if (RemainingTime <= TimeSpan.Zero) return false;
+            await Task.Delay(ScriptLockClient.RetryDelay, _server.Time, CancellationToken.None);
+        }
+
+        return true;
+    }
+
+    private ValueTask<ReadOnlyMemory<byte>> RunOnSnapshotAsync() =>
+        _server.Features.GetRequired<RespProcedure>().Snapshots.RunAsync(
+            new SnapshotClient(_group, session) { PrefersOneTransaction = true },
+            Kind,
+            call.Keys,
+            call.Keys.ToHashSet(),
+            RunSlicesAsync,
+            _engine.Observer);
+
+    // Returns nothing, and discards the snapshot's changes, if a command cannot run on the snapshot.
+    private async ValueTask<ReadOnlyMemory<byte>> RunSlicesAsync(SnapshotView? snapshot)
+    {
+        using var run = new ScriptRun(_engine, call, command.Arguments, _server.Buffers);
+        snapshot?.MaxAddedBytes = _engine.Memory.MaxBytes / SnapshotsPerBudget;
+        for (int slice = 1; ; slice++)
+        {
+            if (_isKilled) throw new ScriptException("ERR Script killed by user with SCRIPT KILL...");
+            if (RemainingTime <= TimeSpan.Zero)
+            {
+                throw new ScriptException(
+                    $"ERR Script killed: it has exceeded {_server.Options.ScriptTimeout.TotalMilliseconds:F0} ms");
+            }
+
+            LuaStep step = run.RunSlice(snapshot, snapshot);
+            if (step is LuaStep.Called && !_engine.AllowsRouting) throw new ScriptException(RoutingForbidden);
+            if (step is LuaStep.Ended) return run.GetResult();
+            if (step is LuaStep.Called && snapshot is not null)
+            {
+                snapshot.DiscardChanges();
+                return default;
+            }
+
+            if (step is LuaStep.Called) await RouteAsync(run.Pending.Row, run.Pending.Call, run.Reply);
+            if (step is LuaStep.Paused && slice % SlicesPerPause == 0)
+            {
+                await Task.Delay(TimeSpan.FromMilliseconds(1), _server.Time, CancellationToken.None);
+            }
+            else
+            {
+                await Task.Yield();
+            }
+        }
+    }
+
+    private async ValueTask RouteAsync(Command row, StoredCommand inner, RespWriter reply)
+    {
+        if (session.FindAccessError(row, inner.Arguments) is { } error)
+        {
+            reply.WriteError(error);
+            return;
+        }
+
+        _engine.CountRoutedCall();
+        _hasWritten |= row.Has(CommandFlags.Write);
+        if (row is not DataCommand data || !CanSend(data, inner.Arguments))
+        {
+            using var executor = new CommandExecutor(session);
+            executor.TryExecute(row, inner.Arguments, reply);
+            await executor.CompleteAsync(reply);
+            return;
+        }
+
+        if (_tracker is not null && row.Has(CommandFlags.ReadOnly))
+        {
+            await _tracker.OnReadingAsync(data, inner.Arguments);
+        }
+
+        try
+        {
+            ReadOnlyMemory<byte> encoded = await SendAsync(data, inner, reply.Protocol);
+            if (ReplyFrames.GetLength(encoded.Span) == encoded.Length) reply.WriteRaw(encoded.Span);
+            else reply.WriteError("ERR The key's owner sent a malformed reply.");
+        }
+        catch (CacheException exception)
+        {
+            // The client must not repeat the whole script, as it would after TRYAGAIN.
+            reply.WriteError(FailureErrors.ToError(exception).Replace("TRYAGAIN", "ERR", StringComparison.Ordinal));
+        }
+    }
+
+    private static bool CanSend(DataCommand row, CommandArguments arguments) =>
+        row.CountKeys(arguments) > 0 && row.FindSessionHandler(arguments) is null;
+
+    private async ValueTask<ReadOnlyMemory<byte>> SendAsync(DataCommand row, StoredCommand inner, RespProtocol protocol)
+    {
+        TransactionKind kind = row.GetKind(inner.Arguments);
+        PeerItem item = RespProcedure.CreateItem(inner.Encoded, row.GetKeys(inner.Arguments), protocol);
+        ItemOutcome outcome = (await _group.TransactAsync(kind, [item], CancellationToken.None))[0];
+        if (outcome.Error is { } error) throw error;
+        RespProcedure procedure = _server.Features.GetRequired<RespProcedure>();
+        return await procedure.GetRepliesAsync(session, _group, kind, item, outcome.Result);
+    }
+}

@@ -1,0 +1,67 @@
+using Pinyon.Messages;
+using Pinyon.Requests;
+using Pinyon.Resp.Keyspaces;
+using Pinyon.Transactions;
+
+namespace Pinyon.Resp.Scripting;
+
+/// <summary>Takes and releases a script's locks in the <see cref="ScriptLockTable"/> of each owner.</summary>
+/// <remarks>
+/// All slots are requested at once. A script that waits for a slot keeps only lower slots, which rules out deadlocks.
+/// </remarks>
+internal sealed class ScriptLockClient(CacheGroup group, CacheKey[] keys, TimeProvider time, TimeSpan timeout)
+{
+    /// <summary>The time between two attempts to take a lock.</summary>
+    public static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(2);
+
+    private readonly Guid _token = Guid.NewGuid();
+    private readonly CacheKey[][] _slots =
+        [.. keys.GroupBy(key => group.GetSlot(key)).OrderBy(static slot => slot.Key).Select(Enumerable.ToArray)];
+
+    /// <summary>Takes the locks. They expire after twice the timeout, which leaves time to write the changes.</summary>
+    /// <exception cref="CacheException">An owner failed, or the keys stayed locked for the whole timeout.</exception>
+    public async ValueTask AcquireAsync()
+    {
+        long startedAt = time.GetTimestamp();
+        for (CacheKey[][] missing = _slots; missing.Length > 0;)
+        {
+            int refused = Array.FindIndex(await SendAsync(missing, 2 * timeout), IsRefused);
+            if (refused < 0) return;
+
+            missing = missing[refused..];
+            await SendAsync(missing[1..], TimeSpan.Zero);
+            if (time.GetElapsedTime(startedAt) >= timeout)
+            {
+                throw new CacheException(CacheFailure.Busy, "Other scripts kept the keys locked. Nothing was written.");
+            }
+
+            await Task.Delay(RetryDelay, time, CancellationToken.None);
+        }
+    }
+
+    public async ValueTask ReleaseAsync()
+    {
+        try
+        {
+            await SendAsync(_slots, TimeSpan.Zero);
+        }
+        catch (CacheException)
+        {
+            // The locks expire by themselves.
+        }
+    }
+
+    // A member that is embedded in an application has no lock table.
+    private static bool IsRefused(ItemOutcome outcome) => outcome.Error is { } error
+        ? throw error
+        : outcome.Result.Status is not PeerStatus.NoSuchProcedure
+            && TransactionResults.GetValue(outcome.Result).IsEmpty;
+
+    private async ValueTask<ItemOutcome[]> SendAsync(CacheKey[][] slots, TimeSpan duration)
+    {
+        if (slots.Length == 0) return [];
+        PeerItem[] items = Array.ConvertAll(slots, slot => new PeerTransaction(ScriptLockTable.ProcedureName, slot)
+            .ToItem(ScriptLockTable.CreateRequest(_token, duration, slot)));
+        return await group.TransactAsync(TransactionKind.ReadOnly, items, CancellationToken.None);
+    }
+}

@@ -1,0 +1,13 @@
+namespace Pinyon.Resp.Scripting;
+
+/// <summary>The result of a script's attempt at the owner of its keys. It is sent between members.</summary>
+internal enum ScriptOutcome : byte
+{
+    Completed,
+
+    /// <summary>The script is too long or too large, or its keys are locked. Nothing was written.</summary>
+    NeedsSnapshot,
+
+    /// <summary>The script needs more than its declared keys. Nothing was written.</summary>
+    NeedsRouting,
+}

@@ -1,0 +1,121 @@
+using System.Text;
+using Pinyon.Messages;
+using Pinyon.Requests;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Keyspaces;
+using Pinyon.Resp.Scripting.Lua;
+using Pinyon.Transactions;
+
+namespace Pinyon.Resp.Scripting;
+
+/// <summary>Runs a script for one time slice at the owner of its keys, and writes only if the script ends.</summary>
+/// <remarks>
+/// The argument is a header (the protocol, the permissions, and whether the script is read-only), the script's SHA-1,
+/// the client's command, and the script's source. The result is a <see cref="ScriptOutcome"/> and the reply.
+/// </remarks>
+internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, ScriptLockTable locks)
+{
+    public const string Name = "script";
+
+    /// <summary>The maximum size of a command and its script for an attempt at the owner.</summary>
+    public const int MaxCallBytes = 48 << 10;
+
+    private const int HeaderBytes = 3;
+    private const int ShaBytes = 40;
+
+    /// <summary>Allows only buffers that need no reservation.</summary>
+    private readonly BufferBudget _smallBuffers = new(0);
+
+    /// <summary>Makes the attempt on this node or at another owner.</summary>
+    /// <exception cref="CacheException">The owner could not be reached, or its reply was lost.</exception>
+    public ValueTask<(ScriptOutcome Outcome, ReadOnlyMemory<byte> Reply)> RunAsync(
+        CacheGroup group, TransactionKind kind, ScriptCall call, StoredCommand command)
+    {
+        if (command.Encoded.Length + call.Script.Source.Length > MaxCallBytes)
+        {
+            return new((ScriptOutcome.NeedsSnapshot, default));
+        }
+
+        using (Transaction transaction = group.CreateTransaction(kind))
+        {
+            foreach (CacheKey key in call.Keys) transaction.Declare(key);
+            if (transaction.TryBegin()) return new(Run(transaction, call, command.Arguments));
+        }
+
+        if (call.Keys.Length == 0) return new((ScriptOutcome.NeedsRouting, default));
+        return SendAsync(group, kind, call, command);
+    }
+
+    /// <summary>Makes the attempt for another member.</summary>
+    /// <exception cref="InvalidDataException">The argument is malformed.</exception>
+    public ReadOnlyMemory<byte> Receive(ITransactionView view, ReadOnlyMemory<byte> argument)
+    {
+        ReadOnlySpan<byte> header = argument.Span[..HeaderBytes];
+        string sha = Encoding.ASCII.GetString(argument.Span.Slice(HeaderBytes, ShaBytes));
+        ReadOnlySpan<byte> rest = argument.Span[(HeaderBytes + ShaBytes)..];
+        if (new CommandParser().Parse(rest, out CommandArguments arguments, out int length) is not ParseStatus.Complete)
+        {
+            throw new InvalidDataException("The transaction contains a malformed command.");
+        }
+
+        Script script = cache.Find(sha) ?? cache.Add(rest[length..]);
+        var call = new ScriptCall(
+            script, GetKeys(arguments), (RespPermissions)header[1], header[2] != 0, (RespProtocol)header[0]);
+        (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) = Run(view, call, arguments);
+        return (byte[])[(byte)outcome, .. reply.Span];
+    }
+
+    /// <summary>Returns copies of the declared keys of EVAL or one of its variants.</summary>
+    public static CacheKey[] GetKeys(CommandArguments arguments)
+    {
+        var keys = new CacheKey[KeyPositions.Counted(ScriptCall.FirstKeyIndex - 1).Count(arguments)];
+        for (int i = 0; i < keys.Length; i++) keys[i] = new(arguments[ScriptCall.FirstKeyIndex + i].ToArray());
+        return keys;
+    }
+
+    private static async ValueTask<(ScriptOutcome, ReadOnlyMemory<byte>)> SendAsync(
+        CacheGroup group, TransactionKind kind, ScriptCall call, StoredCommand command)
+    {
+        byte[] argument =
+        [
+            (byte)call.Protocol, (byte)call.Permissions, call.IsReadOnly ? (byte)1 : (byte)0,
+            .. Encoding.ASCII.GetBytes(call.Script.Sha), .. command.Encoded.Span, .. call.Script.Source,
+        ];
+        PeerItem item = new PeerTransaction(Name, [.. call.Keys]).ToItem(argument);
+        ItemOutcome outcome = (await group.TransactAsync(kind, [item], CancellationToken.None))[0];
+        if (outcome.Error is { } error) throw error;
+        if (outcome.Result.Status is PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure)
+        {
+            return (ScriptOutcome.NeedsSnapshot, default);
+        }
+
+        ReadOnlyMemory<byte> result = TransactionResults.GetValue(outcome.Result);
+        return result.IsEmpty
+            ? throw new CacheException(CacheFailure.InvalidReply, "The key's owner sent a malformed reply.")
+            : ((ScriptOutcome)result.Span[0], result[1..]);
+    }
+
+    private (ScriptOutcome, ReadOnlyMemory<byte>) Run(
+        ITransactionView view, ScriptCall call, CommandArguments arguments)
+    {
+        if (locks.IsAnyLocked(view.GroupName, call.Keys)) return (ScriptOutcome.NeedsSnapshot, default);
+        var buffered = new BufferedView(view);
+        ReadOnlyMemory<byte> reply;
+        try
+        {
+            using var run = new ScriptRun(engine, call, arguments, _smallBuffers);
+            LuaStep step = run.RunSlice(buffered, buffered);
+            if (step is LuaStep.Called) return (ScriptOutcome.NeedsRouting, default);
+            if (step is LuaStep.Paused) return (ScriptOutcome.NeedsSnapshot, default);
+            reply = run.GetResult();
+        }
+        catch (Exception exception) when (exception is ScriptException or BufferLimitException)
+        {
+            return (ScriptOutcome.NeedsSnapshot, default);
+        }
+
+        string? error = buffered.Commit(engine.Observer);
+        return (ScriptOutcome.Completed, error is null ? reply : Encoding.UTF8.GetBytes($"-{error}\r\n"));
+    }
+}

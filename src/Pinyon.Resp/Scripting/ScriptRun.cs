@@ -1,0 +1,185 @@
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Keyspaces;
+using Pinyon.Resp.Scripting.Lua;
+using Pinyon.Transactions;
+
+namespace Pinyon.Resp.Scripting;
+
+/// <summary>One attempt to run a script. It checks all commands, and executes those on declared keys.</summary>
+internal sealed class ScriptRun : IDisposable
+{
+    private readonly ScriptEngine _engine;
+    private readonly ScriptCall _call;
+    private readonly LuaState _state;
+    private readonly LuaValues _values;
+    private readonly RespWriter _command;
+    private readonly CommandParser _parser = new();
+    private int _pushedValues;
+
+    /// <param name="engine">Provides the interpreter.</param>
+    /// <param name="call">The script and its keys.</param>
+    /// <param name="arguments">The client's command.</param>
+    /// <param name="buffers">The budget for the encoded commands and replies.</param>
+    /// <exception cref="ScriptException">The script cannot be compiled.</exception>
+    public ScriptRun(ScriptEngine engine, ScriptCall call, CommandArguments arguments, BufferBudget buffers)
+    {
+        _engine = engine;
+        _call = call;
+        _command = new RespWriter(budget: buffers);
+        Reply = new RespWriter(budget: buffers);
+        _state = engine.Rent();
+        if (_state.Prepare(call.Script) is { } error)
+        {
+            engine.Return(_state);
+            throw new ScriptException(error);
+        }
+
+        int firstArgument = ScriptCall.FirstKeyIndex + call.Keys.Length;
+        _values = new LuaValues(_state);
+        _values.PushArguments(arguments, ScriptCall.FirstKeyIndex, call.Keys.Length);
+        _values.PushArguments(arguments, firstArgument, arguments.Count - firstArgument);
+        _pushedValues = 3;
+    }
+
+    /// <summary>The command that the caller must execute after <see cref="LuaStep.Called"/>.</summary>
+    public (Command Row, StoredCommand Call) Pending { get; private set; }
+
+    /// <summary>Receives the reply to the <see cref="Pending"/> command.</summary>
+    public RespWriter Reply { get; }
+
+    /// <summary>Runs the script for one time slice, or until it ends or calls a command that needs routing.</summary>
+    /// <param name="view">The declared keys, or null if all commands with keys need routing.</param>
+    /// <param name="observer">Receives the keyspace events of the commands that run on the view.</param>
+    /// <exception cref="ScriptException">The script has exceeded a limit.</exception>
+    /// <exception cref="BufferLimitException">A command or its reply does not fit into the budget.</exception>
+    public LuaStep RunSlice(ITransactionView? view, IKeyspaceObserver? observer)
+    {
+        _state.StartSlice();
+        while (true)
+        {
+            if (Reply.Length > 0)
+            {
+                _values.PushReply(Reply.WrittenSpan);
+                _pushedValues = 2;
+                Reply.Truncate(0);
+            }
+
+            if (_state.IsSliceOver) return LuaStep.Paused;
+            LuaStep step = _state.Resume(_pushedValues);
+            _pushedValues = 0;
+            if (step is not LuaStep.Called || !TryExecute(view, observer)) return step;
+        }
+    }
+
+    /// <summary>Returns the encoded result of a script that has ended.</summary>
+    public ReadOnlyMemory<byte> GetResult()
+    {
+        Reply.Protocol = _call.Protocol;
+        _values.WriteResult(Reply, _call.Script.Sha);
+        return Reply.Detach();
+    }
+
+    public void Dispose()
+    {
+        _command.Dispose();
+        Reply.Dispose();
+        _engine.Return(_state);
+    }
+
+    private static bool IsAllowed(Command command) => command is DataCommand || command.Name
+        is "time" or "ping" or "echo" or "publish" or "spublish"
+        or "scan" or "keys" or "randomkey" or "dbsize" or "flushdb" or "flushall";
+
+    private bool TryExecute(ITransactionView? view, IKeyspaceObserver? observer)
+    {
+        _command.Truncate(0);
+        string? error = _values.TakeCommand(_command, out RespProtocol protocol);
+        Reply.Protocol = protocol;
+        CommandArguments arguments = default;
+        Command? command = null;
+        if (error is null) error = Resolve(out command, out arguments);
+        if (error is not null)
+        {
+            Reply.WriteError(error);
+        }
+        else if (command!.Name is "time")
+        {
+            WriteTime();
+        }
+        else if (view is not null && command is DataCommand data && UsesOnlyDeclaredKeys(data, arguments))
+        {
+            Execute(data, arguments, view, observer);
+        }
+        else
+        {
+            Pending = (command, arguments.Store(_command.Buffer));
+            return false;
+        }
+
+        return true;
+    }
+
+    // Parses the script's command, and returns an error if the script may not run it.
+    private string? Resolve(out Command? command, out CommandArguments arguments)
+    {
+        RespOptions options = _engine.Server.Options;
+        command = null;
+        _parser.Reset();
+        _parser.Limits = new CommandLimits(options.MaxArguments, options.MaxCommandBytes);
+        if (_parser.Parse(_command.WrittenSpan, out arguments, out _) is not ParseStatus.Complete) return _parser.Error;
+
+        CommandTable commands = _engine.Server.Commands;
+        command = commands.Resolve(arguments, out _);
+        if (command is null)
+        {
+            return commands.Find(arguments[0]) is null
+                ? "ERR Unknown Redis command called from script"
+                : "ERR Wrong number of args calling Redis command from script";
+        }
+
+        if (!IsAllowed(command)) return "ERR This Redis command is not allowed from script";
+        RespPermissions required = command.GetPermissions(arguments);
+        if (_call.IsReadOnly && required.HasFlag(RespPermissions.Write))
+        {
+            return "ERR Write commands are not allowed from read-only scripts.";
+        }
+
+        return _call.Permissions.HasFlag(required)
+            ? (command as DataCommand)?.FindKeyError(arguments, options)
+            : $"NOPERM this user has no permissions to run the '{command.Name}' command";
+    }
+
+    private bool UsesOnlyDeclaredKeys(DataCommand command, CommandArguments arguments)
+    {
+        for (int i = command.CountKeys(arguments) - 1; i >= 0; i--)
+        {
+            if (!_call.Declares(command.GetKey(arguments, i))) return false;
+        }
+
+        return command.FindSessionHandler(arguments) is null;
+    }
+
+    private void Execute(
+        DataCommand command, CommandArguments arguments, ITransactionView view, IKeyspaceObserver? observer)
+    {
+        try
+        {
+            var keyspace = new Keyspace(view, _engine.Server.Node.UnixClock, observer, view.MaxResultLength);
+            command.Handler(arguments, keyspace, Reply);
+        }
+        catch (CacheException exception)
+        {
+            Reply.Truncate(0);
+            Reply.WriteError(FailureErrors.ToError(exception));
+        }
+    }
+
+    private void WriteTime()
+    {
+        long ticks = _engine.Server.Time.GetUtcNow().UtcTicks - DateTimeOffset.UnixEpoch.UtcTicks;
+        Reply.WriteArrayHeader(2);
+        Reply.WriteBulkString(ticks / TimeSpan.TicksPerSecond);
+        Reply.WriteBulkString(ticks % TimeSpan.TicksPerSecond / TimeSpan.TicksPerMicrosecond);
+    }
+}

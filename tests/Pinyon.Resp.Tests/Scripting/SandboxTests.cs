@@ -1,0 +1,88 @@
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Tests.Harness;
+
+namespace Pinyon.Resp.Tests.Scripting;
+
+public sealed class SandboxTests
+{
+    private const string Timeout = "it has exceeded 2 ms";
+    private const string ReadOnly = "readonly table";
+    private const string Missing = "nonexistent global";
+
+    private static readonly RespOptions Limits = new()
+    {
+        BufferBytes = 8 << 20,
+        ScriptTimeout = TimeSpan.FromMilliseconds(2),
+    };
+
+    // The expected replies are those of Redis 7.0.
+    [Theory]
+    [InlineData("return 3.99", ":3")]
+    [InlineData("return false", "(nil)")]
+    [InlineData("return {ok='fine'}", "fine")]
+    [InlineData("return redis.error_reply('MY problem')", "-MY problem")]
+    [InlineData("return 'k' .. 10/2 .. '..' .. [[..]] -- it's ..", "k5....")]
+    [InlineData("return tostring(2^10) .. string.format(' %d %s %5.1f%%', 3.5, 4/2, 1)", "1024 3 2   1.0%")]
+    [InlineData("redis.call('set', 'k', 1e15) return redis.call('get', 'k')", "1000000000000000")]
+    [InlineData("return table.concat({unpack({1, 4/2, 'c'})}, ',')", "1,2,c")]
+    [InlineData("local t = {3, 1, 2, 5, 4} table.sort(t) table.insert(t, 1, table.remove(t)) return table.concat(t)",
+        "51234")]
+    [InlineData("return table.concat({('key:12:x'):match('^(%a+):(%d+)():')}, ' ')", "key 12 7")]
+    [InlineData("return table.concat({('a.b(c(d))'):find('%b()')}, ' ') .. ('a.b'):find('.', 1, true)", "4 92")]
+    [InlineData("return (('hello world'):gsub('(%w+) (%w-)d', '%2 %1%%'))", "worl hello%")]
+    [InlineData("return (('abc'):gsub('', '-'))", "-a-b-c-")]
+    [InlineData("local s = '' for k in ('a,b]c'):gmatch('[^],]+') do s = s .. k end return s", "abc")]
+    [InlineData("return bit.tohex(bit.bxor(bit.lshift(1, 31), 255)) .. bit.arshift(-16, 2)", "800000ff-4")]
+    [InlineData("""return cjson.encode(cjson.decode(' {"a": [1.5, null, true, "\\u0041/"]} '))""",
+        """{"a":[1.5,null,true,"A\/"]}""")]
+    [InlineData("return redis.sha1hex('')", "da39a3ee5e6b4b0d3255bfef95601890afd80709")]
+    [InlineData("return select(2, pcall(redis.call, 'nope'))", "ERR Unknown Redis command called from script")]
+    [InlineData("return setmetatable({}, {__index = function(_, k) return k end}).name", "name")]
+    public void Script_WrittenForLua51_RepliesAsInRedis(string script, string expected) =>
+        RespCluster.Run(1, async cluster => (await cluster.Connect().CallAsync("EVAL", script, 0)).ShouldBe(expected));
+
+    [Theory]
+    [InlineData("while true do end", Timeout)]
+    [InlineData("while true do pcall(function() while true do end end) end", Timeout)]
+    [InlineData("local function f() while true do end end while true do xpcall(f, f) end", Timeout)]
+    [InlineData("xpcall(error, function() while true do end end)", Timeout)]
+    [InlineData("table.sort({1, 2}, function() while true do end end)", Timeout)]
+    [InlineData("string.gsub('a', 'a', function() while true do end end)", Timeout)]
+    [InlineData("table.insert({}, -1e15, 1)", Timeout)]
+    [InlineData("while true do redis.call('get', KEYS[1]) end", Timeout)]
+    [InlineData("tostring(setmetatable({}, {__tostring = function() while 1 do pcall(error) end end}))", "too long")]
+    [InlineData("local s = 'x' while true do s = s .. s end", "not enough memory")]
+    [InlineData("redis.call('setrange', KEYS[1], 3e6, 'x')", "memory")]
+    [InlineData("return string.rep('x', 1e9)", "not enough memory")]
+    [InlineData("local function f() return 1 + f() end return f()", "not enough memory")]
+    [InlineData("local t = setmetatable({}, {__tostring = tostring}) return tostring(t)", "stack overflow")]
+    [InlineData("return cjson.decode(string.rep('[', 100000))", "too many nested")]
+    [InlineData("return string.rep('a', 40):find(string.rep('a*', 20) .. 'b')", "too many steps")]
+    [InlineData("return ('a'):find('[a')", "malformed pattern")]
+    [InlineData("local t = {} t[1] = t return t", "too deeply nested")]
+    [InlineData("local t = {} for i = 1, 60 do t = {t, t} end return t", "too large")]
+    [InlineData("\u001bLua", "Error compiling")]
+    [InlineData("return loadstring('return 1')", Missing)]
+    [InlineData("return io.open('/etc/passwd')", Missing)]
+    [InlineData("return os.exit()", Missing)]
+    [InlineData("return debug.getregistry()", Missing)]
+    [InlineData("leak = 1", ReadOnly)]
+    [InlineData("redis.call = nil", ReadOnly)]
+    [InlineData("rawset(_G, 'leak', 1)", ReadOnly)]
+    [InlineData("setmetatable(string, {})", ReadOnly)]
+    [InlineData("table.insert(math, 1)", ReadOnly)]
+    [InlineData("getmetatable('').__index.rep = nil", "attempt to index")]
+    [InlineData("redis.call('config', 'get', '*')", "not allowed from script")]
+    public void HostileScript_Fails_AndChangesNothing(string script, string error) => RespCluster.Run(
+        1,
+        async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            string reply = await client.CallAsync("EVAL", script, 1, "k");
+            reply.ShouldStartWith("-");
+            await client.ExpectAsync("EXISTS k => :0");
+            reply.ShouldContain(error);
+            (await client.CallAsync("EVAL", "return string.rep('', 1e18) .. #('x'):rep(3e6)", 0)).ShouldBe("3000000");
+        },
+        options: Limits);
+}

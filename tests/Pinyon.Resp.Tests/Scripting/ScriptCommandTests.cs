@@ -1,0 +1,129 @@
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Tests.Harness;
+
+namespace Pinyon.Resp.Tests.Scripting;
+
+public sealed class ScriptCommandTests
+{
+    /// <summary>Lua code that takes more than one time slice.</summary>
+    private const string Delay = "for i = 1, 2e6 do end ";
+
+    [Fact]
+    public void Eval_WhereverItsKeysAre_RepliesAsRedisDoes() => Transcript.ExpectEverywhere("""
+        EVAL return(redis.call('set',KEYS[1],ARGV[1],'EX',100)) 1 a 10 => OK
+        EVAL return(redis.call('incrby',KEYS[1],10/2)) 1 a => :15
+        EVAL redis.call('append',KEYS[1],'x');return(redis.call('get',KEYS[1])) 1 a => 15x
+        TTL a => :100
+        EVAL redis.call('setrange',KEYS[1],0,'2');redis.call('expire',KEYS[1],7) 1 a => (nil)
+        TTL a => :7
+        EVAL return(redis.call('rename',KEYS[1],KEYS[2])) 2 a b => OK
+        EXISTS a => :0
+        EVAL_RO return(redis.call('get',KEYS[1])) 1 b => 25x
+        EVAL_RO return(redis.call('del',KEYS[1])) 1 b => -ERR Write commands are not allowed from read-only scripts.…
+        EVAL redis.call('set',KEYS[1],1);redis.call('incr',KEYS[2]) 2 c b => -ERR value is not an integer or out…
+        EVAL redis.call('incr',KEYS[1]);return(redis.call('incr','undeclared')) 1 c => :1
+        GET c => 2
+        EVAL return(redis.call('publish','channel','x')) 0 => :0
+        EVAL return(#redis.call('scan',0)) 0 => :2
+        EVAL return(1) 2 a => -ERR Number of keys can't be greater than number of args
+        EVALSHA 0000000000000000000000000000000000000000 0 => -NOSCRIPT No matching script. Please use EVAL.
+        SCRIPT KILL => -NOTBUSY No scripts in execution right now.
+        """);
+
+    [Fact]
+    public void Script_LoadedThroughOneNode_RunsThroughOthersUntilFlushed() => RespCluster.Run(2, async cluster =>
+    {
+        string sha = await cluster.Connect(0).CallAsync("SCRIPT", "LOAD", "return 7");
+        TestClient joined = cluster.Connect(await cluster.AddAsync());
+        (await cluster.Connect(1).CallAsync("EVALSHA", sha, 0)).ShouldBe(":7");
+        (await joined.CallAsync("EVALSHA", sha, 0)).ShouldBe(":7");
+        (await joined.CallAsync("SCRIPT", "FLUSH")).ShouldBe("OK");
+        (await cluster.Connect(0).CallAsync("EVALSHA", sha, 0)).ShouldStartWith("-NOSCRIPT");
+    });
+
+    [Theory]
+    [InlineData("")]
+    [InlineData(Delay)]
+    [InlineData("redis.call('get', 'undeclared') " + Delay)]
+    public void Scripts_WithOverlappingKeysOfSeveralOwners_ExcludeEachOther(string middle) =>
+        RespCluster.Run(3, async cluster =>
+        {
+            string script = $"local n = redis.call('get', KEYS[1]) or 0 {middle} redis.call('set', KEYS[1], n + 1) "
+                + "if KEYS[2] then redis.call('incr', KEYS[2]) end return n + 1";
+            string shared = cluster.KeyOwnedBy(0);
+            string[] replies = await Task.WhenAll(Enumerable.Range(0, 6).Select(i => i % 3 == 0
+                ? cluster.Connect(i / 2).CallAsync("EVAL", script, 1, shared)
+                : cluster.Connect(i / 2).CallAsync("EVAL", script, 2, shared, cluster.KeyOwnedBy(i % 3, $"k{i}-"))));
+            replies.ShouldBe([":1", ":2", ":3", ":4", ":5", ":6"], ignoreOrder: true);
+        });
+
+    [Fact]
+    public void EndlessScript_DelaysNoCommand_AndIsKilledWithoutWriting() => RespCluster.Run(2, async cluster =>
+    {
+        string key = cluster.KeyOwnedBy(1);
+        TestClient looping = cluster.Connect();
+        looping.Send("EVAL", "redis.call('set', KEYS[1], 1) while true do end", 1, key);
+        (await looping.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
+
+        await cluster.Connect().ExpectAsync($"GET {key} => (nil)\nSCRIPT KILL => OK");
+        (await looping.ReadAsync()).ShouldStartWith("-ERR Script killed by user");
+        await looping.ExpectAsync($"EVAL return(redis.call('get',KEYS[1])) 1 {key} => (nil)");
+    });
+
+    [Fact]
+    public void Eval_OnCollections_SeesItsOwnPatches() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        await client.CallAsync(["SADD", "set", .. Enumerable.Range(0, 5000).Select(static i => $"member{i}")]);
+        const string Script = "for i = ARGV[1], ARGV[2] do redis.call('srem', KEYS[1], 'member' .. i) "
+            + "redis.call('sadd', KEYS[1], 'new' .. i) end redis.call('expire', KEYS[1], 9) "
+            + "return redis.call('sismember', KEYS[1], 'new' .. ARGV[1])";
+        for (int i = 0; i < 4000; i += 20) (await client.CallAsync("EVAL", Script, 1, "set", i, i + 19)).ShouldBe(":1");
+        (await client.CallAsync("EVAL", Script, 1, "set", 4000, 4998)).ShouldBe(":1");
+        await client.ExpectAsync("""
+            SCARD set => :5000
+            SISMEMBER set member17 => :0
+            SISMEMBER set member4999 => :1
+            SISMEMBER set new2500 => :1
+            TTL set => :9
+            """);
+    });
+
+    [Fact]
+    public void UndeclaredKeys_AreCounted_AndCanBeForbidden() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        await client.ExpectAsync("""
+            EVAL return(redis.call('incr','a')) 0 => :1
+            CONFIG SET script-undeclared-keys 0 => OK
+            EVAL return(redis.call('incr','a')) 0 => -ERR The script needs more than its declared keys…
+            EVAL return(redis.call('incr','a')) 1 a => :2
+            """);
+        (await client.CallAsync("INFO", "stats")).ShouldContain("script_routed_calls:1");
+    });
+
+    [Fact]
+    public void ScriptCache_WhenFull_DropsTheOldestScripts() => RespCluster.Run(
+        1,
+        async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            string oldest = await client.CallAsync("SCRIPT", "LOAD", "return 1");
+            for (int i = 0; i < 11; i++) await client.CallAsync("SCRIPT", "LOAD", $"--{i}{new string('x', 200_000)}");
+            (await client.CallAsync("EVALSHA", oldest, 0)).ShouldStartWith("-NOSCRIPT");
+        },
+        options: new RespOptions { BufferBytes = 8 << 20 });
+
+    [Fact]
+    public void Script_WithAReadOnlyToken_CannotWrite() => RespCluster.Run(
+        2,
+        cluster => cluster.Connect().ExpectAsync($"""
+            AUTH reader => OK
+            EVAL return(redis.call('get',KEYS[1])) 1 a => (nil)
+            EVAL redis.call('set',KEYS[1],1) 1 {cluster.KeyOwnedBy(1)} => -NOPERM…
+            EVAL redis.call('set','undeclared',1) 0 => -NOPERM…
+            EVAL redis.call('flushall') 0 => -NOPERM…
+            SCRIPT FLUSH => -NOPERM…
+            """),
+        options: new RespOptions { Authenticator = new TestTokens().Add("reader", RespPermissions.Read) });
+}
