@@ -13,6 +13,9 @@ public sealed partial class NameTests
         "TimeProvider", "appsettings.json", "ServiceCollection", "WebApplicationFactory", "FakeTimeProvider",
         "IBufferWriter",
 
+        // Lua
+        "KeraLua", "liblua54.so",
+
         // Protocol Buffers
         "go_package",
 

@@ -37,6 +37,7 @@ public sealed class SandboxTests
         """{"a":[1.5,null,true,"A\/"]}""")]
     [InlineData("return redis.sha1hex('')", "da39a3ee5e6b4b0d3255bfef95601890afd80709")]
     [InlineData("return select(2, pcall(redis.call, 'nope'))", "ERR Unknown Redis command called from script")]
+    [InlineData("return unpack(setmetatable({}, {__index = type}), 1, 1)", "(nil)")]
     [InlineData("return setmetatable({}, {__index = function(_, k) return k end}).name", "name")]
     public void Script_WrittenForLua51_RepliesAsInRedis(string script, string expected) =>
         RespCluster.Run(1, async cluster => (await cluster.Connect().CallAsync("EVAL", script, 0)).ShouldBe(expected));

@@ -31,10 +31,12 @@ internal static unsafe partial class LuaApi
     public static partial nint lua_newthread(nint state);
 
     [LibraryImport(Library)]
-    public static partial int luaL_loadbufferx(nint state, ReadOnlySpan<byte> code, nint length, byte* name, byte* mode);
+    public static partial int luaL_loadbufferx(
+        nint state, ReadOnlySpan<byte> code, nint length, byte* name, byte* mode);
 
     [LibraryImport(Library)]
-    public static partial int lua_pcallk(nint state, int arguments, int results, int handler, nint context, nint resume);
+    public static partial int lua_pcallk(
+        nint state, int arguments, int results, int handler, nint context, nint resume);
 
     [LibraryImport(Library)]
     public static partial int lua_resume(nint state, nint from, int arguments, out int results);

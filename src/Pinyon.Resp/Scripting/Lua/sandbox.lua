@@ -181,7 +181,15 @@ raw_getmetatable("").__metatable = false
 
 -- table
 
-local tables = { unpack = unpack }
+local tables = {}
+
+-- Ignores metamethods, as Lua 5.1 does. The native function could call a slow native __index without interruption.
+function tables.unpack(list, first, last)
+    if not raw_getmetatable(list) then return unpack(list, first, last) end
+    local plain = {}
+    for key, value in next, list do plain[key] = value end
+    return unpack(plain, first, last)
+end
 
 function tables.getn(list) return #list end
 
@@ -345,7 +353,7 @@ function redis.set_repl() end
 -- Globals
 
 local globals = copy(base, "assert error getmetatable ipairs next pairs rawequal rawget select tonumber type")
-globals._VERSION, globals.tostring, globals.unpack = "Lua 5.1", to_text, unpack
+globals._VERSION, globals.tostring, globals.unpack = "Lua 5.1", to_text, tables.unpack
 globals.string, globals.table, globals.math = protect(strings), protect(tables), protect(maths)
 globals.bit, globals.redis = protect(bit), protect(redis)
 globals.cjson = protect(create_cjson(base, string, table, math, protect({})))
