@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Collections;
 
@@ -7,6 +8,7 @@ namespace Pinyon.Resp.Commands;
 /// <param name="Rank">The number of the first match to return. A negative number searches from the tail.</param>
 /// <param name="Count">The most matches to return: 0 for all, and null for one.</param>
 /// <param name="MaxCompared">The most elements to compare, or 0 for all.</param>
+[StructLayout(LayoutKind.Auto)]
 internal readonly record struct ListSearch(long Rank, long? Count = null, long MaxCompared = 0)
 {
     private const string ZeroRank = "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second "

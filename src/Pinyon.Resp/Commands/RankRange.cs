@@ -1,8 +1,11 @@
+using System.Runtime.InteropServices;
+
 namespace Pinyon.Resp.Commands;
 
 /// <summary>Consecutive positions in a list or a sorted set.</summary>
 /// <param name="Start">The lowest position.</param>
 /// <param name="Count">The number of positions.</param>
+[StructLayout(LayoutKind.Auto)]
 internal readonly record struct RankRange(int Start, int Count)
 {
     /// <summary>The position after the highest one.</summary>

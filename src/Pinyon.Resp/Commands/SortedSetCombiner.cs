@@ -1,3 +1,4 @@
+using System.Runtime.InteropServices;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Keyspaces;
@@ -136,6 +137,7 @@ internal ref struct SortedSetCombiner(CommandArguments arguments, Keyspace keysp
         return null;
     }
 
+    [StructLayout(LayoutKind.Auto)]
     private readonly record struct Source(int KeyIndex, int Count, double Weight);
 
     /// <summary>Reads a sorted set or a plain set.</summary>

@@ -141,10 +141,11 @@ public sealed class PatchReplicationTests
     // Runs a test in a cluster whose key has a replicated value of the given length.
     private void Run(GroupOptions group, int length, Func<Task> test)
     {
-        _cluster = new ReplicaCluster(group, memoryBytes: 256 << 20);
-        _cluster.Run(async () =>
+        var cluster = new ReplicaCluster(group, memoryBytes: 256 << 20);
+        _cluster = cluster;
+        cluster.Run(async () =>
         {
-            await using ReplicaCluster cluster = _cluster;
+            await using ReplicaCluster disposed = cluster;
             foreach (char name in "abc") Script.Register(cluster[$"{name}"]);
             await ChangeAsync($"fill pine {length}");
             await AssertReplicatedAsync(cluster.Replica);
