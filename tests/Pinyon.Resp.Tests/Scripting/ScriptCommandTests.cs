@@ -1,5 +1,4 @@
 using Pinyon.Resp.Connections;
-using Pinyon.Resp.Tests.Harness;
 
 namespace Pinyon.Resp.Tests.Scripting;
 
