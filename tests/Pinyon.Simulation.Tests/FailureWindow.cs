@@ -47,6 +47,9 @@ internal sealed class FailureWindow(Scenario scenario, Moment[] start)
     /// </summary>
     public TimeSpan MigrationLag { get; set; }
 
+    /// <summary>How far a near cache may be behind at the first fault, or zero if no change preceded it.</summary>
+    public TimeSpan NearCacheLag { get; set; }
+
     /// <summary>The keys whose owner was frozen, cut off or killed.</summary>
     public HashSet<(string Group, string Key)> KeysOfVictims { get; } = [];
 
@@ -65,15 +68,20 @@ internal sealed class FailureWindow(Scenario scenario, Moment[] start)
 
         // An owner has no record of an entry that was evicted or has expired, so it accepts an older copy.
         bool forgetsWrites = scenario.IsFull || (group is World.DefaultGroup && scenario.Updates is Updates.Expiring);
+
+        // Without replicas, a write reaches the target of a migration in the background (exception 4). A near cache
+        // outlives an owner that has just been replaced (exception 6).
+        TimeSpan migrationLag = GetReplicas(group) == 0 ? MigrationLag : TimeSpan.Zero;
+        TimeSpan nearCacheLag = group is World.DefaultGroup ? NearCacheLag : TimeSpan.Zero;
         return new Excuse
         {
             MayMiss = isAffected && !hasLiveCopy,
             MayReorderWrites = areClocksWrong,
             MayLoseWrites = forgetsWrites || MayLoseInKill(group),
-
-            // Without replicas, a write reaches the target of a migration in the background (exception 4).
-            MaxCopyLag = GetReplicas(group) == 0 ? MigrationLag : TimeSpan.Zero,
+            LoadsExpire = group is World.DefaultGroup && scenario.Origin?.MaxTimeToLive is not null,
+            MaxCopyLag = migrationLag > nearCacheLag ? migrationLag : nearCacheLag,
             Reloads = Restarts + (isAffected ? Outages + Kills : 0),
+            FallbackReloads = isAffected ? Outages : 0,
         };
     }
 

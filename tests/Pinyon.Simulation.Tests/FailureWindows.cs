@@ -115,6 +115,8 @@ internal sealed class FailureWindows(World world, KeySet[] keySets, ManualTimePr
             window.FaultStart = Now();
             TimeSpan sinceChange = window.FaultStart[0].Time - window.Start[0].Time;
             window.MigrationLag = sinceChange < TransferTime ? sinceChange : TransferTime;
+            TimeSpan staleWindow = world.Scenario.NearCacheStaleWindow;
+            window.NearCacheLag = sinceChange < staleWindow ? sinceChange : staleWindow;
         }
 
         if (victims is not [var victim]) return window;

@@ -38,20 +38,27 @@ internal static class LoadsOnceRule
     {
         Operation[] loads = [.. Of(OperationKind.Load, operations)
             .Where(load => load.End.Time - load.Start.Time < SimulatedLoader.Limit)];
-        List<Operation> losses =
-            [.. Of(OperationKind.Change, operations).SelectMany(each => Enumerable.Repeat(each, each.Excuse.Reloads))];
+        Operation[] changes = Of(OperationKind.Change, operations);
+        List<Operation> losses = [.. changes.SelectMany(each => Enumerable.Repeat(each, each.Excuse.Reloads))];
+        List<Operation> returns = [.. changes.SelectMany(each => Enumerable.Repeat(each, each.Excuse.FallbackReloads))];
         foreach ((Operation first, Operation second) in loads.Zip(loads.Skip(1)))
         {
-            int loss = losses.FindIndex(
-                each => each.Start.Order < second.End.Order && each.End.Order > first.Start.Order);
-            if (loss < 0)
+            if (TryRemove(losses, each => each.Start.Order < second.End.Order && each.End.Order > first.Start.Order))
             {
-                string diagram = TimeDiagram.Draw([.. loads, .. Of(OperationKind.Change, operations)]);
-                throw new RuleException($"'{key}' was loaded too often.", diagram);
+                continue;
             }
 
-            losses.RemoveAt(loss);
+            bool isSameNode = first.Client == second.Client;
+            if (isSameNode && TryRemove(returns, each => first.Overlaps(each) && second.Overlaps(each))) continue;
+            throw new RuleException($"'{key}' was loaded too often.", TimeDiagram.Draw([.. loads, .. changes]));
         }
+    }
+
+    private static bool TryRemove(List<Operation> changes, Predicate<Operation> matches)
+    {
+        int index = changes.FindIndex(matches);
+        if (index >= 0) changes.RemoveAt(index);
+        return index >= 0;
     }
 
     private static Operation[] Of(OperationKind kind, IEnumerable<Operation> operations) =>

@@ -42,6 +42,18 @@ public sealed class DisputesTests
     }
 
     [Fact]
+    public void Write_BeforeADelete_ReturnsOnlyIfAnExpiringLoadHasReplacedTheDelete()
+    {
+        Operation failure = Failure(new() { LoadsExpire = true });
+        Operation load = Set(2, 15, 16) with { Kind = OperationKind.Load };
+        Operation[] history = [Set(1, 11, 12), Delete(13, 14), Get(1, 21, 22)];
+
+        Allows([failure, load, .. history]).ShouldBeTrue();
+        Allows([failure, .. history]).ShouldBeFalse("the record of the delete remains");
+        Allows([Failure(), load, .. history]).ShouldBeFalse("the loaded value remains");
+    }
+
+    [Fact]
     public void Read_DuringAFailure_DoesNotReturnAKeyThatWasDeletedBeforeIt() =>
         Allows(Set(1, 0, 1), Delete(2, 3), Failure(), Get(1, 13, 14)).ShouldBeFalse();
 

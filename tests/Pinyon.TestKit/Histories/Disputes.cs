@@ -60,6 +60,7 @@ internal static class Disputes
         Operation? last = durable.MaxBy(write => write.Start.Order);
         Operation? lastCompleted =
             durable.Where(write => write.End.Order < change.End.Order).MaxBy(write => write.Start.Order);
+        bool mayForgetLast = change.Excuse.LoadsExpire && IsReplacedByLoad(last, writes);
         foreach (Operation write in writes.Where(write => write.Outcome is not OperationOutcome.Failed))
         {
             bool isInside = change.Start.Order < write.Start.Order && write.End.Order < change.End.Order;
@@ -79,7 +80,7 @@ internal static class Disputes
             }
 
             if (!write.HasKnownResult) continue;
-            if (!IsOverwritten(write, last, change))
+            if (mayForgetLast || !IsOverwritten(write, last, change))
             {
                 yield return Repeat(write, change);
             }
@@ -94,6 +95,9 @@ internal static class Disputes
     /// <summary>Returns whether no value from before <paramref name="change"/> can survive a write.</summary>
     public static bool IsDurable(Operation write, Operation change) =>
         write is { Kind: OperationKind.Set or OperationKind.Delete, IsCertain: true } && !change.Excuse.MayLoseWrites;
+
+    private static bool IsReplacedByLoad(Operation? last, Operation[] writes) => last is { Kind: OperationKind.Delete }
+        && writes.Any(write => write.Kind is OperationKind.Load && write.End.Order > last.Start.Order);
 
     private static bool IsOverwritten(Operation write, Operation? last, Operation change) =>
         write.IsCertain && !change.Excuse.MayReorderWrites && write.End.Time + ClockResolution < last?.Start.Time;

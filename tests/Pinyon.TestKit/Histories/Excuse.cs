@@ -25,16 +25,28 @@ internal sealed record Excuse
     public bool MayLoseWrites { get; init; }
 
     /// <summary>
+    /// Whether loaded values expire. A loaded value replaces the record of a delete, so the owner accepts an older
+    /// write from the other side once that value has expired.
+    /// </summary>
+    public bool LoadsExpire { get; init; }
+
+    /// <summary>
     /// If not null, only near caches are affected: a read can be this much out of date, and writes have no exceptions.
     /// </summary>
     public TimeSpan? MaxStaleness { get; init; }
 
     /// <summary>
-    /// How far the target of a migration may be behind its source when the change begins. Reads can return a value that
-    /// was overwritten within this time before the change.
+    /// How far a near cache or the target of a migration may be behind when the change begins. Reads can return a value
+    /// that was overwritten within this time before the change.
     /// </summary>
     public TimeSpan MaxCopyLag { get; init; }
 
     /// <summary>The number of times that the key may be loaded again.</summary>
     public int Reloads { get; init; }
+
+    /// <summary>
+    /// The number of times that a fallback node may repeat its own load, because it has dropped the value when the
+    /// owner returned.
+    /// </summary>
+    public int FallbackReloads { get; init; }
 }
