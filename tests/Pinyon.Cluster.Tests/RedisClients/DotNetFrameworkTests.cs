@@ -1,0 +1,202 @@
+using Microsoft.AspNetCore.DataProtection;
+using Microsoft.AspNetCore.DataProtection.KeyManagement;
+using Microsoft.Extensions.Caching.Distributed;
+using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.DependencyInjection;
+using Pinyon.TestKit;
+using StackExchange.Redis;
+using ZiggyCreatures.Caching.Fusion;
+using ZiggyCreatures.Caching.Fusion.Locking.Distributed.Redis;
+
+namespace Pinyon.Cluster.Tests.RedisClients;
+
+/// <summary>
+/// Runs .NET libraries that were written for Redis against three nodes. Each test has two instances of an application,
+/// which connect to different nodes.
+/// </summary>
+[Collection(nameof(SharedClusters))]
+[Trait("Tier", "full")]
+[Trait("Program", "native")]
+public sealed class DotNetFrameworkTests(SharedClusters clusters) : IAsyncDisposable
+{
+    private readonly Stack<IAsyncDisposable> _resources = [];
+    private readonly string _key = $"{Guid.NewGuid()}";
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task DistributedCache_Refresh_RestartsTheSlidingExpirationUpToTheAbsoluteOne()
+    {
+        (IDistributedCache first, IDistributedCache other) = StartInstances<IDistributedCache>(AddRedisCache);
+        IDatabase database = Connect(clusters.ThreeNodes.GetOptions(1)).GetDatabase();
+        var sliding = new DistributedCacheEntryOptions { SlidingExpiration = TimeSpan.FromHours(1) };
+
+        await first.SetStringAsync(_key, "nut", sliding, Cancellation);
+        (await ShortenAndRefreshAsync()).TotalMinutes.ShouldBeInRange(58, 60);
+
+        await first.SetStringAsync(_key, "cone", sliding.SetAbsoluteExpiration(TimeSpan.FromMinutes(30)), Cancellation);
+        (await ShortenAndRefreshAsync()).TotalMinutes.ShouldBeInRange(28, 30);
+        (await other.GetStringAsync(_key, Cancellation)).ShouldBe("cone");
+
+        async Task<TimeSpan> ShortenAndRefreshAsync()
+        {
+            (await database.KeyExpireAsync(_key, TimeSpan.FromMinutes(1))).ShouldBeTrue();
+            await other.RefreshAsync(_key, Cancellation);
+            return (await database.KeyTimeToLiveAsync(_key)).ShouldNotBeNull();
+        }
+    }
+
+    [Fact]
+    public async Task DistributedCache_AbsoluteExpiration_RemovesAnEntryThatIsStillRead()
+    {
+        (IDistributedCache first, IDistributedCache other) = StartInstances<IDistributedCache>(AddRedisCache);
+        await other.SetStringAsync(_key, "nut", Cancellation);
+        (await first.GetStringAsync(_key, Cancellation)).ShouldBe("nut");
+
+        var options = new DistributedCacheEntryOptions { AbsoluteExpirationRelativeToNow = TimeSpan.FromSeconds(1) };
+        await first.SetStringAsync(_key, "cone", options, Cancellation);
+
+        await Wait.UntilAsync(async () => await other.GetAsync(_key, Cancellation) is null);
+    }
+
+    [Fact]
+    public async Task HybridCache_SecondLevel_SharesValuesAndRemovals()
+    {
+        (HybridCache first, HybridCache other) = StartInstances<HybridCache>((services, redis) =>
+        {
+            AddRedisCache(services, redis);
+            services.AddHybridCache(options =>
+                options.DefaultEntryOptions = new() { Flags = HybridCacheEntryFlags.DisableLocalCache });
+        });
+
+        await first.SetAsync(_key, "nut", cancellationToken: Cancellation);
+        (await ReadAsync()).ShouldBe("nut");
+
+        await first.RemoveAsync(_key, Cancellation);
+        (await ReadAsync()).ShouldBe("loaded");
+
+        ValueTask<string> ReadAsync() =>
+            other.GetOrCreateAsync(_key, _ => ValueTask.FromResult("loaded"), cancellationToken: Cancellation);
+    }
+
+    // The tag has enough pages for several replies of ZSCAN, between which the library removes members.
+    [Fact]
+    public async Task OutputCache_EvictByTag_RemovesOnlyThePagesOfThatTag()
+    {
+        const int Pages = 2_000;
+        await using var first = await OutputCacheApplication.StartAsync(clusters.ThreeNodes.GetOptions(0));
+        await using var other = await OutputCacheApplication.StartAsync(clusters.ThreeNodes.GetOptions(2));
+        string[] evicted = await first.GetPagesAsync([_key], Pages);
+        string[] kept = await first.GetPagesAsync([$"{_key}-kept"], 10);
+        await first.WaitForCommandsAsync();
+        (await other.GetPagesAsync([_key], Pages)).ShouldBe(evicted);
+
+        await other.EvictAsync([_key]);
+        await other.WaitForCommandsAsync();
+
+        (await first.GetPagesAsync([_key], Pages)).Intersect(evicted).ShouldBeEmpty();
+        (await first.GetPagesAsync([$"{_key}-kept"], 10)).ShouldBe(kept);
+    }
+
+    [Fact]
+    public void DataProtection_KeyRing_IsSharedByTheInstances()
+    {
+        (IServiceProvider first, IServiceProvider other) = StartInstances<IServiceProvider>((services, redis) =>
+            services.AddDataProtection().SetApplicationName("shop")
+                .PersistKeysToStackExchangeRedis(Connect(redis), _key));
+
+        string cookie = first.GetDataProtector("cookies").Protect("ada");
+        other.GetDataProtector("cookies").Unprotect(cookie).ShouldBe("ada");
+
+        IKey current = first.GetRequiredService<IKeyManager>().GetAllKeys().ShouldHaveSingleItem();
+        IKey next = other.GetRequiredService<IKeyManager>()
+            .CreateNewKey(current.ExpirationDate, current.ExpirationDate.AddDays(90));
+        first.GetRequiredService<IKeyManager>().GetAllKeys().Select(key => key.KeyId)
+            .ShouldBe([current.KeyId, next.KeyId]);
+    }
+
+    [Fact]
+    public async Task FusionCache_Backplane_UpdatesTheOtherInstancesMemory()
+    {
+        (IFusionCache first, IFusionCache other) = StartInstances<IFusionCache>(AddFusionCache);
+        await first.SetAsync(_key, "nut", token: Cancellation);
+        (await ReadAsync()).ShouldBe("nut");
+
+        await first.SetAsync(_key, "cone", tags: [_key], token: Cancellation);
+        await Wait.UntilAsync(async () => await ReadAsync() is "cone");
+
+        await first.RemoveByTagAsync(_key, token: Cancellation);
+        await Wait.UntilAsync(async () => await ReadAsync() is null);
+
+        ValueTask<string?> ReadAsync() => other.GetOrDefaultAsync<string>(_key, token: Cancellation);
+    }
+
+    [Fact]
+    public async Task FusionCache_DistributedLocker_RunsOneFactoryAndReleasesTheLock()
+    {
+        (IFusionCache first, IFusionCache other) = StartInstances<IFusionCache>(AddFusionCache);
+        var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        Task<string> loading = first.GetOrSetAsync(_key, LoadSlowlyAsync, token: Cancellation).AsTask();
+        await Task.WhenAny(started.Task, loading);
+
+        Task<string> waiting = other.GetOrSetAsync(_key, _ => Task.FromResult("second"), token: Cancellation).AsTask();
+
+        (await loading).ShouldBe("first");
+
+        // A lock that is not released expires after 30 seconds.
+        (await waiting.WaitAsync(TimeSpan.FromSeconds(20), TimeProvider.System, Cancellation)).ShouldBe("first");
+
+        async Task<string> LoadSlowlyAsync(CancellationToken token)
+        {
+            started.SetResult();
+            await Task.Delay(TimeSpan.FromSeconds(2), TimeProvider.System, token);
+            return "first";
+        }
+    }
+
+    public async ValueTask DisposeAsync()
+    {
+        foreach (IAsyncDisposable resource in _resources)
+        {
+            await resource.DisposeAsync();
+        }
+    }
+
+    private static void AddRedisCache(IServiceCollection services, ConfigurationOptions redis) =>
+        services.AddStackExchangeRedisCache(options => options.ConfigurationOptions = redis);
+
+    private static void AddFusionCache(IServiceCollection services, ConfigurationOptions redis)
+    {
+        AddRedisCache(services, redis);
+        services.AddFusionCache()
+            .WithDefaultEntryOptions(options => options.Duration = TimeSpan.FromHours(1))
+            .WithSystemTextJsonSerializer()
+            .WithRegisteredDistributedCache()
+            .WithStackExchangeRedisBackplane(options => options.ConfigurationOptions = redis)
+            .WithDistributedLocker(
+                new RedisDistributedLocker(new RedisDistributedLockerOptions { ConfigurationOptions = redis }));
+    }
+
+    private ConnectionMultiplexer Connect(ConfigurationOptions redis)
+    {
+        var connection = ConnectionMultiplexer.Connect(redis);
+        _resources.Push(connection);
+        return connection;
+    }
+
+    /// <summary>Builds the services of two instances, and returns the <typeparamref name="T"/> of each.</summary>
+    private (T First, T Other) StartInstances<T>(Action<IServiceCollection, ConfigurationOptions> configure)
+        where T : notnull
+    {
+        return (Start(0), Start(clusters.ThreeNodes.LastNode));
+
+        T Start(int node)
+        {
+            var services = new ServiceCollection();
+            configure(services, clusters.ThreeNodes.GetOptions(node));
+            ServiceProvider provider = services.BuildServiceProvider();
+            _resources.Push(provider);
+            return provider.GetRequiredService<T>();
+        }
+    }
+}
