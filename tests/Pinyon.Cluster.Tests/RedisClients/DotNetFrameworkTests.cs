@@ -136,7 +136,7 @@ public sealed class DotNetFrameworkTests(SharedClusters clusters) : IAsyncDispos
     {
         (IFusionCache first, IFusionCache other) = StartInstances<IFusionCache>(AddFusionCache);
         var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        Task<string> loading = first.GetOrSetAsync(_key, LoadSlowlyAsync, token: Cancellation).AsTask();
+        Task<string> loading = first.GetOrSetAsync<string>(_key, LoadSlowlyAsync, token: Cancellation).AsTask();
         await Task.WhenAny(started.Task, loading);
 
         Task<string> waiting = other.GetOrSetAsync(_key, _ => Task.FromResult("second"), token: Cancellation).AsTask();
