@@ -20,6 +20,7 @@ public sealed class OutputCacheRestartTests(ITestOutputHelper output)
     [InlineData(true)]
     public async Task EvictByTag_WhileANodeRestarts_LeavesNoTaggedPage(bool isKilled)
     {
+        CancellationToken timeout = TestContext.Current.CancellationToken;
         await using var cluster = new RedisCluster(3);
         await cluster.StartNodeAsync(0);
         await Task.WhenAll(cluster.StartNodeAsync(1), cluster.StartNodeAsync(2));
@@ -36,7 +37,7 @@ public sealed class OutputCacheRestartTests(ITestOutputHelper output)
         }
         else
         {
-            await EvictUntilAsync(StopNodeAsync(cluster), "while the node stops");
+            await EvictUntilAsync(StopNodeAsync(cluster, timeout), "while the node stops");
         }
 
         await EvictUntilAsync(Task.CompletedTask, "while the node is down");
@@ -72,11 +73,11 @@ public sealed class OutputCacheRestartTests(ITestOutputHelper output)
         return OutputCacheApplication.StartAsync(options);
     }
 
-    private static async Task StopNodeAsync(RedisCluster cluster)
+    private static async Task StopNodeAsync(RedisCluster cluster, CancellationToken timeout)
     {
         RunningProcess process = cluster.Processes.Nodes[RestartedNode].Process;
         Signals.SendTerminate(process.Id);
-        (await process.ExitAsync(TestContext.Current.CancellationToken)).ShouldBe(0, process.Output);
+        (await process.ExitAsync(timeout)).ShouldBe(0, process.Output);
     }
 
     private static async Task StartNodeAsync(RedisCluster cluster)
