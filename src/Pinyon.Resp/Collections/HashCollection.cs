@@ -6,7 +6,7 @@ namespace Pinyon.Resp.Collections;
 /// A hash, or a set, whose members are fields with empty values. Changes take effect with <see cref="Commit"/>.
 /// </summary>
 /// <inheritdoc cref="CollectionEditor" path="/remarks"/>
-internal readonly struct HashCollection(CollectionEditor editor) : IDisposable
+internal readonly struct HashCollection(CollectionEditor editor) : IStoredCollection
 {
     /// <summary>The number of fields, which is 0 for a missing key.</summary>
     public int Count => editor.Items.Count;
@@ -50,7 +50,7 @@ internal readonly struct HashCollection(CollectionEditor editor) : IDisposable
     /// <param name="minCount">The number of fields to return if that many are left.</param>
     public ItemRange Scan(scoped ref ulong cursor, int minCount) => editor.Items.Scan(ref cursor, minCount);
 
-    /// <inheritdoc cref="CollectionEditor.Commit"/>
+    /// <inheritdoc/>
     public string? Commit() => editor.Commit();
 
     public void Dispose() => editor.Dispose();

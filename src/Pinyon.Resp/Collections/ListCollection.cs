@@ -4,7 +4,7 @@ namespace Pinyon.Resp.Collections;
 
 /// <summary>A list. Indexes count from 0 and must be in range. Changes take effect with <see cref="Commit"/>.</summary>
 /// <inheritdoc cref="CollectionEditor" path="/remarks"/>
-internal readonly struct ListCollection(CollectionEditor editor) : IDisposable
+internal readonly struct ListCollection(CollectionEditor editor) : IStoredCollection
 {
     /// <summary>The number of elements, which is 0 for a missing key.</summary>
     public int Count => editor.Items.Count;
@@ -28,7 +28,7 @@ internal readonly struct ListCollection(CollectionEditor editor) : IDisposable
 
     public void RemoveRange(int start, int count) => editor.Items.RemoveRange(start, count);
 
-    /// <inheritdoc cref="CollectionEditor.Commit"/>
+    /// <inheritdoc/>
     public string? Commit() => editor.Commit();
 
     public void Dispose() => editor.Dispose();

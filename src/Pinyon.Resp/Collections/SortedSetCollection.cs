@@ -7,7 +7,7 @@ namespace Pinyon.Resp.Collections;
 /// <see cref="Commit"/>.
 /// </summary>
 /// <inheritdoc cref="CollectionEditor" path="/remarks"/>
-internal readonly struct SortedSetCollection(CollectionEditor editor) : IDisposable
+internal readonly struct SortedSetCollection(CollectionEditor editor) : IStoredCollection
 {
     /// <summary>The number of members above which a second tree finds their scores, instead of a search.</summary>
     private const int MaxUnindexedMembers = 128;
@@ -94,7 +94,7 @@ internal readonly struct SortedSetCollection(CollectionEditor editor) : IDisposa
         return GetRange(0, Count);
     }
 
-    /// <inheritdoc cref="CollectionEditor.Commit"/>
+    /// <inheritdoc/>
     public string? Commit() => editor.Commit();
 
     public void Dispose() => editor.Dispose();

@@ -1,6 +1,7 @@
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Keyspaces;
+using static Pinyon.Resp.Commands.CollectionHandlers;
 
 namespace Pinyon.Resp.Commands;
 
@@ -9,51 +10,27 @@ namespace Pinyon.Resp.Commands;
 /// <param name="removalEvent">The event that reports removed fields.</param>
 internal sealed class FieldCommands(EntryType type, KeyspaceEvent removalEvent)
 {
-    /// <summary>Writes a stored field or value as a bulk string.</summary>
-    /// <exception cref="CacheException">The reply would become too large.</exception>
-    public static void WriteStored(ReadOnlySpan<byte> bytes, Keyspace keyspace, RespWriter reply)
-    {
-        keyspace.CheckReplyLength(reply, bytes.Length);
-        reply.WriteBulkString(bytes);
-    }
-
-    /// <summary>Reports the event of a committed change, and <c>del</c> if the change has removed the key.</summary>
-    public static void Notify(
-        HashCollection fields, KeyspaceEvent keyspaceEvent, ReadOnlySpan<byte> key, Keyspace keyspace)
-    {
-        keyspace.Notify(keyspaceEvent, key);
-        if (fields.Count == 0) keyspace.Notify(KeyspaceEvent.Del, key);
-    }
-
-    /// <summary>Stores a change and reports its events. Writes an error and returns false if it is refused.</summary>
-    public static bool TryCommit(
-        HashCollection fields, KeyspaceEvent keyspaceEvent, ReadOnlySpan<byte> key, Keyspace keyspace, RespWriter reply)
-    {
-        string? error = fields.Commit();
-        if (error is null) Notify(fields, keyspaceEvent, key, keyspace);
-        else reply.WriteError(error);
-        return error is null;
-    }
-
     public HashCollection Read(Keyspace keyspace, ReadOnlySpan<byte> key) =>
         HashCollection.Open(keyspace, key, type, OpenMode.Read);
 
     public HashCollection Edit(Keyspace keyspace, ReadOnlySpan<byte> key) =>
         HashCollection.Open(keyspace, key, type, OpenMode.Write);
 
-    public void Count(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+    public string? Count(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
         using HashCollection fields = Read(keyspace, arguments[1]);
         reply.WriteInteger(fields.Count);
+        return null;
     }
 
-    public void Contains(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+    public string? Contains(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
         using HashCollection fields = Read(keyspace, arguments[1]);
         reply.WriteInteger(fields.Contains(arguments[2]) ? 1 : 0);
+        return null;
     }
 
-    public void Remove(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+    public string? Remove(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
         using HashCollection fields = Edit(keyspace, arguments[1]);
         int removed = 0;
@@ -62,20 +39,16 @@ internal sealed class FieldCommands(EntryType type, KeyspaceEvent removalEvent)
             if (fields.Remove(arguments[i])) removed++;
         }
 
-        if (removed == 0 || TryCommit(fields, removalEvent, arguments[1], keyspace, reply)) reply.WriteInteger(removed);
+        reply.WriteInteger(removed);
+        return removed == 0 ? null : Commit(fields, removalEvent, arguments[1], keyspace);
     }
 
-    public void GetRandom(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+    public string? GetRandom(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
         bool hasCount = arguments.Count > 2;
         var count = new RandomCount(1, WithValues: false);
-        string? error = hasCount ? RandomCount.Parse(arguments, "WITHVALUES"u8, out count) : null;
-        if (type is EntryType.Set && arguments.Count > 3) error = RespErrors.Syntax;
-        if (error is not null)
-        {
-            reply.WriteError(error);
-            return;
-        }
+        if (type is EntryType.Set && arguments.Count > 3) return RespErrors.Syntax;
+        if (hasCount && RandomCount.Parse(arguments, "WITHVALUES"u8, out count) is { } error) return error;
 
         using HashCollection fields = Read(keyspace, arguments[1]);
         int[] indexes = count.PickIndexes(fields.Count);
@@ -90,39 +63,28 @@ internal sealed class FieldCommands(EntryType type, KeyspaceEvent removalEvent)
             WriteStored(item.Name, keyspace, reply);
             if (count.WithValues) WriteStored(item.Value, keyspace, reply);
         }
+
+        return null;
     }
 
-    public void Scan(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+    public string? Scan(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
-        if (ScanOptions.ParseCursor(arguments[2], out ulong cursor) is { } cursorError)
-        {
-            reply.WriteError(cursorError);
-            return;
-        }
+        if (ScanOptions.ParseCursor(arguments[2], out ulong cursor) is { } cursorError) return cursorError;
 
         // As in Redis, the options of a missing key's scan may be invalid.
         using HashCollection fields = Read(keyspace, arguments[1]);
-        if (ScanOptions.Parse(arguments, scansKeys: false, out ScanOptions options) is { } error && fields.Count > 0)
-        {
-            reply.WriteError(error);
-            return;
-        }
+        string? error = ScanOptions.Parse(arguments, scansKeys: false, out ScanOptions options);
+        if (error is not null && fields.Count > 0) return error;
 
         ItemRange page = fields.Scan(ref cursor, options.Count);
-        int matches = 0;
-        foreach (Item item in page)
-        {
-            if (options.Matches(item.Name)) matches++;
-        }
-
-        reply.WriteArrayHeader(2);
-        reply.WriteBulkString((long)cursor);
-        reply.WriteArrayHeader(type is EntryType.Hash ? 2 * matches : matches);
+        WriteScanHeader(page, cursor, options, withValues: type is EntryType.Hash, reply);
         foreach (Item item in page)
         {
             if (!options.Matches(item.Name)) continue;
             WriteStored(item.Name, keyspace, reply);
             if (type is EntryType.Hash) WriteStored(item.Value, keyspace, reply);
         }
+
+        return null;
     }
 }

@@ -3,7 +3,7 @@ using Pinyon.Resp.Codec;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
-using static Pinyon.Resp.Commands.FieldCommands;
+using static Pinyon.Resp.Commands.CollectionHandlers;
 using static Pinyon.Resp.Connections.CommandFlags;
 
 namespace Pinyon.Resp.Commands;
@@ -50,39 +50,33 @@ internal static class HashCommands
         {
             ReturnedItems = static _ => long.MaxValue,
         },
-        new DataCommand("hrandfield", -2, ReadOnly, "Returns random fields.", Hashes.GetRandom)
+        new DataCommand("hrandfield", -2, ReadOnly, "Returns random fields.", Handle(Hashes.GetRandom))
         {
             ReturnedItems = RandomCount.CountItems,
         },
-        new DataCommand("hscan", -3, ReadOnly, "Returns the next page of fields and their values.", Hashes.Scan)
+        new DataCommand("hscan", -3, ReadOnly, "Returns the next page of fields and values.", Handle(Hashes.Scan))
         {
             ReturnedItems = ScanOptions.CountItems,
         },
     ];
 
-    private static DataCommand Row(string name, int arity, CommandFlags flags, string summary, DataHandler handler) =>
-        new(name, arity, flags, summary, handler) { AccessesValue = true };
-
-    private static void Set(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+    private static string? Set(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
-        if (TrySet("hset", arguments, keyspace, reply, out int added)) reply.WriteInteger(added);
+        string? error = SetFields("hset", arguments, keyspace, out int added);
+        reply.WriteInteger(added);
+        return error;
     }
 
-    private static void SetAndConfirm(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+    private static string? SetAndConfirm(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
-        if (TrySet("hmset", arguments, keyspace, reply, out _)) reply.WriteOk();
+        reply.WriteOk();
+        return SetFields("hmset", arguments, keyspace, out _);
     }
 
-    // Returns false if it has written an error.
-    private static bool TrySet(
-        string commandName, CommandArguments arguments, Keyspace keyspace, RespWriter reply, out int added)
+    private static string? SetFields(string commandName, CommandArguments arguments, Keyspace keyspace, out int added)
     {
         added = 0;
-        if (arguments.Count % 2 == 1)
-        {
-            reply.WriteError(RespErrors.WrongArity(commandName));
-            return false;
-        }
+        if (arguments.Count % 2 == 1) return RespErrors.WrongArity(commandName);
 
         using HashCollection hash = Hashes.Edit(keyspace, arguments[1]);
         for (int i = 2; i < arguments.Count; i += 2)
@@ -90,31 +84,22 @@ internal static class HashCommands
             if (hash.Set(arguments[i], arguments[i + 1])) added++;
         }
 
-        return TryCommit(hash, SetEvent, arguments[1], keyspace, reply);
+        return Commit(hash, SetEvent, arguments[1], keyspace);
     }
 
-    private static void SetIfAbsent(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+    private static string? SetIfAbsent(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
         using HashCollection hash = Hashes.Edit(keyspace, arguments[1]);
-        if (hash.Contains(arguments[2]))
-        {
-            reply.WriteInteger(0);
-            return;
-        }
+        bool exists = hash.Contains(arguments[2]);
+        reply.WriteInteger(exists ? 0 : 1);
+        if (exists) return null;
 
         hash.Set(arguments[2], arguments[3]);
-        if (TryCommit(hash, SetEvent, arguments[1], keyspace, reply)) reply.WriteInteger(1);
+        return Commit(hash, SetEvent, arguments[1], keyspace);
     }
 
-    private static void IncrementBy(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+    private static string? IncrementBy(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
-        if (TryAdd(arguments, keyspace, out long sum) is { } error) reply.WriteError(error);
-        else reply.WriteInteger(sum);
-    }
-
-    private static string? TryAdd(CommandArguments arguments, Keyspace keyspace, out long sum)
-    {
-        sum = 0;
         if (!arguments.TryGetInt64(3, out long amount)) return RespErrors.NotInteger;
 
         using HashCollection hash = Hashes.Edit(keyspace, arguments[1]);
@@ -124,27 +109,18 @@ internal static class HashCommands
             return "ERR hash value is not an integer";
         }
 
-        sum = number + amount;
+        long sum = number + amount;
         if (sum != (Int128)number + amount) return CounterCommands.OverflowError;
 
         Span<byte> text = stackalloc byte[CounterCommands.MaxIntegerLength];
         sum.TryFormat(text, out int length, provider: CultureInfo.InvariantCulture);
         hash.Set(arguments[2], text[..length]);
-        if (hash.Commit() is { } error) return error;
-
-        keyspace.Notify(IncrementEvent, arguments[1]);
-        return null;
+        reply.WriteInteger(sum);
+        return Commit(hash, IncrementEvent, arguments[1], keyspace);
     }
 
-    private static void IncrementByFloat(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+    private static string? IncrementByFloat(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
-        if (TryAddFloat(arguments, keyspace, out byte[] sum) is { } error) reply.WriteError(error);
-        else reply.WriteBulkString(sum);
-    }
-
-    private static string? TryAddFloat(CommandArguments arguments, Keyspace keyspace, out byte[] sumText)
-    {
-        sumText = [];
         if (ExtendedFloat.Parse(arguments[3]) is not { } amount) return CounterCommands.NotFloatError;
         if (amount.IsInfinite) return "ERR value is NaN or Infinity";
 
@@ -155,18 +131,17 @@ internal static class HashCommands
         ExtendedFloat sum = number.Add(amount);
         if (sum.IsInfinite) return CounterCommands.InfiniteSumError;
 
-        sumText = sum.Format();
-        hash.Set(arguments[2], sumText);
-        if (hash.Commit() is { } error) return error;
-
-        keyspace.Notify(FloatIncrementEvent, arguments[1]);
-        return null;
+        byte[] text = sum.Format();
+        hash.Set(arguments[2], text);
+        reply.WriteBulkString(text);
+        return Commit(hash, FloatIncrementEvent, arguments[1], keyspace);
     }
 
-    private static void GetLength(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+    private static string? GetLength(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
         using HashCollection hash = Hashes.Read(keyspace, arguments[1]);
         reply.WriteInteger(hash.TryGet(arguments[2], out ReadOnlySpan<byte> value) ? value.Length : 0);
+        return null;
     }
 
     private static void Get(CommandArguments arguments, Keyspace keyspace, RespWriter reply)

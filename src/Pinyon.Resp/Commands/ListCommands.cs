@@ -2,14 +2,12 @@ using Pinyon.Resp.Codec;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
-using static Pinyon.Resp.Commands.FallibleHandlers;
-using static Pinyon.Resp.Commands.FieldCommands;
+using static Pinyon.Resp.Commands.CollectionHandlers;
 using static Pinyon.Resp.Connections.CommandFlags;
 
 namespace Pinyon.Resp.Commands;
 
 /// <summary>The commands on lists. The head of a list is its left end, and the tail its right end.</summary>
-/// <remarks>A handler writes its reply before it commits, so that a reply that is too large loses no element.</remarks>
 internal static class ListCommands
 {
     private const char EventClass = 'l';
@@ -61,9 +59,6 @@ internal static class ListCommands
         Row("lrem", 4, Write, "Removes matching elements.", Remove),
         Row("ltrim", 4, Write, "Removes the elements outside a range.", Trim),
     ];
-
-    private static DataCommand Row(string name, int arity, CommandFlags flags, string summary, Handler handler) =>
-        new(name, arity, flags, summary, Handle(handler)) { AccessesValue = true };
 
     private static DataCommand PushRow(string name, string summary, bool atTail, bool createsList) =>
         Row(name, -3, Write | DenyOom | Fast, summary,
@@ -306,14 +301,5 @@ internal static class ListCommands
     {
         last = 0;
         return arguments.TryGetInt64(2, out first) && arguments.TryGetInt64(3, out last);
-    }
-
-    // Stores a change and reports its events. Returns an error text if the change is refused.
-    private static string? Commit(ListCollection list, KeyspaceEvent change, ReadOnlySpan<byte> key, Keyspace keyspace)
-    {
-        if (list.Commit() is { } error) return error;
-        keyspace.Notify(change, key);
-        if (list.Count == 0) keyspace.Notify(KeyspaceEvent.Del, key);
-        return null;
     }
 }

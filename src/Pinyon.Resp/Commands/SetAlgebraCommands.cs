@@ -4,6 +4,7 @@ using Pinyon.Resp.Collections;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Transactions;
+using static Pinyon.Resp.Commands.CollectionHandlers;
 using static Pinyon.Resp.Commands.SetCommands;
 using static Pinyon.Resp.Connections.CommandFlags;
 
@@ -24,7 +25,7 @@ internal static class SetAlgebraCommands
         StoreRow("sunionstore", "Stores the union of sets.", Unite),
         StoreRow("sinterstore", "Stores the intersection of sets.", Intersect),
         StoreRow("sdiffstore", "Stores the members of a set that no other given set has.", Subtract),
-        new DataCommand("sintercard", -3, ReadOnly, "Counts the members of an intersection.", CountIntersection)
+        new DataCommand("sintercard", -3, ReadOnly, "Counts the members of an intersection.", Handle(CountCommon))
         {
             Keys = KeyPositions.Counted(1), AccessesValue = true,
         },
@@ -32,13 +33,13 @@ internal static class SetAlgebraCommands
 
     private static DataCommand ReadRow(string name, string summary, Operation operation)
     {
-        return new DataCommand(name, -2, ReadOnly, summary, Handle)
+        return new DataCommand(name, -2, ReadOnly, summary, Read)
         {
             Keys = KeyPositions.All,
             ReturnedItems = static _ => long.MaxValue,
         };
 
-        void Handle(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+        void Read(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
         {
             // The result is never committed, so its key does not matter.
             using var result = HashCollection.Open(keyspace, arguments[1], EntryType.Set, OpenMode.Replace);
@@ -50,7 +51,7 @@ internal static class SetAlgebraCommands
     private static DataCommand StoreRow(string name, string summary, Operation operation)
     {
         var storeEvent = new KeyspaceEvent(name, EventClass);
-        return new DataCommand(name, -3, Write | DenyOom, summary, Handle)
+        return new DataCommand(name, -3, Write | DenyOom, summary, Handle(Store))
         {
             Keys = KeyPositions.All,
             Target = TargetKey.First,
@@ -59,13 +60,11 @@ internal static class SetAlgebraCommands
             CopiedLength = static (_, length) => length,
         };
 
-        void Handle(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+        string? Store(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
         {
             using var result = HashCollection.Open(keyspace, arguments[1], EntryType.Set, OpenMode.Replace);
             operation(arguments, 2, keyspace, result);
-            if (result.Count == 0) keyspace.Delete(arguments[1]);
-            else if (!FieldCommands.TryCommit(result, storeEvent, arguments[1], keyspace, reply)) return;
-            reply.WriteInteger(result.Count);
+            return CommitResult(result, storeEvent, arguments[1], keyspace, reply);
         }
     }
 
@@ -94,19 +93,16 @@ internal static class SetAlgebraCommands
         AddSelected(set, selected, result, keyspace);
     }
 
-    private static void CountIntersection(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+    private static string? CountCommon(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
-        if (ParseCountArguments(arguments, out Range keys, out long limit) is { } error)
-        {
-            reply.WriteError(error);
-            return;
-        }
+        if (ParseCountArguments(arguments, out Range keys, out long limit) is { } error) return error;
 
         int smallest = FindSmallest(arguments, keys, keyspace);
         using HashCollection set = Sets.Read(keyspace, arguments[smallest]);
         BitArray selected = Select(set, smallest, arguments, keys, keyspace, isInOthers: true);
         int count = Enumerable.Range(0, selected.Length).Count(selected.Get);
         reply.WriteInteger(limit == 0 ? count : Math.Min(count, limit));
+        return null;
     }
 
     private static string? ParseCountArguments(CommandArguments arguments, out Range keys, out long limit)

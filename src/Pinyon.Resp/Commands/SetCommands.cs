@@ -2,7 +2,7 @@ using Pinyon.Resp.Codec;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
-using static Pinyon.Resp.Commands.FieldCommands;
+using static Pinyon.Resp.Commands.CollectionHandlers;
 using static Pinyon.Resp.Connections.CommandFlags;
 
 namespace Pinyon.Resp.Commands;
@@ -26,7 +26,7 @@ internal static class SetCommands
         Row("scard", 2, ReadOnly | Fast, "Counts the members.", Sets.Count),
         Row("sismember", 3, ReadOnly | Fast, "Returns whether a member exists.", Sets.Contains),
         Row("smismember", -3, ReadOnly | Fast, "Returns whether each of several members exists.", ContainsEach),
-        new DataCommand("smove", 4, Write | Fast, "Moves a member to another set.", Move)
+        new DataCommand("smove", 4, Write | Fast, "Moves a member to another set.", Handle(Move))
         {
             Keys = KeyPositions.Two, AccessesValue = true,
         },
@@ -34,15 +34,15 @@ internal static class SetCommands
         {
             ReturnedItems = static _ => long.MaxValue,
         },
-        new DataCommand("spop", -2, Write | Fast, "Removes random members and returns them.", Pop)
+        new DataCommand("spop", -2, Write | Fast, "Removes random members and returns them.", Handle(Pop))
         {
             ReturnedItems = RandomCount.CountItems, Permissions = RespPermissions.Read | RespPermissions.Write,
         },
-        new DataCommand("srandmember", -2, ReadOnly, "Returns random members.", Sets.GetRandom)
+        new DataCommand("srandmember", -2, ReadOnly, "Returns random members.", Handle(Sets.GetRandom))
         {
             ReturnedItems = RandomCount.CountItems,
         },
-        new DataCommand("sscan", -3, ReadOnly, "Returns the next page of members.", Sets.Scan)
+        new DataCommand("sscan", -3, ReadOnly, "Returns the next page of members.", Handle(Sets.Scan))
         {
             ReturnedItems = ScanOptions.CountItems,
         },
@@ -54,10 +54,7 @@ internal static class SetCommands
         foreach (Item member in set.All) WriteStored(member.Name, keyspace, reply);
     }
 
-    private static DataCommand Row(string name, int arity, CommandFlags flags, string summary, DataHandler handler) =>
-        new(name, arity, flags, summary, handler) { AccessesValue = true };
-
-    private static void Add(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+    private static string? Add(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
         using HashCollection set = Sets.Edit(keyspace, arguments[1]);
         int added = 0;
@@ -66,14 +63,16 @@ internal static class SetCommands
             if (set.Set(arguments[i])) added++;
         }
 
-        if (added == 0 || TryCommit(set, AddEvent, arguments[1], keyspace, reply)) reply.WriteInteger(added);
+        reply.WriteInteger(added);
+        return added == 0 ? null : Commit(set, AddEvent, arguments[1], keyspace);
     }
 
-    private static void ContainsEach(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+    private static string? ContainsEach(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
         using HashCollection set = Sets.Read(keyspace, arguments[1]);
         reply.WriteArrayHeader(arguments.Count - 2);
         for (int i = 2; i < arguments.Count; i++) reply.WriteInteger(set.Contains(arguments[i]) ? 1 : 0);
+        return null;
     }
 
     private static void GetAll(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
@@ -82,17 +81,12 @@ internal static class SetCommands
         WriteMembers(set, keyspace, reply);
     }
 
-    private static void Move(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
-    {
-        if (TryMove(arguments, keyspace, out bool isMember) is { } error) reply.WriteError(error);
-        else reply.WriteInteger(isMember ? 1 : 0);
-    }
-
-    private static string? TryMove(CommandArguments arguments, Keyspace keyspace, out bool isMember)
+    private static string? Move(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
         ReadOnlySpan<byte> member = arguments[3];
         using HashCollection source = Sets.Edit(keyspace, arguments[1]);
-        isMember = source.Contains(member);
+        bool isMember = source.Contains(member);
+        reply.WriteInteger(isMember ? 1 : 0);
         if (source.Count == 0 || arguments[1].SequenceEqual(arguments[2])) return null;
 
         using HashCollection target = Sets.Edit(keyspace, arguments[2]);
@@ -103,31 +97,24 @@ internal static class SetCommands
         if (isAdded && target.Commit() is { } targetError) return targetError;
 
         source.Remove(member);
-        string? error = source.Commit();
-        if (error is null) Notify(source, RemoveEvent, arguments[1], keyspace);
+        string? error = Commit(source, RemoveEvent, arguments[1], keyspace);
         if (isAdded) keyspace.Notify(AddEvent, arguments[2]);
         return error;
     }
 
-    private static void Pop(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
+    private static string? Pop(CommandArguments arguments, Keyspace keyspace, RespWriter reply)
     {
         long count = 1;
         bool hasCount = arguments.Count > 2;
-        string? error = hasCount ? CountArguments.ParsePositive(arguments, 2, out count) : null;
-        if (arguments.Count > 3) error = RespErrors.Syntax;
-        if (error is not null)
-        {
-            reply.WriteError(error);
-            return;
-        }
+        if (arguments.Count > 3) return RespErrors.Syntax;
+        if (hasCount && CountArguments.ParsePositive(arguments, 2, out count) is { } error) return error;
 
         // The reply is written before the commit, so that no member is lost if the reply is too large.
         using HashCollection set = Sets.Edit(keyspace, arguments[1]);
-        int replyStart = reply.Length;
         int popped = (int)Math.Min(count, set.Count);
         if (hasCount) reply.WriteSetHeader(popped);
         else if (popped == 0) reply.WriteNull();
-        if (popped == 0) return;
+        if (popped == 0) return null;
 
         for (int i = 0; i < popped; i++)
         {
@@ -136,13 +123,6 @@ internal static class SetCommands
             set.Remove(member);
         }
 
-        if (set.Commit() is { } refusal)
-        {
-            reply.Truncate(replyStart);
-            reply.WriteError(refusal);
-            return;
-        }
-
-        Notify(set, PopEvent, arguments[1], keyspace);
+        return Commit(set, PopEvent, arguments[1], keyspace);
     }
 }

@@ -2,8 +2,7 @@ using Pinyon.Resp.Codec;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
-using static Pinyon.Resp.Commands.FallibleHandlers;
-using static Pinyon.Resp.Commands.FieldCommands;
+using static Pinyon.Resp.Commands.CollectionHandlers;
 using static Pinyon.Resp.Connections.CommandFlags;
 
 namespace Pinyon.Resp.Commands;
@@ -41,30 +40,6 @@ internal static class SortedSetCommands
             ReturnedItems = ScanOptions.CountItems,
         },
     ];
-
-    /// <summary>Creates the row of a command that has one key and returns no members.</summary>
-    public static DataCommand Row(string name, int arity, CommandFlags flags, string summary, Handler handler) =>
-        new(name, arity, flags, summary, Handle(handler)) { AccessesValue = true };
-
-    /// <summary>Stores a change and reports its events. Returns an error text if the change is refused.</summary>
-    public static string? Commit(
-        SortedSetCollection set, KeyspaceEvent change, ReadOnlySpan<byte> key, Keyspace keyspace)
-    {
-        if (set.Commit() is { } error) return error;
-        keyspace.Notify(change, key);
-        if (set.Count == 0) keyspace.Notify(KeyspaceEvent.Del, key);
-        return null;
-    }
-
-    /// <summary>Finishes a command that stores a result, which deletes the key if the result is empty.</summary>
-    public static string? CommitResult(
-        SortedSetCollection result, KeyspaceEvent change, ReadOnlySpan<byte> key, Keyspace keyspace, RespWriter reply)
-    {
-        reply.WriteInteger(result.Count);
-        if (result.Count > 0) return Commit(result, change, key, keyspace);
-        keyspace.Delete(key);
-        return null;
-    }
 
     /// <summary>Writes an array of members in the given layout.</summary>
     public static void WriteMembers(ItemRange members, ScoreLayout layout, Keyspace keyspace, RespWriter reply)
@@ -193,15 +168,7 @@ internal static class SortedSetCommands
         if (error is not null && set.Count > 0) return error;
 
         ItemRange page = set.Scan(ref cursor, options.Count);
-        int matches = 0;
-        foreach (Item member in page)
-        {
-            if (options.Matches(member.Name)) matches++;
-        }
-
-        reply.WriteArrayHeader(2);
-        reply.WriteBulkString((long)cursor);
-        reply.WriteArrayHeader(2 * matches);
+        WriteScanHeader(page, cursor, options, withValues: true, reply);
         Span<byte> buffer = stackalloc byte[Scores.MaxTextLength];
         foreach (Item member in page)
         {

@@ -2,7 +2,7 @@ using Pinyon.Resp.Codec;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
-using static Pinyon.Resp.Commands.FallibleHandlers;
+using static Pinyon.Resp.Commands.CollectionHandlers;
 using static Pinyon.Resp.Commands.SortedSetCommands;
 using static Pinyon.Resp.Connections.CommandFlags;
 
