@@ -13,4 +13,11 @@ internal static class CollectionErrors
 
     public static CacheException TooLarge(int maxLength) => new(
         CacheFailure.TooLarge, $"A collection can have at most {maxLength} bytes. Divide it among several keys.");
+
+    /// <summary>Throws if a union, intersection or difference, which is built on the heap, is too long.</summary>
+    public static void ThrowIfResultTooLarge(long length, int maxLength)
+    {
+        if (length <= maxLength) return;
+        throw new CacheException(CacheFailure.TooLarge, $"The resulting set can have at most {maxLength} bytes.");
+    }
 }

@@ -13,6 +13,9 @@ internal readonly record struct RandomCount(long Count, bool WithValues)
 
     private const int CountIndex = 2;
 
+    /// <summary>A hash set tracks the picked positions only if at most one in this many is picked.</summary>
+    private const int SparseRatio = 32;
+
     [ThreadStatic]
     private static Random? _generator;
 
@@ -63,7 +66,25 @@ internal readonly record struct RandomCount(long Count, bool WithValues)
             return indexes;
         }
 
-        // Floyd's algorithm: each step extends the range by one position, and takes that position after a collision.
+        if (indexes.Length > size / SparseRatio) PickMany(indexes, size);
+        else PickFew(indexes, size);
+        Generator.Shuffle(indexes);
+        return indexes;
+    }
+
+    // Selection sampling (Knuth's Algorithm S) visits every position, but needs no memory.
+    private static void PickMany(int[] indexes, int size)
+    {
+        int picked = 0;
+        for (int position = 0; picked < indexes.Length; position++)
+        {
+            if (Generator.Next(size - position) < indexes.Length - picked) indexes[picked++] = position;
+        }
+    }
+
+    // Floyd's algorithm: each step extends the range by one position, and takes that position after a collision.
+    private static void PickFew(int[] indexes, int size)
+    {
         HashSet<int> picked = new(indexes.Length);
         for (int last = size - indexes.Length; last < size; last++)
         {
@@ -71,7 +92,5 @@ internal readonly record struct RandomCount(long Count, bool WithValues)
         }
 
         picked.CopyTo(indexes);
-        Generator.Shuffle(indexes);
-        return indexes;
     }
 }

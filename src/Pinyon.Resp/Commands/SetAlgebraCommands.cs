@@ -173,9 +173,7 @@ internal static class SetAlgebraCommands
     // Adds a member to a result whose members have the given total length so far.
     private static void Add(Item member, HashCollection result, Keyspace keyspace, ref long length)
     {
-        int maxLength = keyspace.View.MaxResultLength;
         if (result.Set(member.Name)) length += member.EncodedLength;
-        if (length <= maxLength) return;
-        throw new CacheException(CacheFailure.TooLarge, $"The resulting set can have at most {maxLength} bytes.");
+        CollectionErrors.ThrowIfResultTooLarge(length, keyspace.View.MaxResultLength);
     }
 }

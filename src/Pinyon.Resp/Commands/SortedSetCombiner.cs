@@ -16,6 +16,9 @@ internal ref struct SortedSetCombiner(CommandArguments arguments, Keyspace keysp
     private Source[] _sources = [];
     private Func<double, double, double> _aggregate = Sum;
 
+    /// <summary>The total length of the members and scores that have been added to the result.</summary>
+    private long _addedBytes;
+
     public bool WithScores { get; private set; }
 
     /// <summary>The option <c>LIMIT</c> of ZINTERCARD, or 0 for no limit.</summary>
@@ -43,7 +46,7 @@ internal ref struct SortedSetCombiner(CommandArguments arguments, Keyspace keysp
     /// <summary>Fills an empty sorted set with the result.</summary>
     /// <param name="result">Receives the members.</param>
     /// <param name="isStored">Whether the result is going to be stored, and must not have a negative zero.</param>
-    public readonly void Combine(SortedSetCollection result, bool isStored)
+    public void Combine(SortedSetCollection result, bool isStored)
     {
         // Redis starts with the smallest source too. The order determines how sums are rounded.
         Source[] sources = operation is SetOperation.Difference ? _sources : [.. _sources.OrderBy(each => each.Count)];
@@ -74,12 +77,15 @@ internal ref struct SortedSetCombiner(CommandArguments arguments, Keyspace keysp
         }
     }
 
-    private readonly void Unite(SortedSetCollection result, SourceReader members, double weight, bool isStored)
+    private void Unite(SortedSetCollection result, SourceReader members, double weight, bool isStored)
     {
         foreach (Item member in members.All)
         {
             double score = ZeroIfNaN(weight * members.GetScore(member));
             if (result.GetScore(member.Name) is { } total) score = _aggregate(total, score);
+            else _addedBytes += member.Name.Length + sizeof(double);
+
+            CollectionErrors.ThrowIfResultTooLarge(_addedBytes, keyspace.View.MaxResultLength);
             result.Set(member.Name, isStored ? Scores.Normalize(score) : score);
         }
     }
