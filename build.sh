@@ -43,7 +43,6 @@ native_cli() {
 native() {
     publish_native Pinyon.Server pinyon-server pinyon-server "$@"
     mv artifacts/native/publish/liblua54.* "$output"
-    cp src/Pinyon.Resp/Scripting/Lua/LICENSE-lua "$output"
     native_cli "$@"
 }
 

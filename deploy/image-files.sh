@@ -14,7 +14,7 @@ lua=$(dirname "$program")/liblua54.so
 install -D -t "$image/program" "$program" "$lua"
 install -d "$image/state/pinyon" "$system/var/lib/dpkg/status.d"
 install -D -m 644 LICENSE "$system/usr/share/doc/pinyon/copyright"
-install -D -m 644 "$(dirname "$program")/LICENSE-lua" "$system/usr/share/doc/lua/copyright"
+install -m 644 THIRD-PARTY-NOTICES "$system/usr/share/doc/pinyon"
 
 # The program loads OpenSSL and SQLite on demand, so ldd does not list them.
 directory=$(dirname "$(libraries_of "$program" | grep /libc.so)")

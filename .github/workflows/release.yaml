@@ -49,9 +49,11 @@ jobs:
           global-json-file: global.json
       - run: ./build.sh native
       - run: >-
-          tar --create --gzip --file "pinyon-server-linux-$ARCH.tar.gz" LICENSE
-          --directory artifacts/native pinyon-server liblua54.so LICENSE-lua
-      - run: tar --create --gzip --file "pinyon-linux-$ARCH.tar.gz" LICENSE --directory artifacts/native pinyon
+          tar --create --gzip --file "pinyon-server-linux-$ARCH.tar.gz" LICENSE THIRD-PARTY-NOTICES
+          --directory artifacts/native pinyon-server liblua54.so
+      - run: >-
+          tar --create --gzip --file "pinyon-linux-$ARCH.tar.gz" LICENSE THIRD-PARTY-NOTICES
+          --directory artifacts/native pinyon
       - run: docker build --file deploy/Containerfile --tag "pinyon:$ARCH" .
       - run: docker run --rm "pinyon:$ARCH" --version
       - run: docker save --output "image-$ARCH.tar" "pinyon:$ARCH"

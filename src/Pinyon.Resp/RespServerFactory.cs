@@ -82,7 +82,7 @@ internal static class RespServerFactory
         var locks = new ScriptLockTable(server.Time);
         ScriptEngine engine = server.Features.Set(new ScriptEngine(server));
         ScriptProcedure procedure = server.Features.Set(new ScriptProcedure(engine, cache, locks));
-        server.Features.Set(new ScriptExchange(server.Node, cache));
+        server.Features.Set(new ScriptExchange(server, cache));
         server.Node.Procedures.Register(ScriptProcedure.Name, procedure.Receive);
         server.Node.Procedures.Register(ScriptLockTable.ProcedureName, locks.Receive);
     }

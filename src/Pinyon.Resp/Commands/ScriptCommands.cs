@@ -4,6 +4,7 @@ using Pinyon.Resp.Execution;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting;
 using Pinyon.Resp.Scripting.Lua;
+using Pinyon.Resp.Tracking;
 using static Pinyon.Resp.Connections.CommandFlags;
 
 namespace Pinyon.Resp.Commands;
@@ -32,7 +33,7 @@ internal static class ScriptCommands
             Permissions = RespPermissions.Write,
             IsNodeWide = true,
         },
-        new SessionCommand("script|kill", 2, NoScript | Admin, "Stops the scripts of this node's clients.", Kill),
+        new AsyncSessionCommand("script|kill", 2, NoScript | Admin, "Stops the scripts of all nodes.", KillAsync),
     ];
 
     private static AsyncSessionCommand DefineEval(string name, CommandFlags access, bool isSha, string summary) =>
@@ -41,7 +42,28 @@ internal static class ScriptCommands
         {
             Keys = KeyPositions.Counted(KeyCountIndex),
             Permissions = RespPermissions.Read,
+            TryComplete = (session, arguments, reply) =>
+                TryEvalLocally(session, arguments, reply, isSha, isReadOnly: access is ReadOnly),
         };
+
+    // Runs a short script that this node knows, on keys that this node owns.
+    private static bool TryEvalLocally(
+        RespSession session, CommandArguments arguments, RespWriter reply, bool isSha, bool isReadOnly)
+    {
+        RespServer server = session.Server;
+        if (arguments.Encoded.Length > ScriptProcedure.MaxCallBytes) return false;
+        if (FindKeyError(arguments, server.Options) is not null) return false;
+        if (session.Features.Get<TrackingClient>() is not null) return false;
+        ScriptCache cache = GetExchange(session).Cache;
+        if ((isSha ? cache.Find(arguments[1]) : cache.FindBySource(arguments[1])) is not { } script) return false;
+
+        ScriptCall call = CreateCall(session, script, arguments, isReadOnly);
+        ScriptProcedure procedure = server.Features.GetRequired<ScriptProcedure>();
+        CacheGroup group = server.Node.GetGroup(session.GroupName);
+        if (procedure.TryRunLocally(group, call, arguments) is not (ScriptOutcome.Completed, var result)) return false;
+        WriteResult(result.Span, reply);
+        return true;
+    }
 
     private static async ValueTask EvalAsync(
         RespSession session, StoredCommand command, RespWriter reply, bool isSha, bool isReadOnly)
@@ -49,19 +71,12 @@ internal static class ScriptCommands
         ReadOnlyMemory<byte> result;
         try
         {
-            CheckKeys(command.Arguments, session.Server.Options);
+            if (FindKeyError(command.Arguments, session.Server.Options) is { } error) throw new ScriptException(error);
             Script script = isSha
-                ? await GetExchange(session).FindAsync(command.Arguments.Quote(1))
+                ? await GetExchange(session).FindAsync(command[1])
                     ?? throw new ScriptException("NOSCRIPT No matching script. Please use EVAL.")
-                : GetExchange(session).Cache.Add(Compile(session, command[1].Span));
-
-            bool mayWrite = session.Grant?.AllowsGroup(session.GroupName, RespPermissions.Write) is true;
-            var call = new ScriptCall(
-                script,
-                ScriptProcedure.GetKeys(command.Arguments),
-                mayWrite ? RespPermissions.Read | RespPermissions.Write : RespPermissions.Read,
-                isReadOnly || script.IsReadOnly,
-                session.Protocol);
+                : await CompileAsync(session, command[1]);
+            ScriptCall call = CreateCall(session, script, command.Arguments, isReadOnly);
             result = await new ScriptExecutor(session, call, command).RunAsync();
         }
         catch (ScriptException exception)
@@ -70,43 +85,68 @@ internal static class ScriptCommands
             return;
         }
 
-        await ValueReplies.CopyReplyAsync(session, result, reply);
+        // While a slow client reads the result, either the command's reservation or the output's budget must count it.
+        if (result.Length <= session.Memory.ValueBytes) await ValueReplies.CopyReplyAsync(session, result, reply);
+        else if (reply.Buffer.TryEnsureFree(result.Length, result.Length)) WriteResult(result.Span, reply);
+        else reply.WriteError("ERR The script has run, but the node has no memory for its reply");
     }
 
-    private static void CheckKeys(CommandArguments arguments, RespOptions options)
+    private static void WriteResult(ReadOnlySpan<byte> result, RespWriter reply)
     {
-        if (!arguments.TryGetInt64(KeyCountIndex, out long count)) throw new ScriptException(RespErrors.NotInteger);
-        if (count < 0) throw new ScriptException("ERR Number of keys can't be negative");
+        reply.WriteRaw(result);
+        if (result[0] == '-') reply.CountError();
+    }
+
+    private static ScriptCall CreateCall(
+        RespSession session, Script script, CommandArguments arguments, bool isReadOnly)
+    {
+        bool mayWrite = session.Grant?.AllowsGroup(session.GroupName, RespPermissions.Write) is true;
+        return new ScriptCall(
+            script,
+            ScriptProcedure.GetKeys(arguments),
+            mayWrite ? RespPermissions.Read | RespPermissions.Write : RespPermissions.Read,
+            isReadOnly || script.IsReadOnly,
+            session.Protocol);
+    }
+
+    private static string? FindKeyError(CommandArguments arguments, RespOptions options)
+    {
+        if (!arguments.TryGetInt64(KeyCountIndex, out long count)) return RespErrors.NotInteger;
+        if (count < 0) return "ERR Number of keys can't be negative";
         if (count > arguments.Count - ScriptCall.FirstKeyIndex)
         {
-            throw new ScriptException("ERR Number of keys can't be greater than number of args");
+            return "ERR Number of keys can't be greater than number of args";
         }
 
-        int maxKeys = options.MaxTransactionKeys;
-        if (count > maxKeys) throw new ScriptException(KeyspaceErrors.TooManyKeys(maxKeys));
+        if (count > options.MaxTransactionKeys) return KeyspaceErrors.TooManyKeys(options.MaxTransactionKeys);
         for (int i = ScriptCall.FirstKeyIndex; i < ScriptCall.FirstKeyIndex + count; i++)
         {
-            if (arguments[i].Length > CacheKey.MaxLength) throw new ScriptException(KeyspaceErrors.KeyTooLong);
+            if (arguments[i].Length > CacheKey.MaxLength) return KeyspaceErrors.KeyTooLong;
         }
+
+        return null;
     }
 
-    private static Script Compile(RespSession session, ReadOnlySpan<byte> source)
+    // Adds a valid script to this node's cache.
+    private static async ValueTask<Script> CompileAsync(RespSession session, ReadOnlyMemory<byte> source)
     {
         if (source.Length > Script.MaxBytes)
         {
             throw new ScriptException($"ERR a script can have at most {Script.MaxBytes} bytes");
         }
 
-        Script script = GetExchange(session).Cache.FindOrCreate(source);
-        string? error = session.Server.Features.GetRequired<ScriptEngine>().FindSyntaxError(script);
-        return error is null ? script : throw new ScriptException(error);
+        ScriptCache cache = GetExchange(session).Cache;
+        if (cache.FindBySource(source.Span) is { } known) return known;
+        var script = new Script(source.ToArray());
+        string? error = await session.Server.Features.GetRequired<ScriptEngine>().FindSyntaxErrorAsync(script);
+        return error is null ? cache.Add(script) : throw new ScriptException(error);
     }
 
     private static async ValueTask LoadAsync(RespSession session, StoredCommand command, RespWriter reply)
     {
         try
         {
-            Script script = Compile(session, command[2].Span);
+            Script script = await CompileAsync(session, command[2]);
             await GetExchange(session).AddAsync(script);
             reply.WriteBulkString(script.Sha);
         }
@@ -122,7 +162,7 @@ internal static class ScriptCommands
         for (int i = 2; i < command.Count; i++)
         {
             session.Closed.ThrowIfCancellationRequested();
-            reply.WriteInteger(await GetExchange(session).FindAsync(command.Arguments.Quote(i)) is null ? 0 : 1);
+            reply.WriteInteger(await GetExchange(session).FindAsync(command[i]) is null ? 0 : 1);
         }
     }
 
@@ -138,14 +178,10 @@ internal static class ScriptCommands
         reply.WriteOk();
     }
 
-    private static void Kill(RespSession session, CommandArguments arguments, RespWriter reply)
+    private static async ValueTask KillAsync(RespSession session, StoredCommand command, RespWriter reply)
     {
-        ScriptExecutor[] running =
-            [.. session.Server.Sessions.Select(each => each.Features.Get<ScriptExecutor>()).OfType<ScriptExecutor>()];
-        int killed = running.Count(static script => script.TryKill());
-        if (killed > 0) reply.WriteOk();
-        else if (running.Length == 0) reply.WriteError("NOTBUSY No scripts in execution right now.");
-        else reply.WriteError("UNKILLABLE The script has already written. It ends at its time limit.");
+        if (await GetExchange(session).KillAsync() is { } error) reply.WriteError(error);
+        else reply.WriteOk();
     }
 
     private static ScriptExchange GetExchange(RespSession session) =>

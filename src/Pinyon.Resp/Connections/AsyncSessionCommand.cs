@@ -1,3 +1,5 @@
+using Pinyon.Resp.Codec;
+
 namespace Pinyon.Resp.Connections;
 
 /// <summary>A command without keys that may have to wait, such as one that asks every member.</summary>
@@ -6,4 +8,10 @@ internal sealed class AsyncSessionCommand(
     : Command(name, arity, flags, summary)
 {
     public AsyncSessionHandler Handler => handler;
+
+    /// <summary>
+    /// Tries to complete a call without waiting, before the call is copied for <see cref="Handler"/>. If the function
+    /// returns false, it has changed and written nothing.
+    /// </summary>
+    public Func<RespSession, CommandArguments, RespWriter, bool>? TryComplete { get; init; }
 }

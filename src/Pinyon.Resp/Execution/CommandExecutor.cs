@@ -115,15 +115,18 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 
     private void ExecuteSessionCommand(Command command, CommandArguments arguments, RespWriter output)
     {
-        if (command is AsyncSessionCommand asynchronous)
+        long startedAt = _recorder.GetTimestamp();
+        long errorCount = output.ErrorCount;
+        if (command is not AsyncSessionCommand asynchronous)
+        {
+            ((SessionCommand)command).Handler(session, arguments, output);
+        }
+        else if (asynchronous.TryComplete?.Invoke(session, arguments, output) is not true)
         {
             _barrier = new Barrier(command, asynchronous.Handler, session.Store(arguments));
             return;
         }
 
-        long startedAt = _recorder.GetTimestamp();
-        long errorCount = output.ErrorCount;
-        ((SessionCommand)command).Handler(session, arguments, output);
         _recorder.Record(command, arguments, startedAt, isError: output.ErrorCount != errorCount);
     }
 

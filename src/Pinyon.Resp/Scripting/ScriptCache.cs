@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Text;
 using Pinyon.Resp.Scripting.Lua;
 
 namespace Pinyon.Resp.Scripting;
@@ -6,6 +7,9 @@ namespace Pinyon.Resp.Scripting;
 /// <summary>The scripts that this node knows, by their SHA-1. When the cache is full, the oldest are removed.</summary>
 internal sealed class ScriptCache(long maxBytes)
 {
+    /// <summary>The number of hexadecimal digits in a SHA-1.</summary>
+    public const int ShaLength = 40;
+
     private const int BytesPerScript = 256;
 
     private readonly ConcurrentDictionary<string, Script> _scripts = new(StringComparer.OrdinalIgnoreCase);
@@ -13,13 +17,19 @@ internal sealed class ScriptCache(long maxBytes)
     private readonly Lock _lock = new();
     private long _bytes;
 
-    public Script? Find(string sha) => _scripts.GetValueOrDefault(sha);
+    public int Count => _scripts.Count;
 
-    /// <summary>Returns the cached script with the given source, or a new one that is not cached yet.</summary>
-    public Script FindOrCreate(ReadOnlySpan<byte> source) =>
-        Find(Script.ComputeSha(source)) ?? new Script(source.ToArray());
+    public Script? Find(ReadOnlySpan<byte> sha)
+    {
+        if (sha.Length != ShaLength) return null;
+        Span<char> digits = stackalloc char[ShaLength];
+        Encoding.Latin1.GetChars(sha, digits);
+        return _scripts.GetAlternateLookup<ReadOnlySpan<char>>().TryGetValue(digits, out Script? found) ? found : null;
+    }
 
-    public Script Add(ReadOnlySpan<byte> source) => Add(FindOrCreate(source));
+    public Script? FindBySource(ReadOnlySpan<byte> source) => _scripts.GetValueOrDefault(Script.ComputeSha(source));
+
+    public Script Add(ReadOnlySpan<byte> source) => FindBySource(source) ?? Add(new Script(source.ToArray()));
 
     public Script Add(Script script)
     {

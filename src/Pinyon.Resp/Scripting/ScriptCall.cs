@@ -1,6 +1,7 @@
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Scripting.Lua;
+using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Scripting;
 
@@ -19,6 +20,8 @@ internal sealed record ScriptCall(
     private const int MaxScannedKeys = 8;
 
     private HashSet<CacheKey>? _keySet;
+
+    public TransactionKind Kind => IsReadOnly ? TransactionKind.ReadOnly : TransactionKind.Update;
 
     public bool Declares(ReadOnlySpan<byte> key)
     {

@@ -17,6 +17,7 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
     private static readonly TimeSpan LogInterval = TimeSpan.FromMilliseconds(100);
 
     private readonly Stack<LuaState> _idle = [];
+    private readonly SemaphoreSlim _turns = new(Math.Max(Environment.ProcessorCount / 2, 1));
     private readonly Lock _lock = new();
     private readonly ILogger _logger = server.Logger;
     private long? _lastLogAt;
@@ -40,6 +41,24 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
     public bool AllowsRouting { get; set; } = true;
 
     public void CountRoutedCall() => Interlocked.Increment(ref _routedCalls);
+
+    /// <summary>
+    /// Runs work that can take longer than a time slice. The work leaves the caller's thread, and all such work uses at
+    /// most half of the processors, so that the thread pool keeps serving other clients and members.
+    /// </summary>
+    public async ValueTask<T> RunInTurnAsync<T>(Func<T> work)
+    {
+        await Task.Yield();
+        await _turns.WaitAsync(CancellationToken.None);
+        try
+        {
+            return work();
+        }
+        finally
+        {
+            _turns.Release();
+        }
+    }
 
     /// <exception cref="ScriptException">Lua's native library is missing.</exception>
     public LuaState Rent()
@@ -71,13 +90,13 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
     }
 
     /// <summary>Returns the compiler's error for a script, or null if the script is valid.</summary>
-    public string? FindSyntaxError(Script script)
+    public ValueTask<string?> FindSyntaxErrorAsync(Script script) => RunInTurnAsync(() =>
     {
         LuaState state = Rent();
-        string? error = state.Prepare(script);
+        string? error = state.Prepare(script, isBrief: false);
         Return(state);
         return error;
-    }
+    });
 
     public void Dispose()
     {

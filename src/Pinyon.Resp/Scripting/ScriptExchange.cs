@@ -1,28 +1,33 @@
 using System.Text;
 using Pinyon.PubSub;
+using Pinyon.Resp.Connections;
 using Pinyon.Resp.Scripting.Lua;
 
 namespace Pinyon.Resp.Scripting;
 
-/// <summary>Shares the <see cref="ScriptCache"/> with other members, through an internal channel.</summary>
+/// <summary>Shares the <see cref="ScriptCache"/> and SCRIPT KILL with other members, on an internal channel.</summary>
 /// <remarks>A member that misses a message lacks a script, for which clients get NOSCRIPT and load it again.</remarks>
 internal sealed class ScriptExchange : IDisposable
 {
     /// <summary>The maximum length of a script that is sent to other members.</summary>
     public const int MaxSharedBytes = PubSubService.MaxMessageBytes - 1024;
 
-    private const int ShaLength = 40;
+    private const int ShaLength = ScriptCache.ShaLength;
 
     private static readonly CacheKey Channel = new("pinyon.scripts");
 
+    private readonly RespServer _server;
     private readonly PinyonNode _node;
     private readonly IDisposable _subscription;
+    private int _killedAnswers;
+    private int _unkillableAnswers;
 
-    public ScriptExchange(PinyonNode node, ScriptCache cache)
+    public ScriptExchange(RespServer server, ScriptCache cache)
     {
-        _node = node;
+        _server = server;
+        _node = server.Node;
         Cache = cache;
-        _subscription = node.Channels.Subscribe(Channel, ReceiveAsync);
+        _subscription = _node.Channels.Subscribe(Channel, ReceiveAsync);
     }
 
     /// <summary>The first byte of a message.</summary>
@@ -34,6 +39,15 @@ internal sealed class ScriptExchange : IDisposable
         /// <summary>A SHA-1 follows, and the name of the member that needs the script.</summary>
         Request,
         Flush,
+
+        /// <summary>The name of the member that has received SCRIPT KILL follows.</summary>
+        Kill,
+
+        /// <summary>Answers <see cref="Kill"/>: a script was stopped.</summary>
+        Killed,
+
+        /// <summary>Answers <see cref="Kill"/>: all running scripts have already written.</summary>
+        Unkillable,
     }
 
     public ScriptCache Cache { get; }
@@ -44,12 +58,25 @@ internal sealed class ScriptExchange : IDisposable
         : BroadcastAsync([(byte)Kind.Add, .. script.Source]);
 
     /// <summary>Returns a script from this node's cache, or else from another member's. Null if none has it.</summary>
-    public async ValueTask<Script?> FindAsync(string sha)
+    public async ValueTask<Script?> FindAsync(ReadOnlyMemory<byte> sha)
     {
-        if (Cache.Find(sha) is { } script) return script;
-        if (sha.Length != ShaLength || !Ascii.IsValid(sha)) return null;
-        await BroadcastAsync([(byte)Kind.Request, .. Encoding.UTF8.GetBytes(sha + _node.View.Self.Name)]);
-        return Cache.Find(sha);
+        if (Cache.Find(sha.Span) is { } script) return script;
+        if (sha.Length != ShaLength) return null;
+        await BroadcastAsync([(byte)Kind.Request, .. sha.Span, .. Encoding.UTF8.GetBytes(_node.View.Self.Name)]);
+        return Cache.Find(sha.Span);
+    }
+
+    /// <summary>Stops the scripts of all reachable members. Returns an error reply if none was stopped.</summary>
+    public async ValueTask<string?> KillAsync()
+    {
+        // A member answers before it confirms the broadcast. Concurrent calls see each other's answers.
+        int killed = Volatile.Read(ref _killedAnswers);
+        int unkillable = Volatile.Read(ref _unkillableAnswers);
+        await BroadcastAsync([(byte)Kind.Kill, .. Encoding.UTF8.GetBytes(_node.View.Self.Name)]);
+        if (Volatile.Read(ref _killedAnswers) != killed) return null;
+        return Volatile.Read(ref _unkillableAnswers) == unkillable
+            ? "NOTBUSY No scripts in execution right now."
+            : "UNKILLABLE The script has already written. It ends at its time limit.";
     }
 
     /// <summary>Empties the caches of all reachable members.</summary>
@@ -69,16 +96,48 @@ internal sealed class ScriptExchange : IDisposable
         }
     }
 
-    private async Task ReceiveAsync(ReadOnlyMemory<byte> message)
+    private Task ReceiveAsync(ReadOnlyMemory<byte> message)
     {
-        if (message.Span is [(byte)Kind.Add, ..]) Cache.Add(message.Span[1..]);
-        if (message.Span is [(byte)Kind.Flush]) Cache.Clear();
-        if (message.Span is not [(byte)Kind.Request, ..] || message.Length <= ShaLength) return;
+        switch (message.Span)
+        {
+            case [(byte)Kind.Add, .. var source]:
+                Cache.Add(source);
+                break;
+            case [(byte)Kind.Request, .. var request] when request.Length > ShaLength:
+                if (Cache.Find(request[..ShaLength]) is not { Source.Length: <= MaxSharedBytes } script) break;
+                return AnswerAsync(request[ShaLength..], [(byte)Kind.Add, .. script.Source]);
+            case [(byte)Kind.Flush]:
+                Cache.Clear();
+                break;
+            case [(byte)Kind.Kill, .. var member] when KillOwnScripts() is { } answer:
+                return AnswerAsync(member, [(byte)answer]);
+            case [(byte)Kind.Killed]:
+                Interlocked.Increment(ref _killedAnswers);
+                break;
+            case [(byte)Kind.Unkillable]:
+                Interlocked.Increment(ref _unkillableAnswers);
+                break;
+        }
 
-        Script? script = Cache.Find(Encoding.ASCII.GetString(message.Span.Slice(1, ShaLength)));
-        string member = Encoding.UTF8.GetString(message.Span[(1 + ShaLength)..]);
-        if (script is not { Source.Length: <= MaxSharedBytes } || _node.View.FindLink(member) is not { } link) return;
-        byte[] answer = [(byte)Kind.Add, .. script.Source];
-        await _node.Channels.SendAsync(link, Channel, answer, CancellationToken.None);
+        return Task.CompletedTask;
+    }
+
+    // Returns null if no client of this node is running a script.
+    private Kind? KillOwnScripts()
+    {
+        ScriptExecutor[] running =
+            [.. _server.Sessions.Select(static each => each.Features.Get<ScriptExecutor>()).OfType<ScriptExecutor>()];
+        if (running.Length == 0) return null;
+        int killed = running.Count(static script => script.TryKill());
+        return killed > 0 ? Kind.Killed : Kind.Unkillable;
+    }
+
+    private Task AnswerAsync(ReadOnlySpan<byte> memberName, byte[] answer)
+    {
+        string member = Encoding.UTF8.GetString(memberName);
+        if (member == _node.View.Self.Name) return ReceiveAsync(answer);
+        return _node.View.FindLink(member) is { } link
+            ? _node.Channels.SendAsync(link, Channel, answer, CancellationToken.None)
+            : Task.CompletedTask;
     }
 }

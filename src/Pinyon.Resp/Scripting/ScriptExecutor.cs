@@ -37,8 +37,6 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
     private volatile bool _isKilled;
     private volatile bool _hasWritten;
 
-    private TransactionKind Kind => call.IsReadOnly ? TransactionKind.ReadOnly : TransactionKind.Update;
-
     private TimeSpan RemainingTime => _server.Options.ScriptTimeout - _server.Time.GetElapsedTime(_startedAt);
 
     /// <summary>Stops the script after its current time slice, unless it has already written.</summary>
@@ -55,9 +53,16 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
             await _tracker.OnReadingAsync(DeclaredKeys, command.Arguments);
         }
 
-        // 1. Run a short script at the owner of its keys, while they are locked.
+        // 1. Run a short script at the owner of its keys, while they are locked. Wait for a long script without taking
+        // its kind of lock, or else all scripts on a busy key would keep forcing each other into step 2.
         ScriptProcedure procedure = _server.Features.GetRequired<ScriptProcedure>();
-        (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) = await procedure.RunAsync(_group, Kind, call, command);
+        (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) = await procedure.RunAsync(_group, call, command);
+        while (outcome is ScriptOutcome.Locked)
+        {
+            await ScriptLockClient.WaitToRetryAsync(_server.Time, _startedAt, _server.Options.ScriptTimeout);
+            (outcome, reply) = await procedure.RunAsync(_group, call, command);
+        }
+
         if (outcome is ScriptOutcome.Completed) return reply;
 
         // 2. Exclude other scripts from the keys, and run the script on a snapshot of them.
@@ -66,9 +71,11 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         try
         {
             session.Features.Set(this);
-            await locks.AcquireAsync();
-            hasPermit = await TryTakePermitAsync();
-            if (!hasPermit) throw new CacheException(CacheFailure.Busy, "Too many long scripts are running.");
+            await locks.AcquireAsync(_startedAt);
+
+            // The wait needs no timeout, because all scripts ahead of this one end at their time limits.
+            await _engine.Permits.WaitAsync(CancellationToken.None);
+            hasPermit = true;
             if (outcome is not ScriptOutcome.NeedsRouting && call.Keys.Length > 0)
             {
                 reply = await RunOnSnapshotAsync();
@@ -86,21 +93,10 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         }
     }
 
-    private async ValueTask<bool> TryTakePermitAsync()
-    {
-        while (!await _engine.Permits.WaitAsync(0, CancellationToken.None))
-        {
-            if (RemainingTime <= TimeSpan.Zero) return false;
-            await Task.Delay(ScriptLockClient.RetryDelay, _server.Time, CancellationToken.None);
-        }
-
-        return true;
-    }
-
     private ValueTask<ReadOnlyMemory<byte>> RunOnSnapshotAsync() =>
         _server.Features.GetRequired<RespProcedure>().Snapshots.RunAsync(
             new SnapshotClient(_group, session) { PrefersOneTransaction = true },
-            Kind,
+            call.Kind,
             call.Keys,
             call.Keys.ToHashSet(),
             RunSlicesAsync,
@@ -109,20 +105,16 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
     // Returns nothing, and discards the snapshot's changes, if a command cannot run on the snapshot.
     private async ValueTask<ReadOnlyMemory<byte>> RunSlicesAsync(SnapshotView? snapshot)
     {
-        using var run = new ScriptRun(_engine, call, command.Arguments, _server.Buffers);
+        using ScriptRun run = await _engine.RunInTurnAsync(
+            () => new ScriptRun(_engine, call, command.Arguments, isBrief: false));
         snapshot?.MaxAddedBytes = _engine.Memory.MaxBytes / SnapshotsPerBudget;
+        Func<LuaStep> runSlice = () => run.RunSlice(snapshot, snapshot);
         for (int slice = 1; ; slice++)
         {
-            if (_isKilled) throw new ScriptException("ERR Script killed by user with SCRIPT KILL...");
-            if (RemainingTime <= TimeSpan.Zero)
-            {
-                throw new ScriptException(
-                    $"ERR Script killed: it has exceeded {_server.Options.ScriptTimeout.TotalMilliseconds:F0} ms");
-            }
-
-            LuaStep step = run.RunSlice(snapshot, snapshot);
+            ThrowIfStopped();
+            LuaStep step = await _engine.RunInTurnAsync(runSlice);
+            if (step is LuaStep.Ended) return run.Result;
             if (step is LuaStep.Called && !_engine.AllowsRouting) throw new ScriptException(RoutingForbidden);
-            if (step is LuaStep.Ended) return run.GetResult();
             if (step is LuaStep.Called && snapshot is not null)
             {
                 snapshot.DiscardChanges();
@@ -134,11 +126,15 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
             {
                 await Task.Delay(TimeSpan.FromMilliseconds(1), _server.Time, CancellationToken.None);
             }
-            else
-            {
-                await Task.Yield();
-            }
         }
+    }
+
+    private void ThrowIfStopped()
+    {
+        if (_isKilled) throw new ScriptException("ERR Script killed by user with SCRIPT KILL...");
+        if (RemainingTime > TimeSpan.Zero) return;
+        double limit = _server.Options.ScriptTimeout.TotalMilliseconds;
+        throw new ScriptException($"ERR Script killed: it has exceeded {limit:F0} ms");
     }
 
     private async ValueTask RouteAsync(Command row, StoredCommand inner, RespWriter reply)
@@ -149,6 +145,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
             return;
         }
 
+        ThrowIfStopped();
         _engine.CountRoutedCall();
         _hasWritten |= row.Has(CommandFlags.Write);
         if (row is not DataCommand data || !CanSend(data, inner.Arguments))

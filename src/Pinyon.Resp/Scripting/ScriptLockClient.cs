@@ -11,18 +11,28 @@ namespace Pinyon.Resp.Scripting;
 /// </remarks>
 internal sealed class ScriptLockClient(CacheGroup group, CacheKey[] keys, TimeProvider time, TimeSpan timeout)
 {
-    /// <summary>The time between two attempts to take a lock.</summary>
-    public static readonly TimeSpan RetryDelay = TimeSpan.FromMilliseconds(2);
+    private const int MinRetryMilliseconds = 1;
+    private const int MaxRetryMilliseconds = 50;
 
     private readonly Guid _token = Guid.NewGuid();
     private readonly CacheKey[][] _slots =
         [.. keys.GroupBy(key => group.GetSlot(key)).OrderBy(static slot => slot.Key).Select(Enumerable.ToArray)];
 
+    /// <summary>Waits before the next attempt on locked keys, and the longer, the longer they were locked.</summary>
+    /// <exception cref="CacheException">The keys have stayed locked for the whole timeout.</exception>
+    public static Task WaitToRetryAsync(TimeProvider time, long startedAt, TimeSpan timeout)
+    {
+        TimeSpan waited = time.GetElapsedTime(startedAt);
+        double delay = Math.Clamp(waited.TotalMilliseconds / 8, MinRetryMilliseconds, MaxRetryMilliseconds);
+        return waited < timeout
+            ? Task.Delay(TimeSpan.FromMilliseconds(delay), time, CancellationToken.None)
+            : throw new CacheException(CacheFailure.Busy, "Other scripts kept the keys locked. Nothing was written.");
+    }
+
     /// <summary>Takes the locks. They expire after twice the timeout, which leaves time to write the changes.</summary>
     /// <exception cref="CacheException">An owner failed, or the keys stayed locked for the whole timeout.</exception>
-    public async ValueTask AcquireAsync()
+    public async ValueTask AcquireAsync(long startedAt)
     {
-        long startedAt = time.GetTimestamp();
         for (CacheKey[][] missing = _slots; missing.Length > 0;)
         {
             int refused = Array.FindIndex(await SendAsync(missing, 2 * timeout), IsRefused);
@@ -30,12 +40,7 @@ internal sealed class ScriptLockClient(CacheGroup group, CacheKey[] keys, TimePr
 
             missing = missing[refused..];
             await SendAsync(missing[1..], TimeSpan.Zero);
-            if (time.GetElapsedTime(startedAt) >= timeout)
-            {
-                throw new CacheException(CacheFailure.Busy, "Other scripts kept the keys locked. Nothing was written.");
-            }
-
-            await Task.Delay(RetryDelay, time, CancellationToken.None);
+            await WaitToRetryAsync(time, startedAt, timeout);
         }
     }
 

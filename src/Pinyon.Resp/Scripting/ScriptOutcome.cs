@@ -5,9 +5,12 @@ internal enum ScriptOutcome : byte
 {
     Completed,
 
-    /// <summary>The script is too long or too large, or its keys are locked. Nothing was written.</summary>
+    /// <summary>The script is too long or too large, or its keys have several owners. Nothing was written.</summary>
     NeedsSnapshot,
 
     /// <summary>The script needs more than its declared keys. Nothing was written.</summary>
     NeedsRouting,
+
+    /// <summary>A long script has locked one of the keys. The script has not started.</summary>
+    Locked,
 }

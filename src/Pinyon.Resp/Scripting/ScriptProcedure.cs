@@ -22,29 +22,27 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
     public const int MaxCallBytes = 48 << 10;
 
     private const int HeaderBytes = 3;
-    private const int ShaBytes = 40;
+    private const int ShaBytes = ScriptCache.ShaLength;
 
-    /// <summary>Allows only buffers that need no reservation.</summary>
-    private readonly BufferBudget _smallBuffers = new(0);
+    /// <summary>Makes the attempt on this node. Returns null if this node cannot lock the keys at once.</summary>
+    public (ScriptOutcome Outcome, ReadOnlyMemory<byte> Reply)? TryRunLocally(
+        CacheGroup group, ScriptCall call, CommandArguments arguments)
+    {
+        int callBytes = arguments.Encoded.Length + call.Script.Source.Length;
+        if (callBytes > MaxCallBytes) return (ScriptOutcome.NeedsSnapshot, default);
+
+        using Transaction transaction = group.CreateTransaction(call.Kind);
+        foreach (CacheKey key in call.Keys) transaction.Declare(key);
+        return transaction.TryBegin() ? Run(transaction, call, arguments) : null;
+    }
 
     /// <summary>Makes the attempt on this node or at another owner.</summary>
     /// <exception cref="CacheException">The owner could not be reached, or its reply was lost.</exception>
     public ValueTask<(ScriptOutcome Outcome, ReadOnlyMemory<byte> Reply)> RunAsync(
-        CacheGroup group, TransactionKind kind, ScriptCall call, StoredCommand command)
+        CacheGroup group, ScriptCall call, StoredCommand command)
     {
-        if (command.Encoded.Length + call.Script.Source.Length > MaxCallBytes)
-        {
-            return new((ScriptOutcome.NeedsSnapshot, default));
-        }
-
-        using (Transaction transaction = group.CreateTransaction(kind))
-        {
-            foreach (CacheKey key in call.Keys) transaction.Declare(key);
-            if (transaction.TryBegin()) return new(Run(transaction, call, command.Arguments));
-        }
-
-        if (call.Keys.Length == 0) return new((ScriptOutcome.NeedsRouting, default));
-        return SendAsync(group, kind, call, command);
+        if (TryRunLocally(group, call, command.Arguments) is { } result) return new(result);
+        return call.Keys.Length == 0 ? new((ScriptOutcome.NeedsRouting, default)) : SendAsync(group, call, command);
     }
 
     /// <summary>Makes the attempt for another member.</summary>
@@ -52,7 +50,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
     public ReadOnlyMemory<byte> Receive(ITransactionView view, ReadOnlyMemory<byte> argument)
     {
         ReadOnlySpan<byte> header = argument.Span[..HeaderBytes];
-        string sha = Encoding.ASCII.GetString(argument.Span.Slice(HeaderBytes, ShaBytes));
+        ReadOnlySpan<byte> sha = argument.Span.Slice(HeaderBytes, ShaBytes);
         ReadOnlySpan<byte> rest = argument.Span[(HeaderBytes + ShaBytes)..];
         if (new CommandParser().Parse(rest, out CommandArguments arguments, out int length) is not ParseStatus.Complete)
         {
@@ -75,7 +73,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
     }
 
     private static async ValueTask<(ScriptOutcome, ReadOnlyMemory<byte>)> SendAsync(
-        CacheGroup group, TransactionKind kind, ScriptCall call, StoredCommand command)
+        CacheGroup group, ScriptCall call, StoredCommand command)
     {
         byte[] argument =
         [
@@ -83,7 +81,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
             .. Encoding.ASCII.GetBytes(call.Script.Sha), .. command.Encoded.Span, .. call.Script.Source,
         ];
         PeerItem item = new PeerTransaction(Name, [.. call.Keys]).ToItem(argument);
-        ItemOutcome outcome = (await group.TransactAsync(kind, [item], CancellationToken.None))[0];
+        ItemOutcome outcome = (await group.TransactAsync(call.Kind, [item], CancellationToken.None))[0];
         if (outcome.Error is { } error) throw error;
         if (outcome.Result.Status is PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure)
         {
@@ -99,16 +97,16 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
     private (ScriptOutcome, ReadOnlyMemory<byte>) Run(
         ITransactionView view, ScriptCall call, CommandArguments arguments)
     {
-        if (locks.IsAnyLocked(view.GroupName, call.Keys)) return (ScriptOutcome.NeedsSnapshot, default);
+        if (locks.IsAnyLocked(view.GroupName, call.Keys)) return (ScriptOutcome.Locked, default);
         var buffered = new BufferedView(view);
         ReadOnlyMemory<byte> reply;
         try
         {
-            using var run = new ScriptRun(engine, call, arguments, _smallBuffers);
+            using var run = new ScriptRun(engine, call, arguments, isBrief: true);
             LuaStep step = run.RunSlice(buffered, buffered);
             if (step is LuaStep.Called) return (ScriptOutcome.NeedsRouting, default);
             if (step is LuaStep.Paused) return (ScriptOutcome.NeedsSnapshot, default);
-            reply = run.GetResult();
+            reply = run.Result;
         }
         catch (Exception exception) when (exception is ScriptException or BufferLimitException)
         {

@@ -9,6 +9,11 @@ namespace Pinyon.Resp.Scripting;
 /// <summary>One attempt to run a script. It checks all commands, and executes those on declared keys.</summary>
 internal sealed class ScriptRun : IDisposable
 {
+    private const string NotAllowed = "ERR This Redis command is not allowed from script";
+
+    /// <summary>Allows only buffers that need no reservation.</summary>
+    private static readonly BufferBudget SmallBuffers = new(0);
+
     private readonly ScriptEngine _engine;
     private readonly ScriptCall _call;
     private readonly LuaState _state;
@@ -20,16 +25,17 @@ internal sealed class ScriptRun : IDisposable
     /// <param name="engine">Provides the interpreter.</param>
     /// <param name="call">The script and its keys.</param>
     /// <param name="arguments">The client's command.</param>
-    /// <param name="buffers">The budget for the encoded commands and replies.</param>
+    /// <param name="isBrief">Whether the run must give up instead of doing slow work or using large buffers.</param>
     /// <exception cref="ScriptException">The script cannot be compiled.</exception>
-    public ScriptRun(ScriptEngine engine, ScriptCall call, CommandArguments arguments, BufferBudget buffers)
+    public ScriptRun(ScriptEngine engine, ScriptCall call, CommandArguments arguments, bool isBrief)
     {
+        BufferBudget buffers = isBrief ? SmallBuffers : engine.Server.Buffers;
         _engine = engine;
         _call = call;
         _command = new RespWriter(budget: buffers);
         Reply = new RespWriter(budget: buffers);
         _state = engine.Rent();
-        if (_state.Prepare(call.Script) is { } error)
+        if (_state.Prepare(call.Script, isBrief) is { } error)
         {
             engine.Return(_state);
             throw new ScriptException(error);
@@ -47,6 +53,9 @@ internal sealed class ScriptRun : IDisposable
 
     /// <summary>Receives the reply to the <see cref="Pending"/> command.</summary>
     public RespWriter Reply { get; }
+
+    /// <summary>The encoded result, after <see cref="LuaStep.Ended"/>.</summary>
+    public ReadOnlyMemory<byte> Result { get; private set; }
 
     /// <summary>Runs the script for one time slice, or until it ends or calls a command that needs routing.</summary>
     /// <param name="view">The declared keys, or null if all commands with keys need routing.</param>
@@ -68,16 +77,9 @@ internal sealed class ScriptRun : IDisposable
             if (_state.IsSliceOver) return LuaStep.Paused;
             LuaStep step = _state.Resume(_pushedValues);
             _pushedValues = 0;
+            if (step is LuaStep.Ended) Result = EncodeResult();
             if (step is not LuaStep.Called || !TryExecute(view, observer)) return step;
         }
-    }
-
-    /// <summary>Returns the encoded result of a script that has ended.</summary>
-    public ReadOnlyMemory<byte> GetResult()
-    {
-        Reply.Protocol = _call.Protocol;
-        _values.WriteResult(Reply, _call.Script.Sha);
-        return Reply.Detach();
     }
 
     public void Dispose()
@@ -91,6 +93,21 @@ internal sealed class ScriptRun : IDisposable
         is "time" or "ping" or "echo" or "publish" or "spublish"
         or "scan" or "keys" or "randomkey" or "dbsize" or "flushdb" or "flushall";
 
+    private static string DescribeUnresolved(Command? command, string name) => command switch
+    {
+        null when RedisCommandNames.Contains(name) => $"{NotAllowed}, because Pinyon does not support it",
+        null => "ERR Unknown Redis command called from script",
+        _ when IsAllowed(command) => "ERR Wrong number of args calling Redis command from script",
+        _ => NotAllowed,
+    };
+
+    private ReadOnlyMemory<byte> EncodeResult()
+    {
+        Reply.Protocol = _call.Protocol;
+        _values.WriteResult(Reply, _call.Script.Sha);
+        return Reply.Detach();
+    }
+
     private bool TryExecute(ITransactionView? view, IKeyspaceObserver? observer)
     {
         _command.Truncate(0);
@@ -103,13 +120,18 @@ internal sealed class ScriptRun : IDisposable
         {
             Reply.WriteError(error);
         }
+        else if (view is not null && command is DataCommand data && UsesOnlyDeclaredKeys(data, arguments))
+        {
+            Execute(data, arguments, view, observer);
+        }
         else if (command!.Name is "time")
         {
             WriteTime();
         }
-        else if (view is not null && command is DataCommand data && UsesOnlyDeclaredKeys(data, arguments))
+        else if (command.Name is "ping" or "echo" && arguments.Count <= 2)
         {
-            Execute(data, arguments, view, observer);
+            if (arguments.Count == 1) Reply.WriteSimpleString("PONG"u8);
+            else Reply.WriteBulkString(arguments[1]);
         }
         else
         {
@@ -131,14 +153,8 @@ internal sealed class ScriptRun : IDisposable
 
         CommandTable commands = _engine.Server.Commands;
         command = commands.Resolve(arguments, out _);
-        if (command is null)
-        {
-            return commands.Find(arguments[0]) is null
-                ? "ERR Unknown Redis command called from script"
-                : "ERR Wrong number of args calling Redis command from script";
-        }
-
-        if (!IsAllowed(command)) return "ERR This Redis command is not allowed from script";
+        if (command is null) return DescribeUnresolved(commands.Find(arguments[0]), arguments.Quote(0));
+        if (!IsAllowed(command)) return NotAllowed;
         RespPermissions required = command.GetPermissions(arguments);
         if (_call.IsReadOnly && required.HasFlag(RespPermissions.Write))
         {

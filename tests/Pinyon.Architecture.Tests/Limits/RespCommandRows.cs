@@ -27,7 +27,8 @@ internal static class RespCommandRows
         new()
         {
             Resource = "Loaded Lua scripts",
-            Bound = "{Script.MaxBytes:bytes} each, and together a quarter of the memory for running scripts",
+            Bound = "{Script.MaxBytes:bytes} and {Script.MaxJumps} keywords such as `or` each, "
+                + "and together a quarter of the memory for running scripts",
             WhenFull = "The oldest scripts are removed, and `EVALSHA` answers `NOSCRIPT` if no member has them",
             Test = "ScriptCommandTests.ScriptCache_WhenFull_DropsTheOldestScripts",
         },

@@ -3,8 +3,8 @@ using Pinyon.TestKit;
 namespace Pinyon.Cluster.Tests.RedisSuite;
 
 /// <summary>
-/// Runs units of Redis's own test suite, which is written in Tcl, against server processes. The suite is unchanged, and
-/// connects to the first node. It uses database 9, so keys with the same hash tag have one owner.
+/// Runs units of Redis's own test suite, which is written in Tcl, against server processes. Its tests are unchanged.
+/// It connects to the first node, and uses database 9, so keys with the same hash tag have one owner.
 /// </summary>
 [Trait("Tier", "full")]
 [Trait("Program", "native")]
@@ -29,6 +29,7 @@ public sealed class RedisSuiteTests
         ["pubsub"] = 25,
         ["tracking"] = 47,
         ["protocol"] = 18,
+        ["scripting"] = 89,
     };
 
     public static MatrixTheoryData<string, int> UnitsAndNodes => new(TestCounts.Keys, [1, 3]);
@@ -47,11 +48,12 @@ public sealed class RedisSuiteTests
         await using var cluster = LocalCluster.WithFreePorts(nodes);
         await StartAsync(cluster, port);
 
-        string output = await RunUnitAsync(tcl, unit, port, listed);
+        string file = unit is "scripting" ? await CopyWithoutFunctionsAsync(sourceFile, nodes) : $"unit/{unit}";
+        string output = await RunUnitAsync(tcl, file, port, listed);
 
         // The suite names every test that it skips, unless it leaves out a whole block, such as one for two servers.
         string source = await File.ReadAllTextAsync(sourceFile, Cancellation);
-        listed.Except(GetResults(output, "skip"), StringComparer.Ordinal)
+        listed.Where(entry => !GetResults(output, "skip").Any(name => SkipList.Matches(entry, name)))
             .Where(name => !source.Contains($"test {{{name}}}", StringComparison.Ordinal))
             .ShouldBeEmpty("these listed tests do not exist");
         GetResults(output, "ignore").Where(result => result is not "Not supported on external server")
@@ -71,13 +73,26 @@ public sealed class RedisSuiteTests
         await cluster.ConnectedAsync();
     }
 
-    private static async Task<string> RunUnitAsync(string tcl, string unit, int port, string[] skipped)
+    // The unit runs most tests twice, first as Redis functions, and calls DEBUG between two tests. The copy, in the
+    // suite's folder for temporary files, does neither.
+    private static async Task<string> CopyWithoutFunctionsAsync(string sourceFile, int nodes)
+    {
+        string name = $"tmp/scripting-{nodes}";
+        IEnumerable<string> lines = (await File.ReadAllLinesAsync(sourceFile, Cancellation))
+            .Where(line => !line.TrimStart().StartsWith("r debug set-disable-deny-scripts", StringComparison.Ordinal))
+            .Select(line => line.Replace("foreach is_eval {0 1}", "foreach is_eval {1}", StringComparison.Ordinal));
+        Directory.CreateDirectory(Path.Combine(Suite, "tests", "tmp"));
+        await File.WriteAllLinesAsync(Path.Combine(Suite, "tests", $"{name}.tcl"), lines, Cancellation);
+        return name;
+    }
+
+    private static async Task<string> RunUnitAsync(string tcl, string file, int port, string[] skipped)
     {
         // The suite's coordinator listens 32 ports below the base port, where another test may be restarting a node.
         int basePort = Ports.Next() + 32;
         string[] arguments =
         [
-            "--chdir", Suite, "TERM=dumb", tcl, "tests/test_helper.tcl", "--single", $"unit/{unit}",
+            "--chdir", Suite, "TERM=dumb", tcl, "tests/test_helper.tcl", "--single", file,
             "--host", "127.0.0.1", "--port", $"{port}", "--baseport", $"{basePort}",
             "--ignore-encoding", "--durable", "--timeout", "60",
             .. skipped.SelectMany(name => new[] { "--skiptest", name }),

@@ -38,6 +38,10 @@ public sealed class SandboxTests
     [InlineData("return select(2, pcall(redis.call, 'nope'))", "ERR Unknown Redis command called from script")]
     [InlineData("return unpack(setmetatable({}, {__index = type}), 1, 1)", "(nil)")]
     [InlineData("return setmetatable({}, {__index = function(_, k) return k end}).name", "name")]
+    [InlineData("return math.max('9', '10', 3) + math.min(1, '-2')", ":8")]
+    [InlineData("return string.char(65.5, '66') .. string.format('%.1f', '2')", "AB2.0")]
+    [InlineData("return setmetatable({}, {__concat = function(_, right) return right end}) .. 'x'", "x")]
+    [InlineData("return {type(cjson.null), cjson.decode('null')}", "[userdata, (nil)]")]
     public void Script_WrittenForLua51_RepliesAsInRedis(string script, string expected) =>
         RespCluster.Run(1, async cluster => (await cluster.Connect().CallAsync("EVAL", script, 0)).ShouldBe(expected));
 
@@ -59,13 +63,21 @@ public sealed class SandboxTests
     [InlineData("return cjson.decode(string.rep('[', 100000))", "too many nested")]
     [InlineData("return string.rep('a', 40):find(string.rep('a*', 20) .. 'b')", "too many steps")]
     [InlineData("return ('a'):find('[a')", "malformed pattern")]
-    [InlineData("local t = {} t[1] = t return t", "too deeply nested")]
+    [InlineData("local t = {} setmetatable(t, {__call = t}) t()", "attempt to call")]
+    [InlineData("for _ in ipairs(setmetatable({}, {__index = function() while 1 do end end})) do end", "too long")]
+    [InlineData("local s, t = ('x'):rep(1e6), {} for i = 1, 1e4 do t[i] = s end return t", "memory")]
+    [InlineData("local s, t = ('x'):rep(1e6), {} for i = 1, 1e4 do t[i] = s end redis.call(unpack(t))", "memory")]
+    [InlineData("local t = {} while true do pcall(function() t = {t, ('x'):rep(99)} end) end", "Script killed")]
     [InlineData("local t = {} for i = 1, 60 do t = {t, t} end return t", "too large")]
     [InlineData("\u001bLua", "Error compiling")]
     [InlineData("return loadstring('return 1')", Missing)]
     [InlineData("return io.open('/etc/passwd')", Missing)]
     [InlineData("return os.exit()", Missing)]
     [InlineData("return debug.getregistry()", Missing)]
+    [InlineData("return dofile('/etc/passwd')", Missing)]
+    [InlineData("return require('os')", Missing)]
+    [InlineData("return string.dump(type)", "attempt to call")]
+    [InlineData("getmetatable(_G).__index = {}", ReadOnly)]
     [InlineData("leak = 1", ReadOnly)]
     [InlineData("redis.call = nil", ReadOnly)]
     [InlineData("rawset(_G, 'leak', 1)", ReadOnly)]
@@ -85,4 +97,57 @@ public sealed class SandboxTests
             (await client.CallAsync("EVAL", "return string.rep('', 1e18) .. #('x'):rep(3e6)", 0)).ShouldBe("3000000");
         },
         options: Limits);
+
+    [Fact]
+    public void Reply_ThatContainsItself_EndsWithAnError() => RespCluster.Run(1, async cluster =>
+        (await cluster.Connect().CallAsync("EVAL", "local t = {} t[1] = t return t", 0))
+            .ShouldContain("[[-ERR reached lua stack limit]]"));
+
+    [Fact]
+    public void Script_ThatIsSlowToCompile_IsRefused() => RespCluster.Run(1, async cluster =>
+    {
+        string chain = string.Concat(Enumerable.Repeat("a or ", 5000));
+        (await cluster.Connect().CallAsync("EVAL", $"local a return {chain} 1", 0)).ShouldContain("at most 4096");
+        (await cluster.Connect().CallAsync("EVAL", $"return #'{chain}'", 0)).ShouldBe(":25000");
+    });
+
+    // The first attempt gives up on this work, and the script must not be able to notice that.
+    [Theory]
+    [InlineData("return select(2, pcall(string.find, ('a'):rep(2e5) .. 'b', 'b'))", ":200001")]
+    [InlineData("return #select(2, pcall(string.rep, 'x', 3e6))", ":3000000")]
+    [InlineData("return tostring(setmetatable({}, {__tostring = function() for i = 1, 2e5 do end return 'x' end}))",
+        "x")]
+    public void Work_ThatCannotPause_CompletesInTheSecondAttempt(string script, string expected) =>
+        RespCluster.Run(1, async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            (await client.CallAsync("EVAL", script, 1, "k")).ShouldBe(expected);
+            (await client.CallAsync("EVAL", script, 1, "k")).ShouldBe(expected);
+        });
+
+    [Fact]
+    public void Script_LeavesNothingForTheNextOne() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        const string Change = "redis.setresp(3) cjson.encode_max_depth(1) math.randomseed(1) KEYS.x = 1 ARGV.x = 1";
+        const string Look = "return {cjson.encode({{1}}), type(redis.call('get', KEYS[1])), KEYS.x or ARGV.x or 0}";
+        HashSet<string> numbers = [];
+        for (int i = 0; i < 5; i++)
+        {
+            (await client.CallAsync("EVAL", Change, 0)).ShouldBe("(nil)");
+            numbers.Add(await client.CallAsync("EVAL", "return tostring(math.random())", 0)).ShouldBeTrue();
+            await client.CallAsync("EVAL", Change, 0);
+            (await client.CallAsync("EVAL", Look, 1, "k")).ShouldBe("[[[1]], boolean, :0]");
+        }
+    });
+
+    [Fact]
+    public void HugeReply_ThatTheClientDoesNotRead_CountsAgainstTheBuffers() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        client.IsReading = false;
+        client.Send("EVAL", "return ('x'):rep(8e6)", 0);
+        await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(100));
+        cluster.Servers[0].Buffers.UsedBytes.ShouldBeGreaterThan(7_000_000);
+    });
 }

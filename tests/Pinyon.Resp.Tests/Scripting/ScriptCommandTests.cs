@@ -19,6 +19,9 @@ public sealed class ScriptCommandTests
         EXISTS a => :0
         EVAL_RO return(redis.call('get',KEYS[1])) 1 b => 25x
         EVAL_RO return(redis.call('del',KEYS[1])) 1 b => -ERR Write commands are not allowed from read-only scripts.…
+        EVAL_RO return(redis.call('del','undeclared')) 0 => -ERR Write commands are not allowed…
+        EVAL_RO return(redis.call('flushdb')) 0 => -ERR Write commands are not allowed…
+        EVAL_RO return(redis.call('publish','channel','x')) 0 => -ERR Write commands are not allowed…
         EVAL redis.call('set',KEYS[1],1);redis.call('incr',KEYS[2]) 2 c b => -ERR value is not an integer or out…
         EVAL redis.call('incr',KEYS[1]);return(redis.call('incr','undeclared')) 1 c => :1
         GET c => 2
@@ -56,18 +59,59 @@ public sealed class ScriptCommandTests
             replies.ShouldBe([":1", ":2", ":3", ":4", ":5", ":6"], ignoreOrder: true);
         });
 
-    [Fact]
-    public void EndlessScript_DelaysNoCommand_AndIsKilledWithoutWriting() => RespCluster.Run(2, async cluster =>
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [InlineData(2)]
+    public void EndlessScript_DelaysNoCommand_AndAnyNodeKillsIt(int killer) => RespCluster.Run(2, async cluster =>
     {
+        await cluster.AddAsync();
         string key = cluster.KeyOwnedBy(1);
         TestClient looping = cluster.Connect();
         looping.Send("EVAL", "redis.call('set', KEYS[1], 1) while true do end", 1, key);
         (await looping.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
 
-        await cluster.Connect().ExpectAsync($"GET {key} => (nil)\nSCRIPT KILL => OK");
+        await cluster.Connect(killer).ExpectAsync($"GET {key} => (nil)\nSCRIPT KILL => OK");
         (await looping.ReadAsync()).ShouldStartWith("-ERR Script killed by user");
         await looping.ExpectAsync($"EVAL return(redis.call('get',KEYS[1])) 1 {key} => (nil)");
     });
+
+    [Fact]
+    public void Script_ThatHasWritten_IsNotKilled() => RespCluster.Run(2, async cluster =>
+    {
+        TestClient running = cluster.Connect();
+        running.Send("EVAL", "redis.call('set', 'undeclared', 1) for i = 1, 4e7 do end return 1", 0);
+        (await running.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
+        await cluster.Connect(1).ExpectAsync("SCRIPT KILL => -UNKILLABLE…");
+        (await running.ReadAsync()).ShouldBe(":1");
+    });
+
+    [Fact]
+    public void ShortScript_BehindALongOne_WaitsWithoutBecomingLong() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient looping = cluster.Connect();
+        TestClient waiting = cluster.Connect();
+        looping.Send("EVAL", "while true do end", 1, "k");
+        (await looping.IsSilentAsync(TimeSpan.FromMilliseconds(2))).ShouldBeTrue();
+        waiting.Send("EVAL", "return redis.call('incr', KEYS[1])", 1, "k");
+        (await waiting.IsSilentAsync(TimeSpan.FromMilliseconds(2))).ShouldBeTrue();
+
+        // SCRIPT KILL stops only scripts that have left the first attempt.
+        await cluster.Connect().ExpectAsync("EVAL return(redis.call('incr',KEYS[1])) 1 other => :1\nSCRIPT KILL => OK");
+        (await waiting.ReadAsync()).ShouldBe(":1");
+    });
+
+    [Fact]
+    public void ManyEndlessScripts_AllEnd_AndDelayNoShortScript() => RespCluster.Run(
+        1,
+        async cluster =>
+        {
+            TestClient[] clients = [.. Enumerable.Range(0, 40).Select(_ => cluster.Connect())];
+            for (int i = 0; i < clients.Length; i++) clients[i].Send("EVAL", "while true do end", 1, $"k{i}");
+            await cluster.Connect().ExpectAsync("EVAL return(redis.call('incr',KEYS[1])) 1 other => :1");
+            foreach (TestClient client in clients) (await client.ReadAsync()).ShouldContain("it has exceeded");
+        },
+        options: new RespOptions { ScriptTimeout = TimeSpan.FromMilliseconds(2) });
 
     [Fact]
     public void Eval_OnCollections_SeesItsOwnPatches() => RespCluster.Run(1, async cluster =>
@@ -125,4 +169,22 @@ public sealed class ScriptCommandTests
             SCRIPT FLUSH => -NOPERM…
             """),
         options: new RespOptions { Authenticator = new TestTokens().Add("reader", RespPermissions.Read) });
+
+    [Fact]
+    public void Script_WithATokenForOneDatabase_CannotReachAnother() => RespCluster.Run(
+        1,
+        cluster => cluster.Connect().ExpectAsync("""
+            AUTH own => OK
+            EVAL return(redis.call('set',KEYS[1],1)) 1 a => OK
+            EVAL redis.call('copy',KEYS[1],KEYS[1],'DB',1) 1 a => -NOPERM…
+            EVAL redis.call('flushall') 0 => -NOPERM…
+            EVAL redis.call('select',1) 0 => -ERR This Redis command is not allowed from script…
+            SCRIPT KILL => -NOPERM…
+            GET a => 1
+            """),
+        options: new RespOptions
+        {
+            Authenticator = new TestTokens().Add(
+                "own", RespPermissions.Read | RespPermissions.Write, PinyonNodeOptions.DefaultGroup),
+        });
 }

@@ -3,6 +3,7 @@ using System.Runtime.InteropServices;
 namespace Pinyon.Resp.Scripting.Lua;
 
 /// <summary>The functions of Lua 5.4's C API that raise no error as long as allocations succeed.</summary>
+/// <remarks>Only a function that never calls the allocator, which is managed, may suppress the transition.</remarks>
 internal static unsafe partial class LuaApi
 {
     public const string Library = "lua54";
@@ -21,7 +22,7 @@ internal static unsafe partial class LuaApi
     [LibraryImport(Library)]
     public static partial nint lua_newstate(delegate* unmanaged<nint, void*, nuint, nuint, void*> allocate, nint data);
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial nint lua_getallocf(nint state, out nint data);
 
     [LibraryImport(Library)]
@@ -44,7 +45,7 @@ internal static unsafe partial class LuaApi
     [LibraryImport(Library)]
     public static partial int lua_yieldk(nint state, int results, nint context, nint resume);
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial int lua_isyieldable(nint state);
 
     [LibraryImport(Library)]
@@ -53,43 +54,46 @@ internal static unsafe partial class LuaApi
     [LibraryImport(Library)]
     public static partial int lua_checkstack(nint state, int slots);
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial int lua_gettop(nint state);
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial void lua_settop(nint state, int index);
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial void lua_pushvalue(nint state, int index);
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial void lua_xmove(nint from, nint to, int count);
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial int lua_type(nint state, int index);
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial int lua_isinteger(nint state, int index);
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial int lua_toboolean(nint state, int index);
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial long lua_tointegerx(nint state, int index, nint isNumber);
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial double lua_tonumberx(nint state, int index, nint isNumber);
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial void lua_pushnil(nint state);
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial void lua_pushboolean(nint state, int value);
 
     [LibraryImport(Library)]
+    public static partial void lua_pushlightuserdata(nint state, nint value);
+
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial void lua_pushinteger(nint state, long value);
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial void lua_pushnumber(nint state, double value);
 
     [LibraryImport(Library)]
@@ -98,10 +102,10 @@ internal static unsafe partial class LuaApi
     [LibraryImport(Library)]
     public static partial void lua_createtable(nint state, int items, int fields);
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial int lua_rawget(nint state, int index);
 
-    [LibraryImport(Library)]
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial int lua_rawgeti(nint state, int index, long key);
 
     [LibraryImport(Library)]

@@ -1,4 +1,5 @@
 using System.Runtime.InteropServices;
+using System.Security.Cryptography;
 using System.Text;
 using Pinyon.Resp.Codec;
 using static Pinyon.Resp.Scripting.Lua.LuaApi;
@@ -19,6 +20,12 @@ internal sealed unsafe class LuaState : IDisposable
     /// <summary>The number of comparisons after which one pattern search fails.</summary>
     public const int MaxPatternSteps = 20_000_000;
 
+    /// <summary>The memory that a brief run may draw on the shared budget.</summary>
+    private const int MaxBriefBytes = 1 << 20;
+
+    /// <summary>The total length of the strings that instructions can process between two calls of the hook.</summary>
+    private const int StringBytesPerHook = 4 << 20;
+
     private const int RunnerIndex = 1;
     private const int ScriptsIndex = 2;
     private const int SliceInstructions = 100_000;
@@ -26,7 +33,7 @@ internal sealed unsafe class LuaState : IDisposable
     private const int MaxLogBytes = 1024;
 
     private static readonly TimeSpan SliceTime = TimeSpan.FromMilliseconds(2);
-    private static readonly TimeSpan MaxSliceTime = TimeSpan.FromMilliseconds(250);
+    private static readonly TimeSpan MaxSliceTime = TimeSpan.FromSeconds(1);
     private static readonly nint Library = NativeLibrary.TryLoad(
         LuaApi.Library, typeof(LuaState).Assembly, DllImportSearchPath.AssemblyDirectory, out nint handle) ? handle : 0;
 
@@ -38,10 +45,13 @@ internal sealed unsafe class LuaState : IDisposable
     private long _usedBytes;
     private long _reservedBytes;
     private bool _isRunningLua;
+    private bool _isBrief;
     private bool _isInterrupted;
     private bool _isIdle = true;
     private long _sliceStart;
     private long _instructions;
+    private int _hookInterval;
+    private int _longestString;
 
     /// <summary>Creates an interpreter. <see cref="IsAvailable"/> must be true.</summary>
     public LuaState(BufferBudget budget, TimeProvider time, Action<string> log)
@@ -55,6 +65,8 @@ internal sealed unsafe class LuaState : IDisposable
         lua_pushcclosure(_main, (nint)(delegate* unmanaged<nint, int>)&Match, 0);
         lua_pushcclosure(_main, (nint)(delegate* unmanaged<nint, int>)&Hash, 0);
         lua_pushcclosure(_main, (nint)(delegate* unmanaged<nint, int>)&Log, 0);
+        lua_pushinteger(_main, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))));
+        lua_pushlightuserdata(_main, 0);
         foreach (string name in (string[])["base", "string", "table", "math", "debug", "coroutine"])
         {
             lua_pushcclosure(_main, NativeLibrary.GetExport(Library, $"luaopen_{name}"), 0);
@@ -80,26 +92,32 @@ internal sealed unsafe class LuaState : IDisposable
     public bool IsOverdrawn => _usedBytes > UnreservedBytes + _reservedBytes;
 
     /// <summary>Whether the last script has ended normally and has left little memory in use.</summary>
-    public bool IsReusable => _isIdle && _reservedBytes == 0 && !IsOverdrawn;
+    public bool IsReusable => _isIdle && !_isInterrupted && _reservedBytes == 0 && !IsOverdrawn;
 
     public bool IsSliceOver => _instructions >= SliceInstructions || _time.GetElapsedTime(_sliceStart) >= SliceTime;
 
+    /// <summary>Whether work that cannot pause has extended the slice for so long that the script must fail.</summary>
+    public bool HasOverrun => _time.GetElapsedTime(_sliceStart) >= (_isBrief ? SliceTime : MaxSliceTime);
+
     /// <summary>Puts the runner and a script on the coroutine's stack, or returns the compiler's error.</summary>
-    public string? Prepare(Script script)
+    /// <param name="script">The script.</param>
+    /// <param name="isBrief">
+    /// Whether the caller holds key locks or the thread of a connection. The script then fails instead of starting
+    /// work that cannot pause and could take longer than a slice.
+    /// </param>
+    public string? Prepare(Script script, bool isBrief)
     {
+        _isBrief = isBrief;
+        _longestString = 0;
         lua_settop(Thread, 0);
         lua_pushvalue(_main, RunnerIndex);
         if (lua_rawgeti(_main, ScriptsIndex, script.Id) == 0)
         {
             lua_settop(_main, -2);
-            _isRunningLua = true;
-            int status = Load(script.Code, "@user_script"u8);
-            _isRunningLua = false;
-            if (status != 0)
+            if (Compile(script) is { } error)
             {
-                string error = Encoding.UTF8.GetString(GetBytes(_main, -1));
-                lua_settop(_main, -3);
-                return $"ERR Error compiling script (new function): {error}";
+                lua_settop(_main, -2);
+                return error;
             }
 
             lua_pushvalue(_main, -1);
@@ -123,12 +141,12 @@ internal sealed unsafe class LuaState : IDisposable
     public LuaStep Resume(int valueCount)
     {
         _isIdle = false;
-        if (IsOverdrawn) throw ScriptException.OutOfMemory();
+        if (IsOverdrawn || _isInterrupted) throw ScriptException.OutOfMemory();
         _isRunningLua = true;
         int status = lua_resume(Thread, 0, valueCount, out int results);
         _isRunningLua = false;
         ValueCount = results;
-        if (_isInterrupted) throw new ScriptException("ERR Script killed: a __tostring metamethod ran for too long");
+        if (_isInterrupted) throw new ScriptException("ERR Script killed: a metamethod ran for too long");
         if (status == Yielded) return results == 0 ? LuaStep.Paused : LuaStep.Called;
         if (status != 0) throw ScriptException.OutOfMemory();
         _isIdle = true;
@@ -156,44 +174,39 @@ internal sealed unsafe class LuaState : IDisposable
         if (newSize > int.MaxValue) return null;
         long growth = (long)newSize - (block is null ? 0 : (long)oldSize);
         if (growth > 0 && !state.TryReserve(growth) && state._isRunningLua) return null;
+        if (block is null && oldSize == StringType) state.OnStringAllocated((int)newSize);
         state._usedBytes += growth;
         if (newSize > 0) return NativeMemory.Realloc(block, newSize);
         NativeMemory.Free(block);
         return null;
     }
 
-    // Inside a hook, lua_yieldk returns normally. Where Lua cannot yield, the native lua_error becomes the hook.
+    // Inside a hook, lua_yieldk returns normally.
     [UnmanagedCallersOnly]
     private static void OnInstructions(nint thread, nint debug)
     {
         LuaState state = Of(thread);
-        state._instructions += state.GetHookInterval();
+        state._instructions += state._hookInterval;
         if (!state.IsSliceOver) return;
-        TimeSpan elapsed = state._time.GetElapsedTime(state._sliceStart);
-        if (lua_isyieldable(thread) != 0)
-        {
-            _ = lua_yieldk(thread, 0, 0, 0);
-        }
-        else if (state._instructions > 10 * SliceInstructions || elapsed > MaxSliceTime)
-        {
-            state._isInterrupted = true;
-            lua_sethook(thread, NativeLibrary.GetExport(Library, "lua_error"), CountHook, 1);
-        }
+        if (lua_isyieldable(thread) != 0) _ = lua_yieldk(thread, 0, 0, 0);
+        else if (state._isBrief || state._instructions > 10 * SliceInstructions || state.HasOverrun) state.Interrupt();
     }
 
     [UnmanagedCallersOnly]
     private static int Match(nint thread)
     {
+        LuaState state = Of(thread);
+        int maxSteps = state._isBrief ? SliceInstructions : MaxPatternSteps;
         ReadOnlySpan<byte> text = GetBytes(thread, 1);
         long position = lua_tointegerx(thread, 3, 0);
         int start = (int)Math.Clamp(position < 0 ? text.Length + position : position - 1, 0, text.Length);
         Span<(int Start, int Length)> captures = stackalloc (int, int)[MaxCaptures];
-        var pattern = new LuaPattern(text, GetBytes(thread, 2), captures, MaxPatternSteps);
+        var pattern = new LuaPattern(text, GetBytes(thread, 2), captures, maxSteps);
         int end = pattern.Find(ref start, isPlain: lua_toboolean(thread, 4) != 0);
 
-        LuaState state = Of(thread);
         state._instructions += pattern.Steps;
-        if (pattern.Steps > SliceInstructions) state.SetHook(interval: 1);
+        if (state._isBrief && pattern.Steps > maxSteps) state.Interrupt();
+        if (state._instructions > SliceInstructions) state.SetHook(interval: 1);
         captures = captures[..(end < 0 ? 0 : pattern.CaptureCount)];
         long capturedBytes = 0;
         foreach ((_, int length) in captures) capturedBytes += length;
@@ -244,20 +257,60 @@ internal sealed unsafe class LuaState : IDisposable
         long missingBytes = _usedBytes + bytes - UnreservedBytes - _reservedBytes;
         if (missingBytes <= 0) return true;
         missingBytes += UnreservedBytes / 4;
-        if (!_budget.TryReserve(missingBytes)) return false;
-        _reservedBytes += missingBytes;
-        if (Thread != 0) SetHook();
-        return true;
+        if (_isBrief && _reservedBytes + missingBytes > MaxBriefBytes)
+        {
+            Interrupt();
+            return false;
+        }
+
+        bool isReserved = _budget.TryReserve(missingBytes);
+
+        // Lua answers each refusal with a full collection, which is slow and therefore ends the slice.
+        if (isReserved) _reservedBytes += missingBytes;
+        else _instructions += SliceInstructions;
+        SetHook(isReserved ? null : 1);
+        return isReserved;
     }
 
-    // One instruction can process a whole string, so the clock is read more often when strings can be large.
-    private int GetHookInterval() => _reservedBytes == 0 ? 200 : 20;
+    private void OnStringAllocated(int bytes)
+    {
+        if (bytes <= _longestString) return;
+        _longestString = bytes;
+        if (GetHookInterval() < _hookInterval) SetHook();
+    }
+
+    // One instruction can process a whole string, table or stack, so the clock is read more often if they can be large.
+    private int GetHookInterval() =>
+        Math.Clamp(StringBytesPerHook / Math.Max(_longestString, 1), 1, _reservedBytes == 0 ? 200 : 20);
 
     private void SetHook(int? interval = null)
     {
-        if (_isInterrupted) return;
+        if (_isInterrupted || Thread == 0) return;
+        _hookInterval = interval ?? GetHookInterval();
         delegate* unmanaged<nint, nint, void> hook = &OnInstructions;
-        lua_sethook(Thread, (nint)hook, CountHook, interval ?? GetHookInterval());
+        lua_sethook(Thread, (nint)hook, CountHook, _hookInterval);
+    }
+
+    // Makes the native lua_error the hook. Every further instruction fails, so the script cannot catch the error.
+    private void Interrupt()
+    {
+        _isInterrupted = true;
+        lua_sethook(Thread, NativeLibrary.GetExport(Library, "lua_error"), CountHook, 1);
+    }
+
+    // Pushes the compiled script, or pushes nothing and returns an error.
+    private string? Compile(Script script)
+    {
+        if (script.FindError() is { } refusal) return refusal;
+        byte[] code = script.Code;
+        _isRunningLua = true;
+        int status = Load(code, "@user_script"u8);
+        _isRunningLua = false;
+        if (status == 0) return null;
+
+        string error = Encoding.UTF8.GetString(GetBytes(_main, -1));
+        lua_settop(_main, -2);
+        return $"ERR Error compiling script (new function): {error}";
     }
 
     // The mode "t" refuses binary chunks. UTF-8 literals end with a zero byte.

@@ -60,6 +60,8 @@ internal sealed class LuaValues(LuaState state)
         else reply.WriteError($"{GetText(-2)} script: {sha}, on @user_script:{lua_tointegerx(_thread, -1, 0)}.");
     }
 
+    private static ScriptException ReplyTooLarge() => new("ERR Script killed: its reply is too large");
+
     private static double ParseDouble(ReadOnlySpan<byte> text) =>
         double.TryParse(text, CultureInfo.InvariantCulture, out double value)
             ? value
@@ -130,11 +132,7 @@ internal sealed class LuaValues(LuaState state)
     // Writes and pops the value at the top of the stack.
     private void Write(RespWriter reply, int depth)
     {
-        if (depth > MaxDepth || ++_replyValues > MaxReplyValues || lua_checkstack(_thread, SlotsPerLevel) == 0)
-        {
-            throw new ScriptException("ERR The script has run, but its reply is too large or too deeply nested");
-        }
-
+        if (++_replyValues > MaxReplyValues || lua_checkstack(_thread, SlotsPerLevel) == 0) throw ReplyTooLarge();
         int top = lua_gettop(_thread);
         switch (lua_type(_thread, top))
         {
@@ -161,9 +159,11 @@ internal sealed class LuaValues(LuaState state)
 
     private void WriteTable(RespWriter reply, int table, int depth)
     {
-        if (TryPushField(table, "err"u8, StringType)) reply.WriteError(GetText(-1));
+        if (depth > MaxDepth) reply.WriteError("ERR reached lua stack limit");
+        else if (TryPushField(table, "err"u8, StringType)) reply.WriteError(GetText(-1));
         else if (TryPushField(table, "ok"u8, StringType)) reply.WriteSimpleString(GetText(-1));
         else if (TryPushField(table, "double"u8, NumberType)) WriteDouble(reply);
+        else if (TryPushField(table, "big_number"u8, StringType)) WriteBigNumber(reply);
         else if (TryPushField(table, "map"u8, TableType)) WritePairs(reply, isMap: true, depth);
         else if (TryPushField(table, "set"u8, TableType)) WritePairs(reply, isMap: false, depth);
         else
@@ -185,8 +185,17 @@ internal sealed class LuaValues(LuaState state)
         else reply.WriteRaw(Encoding.ASCII.GetBytes($",{FormatNumber(-1)}\r\n"));
     }
 
+    private void WriteBigNumber(RespWriter reply)
+    {
+        string digits = GetText(-1).Replace('\r', ' ').Replace('\n', ' ');
+        if (reply.Protocol is RespProtocol.Resp2) reply.WriteBulkString(digits);
+        else reply.WriteRaw(Encoding.UTF8.GetBytes($"({digits}\r\n"));
+    }
+
     private void WritePairs(RespWriter reply, bool isMap, int depth)
     {
+        // The number of values does not bound the time, because lua_next also scans a table's empty slots.
+        if (state.HasOverrun) throw ReplyTooLarge();
         int table = lua_gettop(_thread);
         int count = 0;
         for (lua_pushnil(_thread); lua_next(_thread, table) != 0; lua_settop(_thread, table + 1)) count++;

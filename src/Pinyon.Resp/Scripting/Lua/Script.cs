@@ -11,6 +11,16 @@ internal sealed partial class Script(byte[] source)
     /// <summary>The maximum length of a script's source.</summary>
     public const int MaxBytes = 256 << 10;
 
+    /// <summary>
+    /// The maximum number of <see cref="JumpTokens"/> in a script. The compiler cannot be interrupted, and its time
+    /// grows with the square of that number.
+    /// </summary>
+    public const int MaxJumps = 4096;
+
+    private static readonly string[] JumpTokens = ["and", "or", "elseif", "break", "goto", "::"];
+    private static readonly string[] Flags =
+        ["no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"];
+
     private static long _lastId;
 
     /// <summary>The key of the compiled script in each <see cref="LuaState"/>.</summary>
@@ -29,22 +39,62 @@ internal sealed partial class Script(byte[] source)
     {
         get
         {
-            string text = Encoding.Latin1.GetString(source.AsSpan(GetHeaderLength(source)));
-            text = Tokens().Replace(text, static token => token.Value is ".." ? " .. __joiner .. " : token.Value);
+            string text = Tokens().Replace(
+                Body, static token => token.Value is ".." ? " .. __joiner .. " : token.Value);
             return Encoding.Latin1.GetBytes($"local _ENV, __joiner = ...; {text}");
         }
     }
 
+    private string Body => Encoding.Latin1.GetString(source.AsSpan(GetHeaderLength(source)));
+
     [SuppressMessage("Security", "CA5350", Justification = "The Redis protocol names scripts by their SHA-1.")]
     public static string ComputeSha(ReadOnlySpan<byte> bytes) => Convert.ToHexStringLower(SHA1.HashData(bytes));
 
-    private static int GetHeaderLength(ReadOnlySpan<byte> text) =>
-        text.StartsWith("#!lua"u8) ? Math.Max(text.IndexOf((byte)'\n'), 0) : 0;
+    /// <summary>Returns the error reply if the script must not be passed to the compiler.</summary>
+    public string? FindError()
+    {
+        string header = Encoding.Latin1.GetString(source.AsSpan(0, GetHeaderLength(source)));
+        if (header.Length > 0 && FindHeaderError(header) is { } error) return error;
 
-    // Matches long strings and comments, line comments, quoted strings, and dots. An unfinished token extends to the
-    // end, so the search takes linear time.
-    [GeneratedRegex("""
-        (?:--)?\[(?<level>=*)\[.*?(?:\]\k<level>\]|\z)|--[^\r\n]*|"(?>[^"\\]+|\\.)*"?|'(?>[^'\\]+|\\.)*'?|\.\.\.?
-        """, RegexOptions.Singleline | RegexOptions.ExplicitCapture, matchTimeoutMilliseconds: 10_000)]
+        string body = Body;
+        int jumps = 0;
+        foreach (ValueMatch token in Tokens().EnumerateMatches(body))
+        {
+            if (JumpTokens.AsSpan().Contains(body.Substring(token.Index, token.Length))) jumps++;
+        }
+
+        return jumps > MaxJumps ? $"ERR a script can have at most {MaxJumps} of: {string.Join(' ', JumpTokens)}" : null;
+    }
+
+    private static string? FindHeaderError(string header)
+    {
+        const string FlagsPrefix = "flags=";
+        string[] words = header.Split((char[]?)null, StringSplitOptions.RemoveEmptyEntries);
+        if (words[0] is not "#!lua") return $"ERR Unexpected engine in script shebang: {words[0]}";
+        foreach (string option in words[1..])
+        {
+            if (!option.StartsWith(FlagsPrefix, StringComparison.Ordinal))
+            {
+                return $"ERR Unknown lua shebang option: {option}";
+            }
+
+            string[] flags = option[FlagsPrefix.Length..].Split(',', StringSplitOptions.RemoveEmptyEntries);
+            string? unknown = flags.Except(Flags, StringComparer.Ordinal).FirstOrDefault();
+            if (unknown is not null) return $"ERR Unexpected flag in script shebang: {unknown}";
+        }
+
+        return null;
+    }
+
+    private static int GetHeaderLength(ReadOnlySpan<byte> text) =>
+        text.StartsWith("#!"u8) ? Math.Max(text.IndexOf((byte)'\n'), 0) : 0;
+
+    // Matches long strings and comments, line comments, quoted strings, dots, and jump tokens. An unfinished token
+    // extends to the end, so the search takes linear time.
+    [GeneratedRegex(
+        """(?:--)?\[(?<level>=*)\[.*?(?:\]\k<level>\]|\z)|--[^\r\n]*|"(?>[^"\\]+|\\.)*"?|'(?>[^'\\]+|\\.)*'?"""
+            + @"|\.\.\.?|\b(?:and|or|elseif|break|goto)\b|::",
+        RegexOptions.Singleline | RegexOptions.ExplicitCapture,
+        matchTimeoutMilliseconds: 10_000)]
     private static partial Regex Tokens();
 }

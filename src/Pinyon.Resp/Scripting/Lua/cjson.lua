@@ -1,4 +1,5 @@
--- Returns the library cjson. It uses the native pattern functions, but only with patterns that take linear time.
+-- Returns the library cjson, and a function that resets its settings. The library uses the native pattern functions,
+-- but only with patterns that take linear time.
 local base, string, table, math, null = ...
 
 local error, next, rawget, tonumber, type = base.error, base.next, base.rawget, base.tonumber, base.type
@@ -7,6 +8,11 @@ local char, find, format, gsub, match, sub = string.char, string.find, string.fo
 local concat = table.concat
 
 local MAX_DEPTH = 1000
+local DEFAULTS = {
+    encode_max_depth = MAX_DEPTH, decode_max_depth = MAX_DEPTH,
+    encode_invalid_numbers = false, encode_keep_buffer = true,
+}
+local settings = DEFAULTS
 
 local unescaped = { b = "\b", f = "\f", n = "\n", r = "\r", t = "\t", ['"'] = '"', ["\\"] = "\\", ["/"] = "/" }
 local escaped = { ["\127"] = "\\u007f" }
@@ -14,7 +20,9 @@ for code = 0, 31 do escaped[char(code)] = format("\\u%04x", code) end
 for letter, character in next, unescaped do escaped[character] = "\\" .. letter end
 
 local function encode_number(number)
-    if number - number ~= 0 then error("Cannot serialise number: must not be NaN or Inf", 0) end
+    if number - number ~= 0 and not settings.encode_invalid_numbers then
+        error("Cannot serialise number: must not be NaN or Inf", 0)
+    end
     return format("%.14g", number)
 end
 
@@ -36,9 +44,9 @@ local function encode(value, depth)
     if kind == "string" then return encode_string(value) end
     if kind == "number" then return encode_number(value) end
     if kind == "boolean" then return value and "true" or "false" end
-    if value == nil or base.rawequal(value, null) then return "null" end
+    if value == nil or value == null then return "null" end
     if kind ~= "table" then error("Cannot serialise " .. kind .. ": type not supported", 0) end
-    if depth > MAX_DEPTH then error("Cannot serialise, excessive nesting (" .. depth .. ")", 0) end
+    if depth > settings.encode_max_depth then error("Cannot serialise, excessive nesting (" .. depth .. ")", 0) end
 
     local parts, length = {}, get_array_length(value)
     for i = 1, length do parts[i] = encode(rawget(value, i), depth + 1) end
@@ -105,7 +113,7 @@ local function decode(text, start, depth)
         return value, position + #word
     end
 
-    if depth > MAX_DEPTH then error("Found too many nested data structures (" .. depth .. ")", 0) end
+    if depth > settings.decode_max_depth then error("Found too many nested data structures (" .. depth .. ")", 0) end
     local result, closer = {}, first == "[" and "]" or "}"
     local token, next_position = peek(text, position + 1)
     if token == closer then return result, next_position + 1 end
@@ -125,7 +133,7 @@ local function decode(text, start, depth)
     return result, position + 1
 end
 
-return {
+local cjson = {
     null = null,
     encode = function(value) return encode(value, 1) end,
     decode = function(text)
@@ -136,3 +144,16 @@ return {
         return value
     end,
 }
+
+for name, default in next, DEFAULTS do
+    cjson[name] = function(value)
+        if value == nil then return settings[name] end
+        if type(value) ~= type(default) then error("bad argument #1 to '" .. name .. "'", 2) end
+        local changed = {}
+        for key, current in next, settings do changed[key] = current end
+        changed[name], settings = value, changed
+        return value
+    end
+end
+
+return cjson, function() settings = DEFAULTS end

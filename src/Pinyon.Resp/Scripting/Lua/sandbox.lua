@@ -2,9 +2,10 @@
 --
 -- Scripts of all clients share this environment, so nothing in it may be changed. The host can interrupt only Lua code,
 -- so every library function whose running time is not bounded by the memory limit is replaced here.
-local host_match, host_sha1, host_log, base, string, table, math, debug, coroutine, create_cjson = ...
+local host_match, host_sha1, host_log, seed, null, base, string, table, math, debug, coroutine, create_cjson = ...
 
 local error, next, pcall, xpcall, select = base.error, base.next, base.pcall, base.xpcall, base.select
+local rawequal = base.rawequal
 local type, tonumber, tostring, rawget, rawset = base.type, base.tonumber, base.tostring, base.rawget, base.rawset
 local byte, sub, find, format, rep = string.byte, string.sub, string.find, string.format, string.rep
 local concat, pack, unpack = table.concat, table.pack, table.unpack
@@ -19,21 +20,24 @@ end
 
 -- Read-only tables
 
-local is_protected = {}
+-- The value of a protected table's __metatable is itself protected.
+local is_protected, hidden_metatable = {}, {}
 
 local function refuse_change() error("Attempt to modify a readonly table", 2) end
 
-local function protect(contents)
+local function protect(contents, proxy)
     local function iterate(_, key) return next(contents, key) end
-    local proxy = raw_setmetatable({}, {
+    proxy = raw_setmetatable(proxy or {}, {
         __index = contents,
         __newindex = refuse_change,
         __pairs = function() return iterate end,
-        __metatable = false,
+        __metatable = hidden_metatable,
     })
     is_protected[proxy] = true
     return proxy
 end
+
+protect({}, hidden_metatable)
 
 -- Numbers. Lua 5.1 has only floats, prints whole ones without a fraction, and truncates where it needs an integer.
 
@@ -46,6 +50,10 @@ local function truncate(value)
     local number = tonumber(value)
     if math_type(number) ~= "float" then return number or value end
     return number < 0 and ceil(number) or floor(number)
+end
+
+local function check_number(value, name)
+    return tonumber(value) or error("bad argument to '" .. name .. "' (number expected, got " .. type(value) .. ")", 3)
 end
 
 local function check_string(value, name)
@@ -74,7 +82,14 @@ is_protected[joiner] = true
 
 -- string
 
-local strings = copy(string, "byte char len lower reverse upper")
+local strings = copy(string, "byte len lower reverse upper")
+
+-- A native function must not convert many arguments, because each can be a huge string that consists of one number.
+function strings.char(...)
+    local codes = pack(...)
+    for i = 1, codes.n do codes[i] = truncate(codes[i]) end
+    return string.char(unpack(codes, 1, codes.n))
+end
 
 function strings.sub(text, first, last) return sub(check_string(text, "sub"), truncate(first), truncate(last)) end
 
@@ -95,6 +110,8 @@ function strings.format(template, ...)
             values[index] = to_text(values[index])
         elseif find("cdiouxX", conversion, 1, true) then
             values[index] = truncate(values[index])
+        elseif find("aAeEfFgG", conversion, 1, true) then
+            values[index] = check_number(values[index], "format")
         end
     end
 end
@@ -245,9 +262,19 @@ end
 
 -- math and bit
 
-local maths = copy(math, "abs acos asin atan ceil cos deg exp floor fmod huge log max min modf pi rad sin sqrt tan")
-local is_seeded = false
+local maths = copy(math, "abs acos asin atan ceil cos deg exp floor fmod huge log modf pi rad sin sqrt tan")
 maths.atan2, maths.mod = math.atan, math.fmod
+
+-- The native max and min compare strings as text, without interruption. Lua 5.1 converts them to numbers.
+local function select_extreme(name, choose)
+    return function(first, ...)
+        local result, others = check_number(first, name), pack(...)
+        for i = 1, others.n do result = choose(result, check_number(others[i], name)) end
+        return result
+    end
+end
+
+maths.max, maths.min = select_extreme("max", math.max), select_extreme("min", math.min)
 
 function maths.pow(value, exponent) return value ^ exponent end
 function maths.log10(value) return math.log(value, 10) end
@@ -258,9 +285,10 @@ function maths.random(low, high)
     return low and math.random(1, truncate(low)) or math.random()
 end
 
-function maths.randomseed(seed)
-    is_seeded = true
-    math.randomseed(truncate(seed))
+-- While seed is set, it is the secret seed with which the next script starts.
+function maths.randomseed(value)
+    seed = seed or math.random(0)
+    math.randomseed(truncate(value))
 end
 
 local function unsigned(value) return floor(value % 0x100000000 + 0.5) & 0xffffffff end
@@ -353,10 +381,10 @@ function redis.set_repl() end
 -- Globals
 
 local globals = copy(base, "assert error getmetatable ipairs next pairs rawequal rawget select tonumber type")
+local cjson, reset_cjson = create_cjson(base, string, table, math, null)
 globals._VERSION, globals.tostring, globals.unpack = "Lua 5.1", to_text, tables.unpack
 globals.string, globals.table, globals.math = protect(strings), protect(tables), protect(maths)
-globals.bit, globals.redis = protect(bit), protect(redis)
-globals.cjson = protect(create_cjson(base, string, table, math, protect({})))
+globals.bit, globals.redis, globals.cjson = protect(bit), protect(redis), protect(cjson)
 
 function globals.rawset(target, key, value)
     if is_protected[target] then refuse_change() end
@@ -369,11 +397,24 @@ for name in string.gmatch("index newindex call tostring concat eq lt le unm add 
     events[#events + 1] = "__" .. name
 end
 
+-- Gives a script's __concat its real right operand in place of the joiner.
+local function without_joiner(metamethod)
+    return function(left, right)
+        if rawequal(right, joiner) then right = right_operand end
+        return metamethod(left, right)
+    end
+end
+
 function globals.setmetatable(target, metatable)
     if type(target) ~= "table" then error("bad argument #1 to 'setmetatable' (table expected)", 2) end
     if is_protected[target] then refuse_change() end
     local installed = metatable and { __metatable = rawget(metatable, "__metatable") or metatable }
-    for i = 1, metatable and #events or 0 do installed[events[i]] = rawget(metatable, events[i]) end
+    if not installed then return raw_setmetatable(target, nil) end
+    for i = 1, #events do installed[events[i]] = rawget(metatable, events[i]) end
+    installed.__concat = installed.__concat and without_joiner(installed.__concat)
+
+    -- As in Lua 5.1. Lua 5.4 would follow a cycle of callable tables for minutes, without interruption.
+    if type(installed.__call) ~= "function" then installed.__call = nil end
     return raw_setmetatable(target, installed)
 end
 
@@ -400,6 +441,9 @@ raw_setmetatable(globals, {
 local environment = protect(globals)
 globals._G = environment
 
+-- No script can reach Lua's own globals. They are removed as a second defense, because they include load and dofile.
+for name in next, base do base[name] = nil end
+
 -- Running a script
 
 local error_line
@@ -417,10 +461,11 @@ end
 
 -- Returns the script's result, or an error message and the line of the error.
 return function(script, keys, arguments)
-    if is_seeded then math.randomseed() end
-    globals.KEYS, globals.ARGV, protocol, error_line, is_seeded = keys, arguments, 2, 0, false
+    if seed then math.randomseed(seed) end
+    reset_cjson()
+    globals.KEYS, globals.ARGV, protocol, error_line, seed = keys, arguments, 2, 0, nil
     local succeeded, result = xpcall(script, record_line, environment, joiner)
-    globals.KEYS, globals.ARGV = false, false
+    globals.KEYS, globals.ARGV, right_operand = false, false, nil
     if succeeded then return result end
 
     local message = type(result) == "table" and rawget(result, "err")

@@ -1,0 +1,82 @@
+using Pinyon.Cluster.Tests.RedisFuzzer;
+
+namespace Pinyon.Cluster.Tests.RedisClients;
+
+/// <summary>Covers the limits of Lua scripts that depend on real time or on the files of a real process.</summary>
+[Trait("Program", "native")]
+public sealed class HostileScriptTests
+{
+    /// <summary>Makes <c>t</c> a list of 100,000 references to a string of 8 MB that converts to a number.</summary>
+    private const string HugeNumbers = "local s, t = (' '):rep(8e6) .. '65', {} for i = 1, 1e5 do t[i] = s end ";
+
+    /// <summary>Scripts that would each spend minutes in one call of native code.</summary>
+    private static readonly string[] Scripts =
+    [
+        HugeNumbers + "return math.max(unpack(t))",
+        HugeNumbers + "return string.char(unpack(t))",
+        HugeNumbers + "return string.format(('%f'):rep(1e5), unpack(t))",
+        "local t = {} setmetatable(t, {__call = t}) t()",
+        "local s = ('\\0'):rep(8e6) while true do local _ = s < s end",
+        "local t = {} for i = 1, 1e6 do t[i] = 1 end for i = 1, 1e6 do t[i] = nil end "
+            + "local reply, map = {}, {map = t} for i = 1, 1e5 do reply[i] = map end return reply",
+    ];
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task SlowNativeCalls_FailNearTheTimeLimit_WhileOtherClientsAreServed()
+    {
+        int port = Ports.Next();
+        await using var node = ServerNode.WithFreePorts("node1");
+        await node.StartAsync([node], "--resp", $"{port}");
+
+        Task<string[]> hostile = Task.WhenAll(Scripts.Select(script => CallAsync(port, "EVAL", script, "0")));
+        while (!hostile.IsCompleted)
+        {
+            (await CallAsync(port, "EVAL", "return redis.call('get', KEYS[1])", "1", "k")).ShouldBe("(nil)");
+            await Task.Delay(TimeSpan.FromMilliseconds(100), TimeProvider.System, Cancellation);
+        }
+
+        (await hostile).ShouldAllBe(reply => reply.StartsWith("-ERR", StringComparison.Ordinal));
+    }
+
+    [Fact]
+    public async Task Node_WithoutTheLuaLibrary_RefusesOnlyScripts()
+    {
+        // The copy has the files of the program's directory, except the library.
+        string program = ServerNode.Command[^1];
+        DirectoryInfo copy = Directory.CreateTempSubdirectory("pinyon-");
+        try
+        {
+            foreach (FileInfo file in new FileInfo(program).Directory!.EnumerateFiles())
+            {
+                if (file.Name.Contains("lua54", StringComparison.Ordinal)) continue;
+                file.CopyTo(Path.Combine(copy.FullName, file.Name));
+            }
+
+            int port = Ports.Next();
+            string[] command =
+            [
+                .. ServerNode.Command.SkipLast(1), Path.Combine(copy.FullName, Path.GetFileName(program)),
+                "--http", $"{Ports.Next()}", "--resp", $"{port}",
+            ];
+            await using var node = RunningProcess.Start(command[0], command[1..]);
+            await node.LineAsync("is ready", Cancellation);
+
+            (await CallAsync(port, "EVAL", "return 1", "0")).ShouldContain("could not load the library lua54");
+            (await CallAsync(port, "SCRIPT", "LOAD", "return 1")).ShouldContain("could not load the library lua54");
+            (await CallAsync(port, "SET", "k", "1")).ShouldBe("OK");
+        }
+        finally
+        {
+            copy.Delete(recursive: true);
+        }
+    }
+
+    private static async Task<string> CallAsync(int port, params string[] command)
+    {
+        using var connection = new FuzzConnection(port);
+        var timeout = TimeSpan.FromSeconds(30);
+        return $"{(await connection.SendAsync([new(command)], Cancellation).WaitAsync(timeout, Cancellation))[0]}";
+    }
+}
