@@ -12,7 +12,7 @@ Usage: tests/setup.sh [integration | all]
   integration  etcd, Redis, PostgreSQL, MariaDB, SQLite and clients (the default)
   all          also Chromium, Podman, a C compiler, promtool, Helm, Compose,
                grpcurl, the Kubernetes API server, the test suite of Redis
-               and more Redis clients; needs micromamba
+               and frameworks that use Redis; needs micromamba
 
 Missing Debian packages are installed as root, with sudo if necessary. Other
 programs are unpacked into artifacts/test-tools, where ./test.sh finds them.
@@ -109,14 +109,23 @@ install_deployment_tools() {
 }
 
 # Debian's redis-py has no RESP3, and its Django has no Redis backend. Both get their own environment, which is not in
-# the PATH of the tests, so that its Python and Node.js do not hide those of the system.
+# the PATH of the tests, so that its Python and Node.js do not hide those of the system. The environment records its
+# package list, and is updated when the list changes.
 install_redis_clients() {
-    local prefix=$tools/redis-clients
-    [[ ! -d $prefix/node_modules/ioredis ]] || return 0
-    rm -rf "$prefix"
-    micromamba create --yes --quiet --prefix "$prefix" --channel conda-forge python=3.13 redis-py=7.4.0 django=6.0.3 \
-        nodejs=22 </dev/null
-    PATH=$prefix/bin:$PATH npm install --prefix "$prefix" --no-save --ignore-scripts --no-audit --no-fund ioredis@6.2.0
+    local prefix=$tools/redis-clients action=install
+    local conda=(python=3.13 redis-py=7.4.0 django=6.0.3 django-redis=6.0.0 nodejs=22)
+    local npm=(ioredis@6.2.0 redis@6.4.0 redlock@4.2.0 rate-limiter-flexible@11.7.1 connect-redis@11.0.0
+        express-session@1.19.0)
+    local record=$prefix/installed-packages wanted="${conda[*]} ${npm[*]}"
+    [[ ! -f $record || $(<"$record") != "$wanted" ]] || return 0
+
+    if [[ ! -d $prefix/conda-meta ]]; then
+        rm -rf "$prefix"
+        action=create
+    fi
+    micromamba "$action" --yes --quiet --prefix "$prefix" --channel conda-forge "${conda[@]}" </dev/null
+    PATH=$prefix/bin:$PATH npm install --prefix "$prefix" --no-save --ignore-scripts --no-audit --no-fund "${npm[@]}"
+    echo "$wanted" >"$record"
 }
 
 packages=(curl iproute2 openssl tmux python3 python3-grpcio python3-grpc-tools etcd-server etcd-client redis-server
@@ -125,7 +134,8 @@ case ${1-integration} in
     integration) install_packages "${packages[@]}" ;;
     all)
         install_packages "${packages[@]}" chromium gcc libc6-dev zlib1g-dev podman runc netavark aardvark-dns \
-            iptables systemd tcl ruby ruby-activesupport ruby-redis prometheus-redis-exporter
+            iptables systemd tcl ruby ruby-activesupport ruby-redis prometheus-redis-exporter php-cli php-redis \
+            php-symfony-cache php-illuminate-cache php-illuminate-redis php-illuminate-container
         unpack_promtool
         unpack_redis_suite
         install_deployment_tools

@@ -3,16 +3,16 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests.RedisClients;
 
-/// <summary>Runs the scripts in this folder, which test Redis clients for Python, JavaScript and Ruby.</summary>
+/// <summary>Runs the scripts in this folder, which test Redis clients for Python, JavaScript, PHP and Ruby.</summary>
 [Collection(nameof(SharedClusters))]
 [Trait("Tier", "full")]
 public sealed class ClientScriptTests(SharedClusters clusters)
 {
+    internal static readonly string Scripts =
+        Path.Combine(RunScript.Root, "tests", "Pinyon.Cluster.Tests", "RedisClients");
+
     /// <summary>The environment into which tests/setup.sh installs the clients for Python and JavaScript.</summary>
     private static readonly string Clients = Path.Combine(RunScript.Root, "artifacts", "test-tools", "redis-clients");
-
-    private static readonly string Scripts =
-        Path.Combine(RunScript.Root, "tests", "Pinyon.Cluster.Tests", "RedisClients");
 
     private static readonly string Python = Path.Combine(Clients, "bin", "python");
 
@@ -49,6 +49,35 @@ public sealed class ClientScriptTests(SharedClusters clusters)
     [InlineData(Deployment.SecureNode)]
     public Task Rails_WithItsRedisStore_PassesItsScript(Deployment deployment) =>
         RunAsync(deployment, clusterMode: false, "/usr/bin/ruby", "rails_cache.rb");
+
+    [Theory]
+    [InlineData("django_redis_cache.py")]
+    [InlineData("redis_py_lock.py")]
+    public Task PythonLibrary_ThatUsesLua_PassesItsScript(string script) =>
+        RunAsync(Deployment.ThreeNodes, clusterMode: false, Python, script);
+
+    [Theory]
+    [InlineData("redlock.cjs")]
+    [InlineData("rate_limiter.cjs")]
+    [InlineData("connect_redis.cjs")]
+    public Task NodeLibrary_OnTwoNodes_PassesItsScript(string script) =>
+        RunAsync(Deployment.ThreeNodes, clusterMode: false, Node, script);
+
+    [Fact]
+    public Task Laravel_WithTagsAndLocks_PassesItsScript() =>
+        RunAsync(Deployment.ThreeNodes, clusterMode: false, "php", "laravel_cache.php", "test");
+
+    [Fact]
+    public async Task Symfony_WithVolatileEviction_PassesItsScript()
+    {
+        await using var cluster = new RedisCluster(3) { Flags = ["--eviction-scope", "volatile"] };
+        await cluster.StartNodeAsync(0);
+        await Task.WhenAll(cluster.StartNodeAsync(1), cluster.StartNodeAsync(2));
+        await cluster.SettleAsync(0, 1, 2);
+
+        await Tool.RunAsync(
+            "php", Path.Combine(Scripts, "symfony_cache.php"), "test", cluster.GetUrl(0), cluster.GetUrl(2));
+    }
 
     /// <summary>Runs a script, which gets the URLs of two nodes after its other arguments, and must succeed.</summary>
     private async Task RunAsync(

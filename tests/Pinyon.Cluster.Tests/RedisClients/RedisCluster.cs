@@ -21,6 +21,9 @@ internal sealed class RedisCluster(int size) : IAsyncDisposable
 
     public LocalCluster Processes { get; } = LocalCluster.WithFreePorts(size);
 
+    /// <summary>Further flags for every node.</summary>
+    public string[] Flags { get; init; } = [];
+
     /// <summary>The last node, which is the same as node 0 in a cluster of one.</summary>
     public int LastNode => size - 1;
 
@@ -62,6 +65,7 @@ internal sealed class RedisCluster(int size) : IAsyncDisposable
             "--join", Processes.Nodes[0].Peer, "--memory", "64MB",
             "--resp", $"{_ports[node]}", "--resp-cluster", $"{_clusterPorts[node]}",
             "--groups", $"default;hash-tags=on,replicated;db={ReplicatedDatabase};replicas=1", .. _securityFlags,
+            .. Flags,
         ]);
         await server.Process.LineAsync("Redis Cluster clients at", Cancellation);
     }
