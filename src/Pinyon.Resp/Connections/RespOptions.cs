@@ -55,7 +55,7 @@ internal sealed record RespOptions
     /// <summary>The memory that all running scripts share. Loaded scripts may use a quarter as much.</summary>
     public long MaxScriptBytes => Math.Max(BufferBytes / 2, MinScriptBytes);
 
-    /// <summary>The time after which a script is stopped, including its waits.</summary>
+    /// <summary>The time after which a script is stopped, including its waits. Routed writes extend it.</summary>
     public TimeSpan ScriptTimeout { get; init; } = DefaultScriptTimeout;
 
     /// <summary>

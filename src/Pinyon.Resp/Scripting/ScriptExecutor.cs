@@ -14,6 +14,9 @@ namespace Pinyon.Resp.Scripting;
 /// <remarks>An attempt that gives up has changed nothing, so the next one starts the script again.</remarks>
 internal sealed class ScriptExecutor(RespSession session, ScriptCall call, StoredCommand command)
 {
+    /// <summary>The multiple of the script timeout for which a script can run if it keeps routing writes.</summary>
+    public const int MaxTimeouts = 12;
+
     /// <summary>The number of time slices after which a script leaves its processor idle for a millisecond.</summary>
     private const int SlicesPerPause = 16;
 
@@ -34,10 +37,12 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
     private readonly CacheGroup _group = session.Server.Node.GetGroup(session.GroupName);
     private readonly TrackingClient? _tracker = session.Features.Get<TrackingClient>();
     private readonly long _startedAt = session.Server.Time.GetTimestamp();
+    private ScriptLockClient? _locks;
+    private TimeSpan _timeLimit = session.Server.Options.ScriptTimeout;
     private volatile bool _isKilled;
     private volatile bool _hasWritten;
 
-    private TimeSpan RemainingTime => _server.Options.ScriptTimeout - _server.Time.GetElapsedTime(_startedAt);
+    private TimeSpan RemainingTime => _timeLimit - _server.Time.GetElapsedTime(_startedAt);
 
     /// <summary>Stops the script after its current time slice, unless it has already written.</summary>
     public bool TryKill() => _isKilled = !_hasWritten;
@@ -66,12 +71,12 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         if (outcome is ScriptOutcome.Completed) return reply;
 
         // 2. Exclude other scripts from the keys, and run the script on a snapshot of them.
-        var locks = new ScriptLockClient(_group, call.Keys, _server.Time, _server.Options.ScriptTimeout);
+        _locks = new ScriptLockClient(_group, call.Keys, _server.Time, _server.Options.ScriptTimeout);
         bool hasPermit = false;
         try
         {
             session.Features.Set(this);
-            await locks.AcquireAsync(_startedAt);
+            await _locks.AcquireAsync(_startedAt);
 
             // The wait needs no timeout, because all scripts ahead of this one end at their time limits.
             await _engine.Permits.WaitAsync(CancellationToken.None);
@@ -89,7 +94,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         {
             if (hasPermit) _engine.Permits.Release();
             session.Features.Remove<ScriptExecutor>();
-            await locks.ReleaseAsync();
+            await _locks.ReleaseAsync();
         }
     }
 
@@ -133,8 +138,16 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
     {
         if (_isKilled) throw new ScriptException("ERR Script killed by user with SCRIPT KILL...");
         if (RemainingTime > TimeSpan.Zero) return;
-        double limit = _server.Options.ScriptTimeout.TotalMilliseconds;
-        throw new ScriptException($"ERR Script killed: it has exceeded {limit:F0} ms");
+        throw new ScriptException($"ERR Script killed: it has exceeded {_timeLimit.TotalMilliseconds:F0} ms");
+    }
+
+    // Stopping a script between two routed writes leaves its work half done, such as the removal of a large tag's keys.
+    private ValueTask ExtendTimeLimitAsync()
+    {
+        TimeSpan timeout = _server.Options.ScriptTimeout;
+        TimeSpan extended = _server.Time.GetElapsedTime(_startedAt) + timeout;
+        _timeLimit = extended < MaxTimeouts * timeout ? extended : MaxTimeouts * timeout;
+        return _locks!.RenewAsync();
     }
 
     private async ValueTask RouteAsync(Command row, StoredCommand inner, RespWriter reply)
@@ -147,7 +160,12 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
 
         ThrowIfStopped();
         _engine.CountRoutedCall();
-        _hasWritten |= row.Has(CommandFlags.Write);
+        if (row.Has(CommandFlags.Write))
+        {
+            _hasWritten = true;
+            await ExtendTimeLimitAsync();
+        }
+
         if (row is not DataCommand data || !CanSend(data, inner.Arguments))
         {
             using var executor = new CommandExecutor(session);

@@ -18,6 +18,8 @@ internal sealed class ScriptLockClient(CacheGroup group, CacheKey[] keys, TimePr
     private readonly CacheKey[][] _slots =
         [.. keys.GroupBy(key => group.GetSlot(key)).OrderBy(static slot => slot.Key).Select(Enumerable.ToArray)];
 
+    private long _renewedAt = time.GetTimestamp();
+
     /// <summary>Waits before the next attempt on locked keys, and the longer, the longer they were locked.</summary>
     /// <exception cref="CacheException">The keys have stayed locked for the whole timeout.</exception>
     public static Task WaitToRetryAsync(TimeProvider time, long startedAt, TimeSpan timeout)
@@ -44,23 +46,33 @@ internal sealed class ScriptLockClient(CacheGroup group, CacheKey[] keys, TimePr
         }
     }
 
-    public async ValueTask ReleaseAsync()
+    /// <summary>Makes the locks last for at least one and a half more timeouts.</summary>
+    public ValueTask RenewAsync()
     {
-        try
-        {
-            await SendAsync(_slots, TimeSpan.Zero);
-        }
-        catch (CacheException)
-        {
-            // The locks expire by themselves.
-        }
+        if (time.GetElapsedTime(_renewedAt) < timeout / 2) return default;
+        _renewedAt = time.GetTimestamp();
+        return TrySetDurationAsync(2 * timeout);
     }
+
+    public ValueTask ReleaseAsync() => TrySetDurationAsync(TimeSpan.Zero);
 
     // A member that is embedded in an application has no lock table.
     private static bool IsRefused(ItemOutcome outcome) => outcome.Error is { } error
         ? throw error
         : outcome.Result.Status is not PeerStatus.NoSuchProcedure
             && TransactionResults.GetValue(outcome.Result).IsEmpty;
+
+    private async ValueTask TrySetDurationAsync(TimeSpan duration)
+    {
+        try
+        {
+            await SendAsync(_slots, duration);
+        }
+        catch (CacheException)
+        {
+            // The locks expire by themselves.
+        }
+    }
 
     private async ValueTask<ItemOutcome[]> SendAsync(CacheKey[][] slots, TimeSpan duration)
     {

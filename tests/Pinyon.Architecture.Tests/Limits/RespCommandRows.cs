@@ -20,7 +20,8 @@ internal static class RespCommandRows
             Bound = "{ScriptEngine.MaxRunning} long scripts at once; {LuaState.UnreservedBytes:bytes} for each, and "
                 + "together half as much as the buffers of Redis clients, at least {RespOptions.MinScriptBytes:bytes}; "
                 + "{LuaValues.MaxReplyValues} values in a reply; {LuaState.MaxPatternSteps} steps in a pattern search",
-            Time = "{RespOptions.DefaultScriptTimeout}",
+            Time = "{RespOptions.DefaultScriptTimeout}, or up to {ScriptExecutor.MaxTimeouts} times as long "
+                + "for a script that keeps writing undeclared keys",
             WhenFull = "The script gets an error. A further long script waits",
             Test = "SandboxTests.HostileScript_Fails_AndChangesNothing",
         },

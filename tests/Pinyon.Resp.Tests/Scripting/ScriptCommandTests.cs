@@ -114,6 +114,23 @@ public sealed class ScriptCommandTests
         options: new RespOptions { ScriptTimeout = TimeSpan.FromMilliseconds(2) });
 
     [Fact]
+    public void Script_ThatKeepsRoutingWrites_HoldsItsLocksUntilALaterTimeLimit() => RespCluster.Run(
+        1,
+        async cluster =>
+        {
+            const string Script = "while true do redis.call('del', 'undeclared') " + Delay + "end";
+            TestClient writing = cluster.Connect();
+            writing.Send("EVAL", Script, 1, "k");
+            (await writing.IsSilentAsync(TimeSpan.FromMilliseconds(50))).ShouldBeTrue();
+            (await cluster.Connect().CallAsync("EVAL", "return 1", 1, "k")).ShouldStartWith("-TRYAGAIN");
+            (await writing.ReadAsync()).ShouldContain("it has exceeded 120 ms");
+
+            string reply = await writing.CallAsync("EVAL", "redis.call('del', 'undeclared') while true do end", 0);
+            reply.ShouldContain("it has exceeded 10 ms");
+        },
+        options: new RespOptions { ScriptTimeout = TimeSpan.FromMilliseconds(10) });
+
+    [Fact]
     public void Eval_OnCollections_SeesItsOwnPatches() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();
