@@ -21,6 +21,7 @@ import memory
 import page
 import paired
 import resp
+import resp_collections
 import resp_servers
 import speed
 from builds import ARTIFACTS, ROOT
@@ -33,6 +34,7 @@ SECTIONS = {
     "dump": (command.measure_dump, ["time"]),
     "peers": (speed.measure_peers, ["go"]),
     "resp": (resp.measure, ["redis-server", "redis-benchmark", "taskset"]),
+    "collections": (resp_collections.measure, ["redis-server", "taskset", "ss"]),
     "redis": (speed.measure_redis, ["redis-server"]),
     "memory": (memory.measure, ["redis-server"]),
     "idle": (idle.measure, []),
@@ -57,7 +59,7 @@ def parse_arguments():
                         default=os.environ.get("PINYON_TRACES") or ROOT.parent / "shared" / "traces",
                         help="the request traces and their reference.csv (default: PINYON_TRACES or ../shared/traces)")
     parser.add_argument("--resp-servers", metavar="PROGRAM:...", default=os.environ.get("PINYON_RESP_SERVERS"),
-                        help="the Redis, Valkey and Garnet programs of the resp and memory sections (default: "
+                        help="the Redis, Valkey and Garnet programs to compare with (default: "
                              f"PINYON_RESP_SERVERS, or {', '.join(resp_servers.DEFAULT_PROGRAMS)} if they are on PATH)")
     parser.add_argument("--baseline", type=Path, metavar="DIR",
                         help="instead of writing the page, compare this checkout with another one, built in Release")

@@ -4,7 +4,7 @@ import time
 from contextlib import ExitStack
 
 from processes import KEY_FORMAT, VALUE, Processes, resident_bytes
-from resp_servers import GARNET, fill, read_name, start_other, start_pinyon
+from resp_servers import fill, latest_programs, start_other, start_pinyon
 from rounds import progress
 
 TIME_TO_LIVE_SECONDS = 3600
@@ -45,8 +45,7 @@ def measure(plan):
 def start_servers(processes, plan):
     # Garnet is left out because it sizes its index in advance, so its growth would omit the index.
     # To save time, only the last listed version of each other product is measured.
-    by_product = {read_name(program).split()[0]: program for program in plan.resp_servers}
-    programs = [program for product, program in by_product.items() if product != GARNET]
+    programs = latest_programs(plan.resp_servers)
     return [start_pinyon(processes, 1), *(start_other(processes, program) for program in programs)]
 
 

@@ -9,7 +9,9 @@ import charts
 import command
 import failover
 import join
+import page_update
 import resp
+import resp_collections
 import speed
 from eviction import DEFAULT_POLICY, LRU, OPTIMUM
 from markup import duration, percent, rate, size, table
@@ -213,6 +215,78 @@ def render_resp(page, data):
             page.aim(f"CPU of {case}, on three nodes ÷ {best}", subjects[resp.THREE_NODES], subjects[best], "cpu", 2)
 
 
+def render_collections(page, data):
+    render_small_collections(page, data["pipelined"])
+    render_large_collections(page, data["replicated"])
+
+    page.prose("""
+        Memory is the growth of the resident memory of a new server, in one round. Keys have 20 bytes, a hash has 52
+        bytes of fields and values, and a member has 16 bytes. Pinyon's figures include the growth of the .NET
+        runtime.""")
+    memory = data["memory"]
+    page.table(["Data", *next(iter(memory.values()))],
+               [[case, *map(size, servers.values())] for case, servers in memory.items()])
+    for case, servers in memory.items():
+        page.compare(f"Memory of {case}", servers[PINYON], without_pinyon(servers), size)
+        redis = min(only_redis(servers), key=servers.get)
+        page.aim(f"Memory of {case} ÷ {redis}", [{"size": servers[PINYON]}], [{"size": servers[redis]}], "size", 0.8)
+
+    page.prose("""
+        Microsoft's `RedisCache` stores each entry as a hash. The same client program uses each server through the Redis
+        protocol, and no process is pinned to a core.""")
+    page.table(["Case", "Server", "Requests", "Spread", "p99 latency", "Server CPU per request"], [
+        [case, name, rate(median(samples, "rate")), spread(samples), duration(median(samples, "p99")),
+         duration(median(samples, "server_cpu"))]
+        for case, subjects in data["redis_cache"].items() for name, samples in subjects.items()], text_columns=2)
+    for case, subjects in data["redis_cache"].items():
+        rates = medians(subjects, "rate")
+        page.compare(f"`RedisCache` {case}: throughput", rates[PINYON], without_pinyon(rates), rate, best=max)
+        redis = max(only_redis(rates), key=rates.get)
+        page.aim(f"Rate of `RedisCache` {case} ÷ {redis}", subjects[PINYON], subjects[redis], "rate", at_least=1)
+
+
+def only_redis(names):
+    return [name for name in names if name.startswith("Redis")]
+
+
+def render_small_collections(page, cases):
+    page.prose(f"""
+        The server is pinned to one core, and a Python client keeps {resp.PIPELINE} commands in flight on each of
+        {resp.CONNECTIONS} connections and checks every reply. In random order, the writes grow
+        {resp_collections.SMALL_KEYS:,} collections from nothing to {resp_collections.SMALL_MEMBERS} members of 16
+        bytes, so every write adds a member, which redis-benchmark cannot arrange. Every `HGET` finds its field in such
+        a hash, and every script finds its token and deletes the key. The table shows the server's CPU time per
+        request, without that of resetting the keys between passes.""")
+    cpu = {case: medians(subjects, "cpu") for case, subjects in cases.items()}
+    page.table(["Command", *next(iter(cpu.values()))],
+               [[case, *map(duration, servers.values())] for case, servers in cpu.items()])
+    for case, subjects in cases.items():
+        label, others = f"{case}, pipeline {resp.PIPELINE}", without_pinyon(cpu[case])
+        page.compare(f"Redis protocol, {label}: CPU", cpu[case][PINYON], others, duration)
+        is_script = case == resp_collections.SCRIPT_CASE
+        best = min(only_redis(others) if is_script else others, key=others.get)
+        page.aim(f"CPU of {label} ÷ {best}", subjects[PINYON], subjects[best], "cpu", 1.25 if is_script else 1)
+
+
+def render_large_collections(page, commands):
+    page.prose(f"""
+        With a replica, one client adds {resp_collections.ADDED_PER_PASS:,} new members, one at a time, at the owner of
+        the key: all to one large collection, or {resp_collections.ADDED_PER_KEY} to each of several small ones. Owner
+        and replica share one core, and their CPU time is added up. It includes the system calls of a request without
+        pipelining, which do not depend on the size. The bytes are all that the replica receives over TCP, per
+        member.""")
+    page.table(["Command", "Server", "Members", "CPU per member", "Replicated per member"], [
+        [name, server, f"{int(members):,}", duration(median(samples, "cpu")), size(median(samples, "replicated"))]
+        for name, sizes in commands.items() for members, servers in sizes.items()
+        for server, samples in servers.items()], text_columns=2)
+    for name, sizes in commands.items():
+        (few, small), (many, large) = sizes.items()
+        label, cpu = f"{name} with a replica, {int(many):,} members", medians(large, "cpu")
+        page.compare(f"{label}: CPU", cpu[PINYON], without_pinyon(cpu), duration)
+        page.aim(f"CPU of {label} ÷ {int(few):,} members", large[PINYON], small[PINYON], "cpu", at_most=3)
+        page.size_aim(f"Bytes replicated by {label}", median(large[PINYON], "replicated"), 16 * 2**10)
+
+
 def render_memory(page, data):
     servers = data["servers"]
     page.prose(f"""
@@ -400,6 +474,7 @@ SECTIONS = {
     "dump": ("Dump, load and slot migration", render_dump),
     "peers": ("Peer gets and groupcache", render_peers),
     "resp": ("The Redis protocol", render_resp),
+    "collections": ("Collections and scripts", render_collections),
     "redis": ("IDistributedCache and Redis", render_redis),
     "memory": ("Memory", render_memory),
     "idle": ("An idle cluster", render_idle),
@@ -435,9 +510,8 @@ def render_summary(page, comparisons):
     headings = {"win": "Where Pinyon wins", "tie": f"Ties (within {TIE_FACTOR - 1:.0%})", "loss": "Where Pinyon loses"}
     for verdict, heading in headings.items():
         rows = [row for row_verdict, row in comparisons if row_verdict == verdict]
-        if rows:
-            page.blocks.append(f"### {heading}")
-            page.table(["Case", "Compared with", "Pinyon", "Other"], rows, text_columns=2)
+        page.blocks.append(f"### {heading}")
+        page.table(["Case", "Compared with", "Pinyon", "Other"], rows, text_columns=2)
 
 
 def render_aims(page, aims):
@@ -457,7 +531,12 @@ def render_deviations(page, own, setup):
 
 
 def write(target, results):
+    """Writes the page. A section without stored results keeps its text and its rows in the summary, if it has any."""
+    old_text = target.read_text(encoding="utf-8") if target.exists() and set(SECTIONS) - set(results) else ""
     setup = next((results[name]["environment"] for name in SECTIONS if name in results), None)
+    if not setup and old_text:
+        return
+    setup = setup and setup | (page_update.read_setup(old_text) or {})
     body = Page()
     for name, (heading, render) in SECTIONS.items():
         body.blocks.append(f"## {heading}")
@@ -475,11 +554,12 @@ def write(target, results):
     if setup:
         render_setup(head, setup)
         render_summary(head, body.comparisons)
-    if body.aims:
         render_aims(head, body.aims)
 
     chart_directory = target.with_suffix("")
     chart_directory.mkdir(parents=True, exist_ok=True)
     for file_name, content in body.charts.items():
         (chart_directory / file_name).write_text(content, encoding="utf-8")
-    target.write_text("\n\n".join(head.blocks + body.blocks) + "\n", encoding="utf-8")
+    measured = [f"## {heading}" for name, (heading, _) in SECTIONS.items() if name in results]
+    text = page_update.merge(old_text, "\n\n".join(head.blocks + body.blocks), measured)
+    target.write_text(text, encoding="utf-8")

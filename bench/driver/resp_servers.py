@@ -55,21 +55,27 @@ def read_name(program):
     return " ".join(match.groups())
 
 
-def start_other(processes, program):
+def latest_programs(programs):
+    """Returns the last listed Redis and the last listed Valkey."""
+    by_product = {read_name(program).split()[0]: program for program in programs}
+    return [program for product, program in by_product.items() if product != GARNET]
+
+
+def start_other(processes, program, *options):
     """Starts Redis, Valkey or Garnet without persistence."""
     name = read_name(program)
     [port] = free_ports(1)
     flags = () if name.startswith(GARNET) else ("--save", "", "--maxclients", MAX_CLIENTS)
-    process = processes.start(program, "--bind", "127.0.0.1", "--port", port, *flags)
+    process = processes.start(program, "--bind", "127.0.0.1", "--port", port, *flags, *options)
     server = Server(name, [process], port)
     wait_until_ready(process, lambda: server.connect().close())
     return server
 
 
-def start_pinyon(processes, count):
+def start_pinyon(processes, count, *flags):
     """Starts a cluster, whose clients all connect to the first node."""
     ports = free_ports(count)
-    nodes, http_ports = processes.start_cluster(CURRENT, count, resp_ports=ports)
+    nodes, http_ports = processes.start_cluster(CURRENT, count, *flags, resp_ports=ports)
     return Server(PINYON, nodes, ports[0], http_ports[0])
 
 
