@@ -1,3 +1,5 @@
+using System.Runtime.CompilerServices;
+
 namespace Pinyon.Resp.Collections;
 
 /// <summary>
@@ -25,6 +27,7 @@ internal readonly ref struct Item(ReadOnlySpan<byte> name, ReadOnlySpan<byte> va
 
     /// <summary>Decodes the item at <paramref name="position"/>, and advances the position past the item.</summary>
     /// <exception cref="CacheException">The bytes are not an item.</exception>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public static Item Read(ReadOnlySpan<byte> items, scoped ref int position)
     {
         uint header = ReadNumber(items, ref position);
@@ -48,14 +51,23 @@ internal readonly ref struct Item(ReadOnlySpan<byte> name, ReadOnlySpan<byte> va
 
     private static int GetNumberLength(int number) => (int.Log2(number) / 7) + 1;
 
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static uint ReadNumber(ReadOnlySpan<byte> bytes, ref int position)
+    {
+        if ((uint)position < (uint)bytes.Length && bytes[position] < 0x80) return bytes[position++];
+        (uint number, position) = ReadLongNumber(bytes, position);
+        return number;
+    }
+
+    // Takes the position by value, so that the callers' loops can keep it in a register.
+    private static (uint Number, int End) ReadLongNumber(ReadOnlySpan<byte> bytes, int position)
     {
         uint number = 0;
         for (int shift = 0; shift < 32 && position < bytes.Length; shift += 7)
         {
             byte next = bytes[position++];
             number |= (uint)(next & 0x7F) << shift;
-            if (next < 0x80) return number;
+            if (next < 0x80) return (number, position);
         }
 
         throw CollectionErrors.Malformed();

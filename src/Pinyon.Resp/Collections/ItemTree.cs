@@ -98,7 +98,7 @@ internal sealed class ItemTree(CollectionEditor editor)
         return new ItemPosition(node, offset);
     }
 
-    /// <summary>Looks up a name in a tree that is ordered by hash.</summary>
+    /// <summary>Looks up a name in a tree that is ordered by hash, or has only one leaf.</summary>
     /// <param name="name">The name.</param>
     /// <param name="position">The position of the item, or the position at which to insert a missing item.</param>
     public bool TryFind(ReadOnlySpan<byte> name, out ItemPosition position)

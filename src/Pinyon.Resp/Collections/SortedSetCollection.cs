@@ -30,7 +30,8 @@ internal readonly struct SortedSetCollection(CollectionEditor editor) : IStoredC
     /// <summary>Returns a member's score, or null if the member is missing.</summary>
     public double? GetScore(ReadOnlySpan<byte> member)
     {
-        if (IsIndexed) return editor.Index.TryFind(member, out ItemPosition position) ? position.Item.Score : null;
+        ItemTree tree = IsIndexed ? editor.Index : editor.Items;
+        if (IsIndexed || tree.Root.IsLeaf) return tree.TryFind(member, out var position) ? position.Item.Score : null;
         foreach (Item item in GetRange(0, Count))
         {
             if (item.Name.SequenceEqual(member)) return item.Score;

@@ -161,6 +161,29 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public EntryLookupResult Touch(in CacheKey key, out EntryMetadata metadata) =>
         Read(key, NoValue, isAccess: true, out metadata);
 
+    /// <summary>Looks up a key like <see cref="Touch"/>, and copies the start of its value in the same step.</summary>
+    /// <param name="key">The key to look up.</param>
+    /// <param name="buffer">Receives the first stored bytes. It must have room for the longest prefix.</param>
+    /// <param name="metadata">The entry's expiration times and tags, which do not refer to the buffer.</param>
+    /// <param name="start">The part of the buffer that has the first bytes of the value.</param>
+    public EntryLookupResult ReadStart(
+        scoped in CacheKey key, byte[] buffer, out EntryMetadata metadata, out ReadOnlySpan<byte> start)
+    {
+        long now = time.Now;
+        var sink = new BufferSink(buffer);
+        if (ReadStore(key.StoreKey, now, ref sink) is not ReadStatus.Found)
+        {
+            metadata = default;
+            start = default;
+            return new EntryLookupResult(EntryState.Absent);
+        }
+
+        metadata = EntryMetadata.From(sink.Info, buffer);
+        if (!metadata.Tags.IsEmpty) metadata = metadata with { Tags = metadata.Tags.ToArray() };
+        start = buffer.AsSpan(metadata.PrefixLength..(int)Math.Min(sink.Info.Length, buffer.Length));
+        return Evaluate(key.Bytes.Span, key.Slot, sink.Info, buffer, now, out _);
+    }
+
     /// <inheritdoc cref="EntryStore.GetUsage"/>
     public EntryUsage? GetUsage(in CacheKey key) => store.GetUsage(key.StoreKey, time.Now);
 
@@ -389,6 +412,18 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
 
         public Span<byte> Reserve(scoped in EntryInfo info) =>
             Value = info.Length <= maxBytes ? GC.AllocateUninitializedArray<byte>((int)info.Length) : null;
+
+        public void Commit(scoped in EntryInfo info) => Info = info;
+    }
+
+    /// <summary>Receives an entry's metadata from the store, and as many of its bytes as fit in a buffer.</summary>
+    private struct BufferSink(byte[] buffer) : IEntrySink
+    {
+        public EntryInfo Info;
+
+        public static bool AllowsTruncation => true;
+
+        public readonly Span<byte> Reserve(scoped in EntryInfo info) => buffer;
 
         public void Commit(scoped in EntryInfo info) => Info = info;
     }

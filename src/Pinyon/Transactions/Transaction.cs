@@ -27,10 +27,14 @@ internal sealed class Transaction : ITransactionView, IDisposable
 
     private const int MaxRetainedBufferLength = PeerResult.MaxInlineValueLength;
 
+    /// <summary>The stored bytes that a lookup copies, so that reading a small value takes a single step.</summary>
+    private const int StartLength = EntryPrefix.MaxLength + (4 << 10);
+
     [ThreadStatic]
     private static Transaction? _unused;
 
     private readonly DeclaredKeySet _keys = new();
+    private readonly byte[] _startBuffer = new byte[StartLength];
     private ITransactionHost? _host;
     private byte[] _readBuffer = [];
     private ulong _version;
@@ -135,17 +139,24 @@ internal sealed class Transaction : ITransactionView, IDisposable
         int maxLength = int.MaxValue)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(offset);
-        CacheKey declared = GetKey(key).Key;
-        value = default;
-        while (TryConvert(Entries.Reader.Touch(declared, out EntryMetadata metadata), metadata, out entry))
+        ref readonly CacheKey declared = ref GetKey(key).Key;
+        EntryReader reader = Entries.Reader;
+        while (TryConvert(reader.ReadStart(declared, _startBuffer, out var metadata, out value), metadata, out entry))
         {
-            Span<byte> range = GetReadBuffer((int)Math.Clamp(entry.Length - offset, 0, maxLength));
-            if (range.IsEmpty) return true;
-            if (!Entries.Reader.TryReadRange(declared, entry.Version, metadata.PrefixLength + offset, range)) continue;
+            int length = (int)Math.Clamp(entry.Length - offset, 0, maxLength);
+            if (length == 0 || offset + length <= value.Length)
+            {
+                value = value.Slice(length == 0 ? 0 : (int)offset, length);
+                return true;
+            }
+
+            Span<byte> range = GetReadBuffer(length);
+            if (!reader.TryReadRange(declared, entry.Version, metadata.PrefixLength + offset, range)) continue;
             value = range;
             return true;
         }
 
+        value = default;
         return false;
     }
 
