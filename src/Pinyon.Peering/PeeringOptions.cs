@@ -15,10 +15,16 @@ internal sealed record PeeringOptions
     public TimeSpan ConnectTimeout { get; init; } = TimeSpan.FromSeconds(1);
 
     /// <summary>
-    /// The maximum size of a sent or received message, in bytes. The default of 72 MB fits the largest value (64 MB)
+    /// The maximum size of a sent or received message, in bytes. The default fits the largest collection (512 MB)
     /// and its metadata. Use the same value on all members, so that each accepts whatever the others send.
     /// </summary>
-    public int MaxMessageBytes { get; init; } = 72 << 20;
+    public int MaxMessageBytes { get; init; } = 520 << 20;
+
+    /// <summary>
+    /// The maximum size of a message that is held in memory instead of being streamed, in bytes. It fits the largest
+    /// string (64 MB) and its metadata.
+    /// </summary>
+    public int MaxBufferedMessageBytes => Math.Min(MaxMessageBytes, 72 << 20);
 
     /// <summary>
     /// The message budget: the maximum total size, in bytes, of the messages larger than 64 KB that this process holds

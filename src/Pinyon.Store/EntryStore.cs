@@ -275,22 +275,25 @@ internal sealed class EntryStore : IDisposable
     /// uncommitted entry may exceed that limit if it is the only one.
     /// </remarks>
     /// <param name="key">The key. Its bytes are copied.</param>
-    /// <param name="length">The length of the value in bytes, 0 to <see cref="StoreOptions.MaxValueBytes"/>.</param>
+    /// <param name="length">The length of the value in bytes, which may be oversized.</param>
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     /// <param name="uncommitted">On success, the uncommitted entry, which the caller must commit or dispose.</param>
+    /// <param name="ignoresQuota">Whether to exceed that limit. The caller must bound such writes itself.</param>
     /// <returns>
     /// <see cref="BeginWriteStatus.Started"/>, <see cref="BeginWriteStatus.TooLarge"/>,
     /// <see cref="BeginWriteStatus.Busy"/> or <see cref="BeginWriteStatus.OutOfMemory"/>.
     /// </returns>
-    public BeginWriteStatus BeginWrite(scoped EntryKey key, long length, long now, out UncommittedEntry? uncommitted)
+    public BeginWriteStatus BeginWrite(
+        scoped EntryKey key, long length, long now, out UncommittedEntry? uncommitted, bool ignoresQuota = false)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(now);
         ArgumentOutOfRangeException.ThrowIfNegative(length);
-        ArgumentOutOfRangeException.ThrowIfGreaterThan(length, StoreOptions.MaxValueBytesLimit);
+        ArgumentOutOfRangeException.ThrowIfGreaterThan(length, StoreOptions.MaxOversizedValueBytesLimit);
         _share?.Activate();
         for (int attempt = 1; ; attempt++)
         {
-            BeginWriteStatus status = GetShard(key).LargeValues.BeginWrite(key, length, now, out uncommitted);
+            BeginWriteStatus status =
+                GetShard(key).LargeValues.BeginWrite(key, length, now, ignoresQuota, out uncommitted);
             if (status is not BeginWriteStatus.OutOfMemory || !TryFreeMemory(attempt)) return status;
         }
     }
@@ -344,14 +347,20 @@ internal sealed class EntryStore : IDisposable
     /// <param name="now">The current time on the caller's clock, in milliseconds.</param>
     /// <param name="pin">On success, the pinned value, which the caller must dispose.</param>
     /// <param name="isAccess">Whether the call counts as an access for eviction and for the time to idle.</param>
+    /// <param name="ignoresQuota">Whether to exceed the limit. The caller must bound such pins itself.</param>
     /// <returns>
     /// False if the key has no entry or the limit for pinned memory is reached. Call <see cref="Read"/> to distinguish
     /// the two cases.
     /// </returns>
-    public bool TryPin(scoped EntryKey key, long now, [NotNullWhen(true)] out EntryPin? pin, bool isAccess = true)
+    public bool TryPin(
+        scoped EntryKey key,
+        long now,
+        [NotNullWhen(true)] out EntryPin? pin,
+        bool isAccess = true,
+        bool ignoresQuota = false)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(now);
-        if (!IsUnused) return GetShard(key).LargeValues.TryPin(key, now, isAccess, out pin);
+        if (!IsUnused) return GetShard(key).LargeValues.TryPin(key, now, isAccess, ignoresQuota, out pin);
         if (isAccess) _ = CountMissWithoutShards();
         pin = null;
         return false;

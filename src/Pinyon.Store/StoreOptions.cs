@@ -14,8 +14,11 @@ internal sealed record StoreOptions
     /// </summary>
     public const long MinBudgetBytes = 64 << 10;
 
-    /// <summary>The maximum length of a value in any store: 64 MiB.</summary>
-    public const int MaxValueBytesLimit = EntryLayout.MaxValueLength;
+    /// <summary>The maximum length of an ordinary value in any store: 64 MiB.</summary>
+    public const int MaxValueBytesLimit = EntryLayout.MaxOrdinaryValueLength;
+
+    /// <summary>The maximum length of an oversized value in any store: 512 MiB.</summary>
+    public const int MaxOversizedValueBytesLimit = EntryLayout.MaxValueLength;
 
     /// <summary>
     /// The maximum memory for keys, values and all bookkeeping, in bytes. Must be at least
@@ -34,6 +37,13 @@ internal sealed record StoreOptions
     /// and thus more concurrent writers.
     /// </remarks>
     public int MaxValueBytes { get; init; } = MaxValueBytesLimit;
+
+    /// <summary>
+    /// The maximum length of an oversized value, up to <see cref="MaxOversizedValueBytesLimit"/>, or 0 (the default) to
+    /// allow none. Such a value exceeds <see cref="MaxValueBytesLimit"/>, and only <see cref="EntryStore.BeginWrite"/>
+    /// accepts it. Shards are not sized for it, but borrow the pages from their <see cref="SharedBudget"/>.
+    /// </summary>
+    public int MaxOversizedValueBytes { get; init; }
 
     /// <summary>
     /// The maximum number of entries, or 0 (the default) for as many as fit in the memory budget. The limit is never

@@ -32,7 +32,7 @@ internal static class DumpFormat
     public const int PrefixBytes = 9;
 
     public const int MaxMetadataBytes = 1 << 20;
-    public const int MaxValueBytes = 64 << 20;
+    public const int MaxValueBytes = 512 << 20;
 
     public const int BufferBytes = 256 << 10;
 

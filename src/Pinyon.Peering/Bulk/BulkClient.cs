@@ -187,7 +187,9 @@ internal sealed class BulkClient : IDisposable
         // 1. Reserve memory for the request in the message budget, before the request is copied into chunks.
         //    A single large value is streamed without being copied, so its length is not reserved.
         long length = LengthOf(request);
-        OutgoingMessage.ThrowIfTooLong(length, _options.MaxMessageBytes);
+        bool isCollection = request.Items is [{ Type: not EntryType.String }];
+        int maxLength = isCollection ? _options.MaxMessageBytes : _options.MaxBufferedMessageBytes;
+        OutgoingMessage.ThrowIfTooLong(length, maxLength);
         bool isUrgent = request.Operation.IsUrgent();
         using BudgetReservation unread = await timeouts.ReserveAsync(
             isUrgent ? MessageBudgets.Unbounded.RequestsSent : _unreadBudget,
@@ -302,6 +304,7 @@ internal sealed class BulkClient : IDisposable
             }
 
             window?.Dispose(); // Not streamed: release the window, and reserve the reply's whole length below.
+            IncomingMessage.ThrowIfTooLong(message.Length, _options.MaxBufferedMessageBytes);
             using BudgetReservation reservation =
                 await timeouts.ReserveAsync(budget, message.Length, timeouts.Remaining);
             ProtocolError error = ReplyCodec.Read(await message.ReadAsync(), out PeerReply? reply);

@@ -42,7 +42,8 @@ internal sealed class BulkService(
             using PeerReply deferred = deferredReplies.Remove(request.ReplyId)
                 ?? throw new RpcException(new Status(StatusCode.NotFound, "No deferred reply has this ID."));
             using OutgoingMessage message = Encode(deferred);
-            timeouts.BeginTransfer(options.MaxMessageBytes);
+            long streamedBytes = deferred.IsStreamed ? deferred.Results[0].Length : 0;
+            timeouts.BeginTransfer(Math.Max(streamedBytes, options.MaxBufferedMessageBytes));
             await SendAsync(message, deferred, reply, timeouts);
         });
 
@@ -85,7 +86,9 @@ internal sealed class BulkService(
 
         // 2. Decode the request. If it carries a single large value, leave the value in the stream for the handler.
         //    Otherwise reserve the message's length in the message budget, and read the whole message into memory.
-        using BudgetReservation reservation = TryReadHead(message, out PeerRequest? request)
+        bool isStreamed = TryReadHead(message, out PeerRequest? request);
+        if (!isStreamed) IncomingMessage.ThrowIfTooLong(message.Length, options.MaxBufferedMessageBytes);
+        using BudgetReservation reservation = isStreamed
             ? BudgetReservation.None
             : await timeouts.ReserveAsync(BudgetFor(message), message.Length, timeouts.WaitTimeout);
         if (request is null)
@@ -136,7 +139,7 @@ internal sealed class BulkService(
 
     private OutgoingMessage Encode(PeerReply reply)
     {
-        var message = new OutgoingMessage(options.MaxMessageBytes);
+        var message = new OutgoingMessage(reply.IsStreamed ? options.MaxMessageBytes : options.MaxBufferedMessageBytes);
         ReplyCodec.Write(reply, message);
         return message;
     }

@@ -34,13 +34,17 @@ internal sealed class IncomingMessage(IAsyncStreamReader<Chunk> chunks, BulkCall
         _chunk = chunks.Current;
         if (_chunk.Data.Length <= sizeof(uint)) throw InvalidMessage("the first chunk contains no header");
         uint length = BinaryPrimitives.ReadUInt32LittleEndian(_chunk.Data.FirstSpan);
-        if (length > maxLength)
-        {
-            throw new PeerException(
-                PeerFailure.TooLarge, $"the message is larger than the receiver's limit of {maxLength} bytes");
-        }
-
+        ThrowIfTooLong(length, maxLength);
         Length = (int)length;
+    }
+
+    /// <summary>Throws if a message's length exceeds a limit of the receiver.</summary>
+    /// <exception cref="PeerException">The message is too large.</exception>
+    public static void ThrowIfTooLong(long length, int maxLength)
+    {
+        if (length <= maxLength) return;
+        throw new PeerException(
+            PeerFailure.TooLarge, $"the message is larger than the receiver's limit of {maxLength} bytes");
     }
 
     /// <summary>

@@ -68,7 +68,11 @@ internal sealed class CollectionEditor : IDisposable
 
     private ReadOnlySpan<byte> Key => _key.AsSpan(0, _keyLength);
 
-    private int MaxLength => _keyspace.MaxValueLength - AttributeBytes;
+    /// <summary>The length to which patches can grow the collection.</summary>
+    private int MaxLength => _keyspace.View.MaxCollectionLength - AttributeBytes;
+
+    /// <summary>The maximum length of a collection that is written from one buffer.</summary>
+    private int MaxBufferLength => _keyspace.MaxValueLength - AttributeBytes;
 
     /// <summary>Opens a key's collection, which is empty if the key is missing. Dispose it exactly once.</summary>
     /// <exception cref="CacheException">The key has a value of another type, which is Redis's WRONGTYPE.</exception>
@@ -128,6 +132,7 @@ internal sealed class CollectionEditor : IDisposable
     {
         long end = Math.Min(_header.End, _entry!.Value.Length);
         if (offset < CollectionHeader.Size || length <= 0 || length > end) throw CollectionErrors.Malformed();
+        if (length > ExtentAllocator.MaxNodeLength) throw CollectionErrors.Malformed();
         if (offset > end - ExtentAllocator.GetCapacity(length)) throw CollectionErrors.Malformed();
     }
 
@@ -197,14 +202,14 @@ internal sealed class CollectionEditor : IDisposable
 
     private string? Write(ReadOnlySpan<byte> value)
     {
-        if (value.Length > MaxLength) throw CollectionErrors.TooLarge(MaxLength);
+        if (value.Length > MaxBufferLength) throw CollectionErrors.TooLarge(MaxBufferLength);
         return _keyspace.Set(Key, value, _entry?.Attributes ?? _keyspace.CreateAttributes() with { Type = _type });
     }
 
     // Writes the whole collection in the paged format, without free extents.
     private string? WritePaged()
     {
-        long remainingBytes = MaxLength;
+        long remainingBytes = MaxBufferLength;
         Detach(Items, Items.Root, ref remainingBytes);
         Detach(Index, Index.Root, ref remainingBytes);
         _header = new CollectionHeader { Format = PagedFormat, Seed = _header.Seed, End = CollectionHeader.Size };
@@ -220,7 +225,8 @@ internal sealed class CollectionEditor : IDisposable
     {
         TransactionEntry entry = _entry!.Value;
         bool isSparse = entry.Length > MaxRetainedLength && _header.UsedBytes < entry.Length / 4;
-        if (isSparse && _header.UsedBytes <= _keyspace.View.MaxResultLength) return WritePaged();
+        bool fitsBuffer = _header.UsedBytes <= Math.Min(_keyspace.View.MaxResultLength, MaxBufferLength / 2);
+        if (isSparse && fitsBuffer) return WritePaged();
 
         PlaceTrees();
         if (_changed.Count == 0 && _extents.IsUnchanged) return null;
@@ -236,6 +242,7 @@ internal sealed class CollectionEditor : IDisposable
 
         // A collection that has been evicted since it was read counts as evicted after the change.
         WriteStatus status = _keyspace.View.Patch(Key, entry.Version, _patch);
+        if (status is WriteStatus.TooLarge) throw CollectionErrors.NoSpace();
         return status is WriteStatus.NotFound ? null : KeyspaceErrors.ForStatus(status);
     }
 
@@ -243,7 +250,7 @@ internal sealed class CollectionEditor : IDisposable
     private void Detach(ItemTree tree, TreeNode node, ref long remainingBytes)
     {
         remainingBytes -= node.Length;
-        if (remainingBytes < 0) throw CollectionErrors.TooLarge(MaxLength);
+        if (remainingBytes < 0) throw CollectionErrors.TooLarge(MaxBufferLength);
         node.StoredOffset = 0;
         for (int i = 0; !node.IsLeaf && i < node.Children.Count; i++)
         {

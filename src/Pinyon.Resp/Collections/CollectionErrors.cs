@@ -20,4 +20,8 @@ internal static class CollectionErrors
         if (length <= maxLength) return;
         throw new CacheException(CacheFailure.TooLarge, $"The resulting set can have at most {maxLength} bytes.");
     }
+
+    public static CacheException NoSpace() => new(
+        CacheFailure.TooLarge,
+        "The node has too little memory for a changed copy of the collection. Divide it among several keys.");
 }

@@ -7,8 +7,11 @@ internal sealed class ExtentAllocator(CollectionEditor editor)
     /// <summary>The size of the smallest extent, which holds any node except a leaf with one large item.</summary>
     public const int PageLength = 2 << 10;
 
-    /// <summary>One size class for pages, and four for each doubling up to the size of the largest value.</summary>
+    /// <summary>One size class for pages, and four for each doubling up to the size of the largest node.</summary>
     public const int SizeClassCount = 61;
+
+    /// <summary>The capacity of the last size class.</summary>
+    public const int MaxNodeLength = 64 << 20;
 
     private readonly List<(int Offset, int Length)> _freed = [];
 
@@ -36,7 +39,7 @@ internal sealed class ExtentAllocator(CollectionEditor editor)
     /// <exception cref="CacheException">The value would exceed <paramref name="maxValueLength"/>.</exception>
     public int Allocate(int length, int maxValueLength)
     {
-        if (length > maxValueLength) throw CollectionErrors.TooLarge(maxValueLength);
+        if (length > MaxNodeLength) throw CollectionErrors.TooLarge(Math.Min(MaxNodeLength, maxValueLength));
         ref CollectionHeader header = ref editor.Header;
         ref int firstFree = ref header.Free[GetSizeClass(length)];
         int capacity = GetCapacity(length);

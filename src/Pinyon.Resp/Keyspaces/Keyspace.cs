@@ -124,9 +124,8 @@ internal readonly struct Keyspace(
     public string? Copy(ReadOnlySpan<byte> source, ReadOnlySpan<byte> target, in EntryAttributes attributes)
     {
         // Eviction does not wait for key locks, so the source can have disappeared since the caller looked it up.
-        return view.TryRead(source, out _, out ReadOnlySpan<byte> value)
-            ? Set(target, value, attributes)
-            : KeyspaceErrors.NoSuchKey;
+        WriteStatus status = view.Copy(source, target, attributes);
+        return status is WriteStatus.NotFound ? KeyspaceErrors.NoSuchKey : KeyspaceErrors.ForStatus(status);
     }
 
     /// <summary>Removes an entry without an event, and returns whether the entry existed.</summary>

@@ -26,6 +26,8 @@ internal sealed class BufferedView(ITransactionView view) : ITransactionView, IK
 
     public int MaxValueLength => view.MaxValueLength;
 
+    public int MaxCollectionLength => view.MaxCollectionLength;
+
     public int MaxResultLength => view.MaxResultLength;
 
     /// <summary>Applies the writes and reports the events. Returns an error text if a write was refused.</summary>
@@ -130,7 +132,7 @@ internal sealed class BufferedView(ITransactionView view) : ITransactionView, IK
 
     public WriteStatus Patch(ReadOnlySpan<byte> key, ulong version, ValuePatch patch)
     {
-        if (patch.Length > MaxValueLength) return WriteStatus.TooLarge;
+        if (patch.Length > MaxCollectionLength) return WriteStatus.TooLarge;
         Change change = GetChange(key);
         if (change.Entry?.Version != version) return WriteStatus.NotFound;
         Resize(change, patch.Length);

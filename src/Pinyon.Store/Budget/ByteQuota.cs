@@ -18,5 +18,8 @@ internal sealed class ByteQuota(long maxBytes)
         return false;
     }
 
+    /// <summary>Acquires bytes even beyond the limit.</summary>
+    public void Acquire(long bytes) => Interlocked.Add(ref _acquiredBytes, bytes);
+
     public void Release(long bytes) => Interlocked.Add(ref _acquiredBytes, -bytes);
 }

@@ -19,7 +19,15 @@ internal abstract class PageHolder
     public int GuaranteedPages { get; set; }
 
     /// <summary>The holder's pages in relation to its weight. The peer with the highest load gives up pages.</summary>
-    public double Load => Pages / Weight;
+    public double Load => OrdinaryPages / Weight;
+
+    /// <summary>
+    /// The pages of a shard's oversized values. They do not count in the competition with other shards, which would
+    /// otherwise make the shard evict such a value as soon as the store is full.
+    /// </summary>
+    protected virtual int OversizedPages => 0;
+
+    private int OrdinaryPages => Pages - OversizedPages;
 
     /// <summary>
     /// Returns the number of pages that this holder may take from <paramref name="peer"/>: enough to reach its own
@@ -27,9 +35,9 @@ internal abstract class PageHolder
     /// </summary>
     public int GetClaimOn(PageHolder peer)
     {
-        int borrowed = peer.Pages - peer.GuaranteedPages;
-        int toGuarantee = GuaranteedPages - Pages;
-        int toEqualLoad = (int)((peer.Pages * Weight - Pages * peer.Weight) / (Weight + peer.Weight));
+        int borrowed = peer.OrdinaryPages - peer.GuaranteedPages;
+        int toGuarantee = GuaranteedPages - OrdinaryPages;
+        int toEqualLoad = (int)((peer.OrdinaryPages * Weight - OrdinaryPages * peer.Weight) / (Weight + peer.Weight));
         return Math.Min(borrowed, Math.Max(toGuarantee, toEqualLoad));
     }
 }

@@ -7,6 +7,11 @@ namespace Pinyon.Store.Entries;
 /// </summary>
 internal sealed unsafe class EntryBlocks(EntryMemory entries, SlabAllocator allocator)
 {
+    private volatile int _oversizedPages;
+
+    /// <summary>The full pages of all allocated oversized values. May be read without the shard's lock.</summary>
+    public int OversizedPages => _oversizedPages;
+
     /// <summary>Reads and overwrites ranges of the entries' values.</summary>
     public ValueRangeAccessor Ranges { get; } = new(entries);
 
@@ -20,6 +25,7 @@ internal sealed unsafe class EntryBlocks(EntryMemory entries, SlabAllocator allo
         *(uint*)entries.GetAddress(entry) = (uint)shape.State << EntryLayout.StateShift;
         if (!shape.Has(EntryLayout.ExtendedSection)) return entry;
 
+        if (shape.IsOversized) _oversizedPages += plan.FullSegments;
         uint previous = entry;
         ref uint link = ref entries.FirstSegment(entry);
         for (int i = 0; i < plan.FullSegments + plan.QuarterSegments; i++)
@@ -69,6 +75,11 @@ internal sealed unsafe class EntryBlocks(EntryMemory entries, SlabAllocator allo
         uint segment = (EntryMemory.GetState(header) & EntryLayout.ExtendedSection) != 0
             ? entries.FirstSegment(entry)
             : 0;
+        if (_oversizedPages > 0 && entries.ReadShape(entry) is { IsOversized: true } shape)
+        {
+            _oversizedPages -= shape.PlanBlocks(entries.Classes).FullSegments;
+        }
+
         allocator.Free(entry);
         if (segment != 0) Ranges.Forget(segment);
         while (segment != 0)

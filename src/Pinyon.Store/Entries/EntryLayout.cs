@@ -68,7 +68,10 @@ internal static class EntryLayout
     public const int UnitBits = PageRegion.UnitBits;
 
     /// <summary>The maximum length of a value in any store, in bytes.</summary>
-    public const int MaxValueLength = 64 << 20;
+    public const int MaxValueLength = 512 << 20;
+
+    /// <summary>The length, in bytes, above which a value is oversized.</summary>
+    public const int MaxOrdinaryValueLength = 64 << 20;
 
     /// <summary>The position of the lowest of the eviction policy's bits in the entry header.</summary>
     public const int PolicyShift = 28;

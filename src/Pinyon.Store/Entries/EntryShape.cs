@@ -37,6 +37,9 @@ internal readonly record struct EntryShape(int KeyLength, int ValueLength, int S
     /// </summary>
     public bool IsValid => (uint)ValueLength <= EntryLayout.MaxValueLength;
 
+    /// <summary>Whether the value is longer than the values for which shards are sized.</summary>
+    public bool IsOversized => ValueLength > EntryLayout.MaxOrdinaryValueLength;
+
     public bool Has(int stateBits) => (State & stateBits) != 0;
 
     /// <summary>Computes the shape of a new entry from its key length, value length and write options.</summary>

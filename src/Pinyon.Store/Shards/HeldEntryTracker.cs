@@ -54,7 +54,8 @@ internal sealed class HeldEntryTracker(
     /// Reserves <paramref name="bytes"/> bytes of the memory quota for uncommitted entries (values that are still being
     /// written). Returns false if the shard's or the store's limit would be exceeded.
     /// </summary>
-    public bool TryAcquireUncommittedQuota(long bytes) => TryAcquire(shared.UncommittedQuota, bytes);
+    public bool TryAcquireUncommittedQuota(long bytes, bool ignoresQuota) =>
+        TryAcquire(shared.UncommittedQuota, bytes, ignoresQuota);
 
     public void ReleaseUncommittedQuota(long bytes) => Release(shared.UncommittedQuota, bytes);
 
@@ -81,7 +82,7 @@ internal sealed class HeldEntryTracker(
     /// Adds a pin to an entry in the index, which prevents the entry's memory from being moved or freed.
     /// </summary>
     /// <returns>False if pinning the entry would exceed the limit for pinned memory.</returns>
-    public bool TryPin(uint entry)
+    public bool TryPin(uint entry, bool ignoresQuota)
     {
         if (_pinCounts.TryGetValue(entry, out int pinCount))
         {
@@ -89,7 +90,7 @@ internal sealed class HeldEntryTracker(
             return true;
         }
 
-        if (!TryAcquire(shared.PinQuota, charge.GetBytes(entry))) return false;
+        if (!TryAcquire(shared.PinQuota, charge.GetBytes(entry), ignoresQuota)) return false;
         _pinCounts.Add(entry, 1);
         blocks.AdjustPinCount(entry, 1);
         return true;
@@ -129,10 +130,11 @@ internal sealed class HeldEntryTracker(
         UnindexedBytes += charge.GetBytes(entry);
     }
 
-    private bool TryAcquire(ByteQuota quota, long bytes)
+    private bool TryAcquire(ByteQuota quota, long bytes, bool ignoresQuota)
     {
         bool fitsInShard = ImmovableBytes == 0 || ImmovableBytes + bytes <= maxBytes;
-        if (!fitsInShard || !quota.TryAcquire(bytes)) return false;
+        if (ignoresQuota) quota.Acquire(bytes);
+        else if (!fitsInShard || !quota.TryAcquire(bytes)) return false;
         ImmovableBytes += bytes;
         return true;
     }

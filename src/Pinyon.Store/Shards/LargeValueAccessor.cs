@@ -20,19 +20,21 @@ internal sealed class LargeValueAccessor(
 {
     private readonly WritePreconditionChecker _preconditions = new(registry);
 
-    public BeginWriteStatus BeginWrite(scoped EntryKey key, long length, long now, out UncommittedEntry? uncommitted)
+    public BeginWriteStatus BeginWrite(
+        scoped EntryKey key, long length, long now, bool ignoresQuota, out UncommittedEntry? uncommitted)
     {
         uncommitted = null;
         lock (shardLock)
         {
             registry.ThrowIfClosed();
-            if (length > maxValueBytes || !writer.TryRequestPages(key.Bytes.Length, (int)length))
+            bool sparesEntries = ignoresQuota || length > EntryLayout.MaxOrdinaryValueLength;
+            if (length > maxValueBytes || !writer.TryRequestPages(key.Bytes.Length, (int)length, sparesEntries))
             {
                 registry.Counters.Rejected++;
                 return BeginWriteStatus.TooLarge;
             }
 
-            BeginWriteStatus status = writer.AllocateUncommitted(key, (int)length, now, out uint entry);
+            BeginWriteStatus status = writer.AllocateUncommitted(key, (int)length, now, ignoresQuota, out uint entry);
             if (status is not BeginWriteStatus.Started) return status;
             uncommitted =
                 new UncommittedEntry(this, key, entry, SegmentMemory.GetSegments(registry.Memory, entry), length);
@@ -84,13 +86,14 @@ internal sealed class LargeValueAccessor(
     /// miss. Returns false if the key has no entry. Also returns false, without recording a hit or miss, if the limit
     /// for pinned memory is reached.
     /// </summary>
-    public bool TryPin(scoped EntryKey key, long now, bool isAccess, [NotNullWhen(true)] out EntryPin? pin)
+    public bool TryPin(
+        scoped EntryKey key, long now, bool isAccess, bool ignoresQuota, [NotNullWhen(true)] out EntryPin? pin)
     {
         pin = null;
         lock (shardLock)
         {
             uint entry = registry.FindLive(key, now);
-            if (entry != 0 && !registry.Held.TryPin(entry)) return false;
+            if (entry != 0 && !registry.Held.TryPin(entry, ignoresQuota)) return false;
             if (isAccess) RecordAccessLocked(entry, key.Hash, now);
             if (entry == 0) return false;
 

@@ -55,7 +55,8 @@ internal sealed class Shard : IDisposable
         _index = _registry.Index;
         _memory = _registry.Memory;
         Reader = new ShardReader(_lock, sequence, _readBuffer, _registry);
-        LargeValues = new LargeValueAccessor(_lock, _readBuffer, _registry, _writer, limits.MaxValueBytes);
+        int maxValueBytes = Math.Max(limits.MaxValueBytes, shared.MaxOversizedValueBytes);
+        LargeValues = new LargeValueAccessor(_lock, _readBuffer, _registry, _writer, maxValueBytes);
         _quota?.Join();
     }
 

@@ -23,6 +23,9 @@ internal static class ShardPlanner
     // The limit bounds the address space that the shard's index reserves.
     private const int MaxPooledShardGrowth = 2;
 
+    // A shard can also grow by three oversized values: one that is being sent, the current one, and a growing copy.
+    private const int OversizedValuesPerShard = 3;
+
     /// <summary>
     /// Returns the number of shards for a store: a power of two, up to four per core, and low enough that each shard
     /// can hold the largest allowed entry.
@@ -64,7 +67,9 @@ internal static class ShardPlanner
         {
             PoolAccount account = share.Accounts[i % share.Accounts.Count];
             PagePool pool = account.Pool;
-            int maxPages = Math.Min(pool.PageCount, MaxPooledShardGrowth * pool.PageCount / shardsPerPool);
+            int oversizedPages = OversizedValuesPerShard * (options.MaxOversizedValueBytes / pool.Region.PageBytes);
+            int ordinaryPages = MaxPooledShardGrowth * pool.PageCount / shardsPerPool;
+            int maxPages = Math.Min(pool.PageCount, ordinaryPages + oversizedPages);
             var poolLimits = new PoolLimits(account, fraction / shardsPerPool, maxPages);
             ShardLimits limits = GetLimits(options, count, i) with { Pool = poolLimits };
             shards[i] = new Shard(in limits, pool.Region, pool.AcquireOwnerId(), shared);

@@ -62,6 +62,8 @@ internal sealed class ShardQuota : PoolMember
         MaxPages = Math.Max(limits.Pool.MaxPages, MinPages);
     }
 
+    protected override int OversizedPages => _registry.Blocks.OversizedPages;
+
     // The number of pages that the shard tries to keep unused, so that no write has to evict while the pool has pages.
     private int HeadroomPages => WritePages + _registry.PageLimit / MarginDivisor;
 
@@ -92,6 +94,18 @@ internal sealed class ShardQuota : PoolMember
         if (_overheadPages + entryPages > GuaranteedPages) return TryClaimPages(bytes, entryPages);
         RequestPages(bytes);
         return true;
+    }
+
+    /// <summary>
+    /// Claims the pages for an entry in addition to the pages in use, or at least to the pinned ones. Making space for
+    /// a very large entry within the shard would evict most of its entries, including the source of a copy.
+    /// </summary>
+    /// <inheritdoc cref="TryRequestPages"/>
+    public bool TryRequestAdditionalPages(long bytes, int entryPages)
+    {
+        int usedPages = _registry.PageLimit - _reclaimer.UnusedPages;
+        return TryRequestPages(bytes, entryPages + usedPages + HeadroomPages)
+            || TryRequestPages(bytes, entryPages + _registry.Allocator.PinnedPages);
     }
 
     public override void AddPages(int pages, int expectedPages)

@@ -27,13 +27,19 @@ internal sealed class ShardWriter(
     /// <summary>
     /// Gets the pages for an entry of any size like <see cref="RequestPages"/>, unless the entry is too large.
     /// </summary>
+    /// <param name="keyLength">The length of the entry's key.</param>
+    /// <param name="valueLength">The length of the entry's value.</param>
+    /// <param name="sparesEntries">Whether to claim pages from other shards instead of evicting from this one.</param>
     /// <returns>False if the entry would not fit even in an empty shard with all the pages that it can get.</returns>
-    public bool TryRequestPages(int keyLength, int valueLength)
+    public bool TryRequestPages(int keyLength, int valueLength, bool sparesEntries = false)
     {
         int entryPages = EntryShape.Create(keyLength, valueLength, ShardLimits.AllSections, _memory.Classes)
             .PlanBlocks(_memory.Classes)
             .GetPagesInEmptyShard();
-        return quota?.TryRequestPages(keyLength + valueLength, entryPages) ?? entryPages <= _registry.PageLimit;
+        if (quota is null) return entryPages <= _registry.PageLimit;
+        return sparesEntries
+            ? quota.TryRequestAdditionalPages(keyLength + valueLength, entryPages)
+            : quota.TryRequestPages(keyLength + valueLength, entryPages);
     }
 
     /// <summary>
@@ -108,7 +114,8 @@ internal sealed class ShardWriter(
     /// key.
     /// </summary>
     /// <returns>Whether <paramref name="uncommitted"/> refers to the new entry, or why there is no space.</returns>
-    public BeginWriteStatus AllocateUncommitted(scoped EntryKey key, int valueLength, long now, out uint uncommitted)
+    public BeginWriteStatus AllocateUncommitted(
+        scoped EntryKey key, int valueLength, long now, bool ignoresQuota, out uint uncommitted)
     {
         uncommitted = 0;
 
@@ -124,7 +131,7 @@ internal sealed class ShardWriter(
         BlockPlan plan = shape.PlanBlocks(_memory.Classes);
         long charge = ChargeCalculator.Compute(in plan, _memory.Classes);
         if (!_reclaimer.CanFitAfterEviction(in plan, key.Hash)) return noSpace;
-        if (!_registry.Held.TryAcquireUncommittedQuota(charge)) return BeginWriteStatus.Busy;
+        if (!_registry.Held.TryAcquireUncommittedQuota(charge, ignoresQuota)) return BeginWriteStatus.Busy;
         if (!_reclaimer.TryMakeSpace(in plan, key, new(charge, 0), replaces: false, now))
         {
             _registry.Held.ReleaseUncommittedQuota(charge);

@@ -34,6 +34,9 @@ internal sealed class SharedShardState(StoreOptions options, BudgetShare? share 
     /// </summary>
     public ByteQuota PinQuota { get; } = new(options.BudgetBytes / QuotaDivisor);
 
+    /// <inheritdoc cref="StoreOptions.MaxOversizedValueBytes"/>
+    public int MaxOversizedValueBytes { get; } = options.MaxOversizedValueBytes;
+
     public EvictionScope EvictionScope { get; } = options.EvictionScope;
 
     /// <summary>The memory quota for the entries outside <see cref="EvictionScope"/>.</summary>

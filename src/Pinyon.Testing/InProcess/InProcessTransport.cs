@@ -22,7 +22,7 @@ internal sealed class InProcessTransport(TimeProvider time) : IPeerTransport, IS
     private TaskCompletionSource _linksChanged = new(TaskCreationOptions.RunContinuationsAsynchronously);
 
     /// <summary>The maximum size of an encoded message, in bytes. The default matches the real transport.</summary>
-    public int MaxMessageBytes { get; init; } = 72 << 20;
+    public int MaxMessageBytes { get; init; } = 520 << 20;
 
     /// <summary>
     /// The message budget, which limits the memory of large messages. All nodes on this transport share it.

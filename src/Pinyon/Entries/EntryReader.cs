@@ -54,9 +54,16 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         where TSink : IValueSink, allows ref struct
     {
         long now = time.Now;
-        var entry = new ValueSinkAdapter<TSink>(sink, maxBytes);
+        var entry = new ValueSinkAdapter<TSink>(sink, Math.Min(maxBytes, StoreOptions.MaxValueBytesLimit));
         if (ReadStore(key, now, ref entry) is not ReadStatus.Found) return new EntryLookupResult(EntryState.Absent);
-        if (entry.IsTooLarge) return new EntryLookupResult(EntryState.TooLarge, Version: entry.Info.Version);
+        if (entry.IsTooLarge)
+        {
+            if (entry.Info.Length > maxBytes) return new(EntryState.TooLarge, Version: entry.Info.Version);
+
+            // Only a collection is this large. Report its type without copying it, unless it has just been replaced.
+            EntryLookupResult collection = Peek(CreateKey(key.Bytes), out _);
+            return collection.Type is EntryType.String ? new EntryLookupResult(EntryState.Absent) : collection;
+        }
 
         EntryLookupResult lookup = Evaluate(key.Bytes, slot, entry.Info, entry.Stored, now, out int valueOffset);
         if (lookup.State is EntryState.Found) entry.CommitValue(lookup.Type, valueOffset);
@@ -100,14 +107,16 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <param name="prefix">
     /// A copy of the entry's first bytes, which include the whole prefix; empty if the entry has no prefix.
     /// </param>
+    /// <param name="ignoresQuota">Whether to exceed the store's limit on pinned memory.</param>
     /// <returns>False if the store's limit on pinned memory is reached.</returns>
-    public bool TryPinStored(in CacheKey key, out EntryPin? pin, out byte[] prefix) =>
-        TryPinWithPrefix(key, isAccess: false, out pin, out prefix);
+    public bool TryPinStored(in CacheKey key, out EntryPin? pin, out byte[] prefix, bool ignoresQuota = false) =>
+        TryPinWithPrefix(key, isAccess: false, out pin, out prefix, ignoresQuota);
 
-    private bool TryPinWithPrefix(in CacheKey key, bool isAccess, out EntryPin? pin, out byte[] prefix)
+    private bool TryPinWithPrefix(
+        in CacheKey key, bool isAccess, out EntryPin? pin, out byte[] prefix, bool ignoresQuota = false)
     {
         prefix = [];
-        if (!store.TryPin(key.StoreKey, time.Now, out pin, isAccess)) return GetLength(key) == 0;
+        if (!store.TryPin(key.StoreKey, time.Now, out pin, isAccess, ignoresQuota)) return GetLength(key) == 0;
         if (pin.Info.IsMarked) prefix = CopyPrefixBytes(pin);
         return true;
     }

@@ -14,6 +14,9 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
     /// </summary>
     public int MaxValueBytes { get; init; } = StoreOptions.MaxValueBytesLimit;
 
+    /// <summary>Replaces <see cref="MaxValueBytes"/> for a collection.</summary>
+    public int MaxCollectionBytes { get; init; } = StoreOptions.MaxValueBytesLimit;
+
     /// <summary>
     /// Whether the store has ever received an entry that only a loader produces: a negative cache entry, a provisional
     /// entry, or an entry with a refresh time. The loader may have run on another member.
@@ -25,6 +28,9 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
 
     /// <summary>Reports the writes that create a key, or null if nobody listens.</summary>
     public CreationDetector? Creations { get; set; }
+
+    /// <summary>Returns the upper limit on the size of a value of the given type, in bytes.</summary>
+    public int GetMaxBytes(EntryType type) => type is EntryType.String ? MaxValueBytes : MaxCollectionBytes;
 
     /// <summary>Stores a value together with its prefix.</summary>
     /// <param name="key">The key to write.</param>
@@ -72,12 +78,32 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
     {
         if (value.Length > StoreOptions.MaxValueBytesLimit - prefix.Length)
         {
-            return new WriteResult(WriteStatus.TooLarge, 0);
+            bool fits = value.Length <= GetMaxBytes(prefix.Type) - prefix.Length;
+            return fits ? WriteOversized(key, prefix, value, options) : new WriteResult(WriteStatus.TooLarge, 0);
         }
 
         Span<byte> encodedPrefix = stackalloc byte[prefix.Length];
         prefix.WriteTo(encodedPrefix);
         return store.Write(key.StoreKey, encodedPrefix, value, options, time.Now);
+    }
+
+    // The caller's buffer is bounded, and so is the uncommitted entry, which exists only while the buffer is copied.
+    private WriteResult WriteOversized(
+        in CacheKey key, in EntryPrefix prefix, ReadOnlySpan<byte> value, in WriteOptions options)
+    {
+        BeginWriteStatus status = store.BeginWrite(
+            key.StoreKey, prefix.Length + value.Length, time.Now, out UncommittedEntry? entry, ignoresQuota: true);
+        if (entry is null)
+        {
+            return new(status is BeginWriteStatus.OutOfMemory ? WriteStatus.OutOfMemory : WriteStatus.TooLarge, 0);
+        }
+
+        using (entry)
+        {
+            entry.Append(prefix.Encode([]));
+            entry.Append(value);
+            return store.Write(entry, options, time.Now);
+        }
     }
 
     /// <summary>Stores raw bytes that already include the entry's prefix, if it has one.</summary>

@@ -20,7 +20,9 @@ internal static class GroupStoreFactory
     /// <param name="bytes">
     /// The memory for which the store is sized, in bytes. A smaller value is raised to the store's minimum.
     /// </param>
-    public static EntryStore Create(GroupOptions options, BudgetShare share, double fraction, long bytes)
+    /// <param name="nodeBytes">The memory for the entries of all groups, in bytes.</param>
+    public static EntryStore Create(
+        GroupOptions options, BudgetShare share, double fraction, long bytes, long nodeBytes)
     {
         // Give the store as many tombstone watermarks as the memory budget allows, up to one per slot. When a tombstone
         // is evicted, its watermark rejects all older entries that other members send for the keys that share it. More
@@ -30,6 +32,7 @@ internal static class GroupStoreFactory
         var storeOptions = new StoreOptions
         {
             BudgetBytes = bytes,
+            MaxOversizedValueBytes = GetMaxOversizedBytes(nodeBytes),
             // A store that evicts nothing gets the policy that needs no tables.
             Eviction = options.EvictionScope is EvictionScope.None ? EvictionPolicyKind.Lru : options.Eviction,
             EvictionScope = options.EvictionScope,
@@ -48,10 +51,21 @@ internal static class GroupStoreFactory
     public static int GetMaxValueBytes(long bytes) =>
         (int)Math.Clamp(bytes, StoreOptions.MinBudgetBytes, StoreOptions.MaxValueBytesLimit);
 
+    /// <summary>Returns the size to which a collection may grow on a node with the given memory for entries.</summary>
+    public static int GetMaxCollectionBytes(long nodeBytes) =>
+        Math.Max(GetMaxValueBytes(nodeBytes), GetMaxOversizedBytes(nodeBytes));
+
     /// <summary>
     /// Returns the random seed for a group's expiration jitter. The seed differs between members and groups, but is the
     /// same after a restart.
     /// </summary>
     public static ulong GetJitterSeed(string node, string group) =>
         MemberHash.Of(Encoding.UTF8.GetBytes($"{node}/{group}"));
+
+    // Only collections can be oversized. A growing one exists twice for a moment, so it gets a quarter of the memory.
+    private static int GetMaxOversizedBytes(long nodeBytes)
+    {
+        long bytes = Math.Min(nodeBytes / 4, StoreOptions.MaxOversizedValueBytesLimit);
+        return bytes > StoreOptions.MaxValueBytesLimit ? (int)bytes : 0;
+    }
 }

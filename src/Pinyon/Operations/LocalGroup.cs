@@ -87,7 +87,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         bool hasNearCache = options.EnableNearCache && NearCacheCoordinator.IsLargeEnough(budgetBytes, memory);
         double entryFraction = hasNearCache ? 1 - NearCacheCoordinator.CacheFraction : 1;
         long entryBytes = (long)((budgetBytes - GetTableBytes(budgetBytes)) * entryFraction);
-        _store = GroupStoreFactory.Create(options, _share, entryFraction, entryBytes);
+        _store = GroupStoreFactory.Create(options, _share, entryFraction, entryBytes, memory.Bytes);
         _watermarks =
             new InvalidationWatermarks(budgetBytes / WatermarkMemoryDivisor, node.MemoryPlan.PrefixWatermarkBytes);
         _reader = new EntryReader(_store, _watermarks, node.EntryTime) { UsesHashTags = UsesHashTags };
@@ -100,6 +100,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         var writer = new EntryWriter(_store, node.EntryTime)
         {
             MaxValueBytes = GroupStoreFactory.GetMaxValueBytes(memory.Bytes),
+            MaxCollectionBytes = GroupStoreFactory.GetMaxCollectionBytes(memory.Bytes),
             MissingKeys = new MissingKeyStamps(node.MemoryPlan.QueueKeys),
         };
         _writer = writer;

@@ -98,7 +98,7 @@ internal sealed class GroupReplicator(
     {
         foreach (PeerSlots peer in views.Current.States.Recipients)
         {
-            if (Sender.IsRecipient(peer, slot) && IsAwaited(peer)) return true;
+            if (Sender.IsRecipient(peer, slot) && IsAwaited(peer, slot)) return true;
         }
 
         return false;
@@ -225,15 +225,17 @@ internal sealed class GroupReplicator(
     private MemberLink? SelectOrMark(ClusterView view, PeerSlots peer, in ReplicaWrite write)
     {
         if (!Sender.IsRecipient(peer, write.Key.Slot)) return null;
-        if (IsAwaited(peer) && view.FindLink(peer.Member.Name) is { } link) return link;
+        if (IsAwaited(peer, write.Key.Slot) && view.FindLink(peer.Member.Name) is { } link) return link;
         Mark(peer, write);
         return null;
     }
 
     // Even without WaitForReplicas, writers wait while a member's stream is backed up, so that it does not overflow.
-    private bool IsAwaited(PeerSlots peer)
+    // They also wait while a large collection is being sent, so that they do not outrun the transfer.
+    private bool IsAwaited(PeerSlots peer, int slot)
     {
         if (!peer.IsUp) return false;
+        if (Sender.IsSendingCollection(peer.Member.Name, slot)) return true;
         bool isReplica = options.WaitForReplicas && Sender.Counts.GetCount(peer.Member.Name) > 0;
         return isReplica || Sender.FindStream(peer.Member.Name) is { IsBackedUp: true };
     }

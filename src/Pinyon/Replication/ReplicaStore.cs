@@ -53,6 +53,9 @@ internal sealed class ReplicaStore(
         return IsDraining(write.Key.Slot) ? item with { State = item.State! with { IsForOwner = true } } : item;
     }
 
+    /// <summary>Returns whether a key's entry is a collection.</summary>
+    public bool IsCollection(in CacheKey key) => reader.Peek(key, out _).Type is not EntryType.String;
+
     /// <summary>Reads the state of a key for replication: the current entry, or a removal if there is none.</summary>
     /// <returns>False if the value is large and must be streamed with <see cref="OpenAsync"/> instead.</returns>
     public bool TryRead(in ReplicaWrite write, out PeerItem item)

@@ -1,3 +1,4 @@
+using System.Collections.Concurrent;
 using System.Text;
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
@@ -42,6 +43,10 @@ internal sealed class ReplicationSender(
     private const int InitialBatchCapacity = 512;
 
     private readonly CancellationTokenSource _disposed = new();
+
+    /// <summary>The large collections that are being sent, and the results that their receivers will return.</summary>
+    private readonly ConcurrentDictionary<(string Member, CacheKey Key), Task<PeerResult?>> _transfers = new();
+    private int _transferCount;
     private volatile ReplicaCounts _counts = new(options.ReplicaCount);
 
     public string Group => options.Name;
@@ -72,6 +77,10 @@ internal sealed class ReplicationSender(
     /// <summary>Returns whether a member receives the group's writes to a slot.</summary>
     public bool IsRecipient(PeerSlots peer, int slot) =>
         peer.Outgoing[Counts.GetCount(peer.Member.Name)].Contains(slot);
+
+    /// <summary>Returns whether a large collection of a slot is being sent to a member.</summary>
+    public bool IsSendingCollection(string member, int slot) =>
+        Volatile.Read(ref _transferCount) > 0 && HasTransfer(member, slot);
 
     /// <summary>Returns the slots whose entries of this group a member receives.</summary>
     public SlotSet GetSlotsReplicatedTo(string member) =>
@@ -202,16 +211,97 @@ internal sealed class ReplicationSender(
     private async Task<PeerResult?> SendMissingAsync(
         MemberLink link, ReplicaWrite write, ulong memberVersion, Deadline? deadline, CancellationToken cancellation)
     {
-        if (memberVersion != 0 && entries.ReadPatches(write, link.Member.Name, memberVersion) is { } patches)
+        if (await SendPatchesAsync(link, write, memberVersion, deadline, cancellation) is { } patched) return patched;
+        if (entries.TryRead(write, out PeerItem item))
         {
-            PeerResult result = (await SendItemsAsync(link, [patches], deadline, cancellation)).Results[0];
-            if (result.Status is not PeerStatus.NotFound) return result;
+            return (await SendItemsAsync(link, [item], deadline, cancellation)).Results[0];
         }
 
-        return entries.TryRead(write, out PeerItem item)
-            ? (await SendItemsAsync(link, [item], deadline, cancellation)).Results[0]
+        return entries.IsCollection(write.Key)
+            ? await SendCollectionAsync(link, write, deadline, cancellation)
             : await SendLargeValueAsync(link, write, deadline, cancellation);
     }
+
+    // Returns null if the member needs the whole value.
+    private async Task<PeerResult?> SendPatchesAsync(
+        MemberLink link, ReplicaWrite write, ulong memberVersion, Deadline? deadline, CancellationToken cancellation)
+    {
+        if (memberVersion == 0) return null;
+        if (entries.ReadPatches(write, link.Member.Name, memberVersion) is not { } patches) return null;
+        PeerResult result = (await SendItemsAsync(link, [patches], deadline, cancellation)).Results[0];
+        return result.Status is PeerStatus.NotFound ? null : result;
+    }
+
+    // Sending a collection can take longer than a writer waits, and every write meanwhile finds that the member lacks
+    // the value. All senders therefore share one transfer, which outlives their deadlines, and then send the patches
+    // that follow it. Writers wait for the transfer, which slows them down so that the log retains those patches.
+    //
+    // Returns null if the deadline has passed or the transfer has failed.
+    private async Task<PeerResult?> SendCollectionAsync(
+        MemberLink link, ReplicaWrite write, Deadline? deadline, CancellationToken cancellation)
+    {
+        while (deadline?.Remaining != TimeSpan.Zero)
+        {
+            Task<PeerResult?> transfer = GetOrStartTransfer(link, write, out bool isStarted);
+            PeerResult? result;
+            try
+            {
+                TimeSpan timeout = deadline?.Remaining ?? Timeout.InfiniteTimeSpan;
+                result = await transfer.WaitAsync(timeout, node.TimeProvider, cancellation);
+            }
+            catch (TimeoutException)
+            {
+                return null;
+            }
+
+            // Another sender's transfer may have read the collection before this write.
+            if (isStarted || result is null) return result;
+            if (result is not { Status: PeerStatus.Stored } stored) continue;
+            if (stored.Version >= write.Version) return stored;
+            if (await SendPatchesAsync(link, write, stored.Version, deadline, cancellation) is { } patched)
+            {
+                return patched;
+            }
+        }
+
+        return null;
+    }
+
+    private Task<PeerResult?> GetOrStartTransfer(MemberLink link, ReplicaWrite write, out bool isStarted)
+    {
+        var completion = new TaskCompletionSource<PeerResult?>();
+        (string Member, CacheKey Key) id = (link.Member.Name, write.Key.Copy());
+        Task<PeerResult?> transfer = _transfers.GetOrAdd(id, completion.Task);
+        isStarted = transfer == completion.Task;
+        if (!isStarted) return transfer;
+
+        Interlocked.Increment(ref _transferCount);
+        node.Tasks.Observe(TransferAsync());
+        return transfer;
+
+        async Task TransferAsync()
+        {
+            PeerResult? result = null;
+            try
+            {
+                result = await SendLargeValueAsync(link, write with { Key = id.Key }, null, _disposed.Token);
+            }
+            catch (Exception error)
+                when (error is PeerException or OperationCanceledException or ObjectDisposedException)
+            {
+                // The senders retry, as they do after any call without a reply.
+            }
+            finally
+            {
+                _transfers.TryRemove(id, out _);
+                Interlocked.Decrement(ref _transferCount);
+                completion.SetResult(result);
+            }
+        }
+    }
+
+    private bool HasTransfer(string member, int slot) =>
+        _transfers.Any(transfer => transfer.Key.Member == member && transfer.Key.Key.Slot == slot);
 
     // A large value is streamed from pinned store memory, and the store limits how much can be pinned at once. The
     // replica receives the value directly into its store, which is limited too. Two owners that each pin a value and

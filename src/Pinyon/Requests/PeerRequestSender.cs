@@ -3,6 +3,7 @@ using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
 using Pinyon.NearCaching;
+using Pinyon.Store;
 using Pinyon.Timing;
 
 namespace Pinyon.Requests;
@@ -76,6 +77,13 @@ internal sealed class PeerRequestSender(
     public async ValueTask<PeerReply> ReadToEndAsync(
         RoutedRequest call, PeerReply reply, CancellationToken cancellationToken)
     {
+        // Only a collection can be this large, and a caller that does not stream needs only its type.
+        if (reply.Results[0] is { Length: > StoreOptions.MaxValueBytesLimit } collection)
+        {
+            collection.Stream!.Dispose();
+            return reply with { Results = [collection with { Stream = null }, .. reply.Results.Skip(1)] };
+        }
+
         // Reserve the value's size in the memory budget for incoming values, but only until this method returns. After
         // that, the filled buffer belongs to the caller.
         long length = reply.Results[0].Length;

@@ -14,7 +14,13 @@ namespace Pinyon.Transactions;
 internal sealed class EntryEditor(
     EntryReader reader, LargeValueStore largeValues, EntryWriter writer, ExpirationPolicy times, MonotonicTime time)
 {
-    /// <summary>Lets one large value at a time be changed on the heap, which would not fit one per thread.</summary>
+    /// <summary>The length above which a collection is copied regardless of the store's limit for transfers.</summary>
+    private const int MaxOrdinaryCopyLength = 1 << 20;
+
+    /// <summary>
+    /// Lets one large value at a time be copied on the heap or beyond the store's limit for transfers. One value per
+    /// thread would not fit.
+    /// </summary>
     private static readonly Lock LargeBufferLock = new();
 
     public EntryReader Reader => reader;
@@ -27,6 +33,9 @@ internal sealed class EntryEditor(
 
     /// <inheritdoc cref="EntryWriter.MaxValueBytes"/>
     public int MaxValueLength => writer.MaxValueBytes;
+
+    /// <inheritdoc cref="EntryWriter.MaxCollectionBytes"/>
+    public int MaxCollectionLength => writer.MaxCollectionBytes;
 
     /// <summary>
     /// Returns options that write <paramref name="version"/> only if the stored version is still
@@ -94,7 +103,7 @@ internal sealed class EntryEditor(
         in WriteOptions options,
         int maxBufferLength = int.MaxValue)
     {
-        if (length > MaxValueLength) return WriteStatus.TooLarge;
+        if (length > writer.GetMaxBytes(attributes.Type)) return WriteStatus.TooLarge;
         bool keepsPrefix = oldVersion != 0 && !old.HasLoaderState;
         PeerPatch? patch = keepsPrefix && length >= old.Length ? Describe(key, oldVersion, old, ranges) : null;
         bool isInPlace = keepsPrefix
@@ -105,6 +114,13 @@ internal sealed class EntryEditor(
             : Rewrite(key, oldVersion, old, length, ranges, attributes, options, maxBufferLength);
         return Report(key, patch, options, status);
     }
+
+    /// <summary>Stores a copy of a large value under another key, without a buffer.</summary>
+    /// <returns>The result of the write, or <see cref="WriteStatus.TooLarge"/> if both values do not fit.</returns>
+    public WriteResult Copy(
+        in CacheKey source, in TransactionEntry entry, in CacheKey target, in EntryAttributes attributes,
+        in WriteOptions options) =>
+        CopyInStore(source, target, entry.Version, (int)entry.Length, ranges: default, attributes, options);
 
     /// <summary>
     /// Gives an existing entry the version, expiration time and time to idle in <paramref name="options"/>, without
@@ -169,15 +185,15 @@ internal sealed class EntryEditor(
         int maxBufferLength)
     {
         bool isLarge = length > PeerResult.MaxInlineValueLength;
-        if (isLarge && TryRewriteInStore(key, oldVersion, length, ranges, attributes, options))
-        {
-            return WriteStatus.Stored;
-        }
+        WriteStatus status = isLarge
+            ? CopyInStore(key, key, oldVersion, length, ranges, attributes, options).Status
+            : WriteStatus.TooLarge;
+        if (status is WriteStatus.Stored) return status;
 
         if (length > maxBufferLength)
         {
             bool hasChanged = reader.Peek(key, out _).VisibleVersion != oldVersion;
-            return hasChanged ? WriteStatus.ConditionFailed : WriteStatus.TooLarge;
+            return hasChanged ? WriteStatus.ConditionFailed : status;
         }
 
         using Lock.Scope scope = isLarge ? LargeBufferLock.EnterScope() : default;
@@ -201,9 +217,10 @@ internal sealed class EntryEditor(
         }
     }
 
-    // Returns false if the store has no space for both values, or if the old value has changed.
-    private bool TryRewriteInStore(
-        in CacheKey key,
+    // Fails if the store has no space for both values, or if the old value has changed.
+    private WriteResult CopyInStore(
+        in CacheKey source,
+        in CacheKey target,
         ulong oldVersion,
         int length,
         PatchRanges ranges,
@@ -212,10 +229,16 @@ internal sealed class EntryEditor(
     {
         EntryPrefix prefix = attributes.ToPrefix();
         byte[] prefixBytes = prefix.IsNeeded ? prefix.Encode([]) : [];
-        if (largeValues.TryCopyPatched(key, oldVersion, prefixBytes, length, ranges) is not { } copy) return false;
+
+        // A collection can be too large for a buffer, so its copy must not depend on other transfers.
+        bool ignoresQuota = attributes.Type is not EntryType.String && length > MaxOrdinaryCopyLength;
+        using Lock.Scope scope = ignoresQuota ? LargeBufferLock.EnterScope() : default;
+        UncommittedEntry? copy =
+            largeValues.TryCopyPatched(source, target, oldVersion, prefixBytes, length, ranges, ignoresQuota);
+        if (copy is null) return new WriteResult(WriteStatus.TooLarge, 0);
         try
         {
-            return Write(key, default, attributes, options, copy).Status is WriteStatus.Stored;
+            return Write(target, default, attributes, options, copy);
         }
         finally
         {

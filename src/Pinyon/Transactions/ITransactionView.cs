@@ -21,6 +21,9 @@ internal interface ITransactionView
     /// <summary>The upper limit on the length of a value. A shorter value may still not fit in the store.</summary>
     int MaxValueLength { get; }
 
+    /// <summary>Replaces <see cref="MaxValueLength"/> for a collection that grows by <see cref="Patch"/>.</summary>
+    int MaxCollectionLength => MaxValueLength;
+
     /// <summary>The maximum length of a procedure's result, and of the bytes that one read returns.</summary>
     int MaxResultLength { get; }
 
@@ -69,6 +72,11 @@ internal interface ITransactionView
     /// <summary>Stores a value with exactly the given attributes.</summary>
     /// <returns><see cref="WriteStatus.Stored"/>, or the reason why the value does not fit.</returns>
     WriteStatus Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in EntryAttributes attributes);
+
+    /// <summary>Stores the value of <paramref name="source"/> under <paramref name="target"/>.</summary>
+    /// <returns>The same as <see cref="Set"/>, or <see cref="WriteStatus.NotFound"/> for a missing source.</returns>
+    WriteStatus Copy(ReadOnlySpan<byte> source, ReadOnlySpan<byte> target, in EntryAttributes attributes) =>
+        TryRead(source, out _, out ReadOnlySpan<byte> value) ? Set(target, value, attributes) : WriteStatus.NotFound;
 
     /// <summary>
     /// Overwrites or extends a value at an offset, and fills any gap with zeros. An existing entry retains its

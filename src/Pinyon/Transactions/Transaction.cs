@@ -66,6 +66,9 @@ internal sealed class Transaction : ITransactionView, IDisposable
     public int MaxValueLength => Entries.MaxValueLength;
 
     /// <inheritdoc/>
+    public int MaxCollectionLength => Entries.MaxCollectionLength;
+
+    /// <inheritdoc/>
     public int MaxResultLength => Host.MaxResultLength;
 
     private ITransactionHost Host => _host ?? throw new ObjectDisposedException(nameof(Transaction));
@@ -195,6 +198,28 @@ internal sealed class Transaction : ITransactionView, IDisposable
         {
             var options = new WriteOptions(NextVersion(declared, conflictingVersion), When: Condition.IfNewer);
             WriteResult result = Entries.Write(declared.Key, value, attributes, options);
+            if (result.Status is not WriteStatus.ConditionFailed) return Record(ref declared, result.Status, options);
+            conflictingVersion = result.CurrentVersion;
+        }
+    }
+
+    /// <inheritdoc/>
+    public WriteStatus Copy(ReadOnlySpan<byte> source, ReadOnlySpan<byte> target, in EntryAttributes attributes)
+    {
+        if (!TryPeek(source, out TransactionEntry entry)) return WriteStatus.NotFound;
+        if (entry.Attributes.Type is EntryType.String || entry.Length <= MaxResultLength)
+        {
+            return TryRead(source, out _, out ReadOnlySpan<byte> value)
+                ? Set(target, value, attributes)
+                : WriteStatus.NotFound;
+        }
+
+        ref DeclaredKey declared = ref GetWritableKey(target);
+        ulong conflictingVersion = 0;
+        while (true)
+        {
+            var options = new WriteOptions(NextVersion(declared, conflictingVersion), When: Condition.IfNewer);
+            WriteResult result = Entries.Copy(GetKey(source).Key, entry, declared.Key, attributes, options);
             if (result.Status is not WriteStatus.ConditionFailed) return Record(ref declared, result.Status, options);
             conflictingVersion = result.CurrentVersion;
         }

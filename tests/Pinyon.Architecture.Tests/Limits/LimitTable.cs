@@ -267,7 +267,8 @@ internal static class LimitTable
         new()
         {
             Resource = "Size of a message between members",
-            Bound = "{PeeringOptions.MaxMessageBytes:bytes}",
+            Bound = "{PeeringOptions.MaxBufferedMessageBytes:bytes}, or {PeeringOptions.MaxMessageBytes:bytes} with a "
+                + "streamed collection",
             Time = "{BulkCallTimeouts.ProgressTimeout} for each {BulkCallTimeouts.MinProgressBytes:bytes}",
             WhenFull = "The request fails as too large",
             Shown = ["node.peerErrors"],

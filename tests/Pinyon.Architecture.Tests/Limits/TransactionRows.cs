@@ -21,6 +21,14 @@ internal static class TransactionRows
         },
         new()
         {
+            Resource = "Size of one Redis collection",
+            Bound = "A quarter of `--memory`, but at least the size of the largest value and at most "
+                + "{StoreOptions.MaxOversizedValueBytesLimit:bytes}",
+            WhenFull = "The command gets an error, and the collection is unchanged",
+            Test = "LargeCollectionTests.Patch_BeyondAQuarterOfTheMemory_IsRefusedAndChangesNothing",
+        },
+        new()
+        {
             Resource = "Missing keys that are watched for changes, on every member and in every group",
             Bound = "65,536, or less in a small container",
             WhenFull = "The key that was watched first counts as changed",

@@ -24,6 +24,12 @@ internal sealed class RedisCluster(int size) : IAsyncDisposable
     /// <summary>Further flags for every node.</summary>
     public string[] Flags { get; init; } = [];
 
+    /// <summary>The memory for each node's entries.</summary>
+    public string Memory { get; init; } = "64MB";
+
+    /// <summary>The group options of <see cref="ReplicatedDatabase"/>.</summary>
+    public string ReplicatedOptions { get; init; } = "replicas=1";
+
     /// <summary>The last node, which is the same as node 0 in a cluster of one.</summary>
     public int LastNode => size - 1;
 
@@ -56,16 +62,16 @@ internal sealed class RedisCluster(int size) : IAsyncDisposable
         _securityFlags = ["--tokens", TokenFile, "--http-cert", CertificateFile, "--http-key", keyFile];
     }
 
-    /// <summary>Starts a node, which joins node 0, and waits until its Redis ports are open.</summary>
-    public async Task StartNodeAsync(int node)
+    /// <summary>Starts a node, which joins another one, and waits until its Redis ports are open.</summary>
+    public async Task StartNodeAsync(int node, int joins = 0)
     {
         ServerNode server = Processes.Nodes[node];
         await server.StartAsync(
         [
-            "--join", Processes.Nodes[0].Peer, "--memory", "64MB",
+            "--join", Processes.Nodes[joins].Peer, "--memory", Memory,
             "--resp", $"{_ports[node]}", "--resp-cluster", $"{_clusterPorts[node]}",
-            "--groups", $"default;hash-tags=on,replicated;db={ReplicatedDatabase};replicas=1", .. _securityFlags,
-            .. Flags,
+            "--groups", $"default;hash-tags=on,replicated;db={ReplicatedDatabase};{ReplicatedOptions}",
+            .. _securityFlags, .. Flags,
         ]);
         await server.Process.LineAsync("Redis Cluster clients at", Cancellation);
     }

@@ -47,7 +47,7 @@ public abstract class ArgumentKit(StoreSetup setup) : StoreKit(setup)
 
         Should.Throw<ArgumentOutOfRangeException>(() => store.Write(new EntryKey("key"u8), value, default, 0));
         Should.Throw<ArgumentOutOfRangeException>(
-            () => store.BeginWrite(new EntryKey("key"u8), StoreOptions.MaxValueBytesLimit + 1L, 0, out _));
+            () => store.BeginWrite(new EntryKey("key"u8), StoreOptions.MaxOversizedValueBytesLimit + 1L, 0, out _));
         Should.Throw<ArgumentOutOfRangeException>(() => store.BeginWrite(new EntryKey("key"u8), -1, 0, out _));
 
         store.Get("key").ShouldBe("value");

@@ -79,6 +79,16 @@ internal sealed class LocalCluster : IAsyncDisposable
         await SettledAsync();
     }
 
+    /// <summary>Waits until the replicas of all slots are complete, so that a node can fail without a loss.</summary>
+    public async Task ReplicatedAsync()
+    {
+        foreach (ServerNode node in Nodes)
+        {
+            await UntilAsync(node, "resync its replicas", async () =>
+                (await StatisticsAsync(node)).GetProperty("node").GetProperty("underReplicatedSlots").GetInt64() == 0);
+        }
+    }
+
     /// <summary>Returns the ring checksum of a node.</summary>
     public async Task<string> RingAsync(ServerNode node)
     {

@@ -53,6 +53,7 @@ internal static class Script
             "range" => Read(view, key, ToNumber(step[2]), (int)ToNumber(step[3])) ?? "nil",
             "set" => Set(view, key, step[2]),
             "fill" => Set(view, key, new string('x', (int)ToNumber(step[2]))),
+            "hash" => $"{view.Set(key, "x"u8, view.CreateAttributes() with { Type = EntryType.Hash })}",
             "add" => Add(view, key, ToNumber(step[2])),
             "write" => $"{view.WriteRange(key, ToNumber(step[2]), Encoding.ASCII.GetBytes(step[3]))}",
             "patch" => Patch(view, key, (int)ToNumber(step[2]), step[3..]),

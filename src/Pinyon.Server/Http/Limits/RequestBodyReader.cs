@@ -3,6 +3,7 @@ using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Primitives;
 using Pinyon.Messages.Budget;
+using Pinyon.Store;
 
 namespace Pinyon.Server.Http.Limits;
 
@@ -46,6 +47,9 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
 
     /// <summary>The size limit for all bodies, in bytes.</summary>
     public int MaxBytes => maxBytes;
+
+    /// <summary>The size limit for a restored collection, which may use the memory of all bodies.</summary>
+    public int MaxCollectionBytes => (int)Math.Clamp(maxTotalBytes, maxBytes, StoreOptions.MaxOversizedValueBytesLimit);
 
     /// <summary>The memory that is currently reserved for in-flight request bodies, in bytes.</summary>
     public long ReservedBytes => Interlocked.Read(ref _reserved) + _wholeBodies.ReservedBytes;

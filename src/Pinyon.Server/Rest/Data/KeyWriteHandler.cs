@@ -26,9 +26,11 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies)
         if (headers.ContentRange.Count > 0) throw ApiException.Invalid("Send the whole value, without Content-Range.");
 
         // 2. Receive the whole value, so that an upload that breaks off stores nothing.
-        using RequestBody body = await bodies.ReadAsync(request.Context);
+        string? typeName = request.Query.GetString(DataParameters.CollectionType);
+        int maxBytes = typeName is null ? bodies.MaxBytes : bodies.MaxCollectionBytes;
+        using RequestBody body = await bodies.ReadUpToAsync(request.Context, maxBytes, yieldsWhenStalled: false);
         value = ApiArguments.WithFlags(value with { Bytes = body.Bytes }, flags);
-        value = CollectionValues.WithType(value, request.Query.GetString(DataParameters.CollectionType));
+        value = CollectionValues.WithType(value, typeName);
 
         // 3. Send the value to the key's owner.
         WriteCondition? condition = lease is { } token

@@ -95,9 +95,9 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
     /// Pins an entry's raw bytes for a short operation, unpinning the oldest streams if necessary. Never waits.
     /// </summary>
     /// <inheritdoc cref="EntryReader.TryPinStored"/>
-    public bool TryPin(in CacheKey key, out EntryPin? pin, out byte[] prefix)
+    public bool TryPin(in CacheKey key, out EntryPin? pin, out byte[] prefix, bool ignoresQuota = false)
     {
-        while (!reader.TryPinStored(key, out pin, out prefix))
+        while (!reader.TryPinStored(key, out pin, out prefix, ignoresQuota))
         {
             if (!UnpinOldest()) return false;
         }

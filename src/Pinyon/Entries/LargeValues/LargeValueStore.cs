@@ -30,29 +30,37 @@ internal sealed class LargeValueStore
     /// Builds an uncommitted copy of a value with a new length and some changed ranges. The value is copied within the
     /// store.
     /// </summary>
-    /// <param name="key">The key of the entry.</param>
+    /// <param name="source">The key of the value to modify.</param>
+    /// <param name="target">The key of the copy.</param>
     /// <param name="version">The version of the value to modify, or 0 if the key has no entry.</param>
     /// <param name="prefix">The encoded entry prefix of the new value, or an empty span.</param>
     /// <param name="length">The new length. The value is truncated, or padded with zeros.</param>
     /// <param name="ranges">The ranges to write.</param>
+    /// <param name="ignoresQuota">Whether the two values may exceed the store's limit for values in transfer.</param>
     /// <returns>
     /// The uncommitted entry, which the caller must release through <see cref="Writer"/>. Null if the store has no
     /// space for both values, or if the entry's version has changed.
     /// </returns>
     public UncommittedEntry? TryCopyPatched(
-        in CacheKey key, ulong version, ReadOnlySpan<byte> prefix, int length, PatchRanges ranges)
+        in CacheKey source,
+        in CacheKey target,
+        ulong version,
+        ReadOnlySpan<byte> prefix,
+        int length,
+        PatchRanges ranges,
+        bool ignoresQuota)
     {
         EntryPin? old = null;
         byte[] oldPrefix = [];
-        if (version != 0 && (!Reader.TryPin(key, out old, out oldPrefix) || old is null)) return null;
+        if (version != 0 && (!Reader.TryPin(source, out old, out oldPrefix, ignoresQuota) || old is null)) return null;
         try
         {
             if (old is not null && old.Info.Version != version) return null;
 
             int start = oldPrefix.Length > 0 ? EntryPrefix.Read(oldPrefix).Length : 0;
             long oldLength = old is null ? 0 : old.Info.Length - start;
-            if (prefix.Length + length > StoreOptions.MaxValueBytesLimit) return null;
-            if (Writer.TryReserve(key, prefix.Length + length) is not { } uncommitted) return null;
+            if (prefix.Length + length > LargeValueWriter.GetMaxLength(prefix)) return null;
+            if (Writer.TryReserve(target, prefix.Length + length, ignoresQuota) is not { } uncommitted) return null;
 
             uncommitted.Append(prefix);
             Copy(old, start, Math.Min(length, oldLength), uncommitted);

@@ -26,6 +26,12 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
     /// <summary>The queue of callers that are waiting for store memory to receive a value.</summary>
     public PinWaitQueue Queue { get; } = new(time);
 
+    /// <summary>Returns the maximum length, including an encoded prefix, of an entry in any store.</summary>
+    public static int GetMaxLength(ReadOnlySpan<byte> prefix) =>
+        prefix.IsEmpty || EntryPrefix.Read(prefix).Type is EntryType.String
+            ? StoreOptions.MaxValueBytesLimit
+            : StoreOptions.MaxOversizedValueBytesLimit;
+
     /// <summary>
     /// Reads a streamed value into an uncommitted entry, waiting first if too many bytes are already being received.
     /// </summary>
@@ -44,7 +50,7 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
         CancellationToken cancellationToken)
     {
         long length = prefix.Length + value.Length;
-        if (length > StoreOptions.MaxValueBytesLimit) return (null, BeginWriteStatus.TooLarge);
+        if (length > GetMaxLength(prefix.Span)) return (null, BeginWriteStatus.TooLarge);
 
         BeginWriteStatus status = store.BeginWrite(key.StoreKey, length, clock.Now, out UncommittedEntry? uncommitted);
         if (status is BeginWriteStatus.Busy && timeout > TimeSpan.Zero)
@@ -89,9 +95,9 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
     /// Reserves an uncommitted entry of <paramref name="length"/> bytes without waiting, or returns null if there is no
     /// space. Release the entry with <see cref="Release"/>.
     /// </summary>
-    public UncommittedEntry? TryReserve(in CacheKey key, long length)
+    public UncommittedEntry? TryReserve(in CacheKey key, long length, bool ignoresQuota)
     {
-        store.BeginWrite(key.StoreKey, length, clock.Now, out UncommittedEntry? uncommitted);
+        store.BeginWrite(key.StoreKey, length, clock.Now, out UncommittedEntry? uncommitted, ignoresQuota);
         return uncommitted;
     }
 
