@@ -51,6 +51,9 @@ internal sealed class CollectionEditor : IDisposable
     private byte[] _key = [];
     private int _keyLength;
 
+    /// <summary>The minimum size of the extents that the loaded branches refer to.</summary>
+    private long _referencedBytes;
+
     private CollectionEditor()
     {
         _extents = new ExtentAllocator(this);
@@ -114,11 +117,21 @@ internal sealed class CollectionEditor : IDisposable
         {
             if (node.Length % NodeReference.Size != 0) throw CollectionErrors.Malformed();
             CollectionsMarshal.SetCount(node.Children, node.References.Length);
+
+            // A command loads each branch once, so the children must fit in the value together. Otherwise branches
+            // share children, and a small crafted value could keep a command busy for hours.
+            foreach (NodeReference child in node.References)
+            {
+                _referencedBytes += Math.Max(child.Length, ExtentAllocator.PageLength);
+            }
+
+            if (_referencedBytes > _header.End) throw CollectionErrors.Malformed();
         }
 
         bool isValid = level <= MaxLevel && reference.Count > 0 && reference.Count <= _header.End;
         if (!isValid || node.CountItems() != reference.Count) throw CollectionErrors.Malformed();
         node.Count = reference.Count;
+        ItemTree.CheckSize(node);
         node.StoredOffset = reference.Offset;
         node.StoredLength = reference.Length;
         return node;
@@ -171,6 +184,7 @@ internal sealed class CollectionEditor : IDisposable
         _changed.Clear();
         _patch.Reset(0);
         _header = default;
+        _referencedBytes = 0;
         _entry = null;
         _keyspace = default;
         _unused = this;
@@ -191,6 +205,7 @@ internal sealed class CollectionEditor : IDisposable
             start[1..].CopyTo(items);
             Copy(start.Length, items[(start.Length - 1)..]);
             Items.Root.Count = (int)Items.Root.CountItems();
+            ItemTree.CheckSize(Items.Root);
             return;
         }
 

@@ -35,6 +35,13 @@ internal sealed class ItemTree(CollectionEditor editor)
         }
     }
 
+    /// <summary>Throws if a stored node should have been split, because searches within a node are linear.</summary>
+    public static void CheckSize(TreeNode node)
+    {
+        bool isTooLarge = node.IsLeaf ? ExceedsRootLeaf(node) : node.Length > ExtentAllocator.PageLength;
+        if (isTooLarge) throw CollectionErrors.Malformed();
+    }
+
     /// <summary>Empties the tree.</summary>
     public void Reset(ItemOrder order)
     {
@@ -193,8 +200,11 @@ internal sealed class ItemTree(CollectionEditor editor)
     }
 
     private static bool IsFull(TreeNode node) => node is { IsLeaf: true, Parent: null }
-        ? node is { Length: > MaxRootLeafLength, Count: > MaxLargeRootItems }
+        ? ExceedsRootLeaf(node)
         : node is { Length: > ExtentAllocator.PageLength, Count: > 1 };
+
+    private static bool ExceedsRootLeaf(TreeNode leaf) =>
+        leaf is { Length: > MaxRootLeafLength, Count: > MaxLargeRootItems };
 
     private Item GetFirstItem(TreeNode node)
     {
