@@ -22,7 +22,7 @@ public sealed class ProjectDependencyTests
             ["Microsoft.Extensions.Caching.Abstractions"],
             ["Microsoft.AspNetCore.App"]),
         new("Pinyon.FusionCache", ["Pinyon.AspNetCore"], ["ZiggyCreatures.FusionCache"], ["Microsoft.AspNetCore.App"]),
-        new("Pinyon.Resp", ["Pinyon"], ["KeraLua", "Microsoft.Extensions.Logging.Abstractions"], []),
+        new("Pinyon.Resp", ["Pinyon"], ["KeraLua", "Microsoft.Extensions.Logging.Abstractions", "System.IO.Hashing"], []),
         new("Pinyon.Server",
             ["Pinyon.AspNetCore", "Pinyon.Etcd", "Pinyon.Resp", "Pinyon", "Pinyon.Store"],
             [
