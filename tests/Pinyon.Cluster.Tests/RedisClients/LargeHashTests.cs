@@ -1,4 +1,3 @@
-using System.Diagnostics;
 using StackExchange.Redis;
 
 namespace Pinyon.Cluster.Tests.RedisClients;
@@ -15,15 +14,18 @@ public sealed class LargeHashTests(ITestOutputHelper output) : IDisposable
 
     private readonly string _dumpFile = Path.GetTempFileName();
 
-    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
-
     public void Dispose() => File.Delete(_dumpFile);
 
     [Fact(Timeout = 300_000)]
     public async Task Hash_Of150Megabytes_SurvivesRestartsARenameAndADump()
     {
-        var watch = Stopwatch.StartNew();
-        await using var cluster = new RedisCluster(3) { Memory = "1536MB", ReplicatedOptions = "replicas=1;hash-tags=on" };
+        TimeProvider time = TimeProvider.System;
+        long testStart = time.GetTimestamp();
+        await using var cluster = new RedisCluster(3)
+        {
+            Memory = "1536MB",
+            ReplicatedOptions = "replicas=1;hash-tags=on",
+        };
         await cluster.StartNodeAsync(0);
         await Task.WhenAll(cluster.StartNodeAsync(1), cluster.StartNodeAsync(2));
         await cluster.SettleAsync(0, 1, 2);
@@ -33,9 +35,10 @@ public sealed class LargeHashTests(ITestOutputHelper output) : IDisposable
             foreach (int[] fields in Enumerable.Range(0, Fields).Chunk(FieldsPerCommand))
             {
                 HashEntry[] entries = [.. fields.Select(field => new HashEntry(field, ValueOf(field)))];
-                TimeSpan start = watch.Elapsed;
+                long start = time.GetTimestamp();
                 await database.HashSetAsync("{h}old", entries);
-                if (watch.Elapsed - start > slowest) slowest = watch.Elapsed - start;
+                TimeSpan duration = time.GetElapsedTime(start);
+                if (duration > slowest) slowest = duration;
             }
 
             output.WriteLine($"The slowest write took {slowest.TotalMilliseconds:F0} ms.");
@@ -71,14 +74,14 @@ public sealed class LargeHashTests(ITestOutputHelper output) : IDisposable
         {
             await using var connection = await ConnectionMultiplexer.ConnectAsync(cluster.GetOptions(node));
             await action(connection.GetDatabase(RedisCluster.ReplicatedDatabase));
-            output.WriteLine($"{watch.Elapsed.TotalSeconds:F1} s: {step}");
+            output.WriteLine($"{time.GetElapsedTime(testStart).TotalSeconds:F1} s: {step}");
         }
 
         async Task RunCliAsync(string command, int node)
         {
             string address = $"PINYON_NODE={cluster.Processes.Nodes[node].Http}";
             await using var cli = RunningProcess.Start("env", [address, .. CliProgram.Command, command, _dumpFile]);
-            (await cli.ExitAsync(Cancellation)).ShouldBe(0, cli.Output);
+            (await cli.ExitAsync(TestContext.Current.CancellationToken)).ShouldBe(0, cli.Output);
         }
     }
 

@@ -55,6 +55,7 @@ public sealed class TagInvalidationTests(ITestOutputHelper output)
         {
             do
             {
+                TestContext.Current.CancellationToken.ThrowIfCancellationRequested();
                 string tag = stored.Dequeue();
                 await CountShouldBeAsync(EntriesPerTag, 2, tag);
                 await RunAsync("invalidate", 0, tag);

@@ -133,7 +133,7 @@ public sealed class CollectionFailoverTests
         if (reply.IsError) return null;
 
         HashSet<string> items = [.. reply.Items.Select(item => item.Text)];
-        items.Count.ShouldBe(reply.Items.Count(), $"{collection.Key} has no item twice");
+        items.Count.ShouldBe(reply.Items.Count, $"{collection.Key} has no item twice");
         items.IsSubsetOf(_sent).ShouldBeTrue($"{collection.Key} has only items that were sent");
         required.Count(item => !items.Contains(item)).ShouldBe(0, $"{collection.Key} has {items.Count} items");
         return items;

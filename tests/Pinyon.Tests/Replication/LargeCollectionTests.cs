@@ -140,10 +140,11 @@ public sealed class LargeCollectionTests
     {
         var group =
             new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, ReplicaCount = 1, WaitForReplicas = waits };
-        _cluster = new ReplicaCluster(group, memoryBytes: MemoryBytes);
-        _cluster.Run(async () =>
+        var cluster = new ReplicaCluster(group, memoryBytes: MemoryBytes);
+        _cluster = cluster;
+        cluster.Run(async () =>
         {
-            await using ReplicaCluster cluster = _cluster;
+            await using ReplicaCluster disposal = cluster;
             foreach (char name in "abc") Script.Register(cluster[$"{name}"]);
             await test();
         });
