@@ -14,7 +14,8 @@ public sealed partial class NameTests
         "IBufferWriter",
 
         // Lua
-        "KeraLua", "liblua54.so",
+        "KeraLua", "liblua54.so", "encode_max_depth", "decode_max_depth", "encode_invalid_numbers",
+        "encode_keep_buffer",
 
         // Protocol Buffers
         "go_package",

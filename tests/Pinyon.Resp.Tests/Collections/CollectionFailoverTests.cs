@@ -1,5 +1,6 @@
 using Pinyon.Resp.Tests.Execution;
 using Pinyon.Testing;
+using Pinyon.TestKit;
 
 namespace Pinyon.Resp.Tests.Collections;
 
@@ -34,7 +35,7 @@ public sealed class CollectionFailoverTests
         Partition,
     }
 
-    public static TheoryData<int> Seeds => [.. Enumerable.Range(1, 30)];
+    public static TheoryData<int> Seeds => [.. Enumerable.Range(1, Tier.Size(2, 30))];
 
     [Theory]
     [MemberData(nameof(Seeds))]
