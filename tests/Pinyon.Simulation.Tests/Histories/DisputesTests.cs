@@ -63,6 +63,18 @@ public sealed class DisputesTests
     public void Read_DuringAFailure_MissesAWriteThatWasReadBeforeOnlyIfItWasUnacknowledged(int end, bool isAllowed) =>
         Allows(Set(1, 0, 1), Set(2, 2, end), Get(2, 3, 4), Failure(), Get(1, 13, 14)).ShouldBe(isAllowed);
 
+    [Theory]
+    [InlineData(9, false)]
+    [InlineData(12, true)]
+    public void GetAndRemove_ThatFindsNothing_ProvesNoMoreThanARead(int deleteEnd, bool isAllowed)
+    {
+        Operation take = Get(null, 3, 4) with { Kind = OperationKind.GetAndRemove };
+
+        Allows(Set(1, 0, 1), Delete(2, deleteEnd), take, Failure(), Get(1, 13, 14)).ShouldBe(isAllowed);
+        Allows(Set(1, 0, 1), Delete(2, deleteEnd), take with { Before = 1 }, Failure(), Get(1, 13, 14))
+            .ShouldBeFalse("this removal was replicated");
+    }
+
     [Fact]
     public void Write_ThatOutlastsAFailure_MayOverwriteThePreviousOneAfterTheFailure()
     {

@@ -84,10 +84,14 @@ internal sealed class DisputedReadRule
         : Disputes.IsDurable(operation, dispute);
 
     // An owner serves a write before its replicas have it. They can miss the write if a failure begins meanwhile.
-    private bool MayHaveReadUnreplicatedWrite(Operation get) => !get.IsWrite && _operations
+    private bool MayHaveReadUnreplicatedWrite(Operation get) => ChangesNothing(get) && _operations
         .Where(write => write is { IsWrite: true, Kind: not OperationKind.Change } && write.Overlaps(get))
         .Where(write => !write.HasKnownResult || write.Value == get.Value)
         .Any(write => Disputes.FindDispute(write, _changes)?.Start.Order > get.End.Order);
+
+    // A get-and-remove of a missing key stores no tombstone, so it does not wait for the replicas.
+    private static bool ChangesNothing(Operation operation) =>
+        !operation.IsWrite || operation is { Kind: OperationKind.GetAndRemove, Before: null };
 
     private bool MayMissDuring(Operation change) =>
         _consistency.MayLose || change.Excuse.MayMiss || change.Outcome is not OperationOutcome.Failed;
