@@ -219,7 +219,11 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         for (int attempt = 1; ; attempt++)
         {
             var ping = PeerRequest.CreatePing(_node.Clock.Now);
-            long sentAt = _node.TimeProvider.GetTimestamp();
+            TimeProvider time = _node.TimeProvider;
+            long sentAt = time.GetTimestamp();
+            bool wasRunning = false;
+            using ITimer halfway = time.CreateTimer(
+                _ => wasRunning = time.GetElapsedTime(sentAt) < timeout, null, timeout / 2, Timeout.InfiniteTimeSpan);
             try
             {
                 PeerReply reply = await _peer.SendAsync(ping, timeout, CancellationToken.None);
@@ -235,10 +239,10 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
                 // as a failure here, because a member answers pings immediately.
                 if (exception.Failure is not (PeerFailure.Unreachable or PeerFailure.TimedOut)) return true;
 
-                // Retry the ping if its timeout fired much later than scheduled. In that case this process was paused,
+                // Retry the ping if either timer was late by half of the timeout. In that case this process was paused,
                 // and the member may have replied in time.
                 bool wasPaused = exception.Failure is PeerFailure.TimedOut
-                    && _node.TimeProvider.GetElapsedTime(sentAt) > timeout + timeout / 2;
+                    && (!wasRunning || time.GetElapsedTime(sentAt) > timeout + timeout / 2);
                 if ((exception.IsBrokenConnection || wasPaused) && attempt < MaxAttempts) continue;
 
                 // Mark the member as down, unless it has left the cluster and only its connection broke. Such a member
