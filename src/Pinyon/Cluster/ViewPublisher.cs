@@ -60,6 +60,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     private readonly List<(MemberLink Link, long RetiredAt)> _retiredLinks = [];
     private readonly Lock _retiredLinksLock = new();
     private readonly SemaphoreSlim _changeLock = new(1);
+    private readonly RestartTracker _restarts = new();
     private IReadOnlyList<IViewObserver> _observers = [];
     private ClusterView _current;
     private Task _watchTask = Task.CompletedTask;
@@ -264,12 +265,54 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     public async Task RefreshAsync()
     {
         using ChangeScope change = await BeginChangeAsync();
+        await RefreshLockedAsync();
+    }
+
+    /// <summary>
+    /// Replaces a link if its member has restarted at the same address, even if the membership provider still lists
+    /// the previous process. The new process refuses the connections of that link.
+    /// </summary>
+    /// <param name="link">The current link to a member.</param>
+    /// <param name="sender">The process with that member's name from which a message has arrived.</param>
+    /// <returns>The current link to the member, or null if the member is no longer listed.</returns>
+    public async ValueTask<MemberLink?> FollowRestartAsync(MemberLink link, Member sender)
+    {
+        // A delayed message can also come from a process that has ended, so ask whether the sender is still running.
+        if (!RestartTracker.IsOtherProcess(link.Member, sender) || !await AnswersPingAsync(sender)) return link;
+
+        using ChangeScope change = await BeginChangeAsync();
+        if (!IsDisposed && Current.FindLink(sender.Name) == link)
+        {
+            _restarts.Add(Snapshot, sender);
+            await RefreshLockedAsync();
+        }
+
+        return Current.FindLink(sender.Name);
+    }
+
+    private async Task<bool> AnswersPingAsync(Member member)
+    {
+        using IPeer peer = Connect(member);
+        try
+        {
+            await peer.SendAsync(
+                PeerRequest.CreatePing(_node.Clock.Now), LinkProber.PingTimeout, CancellationToken.None);
+            return true;
+        }
+        catch (PeerException)
+        {
+            return false;
+        }
+    }
+
+    private async Task RefreshLockedAsync()
+    {
         ClusterView before = Current;
 
         // Read the snapshot only after acquiring the change lock. A snapshot read earlier could be older than the one
         // that the previous change applied.
-        MembershipSnapshot snapshot = _membership.Current ?? Snapshot;
-        Snapshot = snapshot;
+        Snapshot = _membership.Current ?? Snapshot;
+        MembershipSnapshot snapshot = _restarts.Apply(Snapshot);
         PingSuspects(snapshot);
         if (snapshot.SlotOwners is not { } owners) return;
         bool isUnchanged = owners.Members.SequenceEqual(before.Members) && HasSameLiteMembers(before, snapshot);

@@ -51,7 +51,6 @@ internal sealed class SlotCoordinator(
     private volatile SlotStateMachine? _machine;
     private TaskCompletionSource _published = new();
     private bool _hasChanged;
-    private bool _isJoining = true;
     private ulong _sequence = node.Clock.Now;
     private long _repeatedAt;
     private long _lastLossAt = int.MinValue;
@@ -137,6 +136,7 @@ internal sealed class SlotCoordinator(
         if (!HasStarted || message.Sender.Name == view.Self.Name || isFull) return new PeerResult(PeerStatus.Busy);
 
         // Wait for the link to reopen, so that the reply already reflects the member's return.
+        if (link is not null) link = await views.FollowRestartAsync(link, message.Sender);
         if (link?.State is LinkState.Down)
         {
             await link.ProbeAsync().CompletesWithinAsync(LinkProber.PingTimeout / 2, node.TimeProvider, default);
@@ -359,7 +359,7 @@ internal sealed class SlotCoordinator(
         lock (_lock)
         {
             bool isSynced = _machine!.FindPeer(name) is { IsUp: true, Scan: null };
-            if (!isSynced || _machine is not { IsSettled: true, HasAllWrites: true }) return false;
+            if (!isSynced || !_machine.IsSettled) return false;
         }
 
         // Read the stream without the lock, because the stream calls OnKeysLost under its own lock.
@@ -393,9 +393,8 @@ internal sealed class SlotCoordinator(
             replication.Streams.TryRemove(name, out _);
         }
 
-        _isJoining = _isJoining && machine.Peers.Any(peer => peer.Presence is Presence.Unknown);
         return new Decisions(
-            machine.GetStates(GetMember) with { IsJoining = _isJoining },
+            machine.GetStates(GetMember),
             [.. machine.Peers.Select(peer => (_sessions[peer.Name], peer.Clone(), CreateStatus(peer)))],
             forgotten,
             machine.HasAllWrites ? _resumingUntil : 0);

@@ -27,7 +27,7 @@ internal sealed class SlotStateMachine
     //                                   6
     //
     //    1  An owner replicates the slot here.            6  This node takes the slot over, or receives its transfer.
-    //    2  The slot's owner no longer does.              7  The preferred member wants the slot, and is synced.
+    //    2  The slot's owner no longer does.              7  The preferred member wants the slot, and has its copy.
     //    3  That owner is lost.                           8  That is no longer so, and no transfer was sent yet.
     //    4  All entries were flushed to the new owner.    9  The transfer is acknowledged.
     //    5  The preferred member owns the slot too.      10  The target is lost after the transfer was sent.
@@ -124,6 +124,9 @@ internal sealed class SlotStateMachine
 
     /// <inheritdoc cref="SlotStatus.Round"/>
     public long Round { get; private set; }
+
+    /// <summary>Whether some member has neither sent a status nor been found down since this node started.</summary>
+    public bool IsJoining { get; private set; } = true;
 
     public bool IsLeaving { get; private set; }
 
@@ -369,6 +372,7 @@ internal sealed class SlotStateMachine
     /// <param name="getMember">Returns the address and identity of a peer.</param>
     public SlotStates GetStates(Func<PeerState, Member> getMember) => new(Owned, Wanted - Owned)
     {
+        IsJoining = IsJoining,
         Sealed = Claimed - Owned,
         Draining = Draining,
         Migrating = Union(Peers, peer => peer.Migrating | peer.Sealed) | Draining,
@@ -409,6 +413,7 @@ internal sealed class SlotStateMachine
         foreach (PeerState peer in Peers) RequestScanAndFlush(peer);
 
         // 4. Retain: drop the slots in which this node has no role.
+        IsJoining &= Peers.Any(peer => peer.Presence is Presence.Unknown);
         UpdateStored(claimed | Draining, ownedElsewhere: Union(UpPeers, peer => peer.Owned) | _transferred);
         _transferred = SlotSet.Empty;
 
@@ -419,7 +424,7 @@ internal sealed class SlotStateMachine
         }
 
         bool isMoving = !(ownerless | Draining | (Wanted - Owned)).IsEmpty;
-        IsSettled = !isMoving && !IsLeaving && !IsInRound && UpPeers.All(IsAtRest);
+        IsSettled = !isMoving && !IsLeaving && HasAllWrites && UpPeers.All(IsAtRest);
     }
 
     private void TakeOver(SlotSet ownerless)
@@ -485,7 +490,8 @@ internal sealed class SlotStateMachine
         if (peer.Transfer is null)
         {
             SlotSet candidates = Owned | peer.Sealed;
-            peer.Sealed = candidates & due & peer.Synced & peer.Replicated[_replicaCounts.Min];
+            SlotSet confirmed = peer.Synced & GetComplete(peer.Name);
+            peer.Sealed = candidates & due & confirmed & peer.Replicated[_replicaCounts.Min];
             Owned = candidates - peer.Sealed;
         }
 
@@ -525,11 +531,14 @@ internal sealed class SlotStateMachine
     private void RequestScanAndFlush(PeerState peer)
     {
         bool canSend = peer.IsUp && IsListed(peer);
-        if (!canSend) peer.Scanning = SlotSet.Empty;
+
+        // A scan can make the member drop entries (see OutageHistory), so the member must hand its writes over first.
+        SlotSet awaited = canSend ? (Owned - peer.Migrating) & GetSlotsToHandOver(peer) : SlotSet.Empty;
+        if (!canSend || !(peer.Scanning & awaited).IsEmpty) peer.Scanning = SlotSet.Empty;
         if (peer.Scanning.IsEmpty)
         {
             // Send the slots that the member is to own before its replicas, so that it can start serving earlier.
-            SlotSet missing = canSend ? peer.Replicated.Any - peer.Synced : SlotSet.Empty;
+            SlotSet missing = canSend ? peer.Replicated.Any - peer.Synced - awaited : SlotSet.Empty;
             SlotSet migrating = missing & (peer.Migrating | Draining);
             peer.Scanning = migrating.IsEmpty ? missing : migrating;
             peer.Scan = missing.IsEmpty ? null : new SyncRequest(peer.Scanning, isMigration: !migrating.IsEmpty);
@@ -546,13 +555,21 @@ internal sealed class SlotStateMachine
         peer.Flush = toFlush.IsEmpty ? null : new SyncRequest(toFlush, isMigration);
     }
 
+    // A second owner with a different member list may keep its slots, so nothing waits for that owner.
+    private SlotSet GetSlotsToHandOver(PeerState peer) =>
+        HasSameMembers(peer) ? peer.Status!.Draining | peer.Owned : peer.Status!.Draining;
+
     // This is the one rule for retaining entries. This node retains a slot's entries while it claims or drains the
     // slot, while an owner replicates the slot here, and while the slot has no owner.
     private void UpdateStored(SlotSet held, SlotSet ownedElsewhere)
     {
         ReplicaSlots before = Stored;
         Stored = UpPeers.Aggregate((before - ownedElsewhere) | held, (all, peer) => all | peer.Status!.Replicated);
-        Complete = (Complete | Claimed | Union(UpPeers, peer => peer.Status!.Synced)) & Stored.Any;
+
+        // A joining node confirms no copy, and so receives no transfer. A member that has not answered yet may still
+        // consider this node down, and would read from a fallback node that no longer has the entries.
+        SlotSet synced = IsJoining ? SlotSet.Empty : Union(UpPeers, peer => peer.Status!.Synced);
+        Complete = (Complete | Claimed | synced) & Stored.Any;
 
         // An unreachable owner assumes that this node still has its entries. A new generation tells it otherwise.
         SlotSet dropped = before.GetSlotsMissingFrom(Stored);

@@ -114,7 +114,7 @@ internal sealed class MachineState
 
     private Fingerprint GetOwnShape() => Process
         .Add(Members)
-        .Add(_machine.IsLeaving, Round == 0)
+        .Add(_machine.IsJoining, _machine.IsLeaving, Round == 0)
         .Add(_machine.Owned, _machine.Draining, _machine.Complete, _machine.Lost)
         .Add(_machine.OwnerlessInThisRound, _machine.OwnerlessInLastRound)
         .Add(_machine.Stored);

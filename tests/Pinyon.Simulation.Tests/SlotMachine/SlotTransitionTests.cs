@@ -23,7 +23,7 @@ public sealed class SlotTransitionTests
         [None] = "",
         [Replica] = "A replicates here, A has sent all entries",
         [Owner] = "A is down",
-        [Sealed] = "A is down, A restarts, the scan completes",
+        [Sealed] = "A is down, A restarts, the scan completes, A has a complete copy",
         [Draining] = "A is down, A returns",
     };
 
@@ -61,9 +61,10 @@ public sealed class SlotTransitionTests
     [InlineData(Replica, "C owns, C replicates here, A is down", Draining)]
 
     [InlineData(Owner, "A restarts", Owner)]
-    [InlineData(Owner, "A restarts, the scan completes", Sealed)]
-    [InlineData(Owner, "A restarts, the stream overflows, the old scan completes", Owner)]
-    [InlineData(Owner, "A restarts, A prefers another member, the scan completes", Owner)]
+    [InlineData(Owner, "A restarts, the scan completes", Owner)]
+    [InlineData(Owner, "A restarts, the scan completes, A has a complete copy", Sealed)]
+    [InlineData(Owner, "A restarts, A has a complete copy, the stream overflows, the old scan completes", Owner)]
+    [InlineData(Owner, "A restarts, A prefers another member, the scan completes, A has a complete copy", Owner)]
     [InlineData(Owner, "A returns", Draining)]
     [InlineData(Owner, "C owns", Owner)]
     [InlineData(None, "C owns, C transfers", Owner)]

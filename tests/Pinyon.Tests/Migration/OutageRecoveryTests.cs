@@ -106,6 +106,46 @@ public sealed class OutageRecoveryTests
         });
 
     [Fact]
+    public void Partition_InWhichTheOwnerForgetsRemovals_KeepsTheWritesOfTheOtherSide() =>
+        ChangingCluster.Run("", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            cluster.MigrationBytesPerSecond = 100_000;
+            foreach (char name in "ab") cluster.Start($"{name}", "ab", joins: false);
+            CacheKey[] keys = [.. ChangingCluster.KeysOf(("ab", 'a')).Take(1_000)];
+            string written = new('n', 1_000);
+            foreach (CacheKey key in keys) await cluster.SetAsync('a', key, "old");
+
+            // After a refused connection, both members scan all entries instead of queuing keys.
+            cluster.SetLinks("a", "b", InProcessLinkState.Refused);
+            foreach (CacheKey key in keys) await cluster.SetAsync('b', key, written);
+            await cluster.PassAsync(100);
+            for (int i = 0; i < 20_000; i++) await cluster.On('a').RemoveAsync($"gone-{i}");
+            cluster.On('a').Statistics.Store.TombstonesDroppedEarly.ShouldBePositive();
+
+            cluster.SetLinks("a", "b", InProcessLinkState.Up);
+            await cluster.PassAsync(60_000);
+
+            foreach (char name in "ab") keys.Count(key => cluster.StoredAt(name, key) != written).ShouldBe(0);
+        });
+
+    [Theory]
+    [InlineData(1_200)]
+    [InlineData(3_000)]
+    public void Pause_WhileAPingIsInFlight_DoesNotMarkTheMemberAsDown(int milliseconds) =>
+        ChangingCluster.Run("ab", ChangingCluster.Group(), async cluster =>
+        {
+            cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(5);
+            Task<bool> ping = cluster['a'].View.Links.Single().ProbeAsync();
+            await cluster.PassAsync(1);
+            cluster.Freeze('a');
+            await cluster.PassAsync(milliseconds);
+
+            cluster.Thaw('a');
+
+            (await ping).ShouldBeTrue();
+        });
+
+    [Fact]
     public void Kill_AfterAnEarlierFreezeAndManyRemovals_LosesNothing() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 2), async cluster =>
         {

@@ -1,5 +1,7 @@
 using Pinyon.Cluster;
+using Pinyon.Membership;
 using Pinyon.Messages;
+using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Tests.Migration;
 
@@ -115,6 +117,58 @@ public sealed class StartingMemberTests
     });
 
     [Fact]
+    public void Restart_WhileACallerStillListsTheOldRunId_CostsNoRequest() => Run("", async cluster =>
+    {
+        CacheKey key = ChangingCluster.KeyInOrder("bca");
+        await RestartUnknownToAAsync(cluster);
+        while (!cluster['b'].View.IsServing(key.Slot)) await cluster.PassAsync(10);
+
+        await cluster.SetAsync('c', key, "old");
+        (await cluster.GetAsync('a', key)).ShouldBe("old");
+        await cluster.SetAsync('a', key, "new");
+
+        cluster.SetAt('a', "abc");
+        await cluster.PassAsync(2_000);
+        foreach (char name in "abc") (await cluster.GetAsync(name, key)).ShouldBe("new");
+        cluster.ShouldBeSettled("abc");
+    });
+
+    [Fact]
+    public void Status_OfAnEndedProcessThatArrivesLate_DoesNotReplaceTheLink() => Run("", async cluster =>
+    {
+        await RestartUnknownToAAsync(cluster);
+        await cluster.ChangeAsync("abc");
+        MemberLink link = cluster['a'].View.FindLink("b")!;
+        var late = new SlotStatusMessage(new SlotStatus(RunId: 1), Sequence: 1, link.Member with { RunId = 1 }, 0);
+
+        await cluster['a'].Handler.HandleAsync(
+            new PeerRequest(
+                PeerOperation.ExchangeSlotStatus, PinyonNodeOptions.DefaultGroup, default, [new() { Detail = late }]),
+            CancellationToken.None);
+
+        cluster['a'].View.FindLink("b").ShouldBeSameAs(link);
+    });
+
+    [Fact]
+    public void Restart_ThatReachesOneMemberLate_CostsThatMemberNoMiss() => Run("abc", async cluster =>
+    {
+        CacheKey key = ChangingCluster.KeyInOrder("bca");
+        await cluster.SetAsync('a', key, "kept");
+        await cluster['b'].LeaveAsync();
+        await cluster.StopAsync('b');
+        await cluster['a'].PingAsync("b");
+        cluster.SetLinks("a", "b", InProcessLinkState.Held);
+
+        cluster.Start("b", "abc");
+        await cluster.PassAsync(300);
+
+        (await cluster.GetAsync('a', key)).ShouldBe("kept");
+        cluster.SetLinks("a", "b", InProcessLinkState.Up);
+        await cluster.PassAsync(2_000);
+        cluster.ShouldBeSettled("abc");
+    });
+
+    [Fact]
     public void Members_ThatPingEachOtherBeforeAnyHasJoined_BecomeOneCluster() => Run("", async cluster =>
     {
         foreach (char name in "abc") cluster.Start($"{name}", "abc", isReady: false);
@@ -144,4 +198,22 @@ public sealed class StartingMemberTests
 
     private static void Run(string names, Func<ChangingCluster, Task> test) =>
         ChangingCluster.Run(names, ChangingCluster.Group(), test);
+
+    // Restarts b with run ID 2, while a still lists run ID 1. The new process refuses connections for the old one.
+    private static async Task RestartUnknownToAAsync(ChangingCluster cluster)
+    {
+        cluster.RenewRunId('b');
+        foreach (char name in "abc") cluster.Start($"{name}", "abc");
+        await cluster.PassAsync(2_000);
+        await cluster.StopAsync('b');
+        cluster.Transport.BeforeDelivery = (to, _) => to.RunId != 1
+            ? default
+            : throw new PeerException(PeerFailure.Unreachable, "b has restarted", new ForeignNodeException("run ID"))
+            {
+                WasNeverSent = true,
+            };
+        cluster.RenewRunId('b');
+        cluster.Start("b", "abc");
+        cluster.SetAt('c', "abc");
+    }
 }
