@@ -68,7 +68,8 @@ internal static class RespServerFactory
     /// <summary>Lets a node run the data commands that other members send for its keys.</summary>
     public static RespProcedure RegisterProcedure(PinyonNode node)
     {
-        var procedure = new RespProcedure(Commands, node.UnixClock)
+        var budget = new CollectionBudget(node.MemoryPlan.CollectionHeapBytes);
+        var procedure = new RespProcedure(Commands, node.UnixClock, budget)
         {
             Observer = new KeyspaceEventPublisher(node.KeyEvents.Notifier),
         };
@@ -79,7 +80,7 @@ internal static class RespServerFactory
     private static void AddScripting(RespServer server)
     {
         var cache = new ScriptCache(server.Options.MaxScriptBytes / 4);
-        var locks = new ScriptLockTable(server.Time);
+        var locks = new ScriptLockTable(server.Time, server.Options.ScriptTimeout);
         ScriptEngine engine = server.Features.Set(new ScriptEngine(server));
         ScriptProcedure procedure = server.Features.Set(new ScriptProcedure(engine, cache, locks));
         server.Features.Set(new ScriptExchange(server, cache));

@@ -9,7 +9,8 @@ namespace Pinyon.Store;
 /// </summary>
 internal ref struct PatchRanges
 {
-    private const int HeaderLength = 2 * sizeof(int);
+    /// <summary>The length of a range's encoded offset and length.</summary>
+    public const int HeaderLength = 2 * sizeof(int);
 
     private readonly int _onlyOffset;
     private ReadOnlySpan<byte> _onlyBytes;

@@ -27,6 +27,10 @@ internal sealed class ValuePatch
         _ranges.ResetWrittenCount();
     }
 
+    /// <summary>Allocates the memory for further ranges with a total length of <paramref name="bytes"/>.</summary>
+    public void EnsureCapacity(int rangeCount, int bytes) =>
+        _ranges.GetSpan((rangeCount * PatchRanges.HeaderLength) + bytes);
+
     /// <summary>Adds a copy of <paramref name="bytes"/> as a range, which must lie within the new length.</summary>
     public void Add(int offset, ReadOnlySpan<byte> bytes)
     {

@@ -23,6 +23,7 @@ internal sealed record MemoryPlan
     //   client connections (server)         1/4
     //   gRPC calls (server)                 1/4
     //   buffers of Redis clients (server)   1/4
+    //   working copies of collections       1/2
     //   request bodies (server)             1/4
     //   keys of batch requests (server)     1/8
     //   large messages between members      1/8
@@ -53,6 +54,9 @@ internal sealed record MemoryPlan
 
     /// <summary>The highest value of <see cref="RespBufferBytes"/>.</summary>
     public const long MaxRespBufferBytes = 1024 * Megabyte;
+
+    /// <summary>The highest value of <see cref="CollectionHeapBytes"/>.</summary>
+    public const long MaxCollectionHeapBytes = 1024 * Megabyte;
 
     private const long Kilobyte = 1 << 10;
     private const long Megabyte = 1 << 20;
@@ -114,6 +118,11 @@ internal sealed record MemoryPlan
 
     /// <summary>The memory for the large commands and unsent replies of all Redis clients.</summary>
     public long RespBufferBytes => Math.Min(WorkingBytes / 4, MaxRespBufferBytes);
+
+    /// <summary>
+    /// The memory for the parts of Redis collections that commands work on. It fits the largest value twice.
+    /// </summary>
+    public long CollectionHeapBytes => Math.Min((WorkingBytes / 2) + Megabyte, MaxCollectionHeapBytes);
 
     /// <summary>The total size of the request bodies in flight.</summary>
     public long BodyBytes => Math.Min(WorkingBytes / 4, Math.Max(EntryBytes / 4, 128 * Megabyte));

@@ -11,7 +11,8 @@ namespace Pinyon.Resp.Collections;
 /// <remarks>
 /// Spans and items that a collection returns are valid until it is changed or disposed, so copy them before passing
 /// them to a method that changes the same collection. Any method can throw a <see cref="CacheException"/> if the value
-/// is malformed or has just been evicted. The stored collection is then unchanged.
+/// is malformed or has just been evicted, or if the command exceeds the <see cref="CollectionBudget"/>. The stored
+/// collection is then unchanged. Use a collection on one thread only.
 /// </remarks>
 internal sealed class CollectionEditor : IDisposable
 {
@@ -36,6 +37,9 @@ internal sealed class CollectionEditor : IDisposable
 
     /// <summary>The part of a value's maximum length that is left for the entry's attributes.</summary>
     private const int AttributeBytes = 4 << 10;
+
+    /// <summary>A rewrite holds a collection twice, and leaves half of the budget for other work.</summary>
+    private const int CompactionDivisor = 4;
 
     [ThreadStatic]
     private static CollectionEditor? _unused;
@@ -67,6 +71,9 @@ internal sealed class CollectionEditor : IDisposable
     /// <summary>The items of a large sorted set once more, ordered by hash. Empty for other collections.</summary>
     public ItemTree Index { get; }
 
+    /// <summary>Counts the memory of the loaded nodes, and any other memory that grows with the collection.</summary>
+    public HeapAccount Heap { get; } = new();
+
     public ref CollectionHeader Header => ref _header;
 
     private ReadOnlySpan<byte> Key => _key.AsSpan(0, _keyLength);
@@ -77,6 +84,10 @@ internal sealed class CollectionEditor : IDisposable
     /// <summary>The maximum length of a collection that is written from one buffer.</summary>
     private int MaxBufferLength => _keyspace.MaxValueLength - AttributeBytes;
 
+    /// <summary>The most bytes in use with which rewriting a sparse collection cannot make its command fail.</summary>
+    private long MaxCompactedLength => Math.Min(
+        Math.Min(_keyspace.View.MaxRewrittenLength, MaxBufferLength / 2), Heap.Budget.MaxBytes / CompactionDivisor);
+
     /// <summary>Opens a key's collection, which is empty if the key is missing. Dispose it exactly once.</summary>
     /// <exception cref="CacheException">The key has a value of another type, which is Redis's WRONGTYPE.</exception>
     public static CollectionEditor Open(Keyspace keyspace, ReadOnlySpan<byte> key, EntryType type, OpenMode mode)
@@ -84,6 +95,7 @@ internal sealed class CollectionEditor : IDisposable
         CollectionEditor editor = _unused ?? new CollectionEditor();
         _unused = null;
         editor._keyspace = keyspace;
+        editor.Heap.Budget = keyspace.CollectionBudget;
         editor._type = type;
         editor._mode = mode;
         if (key.Length > editor._key.Length) editor._key = new byte[2 * key.Length];
@@ -96,8 +108,16 @@ internal sealed class CollectionEditor : IDisposable
             _ => ItemOrder.Hash,
         });
         editor.Index.Reset(ItemOrder.Hash);
-        if (mode is not OpenMode.Replace) editor.LoadRoots();
-        return editor;
+        try
+        {
+            if (mode is not OpenMode.Replace) editor.LoadRoots();
+            return editor;
+        }
+        catch
+        {
+            editor.Dispose();
+            throw;
+        }
     }
 
     /// <summary>Returns the hash by which a name is ordered. As a scan's cursor, it fits a Lua number.</summary>
@@ -111,7 +131,7 @@ internal sealed class CollectionEditor : IDisposable
     public TreeNode Load(NodeReference reference, int level)
     {
         CheckExtent(reference.Offset, reference.Length);
-        var node = new TreeNode(level);
+        var node = new TreeNode(level, Heap);
         Copy(reference.Offset, node.Reset(reference.Length));
         if (!node.IsLeaf)
         {
@@ -187,7 +207,10 @@ internal sealed class CollectionEditor : IDisposable
         _referencedBytes = 0;
         _entry = null;
         _keyspace = default;
-        _unused = this;
+
+        // The lists of an editor that has worked on many nodes are too large to retain.
+        if (!Heap.HasEntered) _unused = this;
+        Heap.Clear();
     }
 
     private void LoadRoots()
@@ -217,7 +240,7 @@ internal sealed class CollectionEditor : IDisposable
 
     private string? Write(ReadOnlySpan<byte> value)
     {
-        if (value.Length > MaxBufferLength) throw CollectionErrors.TooLarge(MaxBufferLength);
+        if (value.Length > MaxBufferLength) throw CollectionErrors.TooLargeAtOnce(MaxBufferLength);
         return _keyspace.Set(Key, value, _entry?.Attributes ?? _keyspace.CreateAttributes() with { Type = _type });
     }
 
@@ -230,6 +253,7 @@ internal sealed class CollectionEditor : IDisposable
         _header = new CollectionHeader { Format = PagedFormat, Seed = _header.Seed, End = CollectionHeader.Size };
         PlaceTrees();
 
+        Heap.Add(_header.End);
         byte[] value = new byte[_header.End];
         MemoryMarshal.Write(value, _header);
         foreach (TreeNode node in _changed) node.Bytes.CopyTo(value.AsSpan(node.StoredOffset));
@@ -240,14 +264,14 @@ internal sealed class CollectionEditor : IDisposable
     {
         TransactionEntry entry = _entry!.Value;
         bool isSparse = entry.Length > MaxRetainedLength && _header.UsedBytes < entry.Length / 4;
-        bool fitsBuffer = _header.UsedBytes <= Math.Min(_keyspace.View.MaxResultLength, MaxBufferLength / 2);
-        if (isSparse && fitsBuffer) return WritePaged();
+        if (isSparse && _header.UsedBytes <= MaxCompactedLength) return WritePaged();
 
         PlaceTrees();
         if (_changed.Count == 0 && _extents.IsUnchanged) return null;
         _extents.LinkFreedExtents();
         int end = _header.End;
         _patch.Reset(end <= entry.Length ? (int)entry.Length : Math.Min(end + (end / 8), MaxLength));
+        ReservePatch();
         _patch.Add(0, MemoryMarshal.AsBytes(new ReadOnlySpan<CollectionHeader>(in _header)));
         foreach ((int offset, int next) in _extents.Links) _patch.Add(offset, BitConverter.GetBytes(next));
         foreach (TreeNode node in _changed)
@@ -257,15 +281,23 @@ internal sealed class CollectionEditor : IDisposable
 
         // A collection that has been evicted since it was read counts as evicted after the change.
         WriteStatus status = _keyspace.View.Patch(Key, entry.Version, _patch);
-        if (status is WriteStatus.TooLarge) throw CollectionErrors.NoSpace();
-        return status is WriteStatus.NotFound ? null : KeyspaceErrors.ForStatus(status);
+        return status is WriteStatus.NotFound ? null : KeyspaceErrors.ForStatus(status, _type);
+    }
+
+    // Allocates the patch's buffer at once, because a growing buffer would need up to three times the memory.
+    private void ReservePatch()
+    {
+        int bytes = CollectionHeader.Size + (_extents.Links.Count * sizeof(int));
+        foreach (TreeNode node in _changed) bytes += node.Bytes[node.ChangedRange].Length;
+        Heap.Add(bytes);
+        _patch.EnsureCapacity(1 + _extents.Links.Count + _changed.Count, bytes);
     }
 
     // Loads all nodes, and makes them forget their extents.
     private void Detach(ItemTree tree, TreeNode node, ref long remainingBytes)
     {
         remainingBytes -= node.Length;
-        if (remainingBytes < 0) throw CollectionErrors.TooLarge(MaxBufferLength);
+        if (remainingBytes < 0) throw CollectionErrors.TooLargeAtOnce(MaxBufferLength);
         node.StoredOffset = 0;
         for (int i = 0; !node.IsLeaf && i < node.Children.Count; i++)
         {

@@ -21,7 +21,7 @@ internal static class CollectionErrors
         throw new CacheException(CacheFailure.TooLarge, $"The resulting set can have at most {maxLength} bytes.");
     }
 
-    public static CacheException NoSpace() => new(
+    public static CacheException TooLargeAtOnce(int maxLength) => new(
         CacheFailure.TooLarge,
-        "The node has too little memory for a changed copy of the collection. Divide it among several keys.");
+        $"One command can create a collection of at most {maxLength} bytes. Add the items with several commands.");
 }

@@ -13,6 +13,9 @@ internal sealed class ExtentAllocator(CollectionEditor editor)
     /// <summary>The capacity of the last size class.</summary>
     public const int MaxNodeLength = 64 << 20;
 
+    /// <summary>The estimated heap memory with which a freed extent is remembered, linked and written.</summary>
+    private const int BytesPerFreedExtent = 48;
+
     private readonly List<(int Offset, int Length)> _freed = [];
 
     /// <summary>The links that <see cref="LinkFreedExtents"/> has created, to be written to the value.</summary>
@@ -63,6 +66,7 @@ internal sealed class ExtentAllocator(CollectionEditor editor)
     public void Free(TreeNode node)
     {
         if (node.StoredOffset == 0) return;
+        editor.Heap.Add(BytesPerFreedExtent);
         _freed.Add((node.StoredOffset, node.StoredLength));
         editor.Header.UsedBytes -= GetCapacity(node.StoredLength);
         node.StoredOffset = 0;

@@ -11,6 +11,9 @@ internal readonly struct HashCollection(CollectionEditor editor) : IStoredCollec
     /// <summary>The number of fields, which is 0 for a missing key.</summary>
     public int Count => editor.Items.Count;
 
+    /// <inheritdoc/>
+    public HeapAccount Heap => editor.Heap;
+
     /// <summary>All fields. Those of a small collection are in the order of their insertion.</summary>
     public ItemRange All => new(editor.Items, 0, Count);
 

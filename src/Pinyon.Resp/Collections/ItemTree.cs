@@ -12,17 +12,32 @@ internal sealed class ItemTree(CollectionEditor editor)
     //
     // A node splits when it exceeds a page, unless it has only one item. It merges with a sibling when both fit in half
     // a page. A root that is a leaf may grow further, so that a small collection is a single list of items.
+    //
+    // Branches and changed leaves stay loaded until the command ends. Unchanged leaves are dropped when a lookup finds
+    // too many of them, except for large ones: loading those again for each lookup could take hours.
 
     private const int MaxRootLeafLength = 2 * ExtentAllocator.PageLength;
 
-    /// <summary>The number of items up to which a root is not split, however large the items are.</summary>
+    /// <summary>The number of items up to which a root may grow to <see cref="MaxLargeRootLength"/>.</summary>
     private const int MaxLargeRootItems = 4;
 
-    private TreeNode _reusedLeaf = new(level: 0);
+    private const int MaxLargeRootLength = 1 << 20;
+
+    /// <summary>The length of the longest leaf that a lookup drops.</summary>
+    private const int MaxReloadedLength = 64 << 10;
+
+    /// <summary>The unchanged leaves may use one part in this many of a collection's uncounted memory.</summary>
+    private const int LoadedLeavesDivisor = 4;
+
+    /// <summary>The leaves that have been loaded since unchanged leaves were last dropped.</summary>
+    private readonly List<TreeNode> _loadedLeaves = [];
+
+    private long _loadedLeafBytes;
+    private TreeNode _reusedLeaf = new(level: 0, editor.Heap);
 
     public ItemOrder Order { get; private set; }
 
-    public TreeNode Root { get; set; } = new(level: 0);
+    public TreeNode Root { get; set; } = new(level: 0, editor.Heap);
 
     public int Count => Root.Count;
 
@@ -32,6 +47,7 @@ internal sealed class ItemTree(CollectionEditor editor)
         if (!leaf.IsChanged && leaf.Parent is { } parent && leaf.Index is >= 0 and int index)
         {
             parent.Children[index] = null;
+            leaf.Discard();
         }
     }
 
@@ -53,14 +69,16 @@ internal sealed class ItemTree(CollectionEditor editor)
     /// <summary>Drops the nodes, but retains one small buffer for the next collection.</summary>
     public void Release(int maxRetainedLength)
     {
-        if (_reusedLeaf.Capacity > maxRetainedLength) _reusedLeaf = new TreeNode(level: 0);
+        if (_reusedLeaf.Capacity > maxRetainedLength) _reusedLeaf = new TreeNode(level: 0, editor.Heap);
+        _loadedLeaves.Clear();
+        _loadedLeafBytes = 0;
         Reset(Order);
     }
 
     /// <summary>Returns the position of the item with a rank, or the end if the rank is <see cref="Count"/>.</summary>
     public ItemPosition Seek(int rank)
     {
-        TreeNode node = Root;
+        TreeNode node = StartLookup();
         while (!node.IsLeaf)
         {
             int index = 0;
@@ -83,7 +101,7 @@ internal sealed class ItemTree(CollectionEditor editor)
     /// <param name="rank">The number of items before the point.</param>
     public ItemPosition Seek(scoped in ScoreBound bound, out int rank)
     {
-        TreeNode node = Root;
+        TreeNode node = StartLookup();
         while (!node.IsLeaf)
         {
             int low = 0;
@@ -162,7 +180,8 @@ internal sealed class ItemTree(CollectionEditor editor)
         while (!Root.IsLeaf && Root.Children.Count <= 1)
         {
             editor.Free(Root);
-            Root = Root.Children.Count == 0 ? new TreeNode(level: 0) : GetChild(Root, 0);
+            Root.Discard();
+            Root = Root.Children.Count == 0 ? new TreeNode(level: 0, editor.Heap) : GetChild(Root, 0);
             Root.Parent = null;
         }
 
@@ -178,7 +197,7 @@ internal sealed class ItemTree(CollectionEditor editor)
 
     public TreeNode GetChild(TreeNode branch, int index)
     {
-        TreeNode child = branch.Children[index] ??= editor.Load(branch.References[index], branch.Level - 1);
+        TreeNode child = branch.Children[index] ??= Load(branch.References[index], branch.Level - 1);
         child.Parent = branch;
         return child;
     }
@@ -203,8 +222,28 @@ internal sealed class ItemTree(CollectionEditor editor)
         ? ExceedsRootLeaf(node)
         : node is { Length: > ExtentAllocator.PageLength, Count: > 1 };
 
-    private static bool ExceedsRootLeaf(TreeNode leaf) =>
-        leaf is { Length: > MaxRootLeafLength, Count: > MaxLargeRootItems };
+    private static bool ExceedsRootLeaf(TreeNode leaf) => leaf
+        is { Length: > MaxRootLeafLength, Count: > MaxLargeRootItems }
+        or { Length: > MaxLargeRootLength, Count: > 1 };
+
+    private TreeNode Load(NodeReference reference, int level)
+    {
+        TreeNode node = editor.Load(reference, level);
+        if (node is not { IsLeaf: true, Length: <= MaxReloadedLength }) return node;
+        _loadedLeaves.Add(node);
+        _loadedLeafBytes += Math.Max(node.Length, ExtentAllocator.PageLength);
+        return node;
+    }
+
+    // Drops the unchanged leaves if there are too many, and returns the root.
+    private TreeNode StartLookup()
+    {
+        if (_loadedLeafBytes <= editor.Heap.Budget.UncountedBytes / LoadedLeavesDivisor) return Root;
+        _loadedLeaves.ForEach(Unload);
+        _loadedLeaves.Clear();
+        _loadedLeafBytes = 0;
+        return Root;
+    }
 
     private Item GetFirstItem(TreeNode node)
     {
@@ -214,7 +253,7 @@ internal sealed class ItemTree(CollectionEditor editor)
 
     private TreeNode FindLeaf(ulong hash)
     {
-        TreeNode node = Root;
+        TreeNode node = StartLookup();
         while (!node.IsLeaf)
         {
             ReadOnlySpan<NodeReference> references = node.References;
@@ -241,10 +280,10 @@ internal sealed class ItemTree(CollectionEditor editor)
         int start = node.IsLeaf ? offset ?? FindMiddle(node) : node.Children.Count / 2 * NodeReference.Size;
         if (start == 0) return;
 
-        var right = new TreeNode(node.Level);
+        var right = new TreeNode(node.Level, editor.Heap);
         if (node.Parent is null)
         {
-            Root = new TreeNode(node.Level + 1) { Count = node.Count };
+            Root = new TreeNode(node.Level + 1, editor.Heap) { Count = node.Count };
             Root.InsertChild(0, 0, node);
         }
 
@@ -279,6 +318,7 @@ internal sealed class ItemTree(CollectionEditor editor)
 
     private void SortByHash(TreeNode leaf)
     {
+        editor.Heap.Add(leaf.Length);
         byte[] items = leaf.Bytes.ToArray();
         ulong[] hashes = new ulong[leaf.Count];
         var ranges = new Range[leaf.Count];
@@ -297,6 +337,8 @@ internal sealed class ItemTree(CollectionEditor editor)
             item.CopyTo(rest);
             rest = rest[item.Length..];
         }
+
+        editor.Heap.Add(-items.Length);
     }
 
     // Removes an empty node, or merges a small node with a sibling. Returns whether the parent has lost a child.
@@ -314,6 +356,7 @@ internal sealed class ItemTree(CollectionEditor editor)
 
         parent.RemoveChild(index);
         editor.Free(node);
+        node.Discard();
         return true;
     }
 

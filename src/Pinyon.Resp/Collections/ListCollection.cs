@@ -9,6 +9,9 @@ internal readonly struct ListCollection(CollectionEditor editor) : IStoredCollec
     /// <summary>The number of elements, which is 0 for a missing key.</summary>
     public int Count => editor.Items.Count;
 
+    /// <inheritdoc/>
+    public HeapAccount Heap => editor.Heap;
+
     public ReadOnlySpan<byte> this[int index] => editor.Items.Seek(index).Item.Name;
 
     /// <inheritdoc cref="CollectionEditor.Open"/>
@@ -28,8 +31,32 @@ internal readonly struct ListCollection(CollectionEditor editor) : IStoredCollec
 
     public void RemoveRange(int start, int count) => editor.Items.RemoveRange(start, count);
 
+    /// <summary>Removes the elements that equal a given one, and returns how many it removed.</summary>
+    /// <param name="element">The element to remove.</param>
+    /// <param name="maxCount">The most elements to remove.</param>
+    /// <param name="fromTail">Whether to start at the tail instead of the head.</param>
+    public int Remove(ReadOnlySpan<byte> element, long maxCount, bool fromTail)
+    {
+        int removed = 0;
+        for (int retained = 0; removed < maxCount; removed++)
+        {
+            foreach (Item item in GetRange(GetIndex(retained, fromTail), Count - retained, fromTail))
+            {
+                if (item.Name.SequenceEqual(element)) break;
+                retained++;
+            }
+
+            if (retained == Count) break;
+            RemoveRange(GetIndex(retained, fromTail), 1);
+        }
+
+        return removed;
+    }
+
     /// <inheritdoc/>
     public string? Commit() => editor.Commit();
 
     public void Dispose() => editor.Dispose();
+
+    private int GetIndex(int distance, bool fromTail) => fromTail ? Count - 1 - distance : distance;
 }

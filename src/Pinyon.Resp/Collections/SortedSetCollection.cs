@@ -12,8 +12,14 @@ internal readonly struct SortedSetCollection(CollectionEditor editor) : IStoredC
     /// <summary>The number of members above which a second tree finds their scores, instead of a search.</summary>
     private const int MaxUnindexedMembers = 128;
 
+    /// <summary>The total length of several leaves above which a set with fewer members gets that tree too.</summary>
+    private const int MaxUnindexedLength = 16 << 10;
+
     /// <summary>The number of members, which is 0 for a missing key.</summary>
     public int Count => editor.Items.Count;
+
+    /// <inheritdoc/>
+    public HeapAccount Heap => editor.Heap;
 
     private bool IsIndexed => editor.Index.Count > 0;
 
@@ -59,7 +65,7 @@ internal readonly struct SortedSetCollection(CollectionEditor editor) : IStoredC
         {
             AddToIndex(item);
         }
-        else if (Count > MaxUnindexedMembers)
+        else if (NeedsIndex())
         {
             foreach (Item each in GetRange(0, Count)) AddToIndex(each);
         }
@@ -99,6 +105,14 @@ internal readonly struct SortedSetCollection(CollectionEditor editor) : IStoredC
     public string? Commit() => editor.Commit();
 
     public void Dispose() => editor.Dispose();
+
+    private bool NeedsIndex()
+    {
+        TreeNode root = editor.Items.Root;
+        long length = 0;
+        for (int i = 0; !root.IsLeaf && i < root.Children.Count; i++) length += root.GetChildLength(i);
+        return Count > MaxUnindexedMembers || length > MaxUnindexedLength;
+    }
 
     private void AddToIndex(scoped Item item)
     {

@@ -7,8 +7,15 @@ namespace Pinyon.Resp.Collections;
 /// one <see cref="NodeReference"/> for each child.
 /// </summary>
 /// <param name="level">0 for a leaf, and one more than the level of the children for a branch.</param>
-internal sealed class TreeNode(int level)
+/// <param name="heap">Counts the node's memory.</param>
+internal sealed class TreeNode(int level, HeapAccount heap)
 {
+    /// <summary>The estimated memory of a node's objects, apart from the bytes in its buffer.</summary>
+    private const int ObjectBytes = 128;
+
+    /// <summary>The most bytes by which a buffer exceeds the length for which it is allocated.</summary>
+    private const int MaxSpareBytes = ExtentAllocator.PageLength / 4;
+
     private byte[] _buffer = [];
     private int _changeStart = int.MaxValue;
     private int _changeEnd;
@@ -56,7 +63,8 @@ internal sealed class TreeNode(int level)
     /// <summary>Empties the node, and returns the bytes into which the caller copies a stored node.</summary>
     public Span<byte> Reset(int length)
     {
-        if (length > _buffer.Length) _buffer = GC.AllocateUninitializedArray<byte>(length);
+        Length = 0;
+        if (length > _buffer.Length) Reallocate(length);
         Length = length;
         Parent = null;
         Count = 0;
@@ -65,6 +73,9 @@ internal sealed class TreeNode(int level)
         _changeEnd = 0;
         return Bytes;
     }
+
+    /// <summary>Stops counting the memory of a node that its tree no longer refers to.</summary>
+    public void Discard() => heap.Add(-GetHeapBytes(Capacity));
 
     /// <summary>Counts the items of a node whose bytes have been loaded or moved.</summary>
     /// <exception cref="CacheException">The bytes are malformed.</exception>
@@ -90,7 +101,7 @@ internal sealed class TreeNode(int level)
     public Span<byte> Splice(int start, int oldLength, int newLength)
     {
         int length = Length - oldLength + newLength;
-        if (length > _buffer.Length) Array.Resize(ref _buffer, length + Math.Min(length, ExtentAllocator.PageLength));
+        if (length > _buffer.Length) Reallocate(length + Math.Min(length, MaxSpareBytes));
         _buffer.AsSpan((start + oldLength)..Length).CopyTo(_buffer.AsSpan(start + newLength));
         Length = length;
         MarkChanged(start, oldLength == newLength ? start + newLength : length);
@@ -128,6 +139,7 @@ internal sealed class TreeNode(int level)
     {
         Bytes[start..].CopyTo(sibling.Splice(sibling.Length, 0, Length - start));
         Splice(start, Length - start, 0);
+        if (Capacity - Length > Math.Max(Length, ExtentAllocator.PageLength)) Reallocate(Length + MaxSpareBytes);
         if (!IsLeaf)
         {
             int first = start / NodeReference.Size;
@@ -143,5 +155,17 @@ internal sealed class TreeNode(int level)
         int total = Count + sibling.Count;
         Count = (int)CountItems();
         sibling.Count = total - Count;
+    }
+
+    // A branch's list of children takes less memory than its references.
+    private long GetHeapBytes(int capacity) => capacity == 0 ? 0 : ObjectBytes + (IsLeaf ? capacity : 2L * capacity);
+
+    private void Reallocate(int capacity)
+    {
+        heap.Add(GetHeapBytes(capacity));
+        byte[] buffer = GC.AllocateUninitializedArray<byte>(capacity);
+        Bytes.CopyTo(buffer);
+        heap.Add(-GetHeapBytes(Capacity));
+        _buffer = buffer;
     }
 }

@@ -269,15 +269,10 @@ internal static class ListCommands
         if (!arguments.TryGetInt64(2, out long count)) return RespErrors.NotInteger;
 
         using var list = ListCollection.Open(keyspace, arguments[1], OpenMode.Write);
-        var search = new ListSearch(Rank: count < 0 ? -1 : 1, Count: Math.Abs(Math.Max(count, -long.MaxValue)));
-        List<int> indexes = search.Find(list, arguments[3]);
-        reply.WriteInteger(indexes.Count);
-        if (indexes.Count == 0) return null;
-
-        // Removing the highest index first leaves the other indexes valid.
-        if (count >= 0) indexes.Reverse();
-        foreach (int index in indexes) list.RemoveRange(index, 1);
-        return Commit(list, RemoveEvent, arguments[1], keyspace);
+        long maxCount = count is 0 or long.MinValue ? long.MaxValue : Math.Abs(count);
+        int removed = list.Remove(arguments[3], maxCount, fromTail: count < 0);
+        reply.WriteInteger(removed);
+        return removed == 0 ? null : Commit(list, RemoveEvent, arguments[1], keyspace);
     }
 
     private static string? Trim(CommandArguments arguments, Keyspace keyspace, RespWriter reply)

@@ -11,6 +11,9 @@ namespace Pinyon.Resp.Commands;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct ListSearch(long Rank, long? Count = null, long MaxCompared = 0)
 {
+    /// <summary>The most memory for one index, which a list needs while it doubles its capacity.</summary>
+    private const int BytesPerMatch = 3 * sizeof(int);
+
     private const string ZeroRank = "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second "
         + "... or use negative to start from the end of the list";
 
@@ -59,6 +62,7 @@ internal readonly record struct ListSearch(long Rank, long? Count = null, long M
         {
             if (item.Name.SequenceEqual(element) && ++matches >= Math.Abs(Rank))
             {
+                list.Heap.Add(BytesPerMatch);
                 indexes.Add(index);
                 if (indexes.Count == (Count ?? 1)) break;
             }

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using Pinyon.Resp.Codec;
+using Pinyon.Resp.Collections;
 
 namespace Pinyon.Resp.Commands;
 
@@ -15,6 +16,8 @@ internal readonly record struct RandomCount(long Count, bool WithValues)
 
     /// <summary>A hash set tracks the picked positions only if at most one in this many is picked.</summary>
     private const int SparseRatio = 32;
+
+    private const int BytesPerHashedIndex = 20;
 
     [ThreadStatic]
     private static Random? _generator;
@@ -56,18 +59,21 @@ internal readonly record struct RandomCount(long Count, bool WithValues)
     }
 
     /// <summary>Returns random positions in a collection with <paramref name="size"/> items, in random order.</summary>
-    public int[] PickIndexes(int size)
+    public int[] PickIndexes(int size, HeapAccount heap)
     {
         if (size == 0) return [];
-        int[] indexes = new int[Count < 0 ? -Count : Math.Min(Count, size)];
+        long count = Count < 0 ? -Count : Math.Min(Count, size);
+        bool isSparse = Count >= 0 && count <= size / SparseRatio;
+        heap.Add(count * (isSparse ? sizeof(int) + BytesPerHashedIndex : sizeof(int)));
+        int[] indexes = new int[count];
         if (Count < 0)
         {
             for (int i = 0; i < indexes.Length; i++) indexes[i] = Generator.Next(size);
             return indexes;
         }
 
-        if (indexes.Length > size / SparseRatio) PickMany(indexes, size);
-        else PickFew(indexes, size);
+        if (isSparse) PickFew(indexes, size);
+        else PickMany(indexes, size);
         Generator.Shuffle(indexes);
         return indexes;
     }

@@ -14,6 +14,8 @@ namespace Pinyon.Resp.Commands;
 /// <remarks>At most two source sets are open at a time, so memory does not grow with the number of keys.</remarks>
 internal static class SetAlgebraCommands
 {
+    private const int BitsPerByte = 8;
+
     /// <summary>Adds a combination of the sets whose keys are the arguments from an index on to a result.</summary>
     private delegate void Operation(CommandArguments arguments, int first, Keyspace keyspace, HashCollection result);
 
@@ -144,6 +146,7 @@ internal static class SetAlgebraCommands
     private static BitArray Select(
         HashCollection set, int setIndex, CommandArguments arguments, Range keys, Keyspace keyspace, bool isInOthers)
     {
+        set.Heap.Add(set.Count / BitsPerByte);
         var selected = new BitArray(set.Count, defaultValue: true);
         for (int i = keys.Start.Value; i < keys.End.Value; i++)
         {

@@ -12,6 +12,9 @@ namespace Pinyon.Resp.Commands;
 /// <param name="operation">The way in which the sources are combined.</param>
 internal ref struct SortedSetCombiner(CommandArguments arguments, Keyspace keyspace, SetOperation operation)
 {
+    /// <summary>The estimated memory of a collected member of an intersection, apart from its name.</summary>
+    private const int BytesPerCommonMember = 64;
+
     private readonly CommandArguments _arguments = arguments;
     private Source[] _sources = [];
     private Func<double, double, double> _aggregate = Sum;
@@ -94,14 +97,18 @@ internal ref struct SortedSetCombiner(CommandArguments arguments, Keyspace keysp
     {
         // A new score moves a member, so the common members are collected first.
         List<(byte[] Name, double Score)> common = [];
+        long commonBytes = 0;
         foreach (Item member in result.GetRange(0, result.Count))
         {
             if (members.Find(member.Name) is not { } score) continue;
+            result.Heap.Add(BytesPerCommonMember + member.Name.Length);
+            commonBytes += BytesPerCommonMember + member.Name.Length;
             common.Add((member.Name.ToArray(), _aggregate(member.Score, weight * score)));
         }
 
         result.RemoveRange(0, result.Count);
         foreach ((byte[] name, double score) in common) result.Set(name, isStored ? Scores.Normalize(score) : score);
+        result.Heap.Add(-commonBytes);
     }
 
     private string? ParseOptions(scoped CommandArguments options, bool acceptsWithScores)

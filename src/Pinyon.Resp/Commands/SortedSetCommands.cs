@@ -149,7 +149,7 @@ internal static class SortedSetCommands
         if (hasCount && RandomCount.Parse(arguments, "WITHSCORES"u8, out count) is { } error) return error;
 
         using var set = SortedSetCollection.Open(keyspace, arguments[1], OpenMode.Read);
-        int[] ranks = count.PickIndexes(set.Count);
+        int[] ranks = count.PickIndexes(set.Count, set.Heap);
         ScoreLayout layout = GetLayout(count.WithValues, reply);
         if (hasCount) WriteHeader(ranks.Length, layout, reply);
         else if (ranks.Length == 0) reply.WriteNull();

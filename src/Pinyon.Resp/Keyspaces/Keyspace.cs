@@ -14,8 +14,9 @@ namespace Pinyon.Resp.Keyspaces;
 /// <param name="clock">Converts the expiration times of <paramref name="view"/> to Unix times.</param>
 /// <param name="observer">Receives the keyspace events, or null.</param>
 /// <param name="maxReplyLength">The length up to which values may be added to the reply's writer, in bytes.</param>
+/// <param name="budget">The node's memory for commands on collections.</param>
 internal readonly struct Keyspace(
-    ITransactionView view, UnixClock clock, IKeyspaceObserver? observer, long maxReplyLength)
+    ITransactionView view, UnixClock clock, IKeyspaceObserver? observer, long maxReplyLength, CollectionBudget budget)
 {
     private readonly long _unixOffset = clock.GetOffset(view.Now);
 
@@ -30,6 +31,8 @@ internal readonly struct Keyspace(
 
     /// <summary>The underlying entries, of which collections read and patch ranges.</summary>
     public ITransactionView View => view;
+
+    public CollectionBudget CollectionBudget => budget;
 
     public bool Contains(ReadOnlySpan<byte> key) => view.TryPeek(key, out _);
 
@@ -103,7 +106,7 @@ internal readonly struct Keyspace(
 
     /// <summary>Stores a value. Returns an error text if the write was refused and the key is unchanged.</summary>
     public string? Set(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in EntryAttributes attributes) =>
-        KeyspaceErrors.ForStatus(view.Set(key, value, attributes));
+        KeyspaceErrors.ForStatus(view.Set(key, value, attributes), attributes.Type);
 
     /// <summary>
     /// Overwrites a range of a string, which is created or padded with zeros if necessary. Returns an error text if the
@@ -112,7 +115,7 @@ internal readonly struct Keyspace(
     public string? SetRange(ReadOnlySpan<byte> key, long offset, ReadOnlySpan<byte> bytes) =>
         offset > MaxValueLength - bytes.Length
             ? KeyspaceErrors.ValueTooLarge
-            : KeyspaceErrors.ForStatus(view.WriteRange(key, offset, bytes));
+            : KeyspaceErrors.ForStatus(view.WriteRange(key, offset, bytes), EntryType.String);
 
     /// <summary>
     /// Stores the value and attributes of an existing entry of any type under <paramref name="target"/>, which may be
@@ -125,7 +128,8 @@ internal readonly struct Keyspace(
     {
         // Eviction does not wait for key locks, so the source can have disappeared since the caller looked it up.
         WriteStatus status = view.Copy(source, target, attributes);
-        return status is WriteStatus.NotFound ? KeyspaceErrors.NoSuchKey : KeyspaceErrors.ForStatus(status);
+        if (status is WriteStatus.NotFound) return KeyspaceErrors.NoSuchKey;
+        return KeyspaceErrors.ForStatus(status, attributes.Type);
     }
 
     /// <summary>Removes an entry without an event, and returns whether the entry existed.</summary>
@@ -175,7 +179,7 @@ internal readonly struct Keyspace(
     {
         WriteStatus status = view.SetExpiration(key, expiresAt, entry.Attributes.TimeToIdle);
         if (status is WriteStatus.Stored) Notify(keyspaceEvent, key);
-        return status is WriteStatus.NotFound ? null : KeyspaceErrors.ForStatus(status);
+        return status is WriteStatus.NotFound ? null : KeyspaceErrors.ForStatus(status, entry.Attributes.Type);
     }
 
     // Writes nothing and returns false if the entry has been evicted since it was looked up.

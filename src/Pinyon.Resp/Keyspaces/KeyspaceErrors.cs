@@ -7,6 +7,9 @@ internal static class KeyspaceErrors
 {
     public const string ValueTooLarge = "ERR string exceeds maximum allowed size (proto-max-bulk-len)";
 
+    public const string CollectionTooLarge =
+        "ERR The collection is too large for the node's memory. Divide it among several keys, or raise --memory.";
+
     public const string NoSuchKey = "ERR no such key";
 
     public const string RepliesTooLarge = "ERR the command was executed, but the transaction's replies are too large";
@@ -21,10 +24,10 @@ internal static class KeyspaceErrors
     public static string InvalidExpireTime(string commandName) => $"ERR invalid expire time in '{commandName}' command";
 
     /// <summary>Returns the error for a write that the store refused, or null if the value was stored.</summary>
-    public static string? ForStatus(WriteStatus status) => status switch
+    public static string? ForStatus(WriteStatus status, EntryType type) => status switch
     {
         WriteStatus.Stored => null,
         WriteStatus.OutOfMemory => OutOfMemory,
-        _ => ValueTooLarge,
+        _ => type is EntryType.String ? ValueTooLarge : CollectionTooLarge,
     };
 }

@@ -18,7 +18,7 @@ internal static class ReplyFrames
             char type = (char)rest[0];
             ReadOnlySpan<byte> line = rest[1..lineLength];
             rest = rest[(lineLength + LineEnd.Length)..];
-            if (type is '+' or '-' or ':' or ',' or '#' or '_') continue;
+            if (type is '+' or '-' or ':' or ',' or '(' or '#' or '_') continue;
 
             if (!RespNumbers.TryParseInt64(line, out long count) || count < -1 || count > rest.Length) return -1;
             if (count == -1) continue;

@@ -25,7 +25,8 @@ namespace Pinyon.Resp.Keyspaces;
 /// </remarks>
 /// <param name="commands">The table in which received commands are looked up.</param>
 /// <param name="clock">The node's conversion between expiration times and Unix times.</param>
-internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
+/// <param name="budget">The node's memory for commands on collections.</param>
+internal sealed class RespProcedure(CommandTable commands, UnixClock clock, CollectionBudget budget)
 {
     /// <summary>The name in the <see cref="ProcedureTable"/> of the procedure that replies in RESP2.</summary>
     public const string Resp2Name = "resp2";
@@ -40,6 +41,8 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
     private static CommandParser? _parser;
 
     public SnapshotExecutor Snapshots { get; } = new(clock);
+
+    public CollectionBudget CollectionBudget => budget;
 
     /// <summary>Receives the changes that commands make, or null if nobody listens.</summary>
     public IKeyspaceObserver? Observer { get; set; }
@@ -107,7 +110,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
     private void RunHandler(ITransactionView view, DataCommand command, CommandArguments arguments, RespWriter reply)
     {
         int start = reply.Length;
-        var keyspace = new Keyspace(view, clock, Observer, (long)start + view.MaxResultLength);
+        var keyspace = new Keyspace(view, clock, Observer, (long)start + view.MaxResultLength, budget);
         try
         {
             command.Handler(arguments, keyspace with { IsRepeatable = command.ReturnedItems is not null }, reply);
@@ -168,7 +171,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock)
     {
         using var replies = new RespWriter(protocol);
         replies.Buffer.ExpectedLength = (int)Math.Min(copiedBytes, view.MaxResultLength) + FramingBytes;
-        var keyspace = new Keyspace(view, clock, observer, view.MaxResultLength);
+        var keyspace = new Keyspace(view, clock, observer, view.MaxResultLength, budget);
         while (!rest.IsEmpty)
         {
             CommandArguments arguments = Parse(rest, out int consumed);

@@ -30,6 +30,8 @@ internal sealed class BufferedView(ITransactionView view) : ITransactionView, IK
 
     public int MaxResultLength => view.MaxResultLength;
 
+    public int MaxRewrittenLength => MaxBytes / 4;
+
     /// <summary>Applies the writes and reports the events. Returns an error text if a write was refused.</summary>
     public string? Commit(IKeyspaceObserver? observer)
     {
@@ -38,7 +40,8 @@ internal sealed class BufferedView(ITransactionView view) : ITransactionView, IK
         {
             if (change.Entry is not { } entry) continue;
             WriteStatus status = Apply(change, entry);
-            if (status is not (WriteStatus.Stored or WriteStatus.NotFound)) return KeyspaceErrors.ForStatus(status);
+            if (status is WriteStatus.Stored or WriteStatus.NotFound) continue;
+            return KeyspaceErrors.ForStatus(status, entry.Attributes.Type);
         }
 
         foreach (Change change in _changes)
@@ -169,7 +172,9 @@ internal sealed class BufferedView(ITransactionView view) : ITransactionView, IK
     private void Resize(Change change, int length)
     {
         if (change.Entry is not { } entry) throw new BufferLimitException();
-        Charge(Math.Abs(length - entry.Length));
+
+        // A stored value grows within the store, but Apply builds a replaced value on the heap.
+        if (entry.Version == 0 || length < entry.Length) Charge(Math.Abs(length - entry.Length));
         if (length < entry.Length) change.Ranges.Add((length, new byte[entry.Length - length]));
         change.Entry = entry with { Length = length };
     }

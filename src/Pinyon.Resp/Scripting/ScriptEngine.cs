@@ -28,6 +28,8 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
 
     public IKeyspaceObserver? Observer { get; } = server.Features.GetRequired<RespProcedure>().Observer;
 
+    public CollectionBudget CollectionBudget { get; } = server.Features.GetRequired<RespProcedure>().CollectionBudget;
+
     /// <summary>The memory of all interpreters, beyond their <see cref="LuaState.UnreservedBytes"/>.</summary>
     public BufferBudget Memory { get; } = new(server.Options.MaxScriptBytes);
 

@@ -39,13 +39,20 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
     private readonly long _startedAt = session.Server.Time.GetTimestamp();
     private ScriptLockClient? _locks;
     private TimeSpan _timeLimit = session.Server.Options.ScriptTimeout;
-    private volatile bool _isKilled;
-    private volatile bool _hasWritten;
+    private volatile Progress _progress;
+
+    /// <summary>A script leaves <see cref="Running"/> only once, so that a killed script never writes.</summary>
+    private enum Progress
+    {
+        Running,
+        Killed,
+        HasWritten,
+    }
 
     private TimeSpan RemainingTime => _timeLimit - _server.Time.GetElapsedTime(_startedAt);
 
     /// <summary>Stops the script after its current time slice, unless it has already written.</summary>
-    public bool TryKill() => _isKilled = !_hasWritten;
+    public bool TryKill() => TryEnter(Progress.Killed);
 
     /// <summary>Returns the script's encoded reply.</summary>
     /// <exception cref="ScriptException">The script is invalid, or has exceeded a limit.</exception>
@@ -134,9 +141,15 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         }
     }
 
+    private bool TryEnter(Progress next)
+    {
+        Interlocked.CompareExchange(ref _progress, next, Progress.Running);
+        return _progress == next;
+    }
+
     private void ThrowIfStopped()
     {
-        if (_isKilled) throw new ScriptException("ERR Script killed by user with SCRIPT KILL...");
+        if (_progress is Progress.Killed) throw new ScriptException("ERR Script killed by user with SCRIPT KILL...");
         if (RemainingTime > TimeSpan.Zero) return;
         throw new ScriptException($"ERR Script killed: it has exceeded {_timeLimit.TotalMilliseconds:F0} ms");
     }
@@ -158,13 +171,10 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
             return;
         }
 
+        bool mayWrite = row.Has(CommandFlags.Write) && TryEnter(Progress.HasWritten);
         ThrowIfStopped();
         _engine.CountRoutedCall();
-        if (row.Has(CommandFlags.Write))
-        {
-            _hasWritten = true;
-            await ExtendTimeLimitAsync();
-        }
+        if (mayWrite) await ExtendTimeLimitAsync();
 
         if (row is not DataCommand data || !CanSend(data, inner.Arguments))
         {

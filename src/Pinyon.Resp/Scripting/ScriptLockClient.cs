@@ -20,6 +20,8 @@ internal sealed class ScriptLockClient(CacheGroup group, CacheKey[] keys, TimePr
 
     private long _renewedAt = time.GetTimestamp();
 
+    private TimeSpan LockDuration => ScriptLockTable.TimeoutsPerLock * timeout;
+
     /// <summary>Waits before the next attempt on locked keys, and the longer, the longer they were locked.</summary>
     /// <exception cref="CacheException">The keys have stayed locked for the whole timeout.</exception>
     public static Task WaitToRetryAsync(TimeProvider time, long startedAt, TimeSpan timeout)
@@ -37,7 +39,7 @@ internal sealed class ScriptLockClient(CacheGroup group, CacheKey[] keys, TimePr
     {
         for (CacheKey[][] missing = _slots; missing.Length > 0;)
         {
-            int refused = Array.FindIndex(await SendAsync(missing, 2 * timeout), IsRefused);
+            int refused = Array.FindIndex(await SendAsync(missing, LockDuration), IsRefused);
             if (refused < 0) return;
 
             missing = missing[refused..];
@@ -51,7 +53,7 @@ internal sealed class ScriptLockClient(CacheGroup group, CacheKey[] keys, TimePr
     {
         if (time.GetElapsedTime(_renewedAt) < timeout / 2) return default;
         _renewedAt = time.GetTimestamp();
-        return TrySetDurationAsync(2 * timeout);
+        return TrySetDurationAsync(LockDuration);
     }
 
     public ValueTask ReleaseAsync() => TrySetDurationAsync(TimeSpan.Zero);

@@ -9,12 +9,17 @@ namespace Pinyon.Resp.Scripting;
 /// <remarks>
 /// A request is the holder's token, the locks' duration in ticks (0 to release them), and the hashes of the keys.
 /// </remarks>
-internal sealed class ScriptLockTable(TimeProvider time)
+/// <param name="time">The clock by which locks expire.</param>
+/// <param name="scriptTimeout">The time limit of a script, which limits the duration of a lock.</param>
+internal sealed class ScriptLockTable(TimeProvider time, TimeSpan scriptTimeout)
 {
     public const string ProcedureName = "script-lock";
 
     /// <summary>The maximum number of locked keys. Further scripts wait.</summary>
     public const int MaxLocks = 65_536;
+
+    /// <summary>The multiple of the script timeout for which a lock lasts, which leaves time to write.</summary>
+    public const int TimeoutsPerLock = 2;
 
     private const int TokenBytes = 16;
     private const int HeaderBytes = TokenBytes + sizeof(long);
@@ -23,6 +28,7 @@ internal sealed class ScriptLockTable(TimeProvider time)
     private readonly Lock _lock = new();
     private readonly long _createdAt = time.GetTimestamp();
     private volatile bool _isEmpty = true;
+    private TimeSpan _purgedAt;
 
     private TimeSpan Now => time.GetElapsedTime(_createdAt);
 
@@ -37,13 +43,21 @@ internal sealed class ScriptLockTable(TimeProvider time)
     }
 
     /// <summary>Takes or releases all locks of a request. The result is empty if another script holds one.</summary>
+    /// <exception cref="InvalidDataException">The request is malformed.</exception>
     public ReadOnlyMemory<byte> Receive(ITransactionView view, ReadOnlyMemory<byte> request)
     {
+        if (request.Length < HeaderBytes || (request.Length - HeaderBytes) % sizeof(ulong) != 0)
+        {
+            throw new InvalidDataException("The request for a script's locks is malformed.");
+        }
+
         var token = new Guid(request.Span[..TokenBytes]);
-        var duration = new TimeSpan(BinaryPrimitives.ReadInt64LittleEndian(request.Span[TokenBytes..]));
+        long requestedTicks = BinaryPrimitives.ReadInt64LittleEndian(request.Span[TokenBytes..]);
+        var duration = new TimeSpan(Math.Min(requestedTicks, TimeoutsPerLock * scriptTimeout.Ticks));
         ReadOnlySpan<ulong> hashes = MemoryMarshal.Cast<byte, ulong>(request.Span[HeaderBytes..]);
         lock (_lock)
         {
+            RemoveExpired();
             if (duration > TimeSpan.Zero && !CanLock(view.GroupName, hashes, token)) return default;
             foreach (ulong hash in hashes)
             {
@@ -60,7 +74,11 @@ internal sealed class ScriptLockTable(TimeProvider time)
     public bool IsAnyLocked(string group, CacheKey[] keys)
     {
         if (_isEmpty) return false;
-        lock (_lock) return Array.Exists(keys, key => IsHeldByOther(group, HashOf(key), Guid.Empty));
+        lock (_lock)
+        {
+            RemoveExpired();
+            return Array.Exists(keys, key => IsHeldByOther(group, HashOf(key), Guid.Empty));
+        }
     }
 
     // The hash must be the same in every process.
@@ -69,19 +87,28 @@ internal sealed class ScriptLockTable(TimeProvider time)
 
     private bool CanLock(string group, ReadOnlySpan<ulong> hashes, Guid token)
     {
+        int count = _locks.Count;
         foreach (ulong hash in hashes)
         {
             if (IsHeldByOther(group, hash, token)) return false;
+            if (!_locks.ContainsKey((group, hash))) count++;
         }
 
-        if (_locks.Count + hashes.Length <= MaxLocks) return true;
+        return count <= MaxLocks;
+    }
+
+    // A holder that has crashed never releases its locks, and any lock in the table slows down all scripts.
+    private void RemoveExpired()
+    {
         TimeSpan now = Now;
+        if (now - _purgedAt < scriptTimeout) return;
+        _purgedAt = now;
         foreach (((string, ulong) key, (_, TimeSpan expiresAt)) in _locks)
         {
             if (expiresAt <= now) _locks.Remove(key);
         }
 
-        return _locks.Count + hashes.Length <= MaxLocks;
+        _isEmpty = _locks.Count == 0;
     }
 
     private bool IsHeldByOther(string group, ulong hash, Guid token) =>

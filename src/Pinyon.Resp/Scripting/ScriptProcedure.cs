@@ -49,13 +49,13 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
     /// <exception cref="InvalidDataException">The argument is malformed.</exception>
     public ReadOnlyMemory<byte> Receive(ITransactionView view, ReadOnlyMemory<byte> argument)
     {
+        if (argument.Length - HeaderBytes - ShaBytes is < 0 or > MaxCallBytes) throw Malformed();
         ReadOnlySpan<byte> header = argument.Span[..HeaderBytes];
         ReadOnlySpan<byte> sha = argument.Span.Slice(HeaderBytes, ShaBytes);
         ReadOnlySpan<byte> rest = argument.Span[(HeaderBytes + ShaBytes)..];
-        if (new CommandParser().Parse(rest, out CommandArguments arguments, out int length) is not ParseStatus.Complete)
-        {
-            throw new InvalidDataException("The transaction contains a malformed command.");
-        }
+        ParseStatus status = new CommandParser().Parse(rest, out CommandArguments arguments, out int length);
+        if (status is not ParseStatus.Complete || arguments.Count < ScriptCall.FirstKeyIndex) throw Malformed();
+        if (!Enum.IsDefined((RespProtocol)header[0])) throw Malformed();
 
         Script script = cache.Find(sha) ?? cache.Add(rest[length..]);
         var call = new ScriptCall(
@@ -71,6 +71,8 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
         for (int i = 0; i < keys.Length; i++) keys[i] = new(arguments[ScriptCall.FirstKeyIndex + i].ToArray());
         return keys;
     }
+
+    private static InvalidDataException Malformed() => new("The request to run a script is malformed.");
 
     private static async ValueTask<(ScriptOutcome, ReadOnlyMemory<byte>)> SendAsync(
         CacheGroup group, ScriptCall call, StoredCommand command)
@@ -89,10 +91,18 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
         }
 
         ReadOnlyMemory<byte> result = TransactionResults.GetValue(outcome.Result);
-        return result.IsEmpty
-            ? throw new CacheException(CacheFailure.InvalidReply, "The key's owner sent a malformed reply.")
-            : ((ScriptOutcome)result.Span[0], result[1..]);
+        return IsValidResult(result.Span)
+            ? ((ScriptOutcome)result.Span[0], result[1..])
+            : throw new CacheException(CacheFailure.InvalidReply, "The key's owner sent a malformed reply.");
     }
+
+    // The reply is copied to the client, whose later replies would be misread after an incomplete one.
+    private static bool IsValidResult(ReadOnlySpan<byte> result) => result switch
+    {
+        [(byte)ScriptOutcome.Completed, .. var reply] => !reply.IsEmpty && ReplyFrames.GetLength(reply) == reply.Length,
+        [var outcome] => Enum.IsDefined((ScriptOutcome)outcome),
+        _ => false,
+    };
 
     private (ScriptOutcome, ReadOnlyMemory<byte>) Run(
         ITransactionView view, ScriptCall call, CommandArguments arguments)

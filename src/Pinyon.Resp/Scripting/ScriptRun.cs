@@ -181,7 +181,8 @@ internal sealed class ScriptRun : IDisposable
     {
         try
         {
-            var keyspace = new Keyspace(view, _engine.Server.Node.UnixClock, observer, view.MaxResultLength);
+            var keyspace = new Keyspace(
+                view, _engine.Server.Node.UnixClock, observer, view.MaxResultLength, _engine.CollectionBudget);
             command.Handler(arguments, keyspace, Reply);
         }
         catch (CacheException exception)

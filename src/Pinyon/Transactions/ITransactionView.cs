@@ -27,6 +27,9 @@ internal interface ITransactionView
     /// <summary>The maximum length of a procedure's result, and of the bytes that one read returns.</summary>
     int MaxResultLength { get; }
 
+    /// <summary>The length of the longest value that a caller should rewrite when it could patch it instead.</summary>
+    int MaxRewrittenLength => MaxResultLength;
+
     /// <summary>
     /// Returns whether the caller has reserved memory for copies of stored values with the given total length. Call
     /// this method before the first write. If it returns false, return at once: the caller then reserves the memory and

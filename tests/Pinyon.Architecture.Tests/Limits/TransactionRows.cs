@@ -29,6 +29,13 @@ internal static class TransactionRows
         },
         new()
         {
+            Resource = "Memory for the parts of Redis collections that commands work on",
+            Bound = "Half of the working memory, at most {MemoryPlan.MaxCollectionHeapBytes:bytes}",
+            WhenFull = "A large command waits for the previous one. If it needs more, it fails and changes nothing",
+            Test = "CollectionHeapTests.Change_AllOverALargeList_IsRefusedAndChangesNothing",
+        },
+        new()
+        {
             Resource = "Missing keys that are watched for changes, on every member and in every group",
             Bound = "65,536, or less in a small container",
             WhenFull = "The key that was watched first counts as changed",

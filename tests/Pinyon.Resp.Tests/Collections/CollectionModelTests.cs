@@ -217,12 +217,15 @@ public sealed class CollectionModelTests
     {
         PinyonNode node = cluster.Virtual.Nodes[0].Node;
         CacheGroup group = node.GetGroup(PinyonNodeOptions.DefaultGroup);
+
+        // With a small budget, lookups keep dropping unchanged leaves.
+        var budget = new CollectionBudget(maxBytes: 8 << 20);
         test(body =>
         {
             using Transaction transaction = group.CreateTransaction(TransactionKind.Update);
             transaction.Declare(Key);
             transaction.TryBegin().ShouldBeTrue();
-            body(new Keyspace(transaction, node.UnixClock, observer: null, int.MaxValue));
+            body(new Keyspace(transaction, node.UnixClock, observer: null, int.MaxValue, budget));
         });
         return Task.CompletedTask;
     });

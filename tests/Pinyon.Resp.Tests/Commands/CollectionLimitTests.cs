@@ -1,4 +1,6 @@
+using Pinyon.Resp.Collections;
 using Pinyon.Resp.Commands;
+using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.Tests.Commands;
 
@@ -34,9 +36,10 @@ public sealed class CollectionLimitTests
     public void RandomPositions_NeedLittleMemoryBesideTheResult(int count)
     {
         const int Size = 100_000;
+        var heap = new HeapAccount { Budget = new CollectionBudget(long.MaxValue) };
         long before = GC.GetAllocatedBytesForCurrentThread();
 
-        int[] indexes = new RandomCount(count, WithValues: false).PickIndexes(Size);
+        int[] indexes = new RandomCount(count, WithValues: false).PickIndexes(Size, heap);
 
         (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan((count * sizeof(int)) + Size);
         indexes.Distinct().Count(index => index is >= 0 and < Size).ShouldBe(count);

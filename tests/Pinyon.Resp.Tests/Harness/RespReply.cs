@@ -46,7 +46,7 @@ internal sealed record RespReply(char Type, byte[] Bytes, IReadOnlyList<RespRepl
         if (lineEnd < 0) return null;
         char type = (char)input[0];
         ReadOnlySpan<byte> line = input[1..lineEnd];
-        if (type is '+' or '-' or ':' or ',' or '#' or '_') return new(type, line.ToArray(), [], type is '_');
+        if (type is '+' or '-' or ':' or ',' or '(' or '#' or '_') return new(type, line.ToArray(), [], type is '_');
 
         int length = int.Parse(line);
         if (length < 0) return new(type, [], [], IsNull: true);

@@ -1,0 +1,71 @@
+using Pinyon.Messages;
+using Pinyon.Requests;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Scripting;
+using Pinyon.Transactions;
+
+namespace Pinyon.Resp.Tests.Scripting;
+
+/// <summary>Tests the requests that other members send for their clients' scripts.</summary>
+public sealed class ScriptMessageTests
+{
+    private static readonly CacheKey[] Keys = [new("key")];
+
+    [Theory]
+    [InlineData(ScriptLockTable.ProcedureName, 5)]
+    [InlineData(ScriptLockTable.ProcedureName, 29)]
+    [InlineData(ScriptProcedure.Name, 5)]
+    public void Request_WithAWrongLength_IsRefused(string procedure, int length) => RespCluster.Run(1, async cluster =>
+    {
+        PeerResult result = await SendAsync(cluster, procedure, new byte[length]);
+
+        result.ErrorMessage.ShouldNotBeNull().ShouldContain("malformed");
+    });
+
+    [Theory]
+    [InlineData(2, 0, "EVAL")]
+    [InlineData(9, 0, "EVAL return(1) 0")]
+    [InlineData(2, 100_000, "EVAL return(1) 0")]
+    public void Script_WithAnInvalidPart_IsRefused(byte protocol, int padding, string command) =>
+        RespCluster.Run(1, async cluster =>
+        {
+            byte[] header = [protocol, (byte)RespPermissions.Read, 0, .. new byte[ScriptCache.ShaLength]];
+            byte[] source = [.. "return 1"u8, .. Enumerable.Repeat((byte)' ', padding)];
+            byte[] request = [.. header, .. TestClient.Encode(command), .. source];
+
+            PeerResult result = await SendAsync(cluster, ScriptProcedure.Name, request);
+
+            result.ErrorMessage.ShouldNotBeNull().ShouldContain("malformed");
+        });
+
+    [Fact]
+    public void Lock_ThatIsRequestedForAYear_ExpiresLikeAnyOther() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        byte[] request = ScriptLockTable.CreateRequest(Guid.NewGuid(), TimeSpan.FromDays(365), Keys);
+        await SendAsync(cluster, ScriptLockTable.ProcedureName, request);
+        await cluster.Virtual.AdvanceAsync(1.5 * RespOptions.DefaultScriptTimeout);
+
+        client.Send("EVAL return(1) 1 key");
+
+        (await client.IsSilentAsync(RespOptions.DefaultScriptTimeout / 4)).ShouldBeTrue();
+        (await client.ReadAsync()).ShouldBe(":1");
+    });
+
+    [Fact]
+    public void BigNumber_FromAnotherOwner_IsAValidReply() => RespCluster.Run(2, async cluster =>
+    {
+        TestClient client = cluster.Connect(0);
+        await client.CallAsync("HELLO 3");
+
+        (await client.CallAsync("EVAL", "return {big_number = '12'}", 1, cluster.KeyOwnedBy(1))).ShouldEndWith("12");
+    });
+
+    private static async Task<PeerResult> SendAsync(RespCluster cluster, string procedure, byte[] request)
+    {
+        PeerItem item = new PeerTransaction(procedure, Keys).ToItem(request);
+        CacheGroup group = cluster.Virtual.Nodes[0].GetGroup();
+        ItemOutcome[] outcomes = await group.TransactAsync(TransactionKind.ReadOnly, [item], CancellationToken.None);
+        return outcomes[0].Result;
+    }
+}
