@@ -95,7 +95,7 @@ internal static partial class NodeLog
     public static partial void DroppedEntriesAfterOutage(ILogger logger, long count);
 
     [LoggerMessage(23, LogLevel.Information,
-        "Still sending entries to {Member}: {Entries:N0} entries, {Bytes:N0} bytes so far.")]
+        "Sending to {Member}: {Entries:N0} entries, {Bytes:N0} bytes so far.")]
     public static partial void MigrationProgress(ILogger logger, string member, long entries, long bytes);
 
     [LoggerMessage(46, LogLevel.Warning,
@@ -103,7 +103,7 @@ internal static partial class NodeLog
     public static partial void ReplicasMissing(ILogger logger, string problem);
 
     [LoggerMessage(25, LogLevel.Information,
-        "Still importing {Slots:N0} slots from other members. This node stores {Entries:N0} entries so far.")]
+        "Importing {Slots:N0} slots. This node stores {Entries:N0} entries.")]
     public static partial void ImportProgress(ILogger logger, long slots, long entries);
 
     [LoggerMessage(26, LogLevel.Information, "Finished importing slots. This node stores {Entries:N0} entries.")]

@@ -31,7 +31,7 @@ public sealed class MigrationThrottleTests
 
             cluster['c'].Statistics.Migration.SlotsMigrating.ShouldBePositive();
             cluster['c'].Statistics.Migration.Bytes.ShouldBePositive();
-            cluster.Log.Texts.ShouldContain(line => line.Contains("Still sending entries to "));
+            cluster.Log.Texts.ShouldContain(line => line.Contains("Sending to "));
             await leave;
             (cluster.Time.Elapsed - start).TotalSeconds.ShouldBe(10, tolerance: 0.5);
             foreach (CacheKey key in Keys) (await cluster.GetAsync('a', key)).ShouldBe(Value);
@@ -219,7 +219,7 @@ public sealed class MigrationThrottleTests
 
             string[] lines = [.. cluster.Log.Texts.Where(line => line.Contains("This node stores"))];
             lines[..^1].Length.ShouldBeInRange(2, 3);
-            lines[..^1].ShouldAllBe(line => line.Contains("Still importing"));
+            lines[..^1].ShouldAllBe(line => line.StartsWith("Importing "));
             lines[^1].ShouldBe("Finished importing slots. This node stores 10,000 entries.");
         });
 
