@@ -12,7 +12,9 @@ internal static class CollectionErrors
         new(CacheFailure.Busy, "The key expired or was evicted while the command was reading it.");
 
     public static CacheException TooLarge(int maxLength) => new(
-        CacheFailure.TooLarge, $"A collection can have at most {maxLength} bytes. Divide it among several keys.");
+        CacheFailure.TooLarge,
+        $"A collection can have at most {maxLength} bytes. Divide it among several keys. "
+            + "The limit is a quarter of --memory, up to 512 MB.");
 
     /// <summary>Throws if a union, intersection or difference, which is built on the heap, is too long.</summary>
     public static void ThrowIfResultTooLarge(long length, int maxLength)

@@ -73,16 +73,17 @@ internal sealed class FieldCommands(EntryType type, KeyspaceEvent removalEvent)
 
         // As in Redis, the options of a missing key's scan may be invalid.
         using HashCollection fields = Read(keyspace, arguments[1]);
-        string? error = ScanOptions.Parse(arguments, scansKeys: false, out ScanOptions options);
+        string? error = ScanOptions.Parse(arguments, type, out ScanOptions options);
         if (error is not null && fields.Count > 0) return error;
 
         ItemRange page = fields.Scan(ref cursor, options.Count);
-        WriteScanHeader(page, cursor, options, withValues: type is EntryType.Hash, reply);
+        bool withValues = type is EntryType.Hash && !options.OmitsValues;
+        WriteScanHeader(page, cursor, options, withValues, reply);
         foreach (Item item in page)
         {
             if (!options.Matches(item.Name)) continue;
             WriteStored(item.Name, keyspace, reply);
-            if (type is EntryType.Hash) WriteStored(item.Value, keyspace, reply);
+            if (withValues) WriteStored(item.Value, keyspace, reply);
         }
 
         return null;

@@ -28,7 +28,7 @@ internal static class ScanCommands
 
     private static async ValueTask ScanAsync(RespSession session, StoredCommand command, RespWriter reply)
     {
-        string? optionError = ScanOptions.Parse(command.Arguments, scansKeys: true, out ScanOptions options);
+        string? optionError = ScanOptions.Parse(command.Arguments, collectionType: null, out ScanOptions options);
         string? error = ScanOptions.ParseCursor(command[1].Span, out ulong cursor) ?? optionError;
         if (error is not null)
         {

@@ -20,6 +20,9 @@ internal sealed record ScanOptions(int Count, ReadOnlyMemory<byte>? Pattern)
     /// <summary>Whether the client asked for a type that no entry can have.</summary>
     public bool HasUnknownType { get; init; }
 
+    /// <summary>Whether HSCAN has the option <c>NOVALUES</c>.</summary>
+    public bool OmitsValues { get; init; }
+
     /// <summary>Parses a cursor. Returns an error text if it is invalid.</summary>
     public static string? ParseCursor(ReadOnlySpan<byte> text, out ulong cursor)
     {
@@ -33,28 +36,36 @@ internal sealed record ScanOptions(int Count, ReadOnlyMemory<byte>? Pattern)
 
     /// <summary>Parses the arguments that follow the cursor. Returns an error text if one is invalid.</summary>
     /// <param name="arguments">The whole command.</param>
-    /// <param name="scansKeys">Whether the command is SCAN, which has no key and accepts <c>TYPE</c>.</param>
+    /// <param name="collectionType">The type of the scanned collection, or null for SCAN.</param>
     /// <param name="options">The parsed options.</param>
-    public static string? Parse(CommandArguments arguments, bool scansKeys, out ScanOptions options)
+    public static string? Parse(CommandArguments arguments, EntryType? collectionType, out ScanOptions options)
     {
         options = new ScanOptions(DefaultCount, Pattern: null);
-        for (int i = scansKeys ? 2 : 3; i < arguments.Count; i += 2)
+        bool scansKeys = collectionType is null;
+        for (int i = scansKeys ? 2 : 3; i < arguments.Count; i++)
         {
-            if (i + 1 == arguments.Count) return RespErrors.Syntax;
-            if (arguments.Is(i, "COUNT"u8))
+            if (collectionType is EntryType.Hash && arguments.Is(i, "NOVALUES"u8))
             {
-                if (!arguments.TryGetInt64(i + 1, out long count)) return RespErrors.NotInteger;
+                options = options with { OmitsValues = true };
+                continue;
+            }
+
+            int name = i++;
+            if (i == arguments.Count) return RespErrors.Syntax;
+            if (arguments.Is(name, "COUNT"u8))
+            {
+                if (!arguments.TryGetInt64(i, out long count)) return RespErrors.NotInteger;
                 if (count < 1) return RespErrors.Syntax;
                 options = options with { Count = (int)Math.Min(count, MaxCount) };
             }
-            else if (arguments.Is(i, "MATCH"u8))
+            else if (arguments.Is(name, "MATCH"u8))
             {
-                if (arguments[i + 1].Length > KeyPattern.MaxLength) return PatternTooLong;
-                options = options with { Pattern = arguments[i + 1].ToArray() };
+                if (arguments[i].Length > KeyPattern.MaxLength) return PatternTooLong;
+                options = options with { Pattern = arguments[i].ToArray() };
             }
-            else if (scansKeys && arguments.Is(i, "TYPE"u8))
+            else if (scansKeys && arguments.Is(name, "TYPE"u8))
             {
-                EntryType? type = TypeNames.Find(arguments[i + 1]);
+                EntryType? type = TypeNames.Find(arguments[i]);
                 options = options with { Type = type, HasUnknownType = type is null };
             }
             else
@@ -68,7 +79,7 @@ internal sealed record ScanOptions(int Count, ReadOnlyMemory<byte>? Pattern)
 
     /// <summary>Returns the <c>ReturnedItems</c> of a collection's scan, which may be invalid.</summary>
     public static long CountItems(CommandArguments arguments) =>
-        Parse(arguments, scansKeys: false, out ScanOptions options) is null ? options.Count : 0;
+        Parse(arguments, EntryType.Hash, out ScanOptions options) is null ? options.Count : 0;
 
     /// <summary>Returns whether a field or member matches <see cref="Pattern"/>.</summary>
     public bool Matches(ReadOnlySpan<byte> name)

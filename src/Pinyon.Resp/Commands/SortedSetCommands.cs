@@ -27,9 +27,9 @@ internal static class SortedSetCommands
         Row("zcard", 2, ReadOnly | Fast, "Counts the members.", Count),
         Row("zscore", 3, ReadOnly | Fast, "Returns a member's score.", GetScores),
         Row("zmscore", -3, ReadOnly | Fast, "Returns the scores of several members.", GetScoreArray),
-        Row("zrank", 3, ReadOnly | Fast, "Returns a member's rank, counted from the lowest score.",
+        Row("zrank", -3, ReadOnly | Fast, "Returns a member's rank, counted from the lowest score.",
             static (arguments, keyspace, reply) => GetRank(arguments, isReversed: false, keyspace, reply)),
-        Row("zrevrank", 3, ReadOnly | Fast, "Returns a member's rank, counted from the highest score.",
+        Row("zrevrank", -3, ReadOnly | Fast, "Returns a member's rank, counted from the highest score.",
             static (arguments, keyspace, reply) => GetRank(arguments, isReversed: true, keyspace, reply)),
         new DataCommand("zrandmember", -2, ReadOnly, "Returns random members.", Handle(GetRandom))
         {
@@ -130,15 +130,21 @@ internal static class SortedSetCommands
 
     private static string? GetRank(CommandArguments arguments, bool isReversed, Keyspace keyspace, RespWriter reply)
     {
+        bool withScore = arguments.Count == 4 && arguments.Is(3, "WITHSCORE"u8);
+        if (arguments.Count > 3 && !withScore) return RespErrors.WrongArity(isReversed ? "zrevrank" : "zrank");
+
         using var set = SortedSetCollection.Open(keyspace, arguments[1], OpenMode.Read);
         if (set.GetScore(arguments[2]) is not { } score)
         {
-            reply.WriteNull();
+            if (withScore) reply.WriteNullArray();
+            else reply.WriteNull();
             return null;
         }
 
         int rank = set.GetRank(new ScoreBound(score, arguments[2], isAfterEqual: false));
+        if (withScore) reply.WriteArrayHeader(2);
         reply.WriteInteger(isReversed ? set.Count - 1 - rank : rank);
+        if (withScore) reply.WriteScore(score);
         return null;
     }
 
@@ -164,7 +170,7 @@ internal static class SortedSetCommands
 
         // As in Redis, the options of a missing key's scan may be invalid.
         using var set = SortedSetCollection.Open(keyspace, arguments[1], OpenMode.Read);
-        string? error = ScanOptions.Parse(arguments, scansKeys: false, out ScanOptions options);
+        string? error = ScanOptions.Parse(arguments, EntryType.SortedSet, out ScanOptions options);
         if (error is not null && set.Count > 0) return error;
 
         ItemRange page = set.Scan(ref cursor, options.Count);

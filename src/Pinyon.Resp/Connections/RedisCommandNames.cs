@@ -3,7 +3,7 @@ using System.Collections.Frozen;
 namespace Pinyon.Resp.Connections;
 
 /// <summary>
-/// The names of the commands of Redis 7.4. A command that is listed here but has no row in the
+/// The names of the commands of Redis 7.4, and of some newer ones. A command that is listed here but has no row in the
 /// <see cref="CommandTable"/> is reported as unsupported rather than as unknown.
 /// </summary>
 internal static class RedisCommandNames
@@ -39,7 +39,7 @@ internal static class RedisCommandNames
         memory|stats memory|usage object|encoding object|freq object|idletime object|refcount pubsub|channels
         pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub slowlog|get slowlog|len slowlog|reset
         hexpire hexpireat hexpiretime hpersist hpexpire hpexpireat hpexpiretime hpttl httl waitaof client|no-touch
-        cluster|myshardid
+        cluster|myshardid script|debug delex hgetdel hgetex hsetex
         """;
 
     private static readonly FrozenSet<string> All = Names

@@ -16,6 +16,7 @@ public sealed class HashCommandTests
         HEXISTS h c => :1
         HKEYS h => [a, b, c, d]
         HSCAN h 0 MATCH [ad] => [0, [a, 3, d, four]]
+        HSCAN h 0 NOVALUES MATCH [ad] => [0, [a, d]]
         HSCAN h 0 TYPE hash => -ERR syntax error
         HSCAN missing 0 COUNT 0 => [0, []]
         HDEL h a a c x => :2

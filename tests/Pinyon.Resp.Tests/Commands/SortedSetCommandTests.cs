@@ -21,6 +21,8 @@ public sealed class SortedSetCommandTests
         ZRANK z c => :2
         ZREVRANK z c => :1
         ZRANK z x => (nil)
+        ZRANK z c WITHSCORE => [:2, 4]
+        ZRANK z c WITHSCORES => -ERR wrong number of arguments for 'zrank' command
         TTL z => :100
         ZADD z 1 x y z => -ERR value is not a valid float
         ZSCORE z x => (nil)

@@ -23,6 +23,11 @@ public sealed class SandboxTests
     [InlineData("return 'k' .. 10/2 .. '..' .. [[..]] -- it's ..", "k5....")]
     [InlineData("return tostring(2^10) .. string.format(' %d %s %5.1f%%', 3.5, 4/2, 1)", "1024 3 2   1.0%")]
     [InlineData("redis.call('set', 'k', 1e15) return redis.call('get', 'k')", "1000000000000000")]
+    [InlineData("return tostring(tonumber('1700000000123456') * 10000 / 1000000)", "17000000001235")]
+    [InlineData("return '1700000000123456' * 10000 > 0 and math.floor(1.7e15) * 10000 > 0", ":1")]
+    [InlineData("return redis.call('incrby', 'big', 1.7e15) * 10000 > 0 and cjson.decode('17') % 0 ~= 0", ":1")]
+    [InlineData("return tonumber('inf') > 5 and tonumber('x') == nil and tonumber(10, 10) .. string.len(10/2)", "101")]
+    [InlineData("return table.maxn({[7] = true, x = 1}) .. -'2' .. '3' + 1", "7-24")]
     [InlineData("return table.concat({unpack({1, 4/2, 'c'})}, ',')", "1,2,c")]
     [InlineData("local t = {3, 1, 2, 5, 4} table.sort(t) table.insert(t, 1, table.remove(t)) return table.concat(t)",
         "51234")]

@@ -105,7 +105,7 @@ internal sealed class LuaValues(LuaState state)
             else PushTable(type, number, ref rest);
             lua_rawset(_thread, -3);
         }
-        else if (type is ':') lua_pushinteger(_thread, number);
+        else if (type is ':') lua_pushnumber(_thread, number);
         else if (type is '_') lua_pushnil(_thread);
         else if (type is '#' || number < 0) lua_pushboolean(_thread, line[0] == 't' ? 1 : 0);
         else if (type is '*') PushTable(type, number, ref rest);

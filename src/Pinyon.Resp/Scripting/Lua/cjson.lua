@@ -109,7 +109,7 @@ local function decode(text, start, depth)
     if first ~= "[" and first ~= "{" then
         local word = match(text, "^[-+.%w]*", position)
         local value = literals[word]
-        if value == nil then value = tonumber(word) or fail("value", position) end
+        if value == nil then value = (tonumber(word) or fail("value", position)) + 0.0 end
         return value, position + #word
     end
 

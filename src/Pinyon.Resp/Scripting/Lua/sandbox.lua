@@ -46,6 +46,22 @@ local function to_text(value)
     return tostring(value)
 end
 
+local infinities = { inf = math.huge, ["+inf"] = math.huge, ["-inf"] = -math.huge }
+
+-- Every number that a script converts or receives is a float, because the arithmetic of integers wraps around.
+local function to_float(value, radix)
+    local number
+    if radix then number = tonumber(to_text(value), radix) else number = tonumber(value) end
+    return number and number + 0.0 or infinities[value]
+end
+
+for name in string.gmatch("__add __sub __mul __div __mod __pow __unm", "%S+") do
+    local calculate = raw_getmetatable("")[name]
+    raw_getmetatable("")[name] = function(left, right)
+        return calculate(to_float(left) or left, to_float(right) or right)
+    end
+end
+
 local function truncate(value)
     local number = tonumber(value)
     if math_type(number) ~= "float" then return number or value end
@@ -53,7 +69,7 @@ local function truncate(value)
 end
 
 local function check_number(value, name)
-    return tonumber(value) or error("bad argument to '" .. name .. "' (number expected, got " .. type(value) .. ")", 3)
+    return to_float(value) or error("bad argument to '" .. name .. "' (number expected, got " .. type(value) .. ")", 3)
 end
 
 local function check_string(value, name)
@@ -82,7 +98,10 @@ is_protected[joiner] = true
 
 -- string
 
-local strings = copy(string, "byte len lower reverse upper")
+local strings = {}
+for name, native in next, copy(string, "byte len lower reverse upper") do
+    strings[name] = function(text, ...) return native(check_string(text, name), ...) end
+end
 
 -- A native function must not convert many arguments, because each can be a huge string that consists of one number.
 function strings.char(...)
@@ -210,6 +229,14 @@ end
 
 function tables.getn(list) return #list end
 
+function tables.maxn(list)
+    local largest = 0
+    for key in next, list do
+        if type(key) == "number" and key > largest then largest = key end
+    end
+    return largest
+end
+
 function tables.insert(list, ...)
     local count, position, value = select("#", ...), ...
     if count == 1 then
@@ -262,7 +289,7 @@ end
 
 -- math and bit
 
-local maths = copy(math, "abs acos asin atan ceil cos deg exp floor fmod huge log modf pi rad sin sqrt tan")
+local maths = copy(math, "abs acos asin atan cos deg exp fmod huge log modf pi rad sin sqrt tan")
 maths.atan2, maths.mod = math.atan, math.fmod
 
 -- The native max and min compare strings as text, without interruption. Lua 5.1 converts them to numbers.
@@ -276,6 +303,8 @@ end
 
 maths.max, maths.min = select_extreme("max", math.max), select_extreme("min", math.min)
 
+function maths.ceil(value) return ceil(value) + 0.0 end
+function maths.floor(value) return floor(value) + 0.0 end
 function maths.pow(value, exponent) return value ^ exponent end
 function maths.log10(value) return math.log(value, 10) end
 function maths.ldexp(value, exponent) return value * 2.0 ^ exponent end
@@ -332,6 +361,7 @@ end
 
 local redis = { LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3 }
 redis.REPL_NONE, redis.REPL_AOF, redis.REPL_SLAVE, redis.REPL_REPLICA, redis.REPL_ALL = 0, 1, 2, 2, 3
+redis.REDIS_VERSION, redis.REDIS_VERSION_NUM = "7.4.0", 0x070400
 local protocol = 2
 
 local function fail(message) error({ err = "ERR " .. message }) end
@@ -380,9 +410,10 @@ function redis.set_repl() end
 
 -- Globals
 
-local globals = copy(base, "assert error getmetatable ipairs next pairs rawequal rawget select tonumber type")
+local globals = copy(base, "assert error getmetatable ipairs next pairs rawequal rawget select type")
 local cjson, reset_cjson = create_cjson(base, string, table, math, null)
 globals._VERSION, globals.tostring, globals.unpack = "Lua 5.1", to_text, tables.unpack
+globals.tonumber = to_float
 globals.string, globals.table, globals.math = protect(strings), protect(tables), protect(maths)
 globals.bit, globals.redis, globals.cjson = protect(bit), protect(redis), protect(cjson)
 
@@ -470,5 +501,6 @@ return function(script, keys, arguments)
 
     local message = type(result) == "table" and rawget(result, "err")
     if type(message) == "string" then return message, error_line end
-    return "ERR " .. ((type(result) == "string" or type(result) == "number") and result or "unknown error"), error_line
+    local is_text = type(result) == "string" or type(result) == "number"
+    return "ERR " .. (is_text and to_text(result) or "unknown error"), error_line
 end
