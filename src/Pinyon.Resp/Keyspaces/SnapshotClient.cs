@@ -25,8 +25,11 @@ internal sealed class SnapshotClient(CacheGroup group, RespSession session)
 
     public CacheGroup Group => group;
 
-    /// <summary>Whether all slots are read and written in one transaction, unless they have several owners.</summary>
-    public bool PrefersOneTransaction { get; set; }
+    /// <summary>Whether all slots are read and written in one transaction, which needs one owner.</summary>
+    public bool UsesOneTransaction { get; init; }
+
+    /// <summary>Whether the last read returned nothing, because one transaction cannot reach all keys.</summary>
+    public bool HasFoundSeveralOwners { get; private set; }
 
     public CommandMemory Memory => session.Memory;
 
@@ -40,11 +43,8 @@ internal sealed class SnapshotClient(CacheGroup group, RespSession session)
         while (true)
         {
             PeerResult[] results = await CallAsync(GetProcedure, TransactionKind.ReadOnly, slots);
-            if (PrefersOneTransaction && results is [{ Status: PeerStatus.SeveralOwners }])
-            {
-                PrefersOneTransaction = false;
-                return await ReadAsync(keys, valueKeys);
-            }
+            HasFoundSeveralOwners = UsesOneTransaction && results is [{ Status: PeerStatus.SeveralOwners }];
+            if (HasFoundSeveralOwners) return [];
 
             if (!Array.Exists(results, static result => result.Status is PeerStatus.NeedsMemory))
             {
@@ -103,7 +103,7 @@ internal sealed class SnapshotClient(CacheGroup group, RespSession session)
     // Sorts the slots, so that two commands on the same keys meet in the same first slot, where one of them retries.
     private KeySnapshot[][] GroupBySlot(IEnumerable<KeySnapshot> snapshots) =>
     [
-        .. snapshots.GroupBy(snapshot => PrefersOneTransaction ? 0 : group.GetSlot(snapshot.Key))
+        .. snapshots.GroupBy(snapshot => UsesOneTransaction ? 0 : group.GetSlot(snapshot.Key))
             .OrderBy(static slot => slot.Key)
             .Select(static slot => slot.ToArray()),
     ];

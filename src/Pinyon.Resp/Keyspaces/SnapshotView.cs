@@ -53,6 +53,8 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
     /// </summary>
     public long MaxAddedBytes { get; set; } = long.MaxValue;
 
+    public bool IsFull => _addedBytes > MaxAddedBytes;
+
     /// <summary>Prevents the changes and events so far from taking effect. The view must not be used again.</summary>
     public void DiscardChanges()
     {
@@ -167,7 +169,7 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
     private void CountAddedBytes(long bytes)
     {
         _addedBytes += bytes;
-        if (_addedBytes > MaxAddedBytes) throw new BufferLimitException();
+        if (IsFull) throw new BufferLimitException();
     }
 
     private WriteStatus Store(KeySnapshot snapshot, ReadOnlyMemory<byte> value, in EntryAttributes attributes)

@@ -1,4 +1,5 @@
 using Pinyon.Messages;
+using Pinyon.Transactions.Snapshots;
 
 namespace Pinyon.Resp.Keyspaces;
 
@@ -19,7 +20,7 @@ internal static class TransactionResults
         if (neededBytes > maxBytes || allowedBytes >= maxBytes)
         {
             throw new CacheException(CacheFailure.TooLarge,
-                $"The command can copy at most {maxBytes} bytes of values.");
+                $"{SnapshotProcedures.CopyLimit} {maxBytes} bytes of values.");
         }
 
         long bytes = Math.Max(neededBytes, allowedBytes);

@@ -44,6 +44,31 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
 
     public void CountRoutedCall() => Interlocked.Increment(ref _routedCalls);
 
+    /// <summary>Takes one of the <see cref="Permits"/>, in the order of the calls.</summary>
+    /// <exception cref="CacheException">No permit became free in time.</exception>
+    public async ValueTask TakePermitAsync(TimeSpan timeout)
+    {
+        Task taken = TakeAsync();
+        try
+        {
+            await taken.WaitAsync(timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero, server.Time);
+        }
+        catch (TimeoutException)
+        {
+            _ = GiveBackAsync();
+            throw new CacheException(CacheFailure.Busy, "The node is busy with long scripts. Nothing was written.");
+        }
+
+        // A semaphore's own timeouts leave the node's clock and its synchronization context.
+        async Task TakeAsync() => await Permits.WaitAsync(CancellationToken.None);
+
+        async Task GiveBackAsync()
+        {
+            await taken;
+            Permits.Release();
+        }
+    }
+
     /// <summary>
     /// Runs work that can take longer than a time slice. The work leaves the caller's thread, and all such work uses at
     /// most half of the processors, so that the thread pool keeps serving other clients and members.

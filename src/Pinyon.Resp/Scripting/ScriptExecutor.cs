@@ -7,6 +7,7 @@ using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting.Lua;
 using Pinyon.Resp.Tracking;
 using Pinyon.Transactions;
+using Pinyon.Transactions.Snapshots;
 
 namespace Pinyon.Resp.Scripting;
 
@@ -23,6 +24,15 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
     /// <summary>A script's changes to a snapshot may use one part in this many of the memory for scripts.</summary>
     private const int SnapshotsPerBudget = 4;
 
+    /// <summary>How often the first attempt is repeated if only the clock has ended it.</summary>
+    private const int MaxRepeats = 3;
+
+    private const string SnapshotTooLarge =
+        "ERR The script is too long or too large to run at its keys' owner, and its declared values are too large to "
+        + "copy. Nothing was written. Use fewer commands, and keep arguments and replies below 32 KB";
+
+    private const string SnapshotFull = "ERR Script killed: not enough memory for its writes. Nothing was written";
+
     private const string RoutingForbidden =
         "ERR The script needs more than its declared keys, which the parameter script-undeclared-keys forbids";
 
@@ -36,7 +46,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
     private readonly ScriptEngine _engine = session.Server.Features.GetRequired<ScriptEngine>();
     private readonly CacheGroup _group = session.Server.Node.GetGroup(session.GroupName);
     private readonly TrackingClient? _tracker = session.Features.Get<TrackingClient>();
-    private readonly long _startedAt = session.Server.Time.GetTimestamp();
+    private long _startedAt = session.Server.Time.GetTimestamp();
     private ScriptLockClient? _locks;
     private TimeSpan _timeLimit = session.Server.Options.ScriptTimeout;
     private volatile Progress _progress;
@@ -69,9 +79,11 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         // its kind of lock, or else all scripts on a busy key would keep forcing each other into step 2.
         ScriptProcedure procedure = _server.Features.GetRequired<ScriptProcedure>();
         (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) = await procedure.RunAsync(_group, call, command);
-        while (outcome is ScriptOutcome.Locked)
+        int repeats = 0;
+        while (outcome is ScriptOutcome.Locked || (outcome is ScriptOutcome.OutOfTime && repeats++ < MaxRepeats))
         {
-            await ScriptLockClient.WaitToRetryAsync(_server.Time, _startedAt, _server.Options.ScriptTimeout);
+            if (outcome is ScriptOutcome.OutOfTime) await Task.Yield();
+            else await ScriptLockClient.WaitToRetryAsync(_server.Time, _startedAt, _server.Options.ScriptTimeout);
             (outcome, reply) = await procedure.RunAsync(_group, call, command);
         }
 
@@ -84,17 +96,19 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         {
             session.Features.Set(this);
             await _locks.AcquireAsync(_startedAt);
-
-            // The wait needs no timeout, because all scripts ahead of this one end at their time limits.
-            await _engine.Permits.WaitAsync(CancellationToken.None);
+            await _engine.TakePermitAsync(RemainingTime);
             hasPermit = true;
+
+            // The waits do not count against the script's own time.
+            _startedAt = _server.Time.GetTimestamp();
+            await _locks.RenewAsync();
             if (outcome is not ScriptOutcome.NeedsRouting && call.Keys.Length > 0)
             {
                 reply = await RunOnSnapshotAsync();
                 if (!reply.IsEmpty) return reply;
             }
 
-            // 3. The script needs more than its declared keys, so route each of its commands.
+            // 3. The script needs more than its declared keys, or they have several owners. Route each command.
             return await RunSlicesAsync(snapshot: null);
         }
         finally
@@ -105,14 +119,32 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         }
     }
 
-    private ValueTask<ReadOnlyMemory<byte>> RunOnSnapshotAsync() =>
-        _server.Features.GetRequired<RespProcedure>().Snapshots.RunAsync(
-            new SnapshotClient(_group, session) { PrefersOneTransaction = true },
-            call.Kind,
-            call.Keys,
-            call.Keys.ToHashSet(),
-            RunSlicesAsync,
-            _engine.Observer);
+    // Returns nothing if the commands must be routed. Several owners cannot accept a snapshot's changes together, so a
+    // conflict at one of them would lose the script's writes there.
+    private async ValueTask<ReadOnlyMemory<byte>> RunOnSnapshotAsync()
+    {
+        var client = new SnapshotClient(_group, session) { UsesOneTransaction = true };
+        SnapshotView? view = null;
+        try
+        {
+            return await _server.Features.GetRequired<RespProcedure>().Snapshots.RunAsync(
+                client,
+                call.Kind,
+                call.Keys,
+                call.Keys.ToHashSet(),
+                snapshot => client.HasFoundSeveralOwners ? default : RunSlicesAsync(view = snapshot),
+                _engine.Observer);
+        }
+        catch (BufferLimitException) when (view is { IsFull: true })
+        {
+            throw new ScriptException(SnapshotFull);
+        }
+        catch (CacheException failure)
+            when (failure.Message.Contains(SnapshotProcedures.CopyLimit, StringComparison.Ordinal))
+        {
+            throw new ScriptException(SnapshotTooLarge);
+        }
+    }
 
     // Returns nothing, and discards the snapshot's changes, if a command cannot run on the snapshot.
     private async ValueTask<ReadOnlyMemory<byte>> RunSlicesAsync(SnapshotView? snapshot)
@@ -126,7 +158,11 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
             ThrowIfStopped();
             LuaStep step = await _engine.RunInTurnAsync(runSlice);
             if (step is LuaStep.Ended) return run.Result;
-            if (step is LuaStep.Called && !_engine.AllowsRouting) throw new ScriptException(RoutingForbidden);
+            if (step is LuaStep.Called && !_engine.AllowsRouting && !run.IsPendingDeclared)
+            {
+                throw new ScriptException(RoutingForbidden);
+            }
+
             if (step is LuaStep.Called && snapshot is not null)
             {
                 snapshot.DiscardChanges();

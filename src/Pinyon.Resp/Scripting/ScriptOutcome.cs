@@ -13,4 +13,7 @@ internal enum ScriptOutcome : byte
 
     /// <summary>A long script has locked one of the keys. The script has not started.</summary>
     Locked,
+
+    /// <summary>Only the clock has ended the time slice, perhaps after a preemption. Nothing was written.</summary>
+    OutOfTime,
 }

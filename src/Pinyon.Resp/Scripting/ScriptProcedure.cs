@@ -115,6 +115,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
             using var run = new ScriptRun(engine, call, arguments, isBrief: true);
             LuaStep step = run.RunSlice(buffered, buffered);
             if (step is LuaStep.Called) return (ScriptOutcome.NeedsRouting, default);
+            if (step is LuaStep.Paused && run.HasInstructionsLeft) return (ScriptOutcome.OutOfTime, default);
             if (step is LuaStep.Paused) return (ScriptOutcome.NeedsSnapshot, default);
             reply = run.Result;
         }

@@ -57,6 +57,12 @@ internal sealed class ScriptRun : IDisposable
     /// <summary>The encoded result, after <see cref="LuaStep.Ended"/>.</summary>
     public ReadOnlyMemory<byte> Result { get; private set; }
 
+    /// <summary>Whether the <see cref="Pending"/> command needs nothing but declared keys.</summary>
+    public bool IsPendingDeclared =>
+        Pending.Row is DataCommand data && UsesOnlyDeclaredKeys(data, Pending.Call.Arguments);
+
+    public bool HasInstructionsLeft => _state.HasInstructionsLeft;
+
     /// <summary>Runs the script for one time slice, or until it ends or calls a command that needs routing.</summary>
     /// <param name="view">The declared keys, or null if all commands with keys need routing.</param>
     /// <param name="observer">Receives the keyspace events of the commands that run on the view.</param>

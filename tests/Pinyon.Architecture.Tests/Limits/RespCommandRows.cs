@@ -19,10 +19,12 @@ internal static class RespCommandRows
             Resource = "Running Lua scripts",
             Bound = "{ScriptEngine.MaxRunning} long scripts at once; {LuaState.UnreservedBytes:bytes} for each, and "
                 + "together half as much as the buffers of Redis clients, at least {RespOptions.MinScriptBytes:bytes}; "
-                + "{LuaValues.MaxReplyValues} values in a reply; {LuaState.MaxPatternSteps} steps in a pattern search",
+                + "{LuaValues.MaxReplyValues} values in a reply; {LuaState.MaxPatternSteps} steps in a pattern search"
+                + "; {LuaState.MaxHashedKeys} keys of a table besides its sequence",
             Time = "{RespOptions.DefaultScriptTimeout}, or up to {ScriptExecutor.MaxTimeouts} times as long "
-                + "for a script that keeps writing undeclared keys",
-            WhenFull = "The script gets an error. A further long script waits",
+                + "for a script that keeps sending separate writes",
+            WhenFull = "The script gets an error. A further long script waits for up to "
+                + "{RespOptions.DefaultScriptTimeout}, and then gets `TRYAGAIN`",
             Test = "SandboxTests.HostileScript_Fails_AndChangesNothing",
         },
         new()

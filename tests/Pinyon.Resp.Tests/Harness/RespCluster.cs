@@ -25,6 +25,9 @@ internal sealed class RespCluster
     /// <summary>The warnings and errors of all servers. A logged exception fails the test.</summary>
     public RecordingLogger Log { get; } = new();
 
+    /// <summary>Wraps the clock of each server that starts later.</summary>
+    public Func<TimeProvider, TimeProvider> WrapTime { get; set; } = static time => time;
+
     /// <summary>Starts a cluster, and runs a test against it on the calling thread.</summary>
     public static void Run(
         int nodes, Func<RespCluster, Task> test, Action<PinyonBuilder>? configure = null, RespOptions? options = null)
@@ -80,5 +83,5 @@ internal sealed class RespCluster
     }
 
     private void StartServer(VirtualNode node) =>
-        _members.Add((node, RespServerFactory.Create(node.Node, _options, node.Get<TimeProvider>(), Log)));
+        _members.Add((node, RespServerFactory.Create(node.Node, _options, WrapTime(node.Get<TimeProvider>()), Log)));
 }

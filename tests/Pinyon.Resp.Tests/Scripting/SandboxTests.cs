@@ -61,7 +61,7 @@ public sealed class SandboxTests
     [InlineData("while true do redis.call('get', KEYS[1]) end", Timeout)]
     [InlineData("tostring(setmetatable({}, {__tostring = function() while 1 do pcall(error) end end}))", "too long")]
     [InlineData("local s = 'x' while true do s = s .. s end", "not enough memory")]
-    [InlineData("redis.call('setrange', KEYS[1], 3e6, 'x')", "memory")]
+    [InlineData("redis.call('setrange', KEYS[1], 3e6, 'x')", "not enough memory for its writes")]
     [InlineData("return string.rep('x', 1e9)", "not enough memory")]
     [InlineData("local function f() return 1 + f() end return f()", "not enough memory")]
     [InlineData("local t = setmetatable({}, {__tostring = tostring}) return tostring(t)", "stack overflow")]
@@ -114,6 +114,24 @@ public sealed class SandboxTests
         string chain = string.Concat(Enumerable.Repeat("a or ", 5000));
         (await cluster.Connect().CallAsync("EVAL", $"local a return {chain} 1", 0)).ShouldContain("at most 4096");
         (await cluster.Connect().CallAsync("EVAL", $"return #'{chain}'", 0)).ShouldBe(":25000");
+    });
+
+    [Theory]
+    [InlineData("local t = {} for i = 1, 65536 do t[-i] = i end return t[-65536]", ":65536")]
+    [InlineData("local t = {} pcall(function() for i = 1, 65537 do t[-i] = i end end)", "at most 65536 keys")]
+    [InlineData("local t = {} for i = 1, 2e5 do t[i] = i end return #t", ":200000")]
+    [InlineData("return #('x'):rep(24 * 2^17)", ":3145728")]
+    public void HashPartOfATable_IsLimited_UnlikeSequencesAndStrings(string script, string expected) =>
+        RespCluster.Run(1, async cluster =>
+            (await cluster.Connect().CallAsync("EVAL", script, 0)).ShouldContain(expected));
+
+    [Theory]
+    [InlineData(90, ":90")]
+    [InlineData(100, "Error compiling")]
+    public void Concatenation_HasLimitedOperands(int count, string expected) => RespCluster.Run(1, async cluster =>
+    {
+        string chain = string.Join(" .. ", Enumerable.Repeat("'x'", count));
+        (await cluster.Connect().CallAsync("EVAL", $"return #({chain})", 0)).ShouldContain(expected);
     });
 
     // The first attempt gives up on this work, and the script must not be able to notice that.

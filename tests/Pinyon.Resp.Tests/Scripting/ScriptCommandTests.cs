@@ -1,4 +1,5 @@
 using Pinyon.Resp.Connections;
+using Pinyon.Resp.Scripting;
 
 namespace Pinyon.Resp.Tests.Scripting;
 
@@ -76,6 +77,66 @@ public sealed class ScriptCommandTests
         await looping.ExpectAsync($"EVAL return(redis.call('get',KEYS[1])) 1 {key} => (nil)");
     });
 
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void Script_OnSeveralOwners_LosesNoWriteToACommand(int owner) => RespCluster.Run(2, async cluster =>
+    {
+        const string Script = "redis.call('incr', KEYS[1]) redis.call('incr', KEYS[2]) for i = 1, 4e7 do end return 1";
+        string[] keys = [cluster.KeyOwnedBy(0), cluster.KeyOwnedBy(1)];
+        TestClient running = cluster.Connect();
+        await running.ExpectAsync("CONFIG SET script-undeclared-keys 0 => OK");
+        running.Send("EVAL", Script, 2, keys[0], keys[1]);
+        (await running.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
+
+        await cluster.Connect(1).CallAsync("INCRBY", keys[owner], 10);
+
+        (await running.ReadAsync()).ShouldBe(":1");
+        await running.ExpectAsync($"GET {keys[owner]} => 11\nGET {keys[1 - owner]} => 1");
+    });
+
+    [Fact]
+    public void LongScript_WithoutAPermit_GetsTryAgain() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        SemaphoreSlim permits = TakeAllPermits(cluster.Servers[0]);
+
+        client.Send("EVAL", Delay, 1, "k");
+        await cluster.Virtual.AdvanceAsync(RespOptions.DefaultScriptTimeout);
+        (await client.ReadAsync()).ShouldStartWith("-TRYAGAIN The node is busy");
+
+        permits.Release();
+        (await client.CallAsync("EVAL", Delay, 1, "k")).ShouldBe("(nil)");
+    });
+
+    [Fact]
+    public void ShortScript_ThatIsPreempted_DoesNotBecomeLong() => RespCluster.Run(1, async cluster =>
+    {
+        StallingTime? time = null;
+        cluster.WrapTime = inner => time = new StallingTime(inner);
+        TestClient client = cluster.Connect(await cluster.AddAsync());
+        TakeAllPermits(cluster.Servers[1]);
+        time!.Stalls = 2;
+
+        const string Script = "local n = redis.call('incr', KEYS[1]) redis.call('time') return n";
+        (await client.CallAsync("EVAL", Script, 1, cluster.KeyOwnedBy(1))).ShouldBe(":1");
+        time.Stalls.ShouldBe(0);
+    });
+
+    [Fact]
+    public void LongScript_OnValuesTooLargeToCopy_SaysWhatToDo() => RespCluster.Run(
+        1,
+        async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            int limit = cluster.Virtual.Nodes[0].GetGroup().TransactionHost.MaxResultLength;
+            string[] keys = [.. Enumerable.Range(0, (limit / 1_000_000) + 1).Select(static i => $"k{i}")];
+            foreach (string key in keys) await client.CallAsync("SETRANGE", key, 999_999, "x");
+
+            (await client.CallAsync(["EVAL", Delay, keys.Length, .. keys])).ShouldContain("Use fewer commands");
+        },
+        node => node.Configure(options => options.MemoryBytes = 256 << 20));
+
     [Fact]
     public void Script_ThatHasWritten_IsNotKilled() => RespCluster.Run(2, async cluster =>
     {
@@ -109,7 +170,10 @@ public sealed class ScriptCommandTests
             TestClient[] clients = [.. Enumerable.Range(0, 40).Select(_ => cluster.Connect())];
             for (int i = 0; i < clients.Length; i++) clients[i].Send("EVAL", "while true do end", 1, $"k{i}");
             await cluster.Connect().ExpectAsync("EVAL return(redis.call('incr',KEYS[1])) 1 other => :1");
-            foreach (TestClient client in clients) (await client.ReadAsync()).ShouldContain("it has exceeded");
+            foreach (TestClient client in clients)
+            {
+                (await client.ReadAsync()).ShouldMatch("it has exceeded|^-TRYAGAIN The node is busy");
+            }
         },
         options: new RespOptions { ScriptTimeout = TimeSpan.FromMilliseconds(2) });
 
@@ -204,4 +268,33 @@ public sealed class ScriptCommandTests
             Authenticator = new TestTokens().Add(
                 "own", RespPermissions.Read | RespPermissions.Write, PinyonNodeOptions.DefaultGroup),
         });
+
+    private static SemaphoreSlim TakeAllPermits(RespServer server)
+    {
+        SemaphoreSlim permits = server.Features.GetRequired<ScriptEngine>().Permits;
+        for (int i = 0; i < ScriptEngine.MaxRunning; i++) permits.Wait(0).ShouldBeTrue();
+        return permits;
+    }
+
+    /// <summary>A clock on which reading the date can take longer than a time slice.</summary>
+    private sealed class StallingTime(TimeProvider time) : TimeProvider
+    {
+        private long _offset;
+
+        public int Stalls { get; set; }
+
+        public override long TimestampFrequency => time.TimestampFrequency;
+
+        public override long GetTimestamp() => time.GetTimestamp() + _offset;
+
+        public override DateTimeOffset GetUtcNow()
+        {
+            if (Stalls > 0) _offset += TimestampFrequency / 100;
+            Stalls = Math.Max(Stalls - 1, 0);
+            return time.GetUtcNow();
+        }
+
+        public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
+            time.CreateTimer(callback, state, dueTime, period);
+    }
 }

@@ -13,6 +13,7 @@ internal static unsafe partial class LuaApi
     public const int NumberType = 3;
     public const int StringType = 4;
     public const int TableType = 5;
+    public const int UserdataType = 7;
 
     public static ReadOnlySpan<byte> GetBytes(nint state, int index) =>
         new(lua_tolstring(state, index, out nint length), (int)length);

@@ -1,3 +1,4 @@
+using System.Numerics;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
@@ -19,6 +20,18 @@ internal sealed unsafe class LuaState : IDisposable
 
     /// <summary>The number of comparisons after which one pattern search fails.</summary>
     public const int MaxPatternSteps = 20_000_000;
+
+    /// <summary>
+    /// The maximum number of a table's keys outside its sequence. One instruction inserts all of them again when the
+    /// table grows, which takes quadratic time if a script has chosen numbers with equal hashes.
+    /// </summary>
+    public const int MaxHashedKeys = 1 << 16;
+
+    private const int MaxBriefHashedKeys = 1 << 12;
+    private const int BytesPerHashedKey = 24;
+
+    /// <summary>The length above which Lua's string library moves a buffer from the stack to the heap.</summary>
+    private const int MaxStackBufferBytes = 1024;
 
     /// <summary>The memory that a brief run may draw on the shared budget.</summary>
     private const int MaxBriefBytes = 1 << 20;
@@ -47,6 +60,8 @@ internal sealed unsafe class LuaState : IDisposable
     private bool _isRunningLua;
     private bool _isBrief;
     private bool _isInterrupted;
+    private bool _hasRefusedTable;
+    private bool _isBufferNext;
     private bool _isIdle = true;
     private long _sliceStart;
     private long _instructions;
@@ -94,7 +109,9 @@ internal sealed unsafe class LuaState : IDisposable
     /// <summary>Whether the last script has ended normally and has left little memory in use.</summary>
     public bool IsReusable => _isIdle && !_isInterrupted && _reservedBytes == 0 && !IsOverdrawn;
 
-    public bool IsSliceOver => _instructions >= SliceInstructions || _time.GetElapsedTime(_sliceStart) >= SliceTime;
+    public bool HasInstructionsLeft => _instructions < SliceInstructions;
+
+    public bool IsSliceOver => !HasInstructionsLeft || _time.GetElapsedTime(_sliceStart) >= SliceTime;
 
     /// <summary>Whether work that cannot pause has extended the slice for so long that the script must fail.</summary>
     public bool HasOverrun => _time.GetElapsedTime(_sliceStart) >= (_isBrief ? SliceTime : MaxSliceTime);
@@ -146,6 +163,7 @@ internal sealed unsafe class LuaState : IDisposable
         int status = lua_resume(Thread, 0, valueCount, out int results);
         _isRunningLua = false;
         ValueCount = results;
+        if (_hasRefusedTable) throw ScriptException.TableTooLarge();
         if (_isInterrupted) throw new ScriptException("ERR Script killed: a metamethod ran for too long");
         if (status == Yielded) return results == 0 ? LuaStep.Paused : LuaStep.Called;
         if (status != 0) throw ScriptException.OutOfMemory();
@@ -171,6 +189,7 @@ internal sealed unsafe class LuaState : IDisposable
     private static void* Allocate(nint data, void* block, nuint oldSize, nuint newSize)
     {
         var state = (LuaState)GCHandle.FromIntPtr(data).Target!;
+        if (block is null && state.RefusesTable(type: oldSize, newSize)) return null;
         if (newSize > int.MaxValue) return null;
         long growth = (long)newSize - (block is null ? 0 : (long)oldSize);
         if (growth > 0 && !state.TryReserve(growth) && state._isRunningLua) return null;
@@ -250,6 +269,23 @@ internal sealed unsafe class LuaState : IDisposable
         ReadOnlySpan<byte> message = GetBytes(thread, 2);
         Of(thread)._log(Encoding.UTF8.GetString(message[..Math.Min(message.Length, MaxLogBytes)]));
         return 0;
+    }
+
+    // A table's hash part is a block without a type, with space for a power of two of keys. A string buffer can have
+    // the same size, but follows the userdata that owns it.
+    private bool RefusesTable(nuint type, nuint bytes)
+    {
+        if (type == UserdataType) _isBufferNext = true;
+        if (type != 0 || bytes <= MaxStackBufferBytes) return false;
+        bool isBuffer = _isBufferNext;
+        _isBufferNext = false;
+        (ulong keys, ulong rest) = Math.DivRem((ulong)bytes, BytesPerHashedKey);
+        if (isBuffer || !_isRunningLua || rest != 0 || !BitOperations.IsPow2(keys)) return false;
+        if (keys <= (ulong)(_isBrief ? MaxBriefHashedKeys : MaxHashedKeys)) return false;
+
+        _hasRefusedTable = true;
+        Interrupt();
+        return true;
     }
 
     private bool TryReserve(long bytes)

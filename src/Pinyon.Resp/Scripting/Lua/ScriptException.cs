@@ -4,4 +4,7 @@ namespace Pinyon.Resp.Scripting.Lua;
 internal sealed class ScriptException(string message) : Exception(message)
 {
     public static ScriptException OutOfMemory() => new("ERR Script killed: not enough memory");
+
+    public static ScriptException TableTooLarge() =>
+        new($"ERR Script killed: a table can have at most {LuaState.MaxHashedKeys} keys besides 1, 2, 3 and so on");
 }

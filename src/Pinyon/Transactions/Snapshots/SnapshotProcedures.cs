@@ -13,6 +13,9 @@ namespace Pinyon.Transactions.Snapshots;
 /// </remarks>
 internal static class SnapshotProcedures
 {
+    /// <summary>The start of the error for values that are too large for a snapshot.</summary>
+    public const string CopyLimit = "The command can copy at most";
+
     /// <summary>Reads entries without their values, and does not count as an access.</summary>
     public const string ReadMetadata = "peek";
 
@@ -46,8 +49,7 @@ internal static class SnapshotProcedures
 
         if (bytes > view.MaxResultLength)
         {
-            throw new CacheException(
-                CacheFailure.TooLarge, $"The command can copy at most {view.MaxResultLength} bytes of values.");
+            throw new CacheException(CacheFailure.TooLarge, $"{CopyLimit} {view.MaxResultLength} bytes of values.");
         }
 
         if (!view.MayCopy(bytes)) return default;
