@@ -104,8 +104,8 @@ public readonly record struct GroupStatistics
     public long MaxUnevictableBytes { get; init; }
 
     /// <summary>
-    /// The number of unevictable entries that other members replicated or migrated to this node, and for which this
-    /// node had no space.
+    /// The number of entries that other members replicated or migrated to this node, and that were too large for it,
+    /// or were unevictable and found no space.
     /// </summary>
     public long UnstoredCopies { get; init; }
 

@@ -171,7 +171,7 @@ internal sealed class NodeInstruments : IDisposable
             "Writes and removals that a replica missed because it was unreachable, too slow or out of space.",
             group => group.Replicas.Skipped);
         AddGroupCounter("pinyon.replication.unstored", "{entry}",
-            "Replicated or migrated entries that may not be evicted, and for which this node had no space.",
+            "Replicated or migrated entries that were too large for this node, or unevictable and without space.",
             group => group.UnstoredCopies);
         AddGroupCounter("pinyon.fallback.reads", "{key}",
             "Keys read from a fallback node because their owner was unreachable.",

@@ -128,6 +128,12 @@ internal static partial class NodeLog
         + "They are lost, or have fewer replicas. Add memory or nodes, or delete entries.")]
     public static partial void CopiesNotStored(ILogger logger, long count, string group);
 
+    [LoggerMessage(47, LogLevel.Warning,
+        "This node refused {Count} replicated or migrated entries of group {Group} that are too large for its memory. "
+        + "They are lost, or have fewer replicas. Give it as much memory as the other members, or divide large values "
+        + "among several keys.")]
+    public static partial void CopiesTooLarge(ILogger logger, long count, string group);
+
     [LoggerMessage(37, LogLevel.Warning,
         "Slot {Slot} holds about {Percent}% of this node's entries of group {Group}, and a slot cannot be spread over "
         + "several members. If those keys share a hash tag (text in braces), give them different hash tags or turn off "

@@ -224,7 +224,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <summary>Sends this group's writes to its replicas, including writes that a replica missed.</summary>
     public GroupReplicator Replicas { get; }
 
-    /// <summary>Counts the unevictable entries of other members for which this node had no space.</summary>
+    /// <summary>Counts the entries of other members that this node could not store.</summary>
     public UnstoredCopyCounter UnstoredCopies { get; }
 
     public FullGroupMonitor FullGroupMonitor { get; }

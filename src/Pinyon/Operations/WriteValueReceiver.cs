@@ -44,9 +44,9 @@ internal sealed class WriteValueReceiver(
         }
 
         if (status is BeginWriteStatus.Busy) return new ReceivedValue(request, new PeerResult(PeerStatus.Busy));
-        if (request.Operation is PeerOperation.Replicate) replicated.DropUnstored(item);
-        PeerStatus refusal = status is BeginWriteStatus.OutOfMemory ? PeerStatus.OutOfMemory : PeerStatus.TooLarge;
-        return new ReceivedValue(request, new PeerResult(refusal));
+        bool isTooLarge = status is not BeginWriteStatus.OutOfMemory;
+        if (request.Operation is PeerOperation.Replicate) replicated.DropUnstored(item, isTooLarge);
+        return new ReceivedValue(request, new PeerResult(isTooLarge ? PeerStatus.TooLarge : PeerStatus.OutOfMemory));
     }
 
     private byte[] CreatePrefixBytes(PeerOperation operation, in PeerItem item)

@@ -21,6 +21,9 @@ internal sealed class PatchLog(long maxBytes)
     /// <summary>Returns whether the log has patches of a key. Takes no lock.</summary>
     public bool Contains(string group, in CacheKey key) => _isUsed && _chains.ContainsKey((group, key));
 
+    /// <summary>Returns whether a patch fits in the log. Adding a larger one would only drop all others.</summary>
+    public bool CanHold(in CacheKey key, int rangesLength) => GetBytes(key, rangesLength) <= maxBytes;
+
     /// <summary>Adds a patch that has given a key the version <paramref name="version"/>.</summary>
     public void Add(string group, in CacheKey key, in PeerPatch patch, ulong version)
     {
@@ -36,7 +39,7 @@ internal sealed class PatchLog(long maxBytes)
             chain.Version = version;
             chain.Patches.AddLast(patch);
             _order.Enqueue(chain);
-            _bytes += GetBytes(chain, patch);
+            _bytes += GetBytes(key, patch.Ranges.Length);
             while (_bytes > maxBytes) RemoveOldestLocked();
         }
     }
@@ -80,13 +83,12 @@ internal sealed class PatchLog(long maxBytes)
         }
     }
 
-    private static long GetBytes(Chain chain, in PeerPatch patch) =>
-        BytesPerPatch + chain.Id.Key.Bytes.Length + patch.Ranges.Length;
+    private static long GetBytes(in CacheKey key, int rangesLength) => BytesPerPatch + key.Bytes.Length + rangesLength;
 
     private void RemoveOldestLocked()
     {
         Chain chain = _order.Dequeue();
-        _bytes -= GetBytes(chain, chain.Patches.First!.Value);
+        _bytes -= GetBytes(chain.Id.Key, chain.Patches.First!.Value.Ranges.Length);
         chain.Patches.RemoveFirst();
         if (chain.Patches.Count == 0) _chains.TryRemove(KeyValuePair.Create(chain.Id, chain));
     }

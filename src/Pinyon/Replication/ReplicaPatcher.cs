@@ -41,7 +41,9 @@ internal sealed class ReplicaPatcher(
     /// <inheritdoc/>
     public bool WantsPatch(in CacheKey key, long valueLength, int rangesLength) =>
         valueLength >= MinValueLength
-        && rangesLength < Math.Min(valueLength, PeerPatchChain.MaxBytes) / 2
+        && rangesLength < valueLength / 2
+        && rangesLength <= PeerPatchChain.MaxBytes - PeerPatch.HeaderBytes
+        && log.CanHold(key, rangesLength)
         && hasRecipient(key.Slot);
 
     /// <inheritdoc/>

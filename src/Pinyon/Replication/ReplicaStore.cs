@@ -35,7 +35,7 @@ internal sealed class ReplicaStore(
     // the time at which the sender read it. If that time is above the watermark, the entry still existed after all the
     // forgotten removals, so it is accepted. Otherwise the sender reads the entry again and resends it.
 
-    /// <summary>Counts the unevictable entries for which this node had no space.</summary>
+    /// <summary>Counts the entries that this node could not store.</summary>
     public UnstoredCopyCounter? UnstoredCopies { get; init; }
 
     /// <summary>
@@ -187,12 +187,12 @@ internal sealed class ReplicaStore(
     /// <summary>
     /// Handles a replicated entry that does not fit: counts it, and removes the key's older value, which is now stale.
     /// </summary>
-    public void DropUnstored(in PeerItem item)
+    public void DropUnstored(in PeerItem item, bool isTooLarge)
     {
         ulong version = item.State!.Version;
         if (reader.Peek(item.Key, out _).Version >= version) return;
         writer.Remove(item.Key, new WriteOptions(version, When: Condition.IfNewer));
-        UnstoredCopies?.Count(item);
+        UnstoredCopies?.Count(item, isTooLarge);
     }
 
     /// <summary>Removes the local entry of a write, unless a later write has replaced it.</summary>
@@ -356,7 +356,7 @@ internal sealed class ReplicaStore(
         }
         else if (result.Status is WriteStatus.TooLarge or WriteStatus.OutOfMemory)
         {
-            DropUnstored(item);
+            DropUnstored(item, isTooLarge: result.Status is WriteStatus.TooLarge);
         }
 
         return result;

@@ -23,7 +23,7 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>The member's groups differ from those of other members.</summary>
     public const string Groups = "groups";
 
-    /// <summary>The member had no space for replicated or migrated entries that may not be evicted.</summary>
+    /// <summary>The member could not store replicated or migrated entries that are too large or unevictable.</summary>
     public const string UnstoredCopies = "unstored_copies";
 
     /// <summary>The member rejects writes, because a group is full of entries that may not be evicted.</summary>

@@ -39,8 +39,8 @@ internal sealed class TestCluster : IAsyncDisposable
     /// <summary>The memory limits of the nodes that are started from now on.</summary>
     public MemoryPlan MemoryPlan { get; init; } = MemoryPlan.Embedded;
 
-    /// <summary>The memory for each node's entries.</summary>
-    public long MemoryBytes { get; init; } = 16 << 20;
+    /// <summary>The memory for the entries of each node that is started from now on.</summary>
+    public long MemoryBytes { get; set; } = 16 << 20;
 
     public PinyonNode this[string name] => _nodes[name];
 

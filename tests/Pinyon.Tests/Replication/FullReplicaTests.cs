@@ -1,8 +1,11 @@
 using Pinyon.Testing;
+using Pinyon.Tests.Diagnostics;
+using Pinyon.Tests.Operations;
+using Pinyon.Tests.Transactions;
 
 namespace Pinyon.Tests.Replication;
 
-/// <summary>Tests writes to a group that may not evict entries, when only the replica is full.</summary>
+/// <summary>Tests entries that fit on one member, but not on a smaller one that receives them.</summary>
 public sealed class FullReplicaTests
 {
     [Fact]
@@ -24,6 +27,49 @@ public sealed class FullReplicaTests
             stored.Entries.ShouldBeInRange(1, Count - 1);
             stored.UnstoredCopies.ShouldBe(Count - stored.Entries);
             owner.GetGroup().Statistics.Replicas.Skipped.ShouldBe(Count - stored.Entries);
+        });
+
+    [Theory]
+    [InlineData(EvictionScope.All)]
+    [InlineData(EvictionScope.None)]
+    public async Task Collection_TooLargeForTheReplica_IsCountedAndLoggedOnce(EvictionScope scope)
+    {
+        var log = new RecordedLog();
+        var group = new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, ReplicaCount = 1, EvictionScope = scope };
+        await using var cluster = new TestCluster { Groups = [group], LoggerFactory = log, MemoryBytes = 64 << 20 };
+        Member[] members = [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b")];
+        PinyonNode owner = cluster.Start("a", members);
+        cluster.MemoryBytes = 2 << 20;
+        PinyonNode replica = cluster.Start("b", members);
+        Script.Register(owner);
+
+        foreach (CacheKey key in TestCluster.KeysOf(owner, "a").Take(2))
+        {
+            (await owner.GetGroup(group.Name).RunAsync($"hash {key}; patch {key} {3 << 20}")).ShouldBe("Stored Stored");
+        }
+
+        replica.GetGroup(group.Name).Statistics.UnstoredCopies.ShouldBe(2);
+        replica.UnstoredCopyProblem.ShouldNotBeNull().ShouldContain("too large");
+        log.Events.Where(name => name.Contains("Copies", StringComparison.Ordinal)).ShouldBe(["47 CopiesTooLarge"]);
+    }
+
+    [Fact]
+    public void Entry_TooLargeForTheMemberThatItMigratesTo_IsCounted() => VirtualCluster.Run(
+        1,
+        pinyon => pinyon.Configure(options => options.MemoryBytes = 64 << 20),
+        async cluster =>
+        {
+            CacheKey[] keys = [.. GroupCluster.CreateKeys(10)];
+            var value = new CacheValue(new byte[3 << 20]);
+            foreach (CacheKey key in keys) await cluster.Nodes[0].GetGroup().SetAsync(key, value);
+
+            VirtualNode small =
+                await cluster.AddAsync(pinyon => pinyon.Configure(options => options.MemoryBytes = 2 << 20));
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
+
+            int moved = keys.Count(key => cluster.GetOwner(key) == small);
+            moved.ShouldBeGreaterThan(0);
+            small.GetGroup().Statistics.UnstoredCopies.ShouldBe(moved);
         });
 
     private static void Configure(PinyonBuilder pinyon, long memoryBytes) => pinyon

@@ -39,6 +39,22 @@ public sealed class PatchReplicationTests
         });
 
     [Theory]
+    [InlineData(1_300_000, false)]
+    [InlineData(PeerPatchChain.MaxBytes - 100, false)]
+    [InlineData(PeerPatchChain.MaxBytes, true)]
+    public void Change_OfMegabytes_IsSentAsAPatchIfItFitsInAMessage(int length, bool sendsValue) => Run(
+        ReplicaCluster.Group,
+        length: 10_000_000,
+        async () =>
+        {
+            await ChangeAsync($"write pine 1 {new string('a', length)}");
+            await ChangeAsync($"write pine 2 {new string('b', length)}");
+
+            await AssertReplicatedAsync(_cluster.Replica);
+            (_sentBytes > 2 * (length + MaxChangeBytes)).ShouldBe(sendsValue);
+        });
+
+    [Theory]
     [InlineData(true)]
     [InlineData(false)]
     public void Patches_OfConcurrentWritersThatArriveOutOfOrder_NeverSendTheValue(bool waits) => Run(

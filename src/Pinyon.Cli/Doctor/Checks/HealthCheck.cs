@@ -47,7 +47,7 @@ internal static class HealthCheck
         "ring_mismatch" => MemberListCheck.Fix,
         "missing_replicas" => "Start the members that are down, and stop no other member until the replicas are back.",
         "groups" => "Give all members the same group settings, and restart the members that have old ones.",
-        "unstored_copies" => "Add members or raise their --memory, and write the lost entries again.",
+        "unstored_copies" => "Raise --memory, or add members if they are full, and write the lost entries again.",
         "full_group" => "Delete keys, add members or raise their --memory, or change --eviction-scope.",
         _ => "See the log of the affected members.",
     };
