@@ -16,6 +16,8 @@ internal struct CopyEstimate(ITransactionView view)
 {
     private const int TypicalItemBytes = 32;
 
+    private const int MaxFewItems = 16;
+
     /// <summary>The factor by which the framing of a reply makes short items longer than their stored form.</summary>
     private const int FramingFactor = 2;
 
@@ -23,6 +25,10 @@ internal struct CopyEstimate(ITransactionView view)
     private Dictionary<ulong, long>? _writtenLengths;
 
     public long Bytes { get; private set; }
+
+    /// <summary>Returns whether a command returns so few items that it needs no estimate if it runs alone.</summary>
+    public static bool ReturnsFewItems(DataCommand command, CommandArguments arguments) =>
+        command.ReturnedItems?.Invoke(arguments) is >= -MaxFewItems and <= MaxFewItems;
 
     /// <summary>Adds the next command of the transaction.</summary>
     /// <param name="command">The command's row.</param>

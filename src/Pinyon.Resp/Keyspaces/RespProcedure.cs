@@ -72,7 +72,8 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Coll
         if (!transaction.TryBegin()) return false;
 
         var copies = new CopyEstimate(transaction);
-        if (command.CopiesValues(arguments)) copies.Add(command, arguments, isLast: true);
+        bool copiesLittle = !command.CopiesValues(arguments) || CopyEstimate.ReturnsFewItems(command, arguments);
+        if (!copiesLittle) copies.Add(command, arguments, isLast: true);
         if (copies.Bytes > CommandMemory.UnreservedBytes) return false;
 
         int start = reply.Length;

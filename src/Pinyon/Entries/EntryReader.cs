@@ -171,7 +171,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         Read(key, NoValue, isAccess: true, out metadata);
 
     /// <summary>Looks up a key like <see cref="Touch"/>, and copies the start of its value in the same step.</summary>
-    /// <param name="key">The key to look up.</param>
+    /// <param name="key">The key to look up, whose lock the caller must hold.</param>
     /// <param name="buffer">Receives the first stored bytes. It must have room for the longest prefix.</param>
     /// <param name="metadata">The entry's expiration times and tags, which do not refer to the buffer.</param>
     /// <param name="start">The part of the buffer that has the first bytes of the value.</param>
@@ -180,7 +180,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     {
         long now = time.Now;
         var sink = new BufferSink(buffer);
-        if (ReadStore(key.StoreKey, now, ref sink) is not ReadStatus.Found)
+        if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found)
         {
             metadata = default;
             start = default;

@@ -20,9 +20,9 @@ internal struct DeclaredKey(CacheKey key)
     /// <summary>Whether a write has done more than remove a key that was already missing.</summary>
     public bool HasChanged { get; set; }
 
-    /// <summary>The version from which the transaction has last copied a range, or 0.</summary>
-    public ulong CopiedVersion { get; set; }
-
-    /// <summary>The length of the entry's prefix in <see cref="CopiedVersion"/>.</summary>
-    public int PrefixLength { get; set; }
+    /// <summary>
+    /// The version that the transaction has last read, or 0, and the length of its prefix. A range of that version can
+    /// be copied without looking up the prefix again.
+    /// </summary>
+    public (ulong Version, int PrefixLength) Located { get; set; }
 }

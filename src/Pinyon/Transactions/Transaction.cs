@@ -130,8 +130,13 @@ internal sealed class Transaction : ITransactionView, IDisposable
         TryConvert(Entries.Reader.Peek(GetKey(key).Key, out EntryMetadata metadata), metadata, out entry);
 
     /// <inheritdoc/>
-    public bool TryTouch(ReadOnlySpan<byte> key, out TransactionEntry entry) =>
-        TryConvert(Entries.Reader.Touch(GetKey(key).Key, out EntryMetadata metadata), metadata, out entry);
+    public bool TryTouch(ReadOnlySpan<byte> key, out TransactionEntry entry)
+    {
+        ref DeclaredKey declared = ref GetKey(key);
+        bool exists = TryConvert(Entries.Reader.Touch(declared.Key, out EntryMetadata metadata), metadata, out entry);
+        declared.Located = (entry.Version, metadata.PrefixLength);
+        return exists;
+    }
 
     /// <inheritdoc/>
     public bool TryRead(
@@ -142,10 +147,11 @@ internal sealed class Transaction : ITransactionView, IDisposable
         int maxLength = int.MaxValue)
     {
         ArgumentOutOfRangeException.ThrowIfNegative(offset);
-        ref readonly CacheKey declared = ref GetKey(key).Key;
+        ref DeclaredKey declared = ref GetKey(key);
         EntryReader reader = Entries.Reader;
-        while (TryConvert(reader.ReadStart(declared, _startBuffer, out var metadata, out value), metadata, out entry))
+        while (TryConvert(reader.ReadStart(declared.Key, _startBuffer, out var found, out value), found, out entry))
         {
+            declared.Located = (entry.Version, found.PrefixLength);
             int length = (int)Math.Clamp(entry.Length - offset, 0, maxLength);
             if (length == 0 || offset + length <= value.Length)
             {
@@ -154,7 +160,7 @@ internal sealed class Transaction : ITransactionView, IDisposable
             }
 
             Span<byte> range = GetReadBuffer(length);
-            if (!reader.TryReadRange(declared, entry.Version, metadata.PrefixLength + offset, range)) continue;
+            if (!reader.TryReadRange(declared.Key, entry.Version, found.PrefixLength + offset, range)) continue;
             value = range;
             return true;
         }
@@ -169,14 +175,13 @@ internal sealed class Transaction : ITransactionView, IDisposable
         if (destination.IsEmpty) return true;
         ref DeclaredKey declared = ref GetKey(key);
         if (version == 0) return false;
-        if (declared.CopiedVersion != version)
+        if (declared.Located.Version != version)
         {
             if (Entries.Reader.Peek(declared.Key, out EntryMetadata metadata).VisibleVersion != version) return false;
-            declared.CopiedVersion = version;
-            declared.PrefixLength = metadata.PrefixLength;
+            declared.Located = (version, metadata.PrefixLength);
         }
 
-        return Entries.Reader.TryReadRange(declared.Key, version, declared.PrefixLength + offset, destination);
+        return Entries.Reader.TryReadRange(declared.Key, version, declared.Located.PrefixLength + offset, destination);
     }
 
     /// <inheritdoc/>
