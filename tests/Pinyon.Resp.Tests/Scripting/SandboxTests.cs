@@ -165,6 +165,25 @@ public sealed class SandboxTests
     });
 
     [Fact]
+    public void AbandonedScript_LeavesNothingForTheNextOne() => RespCluster.Run(
+        1,
+        async cluster =>
+        {
+            const string Change = "redis.setresp(3) cjson.encode_max_depth(1) math.randomseed(1) while 1 do end";
+            const string Look = "return {cjson.encode({{1}}), type(redis.call('get', KEYS[1]))}";
+            TestClient client = cluster.Connect();
+            HashSet<string> numbers = [];
+            for (int i = 0; i < 3; i++)
+            {
+                (await client.CallAsync("EVAL", Change, 0)).ShouldContain(Timeout);
+                numbers.Add(await client.CallAsync("EVAL", "return tostring(math.random())", 0)).ShouldBeTrue();
+                (await client.CallAsync("EVAL", Change, 0)).ShouldContain(Timeout);
+                (await client.CallAsync("EVAL", Look, 1, "k")).ShouldBe("[[[1]], boolean]");
+            }
+        },
+        options: Limits);
+
+    [Fact]
     public void HugeReply_ThatTheClientDoesNotRead_CountsAgainstTheBuffers() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();

@@ -65,6 +65,9 @@ internal static unsafe partial class LuaApi
     public static partial void lua_pushvalue(nint state, int index);
 
     [LibraryImport(Library), SuppressGCTransition]
+    public static partial void lua_copy(nint state, int from, int to);
+
+    [LibraryImport(Library), SuppressGCTransition]
     public static partial void lua_xmove(nint from, nint to, int count);
 
     [LibraryImport(Library), SuppressGCTransition]

@@ -62,7 +62,8 @@ internal sealed unsafe class LuaState : IDisposable
     private bool _isInterrupted;
     private bool _hasRefusedTable;
     private bool _isBufferNext;
-    private bool _isIdle = true;
+    private bool _isSuspended;
+    private bool _hasFailed;
     private long _sliceStart;
     private long _instructions;
     private int _hookInterval;
@@ -98,7 +99,7 @@ internal sealed unsafe class LuaState : IDisposable
     public static bool IsAvailable => Library != 0;
 
     /// <summary>The coroutine, whose stack holds a command's arguments or the script's result.</summary>
-    public nint Thread { get; }
+    public nint Thread { get; private set; }
 
     /// <summary>The number of values that the script has yielded or returned.</summary>
     public int ValueCount { get; private set; }
@@ -106,8 +107,8 @@ internal sealed unsafe class LuaState : IDisposable
     /// <summary>Whether the values that the host has pushed exceed the memory limit.</summary>
     public bool IsOverdrawn => _usedBytes > UnreservedBytes + _reservedBytes;
 
-    /// <summary>Whether the last script has ended normally and has left little memory in use.</summary>
-    public bool IsReusable => _isIdle && !_isInterrupted && _reservedBytes == 0 && !IsOverdrawn;
+    /// <summary>Whether the last script has ended or yielded, and has left little memory in use.</summary>
+    public bool IsReusable => !_hasFailed && !_isInterrupted && _reservedBytes == 0 && !IsOverdrawn;
 
     public bool HasInstructionsLeft => _instructions < SliceInstructions;
 
@@ -126,6 +127,7 @@ internal sealed unsafe class LuaState : IDisposable
     {
         _isBrief = isBrief;
         _longestString = 0;
+        if (_isSuspended) ReplaceThread();
         lua_settop(Thread, 0);
         lua_pushvalue(_main, RunnerIndex);
         if (lua_rawgeti(_main, ScriptsIndex, script.Id) == 0)
@@ -157,18 +159,18 @@ internal sealed unsafe class LuaState : IDisposable
     /// <exception cref="ScriptException">The script has failed in a way that it cannot catch.</exception>
     public LuaStep Resume(int valueCount)
     {
-        _isIdle = false;
         if (IsOverdrawn || _isInterrupted) throw ScriptException.OutOfMemory();
         _isRunningLua = true;
         int status = lua_resume(Thread, 0, valueCount, out int results);
         _isRunningLua = false;
+        _isSuspended = status == Yielded;
+        _hasFailed = status is not (0 or Yielded);
         ValueCount = results;
         if (_hasRefusedTable) throw ScriptException.TableTooLarge();
         if (_isInterrupted) throw new ScriptException("ERR Script killed: a metamethod ran for too long");
-        if (status == Yielded) return results == 0 ? LuaStep.Paused : LuaStep.Called;
-        if (status != 0) throw ScriptException.OutOfMemory();
-        _isIdle = true;
-        return LuaStep.Ended;
+        if (_hasFailed) throw ScriptException.OutOfMemory();
+        if (!_isSuspended) return LuaStep.Ended;
+        return results == 0 ? LuaStep.Paused : LuaStep.Called;
     }
 
     public void Dispose()
@@ -286,6 +288,16 @@ internal sealed unsafe class LuaState : IDisposable
         _hasRefusedTable = true;
         Interrupt();
         return true;
+    }
+
+    // Leaves the coroutine of an abandoned script to Lua's garbage collector. The old coroutine must stay on the stack
+    // while the new one is allocated, because the allocator can set its hook.
+    private void ReplaceThread()
+    {
+        Thread = lua_newthread(_main);
+        lua_copy(_main, -1, -2);
+        lua_settop(_main, -2);
+        _isSuspended = false;
     }
 
     private bool TryReserve(long bytes)

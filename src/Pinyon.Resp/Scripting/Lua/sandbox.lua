@@ -490,11 +490,12 @@ local function record_line(problem)
     return problem
 end
 
--- Returns the script's result, or an error message and the line of the error.
+-- Returns the script's result, or an error message and the line of the error. The host may have abandoned the previous
+-- script at any instruction, so all shared state is reset at the start.
 return function(script, keys, arguments)
     if seed then math.randomseed(seed) end
     reset_cjson()
-    globals.KEYS, globals.ARGV, protocol, error_line, seed = keys, arguments, 2, 0, nil
+    globals.KEYS, globals.ARGV, protocol, error_line, seed, right_operand = keys, arguments, 2, 0, nil, nil
     local succeeded, result = xpcall(script, record_line, environment, joiner)
     globals.KEYS, globals.ARGV, right_operand = false, false, nil
     if succeeded then return result end
