@@ -27,6 +27,10 @@ internal static class TransactionResults
         return (int)Math.Min(bytes + (bytes / 8), maxBytes);
     }
 
+    /// <summary>Whether this node or an owner has refused to copy values because of their size.</summary>
+    public static bool IsCopyLimit(CacheException failure) =>
+        failure.Message.Contains(SnapshotProcedures.CopyLimit, StringComparison.Ordinal);
+
     /// <summary>Returns the result of a procedure.</summary>
     /// <exception cref="CacheException">The procedure did not run, or its result was lost.</exception>
     public static ReadOnlyMemory<byte> GetValue(in PeerResult result) => result.Status switch

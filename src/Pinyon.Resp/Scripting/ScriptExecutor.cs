@@ -7,7 +7,6 @@ using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting.Lua;
 using Pinyon.Resp.Tracking;
 using Pinyon.Transactions;
-using Pinyon.Transactions.Snapshots;
 
 namespace Pinyon.Resp.Scripting;
 
@@ -139,8 +138,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         {
             throw new ScriptException(SnapshotFull);
         }
-        catch (CacheException failure)
-            when (failure.Message.Contains(SnapshotProcedures.CopyLimit, StringComparison.Ordinal))
+        catch (CacheException failure) when (TransactionResults.IsCopyLimit(failure))
         {
             throw new ScriptException(SnapshotTooLarge);
         }
