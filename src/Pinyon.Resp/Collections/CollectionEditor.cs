@@ -84,7 +84,7 @@ internal sealed class CollectionEditor : IDisposable
     /// <summary>The maximum length of a collection that is written from one buffer.</summary>
     private int MaxBufferLength => _keyspace.MaxValueLength - AttributeBytes;
 
-    /// <summary>The most bytes in use with which rewriting a sparse collection cannot make its command fail.</summary>
+    /// <summary>A sparse collection is compacted only up to these used bytes, where no limit can fail it.</summary>
     private long MaxCompactedLength => Math.Min(
         Math.Min(_keyspace.View.MaxRewrittenLength, MaxBufferLength / 2), Heap.Budget.MaxBytes / CompactionDivisor);
 

@@ -18,7 +18,7 @@ internal sealed class CollectionBudget(long maxBytes)
 
     public long MaxBytes => maxBytes;
 
-    /// <summary>The memory that an open collection may use without entering the budget.</summary>
+    /// <summary>The heap memory that a command may use for one collection before it must call Enter.</summary>
     public long UncountedBytes { get; } = maxBytes / UncountedDivisor;
 
     /// <summary>Blocks until no other thread uses the budget. A thread enters once for each large collection.</summary>

@@ -28,23 +28,20 @@ internal sealed class SnapshotClient(CacheGroup group, RespSession session)
     /// <summary>Whether all slots are read and written in one transaction, which needs one owner.</summary>
     public bool UsesOneTransaction { get; init; }
 
-    /// <summary>Whether the last read returned nothing, because one transaction cannot reach all keys.</summary>
-    public bool HasFoundSeveralOwners { get; private set; }
-
     public CommandMemory Memory => session.Memory;
 
     /// <summary>Returns one snapshot for each distinct key. Reserves memory for large values first.</summary>
     /// <param name="keys">The keys to read.</param>
     /// <param name="valueKeys">The keys whose values are needed, and not only their metadata.</param>
+    /// <returns>Null if <see cref="UsesOneTransaction"/> is set and the keys have several owners.</returns>
     /// <exception cref="CacheException">A key could not be read.</exception>
-    public async Task<KeySnapshot[]> ReadAsync(IEnumerable<CacheKey> keys, ICollection<CacheKey> valueKeys)
+    public async Task<KeySnapshot[]?> ReadAsync(IEnumerable<CacheKey> keys, ICollection<CacheKey> valueKeys)
     {
         KeySnapshot[][] slots = GroupBySlot(keys.Distinct().Select(static key => new KeySnapshot(key)));
         while (true)
         {
             PeerResult[] results = await CallAsync(GetProcedure, TransactionKind.ReadOnly, slots);
-            HasFoundSeveralOwners = UsesOneTransaction && results is [{ Status: PeerStatus.SeveralOwners }];
-            if (HasFoundSeveralOwners) return [];
+            if (UsesOneTransaction && results is [{ Status: PeerStatus.SeveralOwners }]) return null;
 
             if (!Array.Exists(results, static result => result.Status is PeerStatus.NeedsMemory))
             {
@@ -142,9 +139,13 @@ internal sealed class SnapshotClient(CacheGroup group, RespSession session)
         return Array.ConvertAll(outcomes, static outcome => outcome.Error is { } error ? throw error : outcome.Result);
     }
 
-    private KeySnapshot[] Decode(KeySnapshot[] requested, PeerResult result) =>
-        SnapshotCodec.TryDecode(TransactionResults.GetValue(result), _clock, out KeySnapshot[]? snapshots)
-        && snapshots.Select(static each => each.Key).SequenceEqual(requested.Select(static each => each.Key))
-            ? snapshots
-            : throw new CacheException(CacheFailure.InvalidReply, "The key's owner sent an invalid snapshot.");
+    private KeySnapshot[] Decode(KeySnapshot[] requested, PeerResult result)
+    {
+        ReadOnlyMemory<byte> encoded = TransactionResults.GetValue(result);
+        if (encoded.IsEmpty) throw TransactionResults.CreateCopyLimitError();
+        return SnapshotCodec.TryDecode(encoded, _clock, out KeySnapshot[]? snapshots)
+            && snapshots.Select(static each => each.Key).SequenceEqual(requested.Select(static each => each.Key))
+                ? snapshots
+                : throw new CacheException(CacheFailure.InvalidReply, "The key's owner sent an invalid snapshot.");
+    }
 }

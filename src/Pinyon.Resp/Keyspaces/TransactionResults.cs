@@ -1,5 +1,4 @@
 using Pinyon.Messages;
-using Pinyon.Transactions.Snapshots;
 
 namespace Pinyon.Resp.Keyspaces;
 
@@ -17,19 +16,15 @@ internal static class TransactionResults
     public static int GetNeededBytes(CacheGroup group, long neededBytes, long allowedBytes)
     {
         int maxBytes = group.TransactionHost.MaxResultLength;
-        if (neededBytes > maxBytes || allowedBytes >= maxBytes)
-        {
-            throw new CacheException(CacheFailure.TooLarge,
-                $"{SnapshotProcedures.CopyLimit} {maxBytes} bytes of values.");
-        }
+        if (neededBytes > maxBytes || allowedBytes >= maxBytes) throw CreateCopyLimitError();
 
         long bytes = Math.Max(neededBytes, allowedBytes);
         return (int)Math.Min(bytes + (bytes / 8), maxBytes);
     }
 
-    /// <summary>Whether this node or an owner has refused to copy values because of their size.</summary>
-    public static bool IsCopyLimit(CacheException failure) =>
-        failure.Message.Contains(SnapshotProcedures.CopyLimit, StringComparison.Ordinal);
+    /// <summary>Returns the error for values that this node or their owner refuses to copy.</summary>
+    public static CacheException CreateCopyLimitError() => new(
+        CacheFailure.TooLarge, "The values are too large for one command to copy. Use fewer or smaller values.");
 
     /// <summary>Returns the result of a procedure.</summary>
     /// <exception cref="CacheException">The procedure did not run, or its result was lost.</exception>

@@ -3,6 +3,7 @@ using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting.Lua;
+using Pinyon.Timing;
 
 namespace Pinyon.Resp.Scripting;
 
@@ -34,7 +35,7 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
     public BufferBudget Memory { get; } = new(server.Options.MaxScriptBytes);
 
     /// <summary>The permits of the scripts that <see cref="MaxRunning"/> counts.</summary>
-    public SemaphoreSlim Permits { get; } = new(MaxRunning);
+    public FifoLimiter Permits { get; } = new(MaxRunning);
 
     /// <summary>The number of commands that scripts have sent separately, and therefore not atomically.</summary>
     public long RoutedCalls => Interlocked.Read(ref _routedCalls);
@@ -48,25 +49,12 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
     /// <exception cref="CacheException">No permit became free in time.</exception>
     public async ValueTask TakePermitAsync(TimeSpan timeout)
     {
-        Task taken = TakeAsync();
-        try
-        {
-            await taken.WaitAsync(timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero, server.Time);
-        }
-        catch (TimeoutException)
-        {
-            _ = GiveBackAsync();
-            throw new CacheException(CacheFailure.Busy, "The node is busy with long scripts. Nothing was written.");
-        }
-
-        // A semaphore's own timeouts leave the node's clock and its synchronization context.
-        async Task TakeAsync() => await Permits.WaitAsync(CancellationToken.None);
-
-        async Task GiveBackAsync()
-        {
-            await taken;
-            Permits.Release();
-        }
+        var granted = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var waiter = new LinkedListNode<Action>(granted.SetResult);
+        Permits.Acquire(waiter);
+        if (timeout > TimeSpan.Zero) await granted.Task.CompletesWithinAsync(timeout, server.Time, default);
+        if (!Permits.TryCancelWait(waiter)) return;
+        throw new CacheException(CacheFailure.Busy, "The node is busy with long scripts. Nothing was written.");
     }
 
     /// <summary>

@@ -23,7 +23,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
     /// <summary>A script's changes to a snapshot may use one part in this many of the memory for scripts.</summary>
     private const int SnapshotsPerBudget = 4;
 
-    /// <summary>How often the first attempt is repeated if only the clock has ended it.</summary>
+    /// <summary>How often a short script starts again after the operating system has preempted it.</summary>
     private const int MaxRepeats = 3;
 
     private const string SnapshotTooLarge =
@@ -131,14 +131,14 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
                 call.Kind,
                 call.Keys,
                 call.Keys.ToHashSet(),
-                snapshot => client.HasFoundSeveralOwners ? default : RunSlicesAsync(view = snapshot),
+                snapshot => RunSlicesAsync(view = snapshot),
                 _engine.Observer);
         }
         catch (BufferLimitException) when (view is { IsFull: true })
         {
             throw new ScriptException(SnapshotFull);
         }
-        catch (CacheException failure) when (TransactionResults.IsCopyLimit(failure))
+        catch (CacheException failure) when (view is null && failure.Failure is CacheFailure.TooLarge)
         {
             throw new ScriptException(SnapshotTooLarge);
         }

@@ -1,3 +1,5 @@
+using Pinyon.Timing;
+
 namespace Pinyon.Loading;
 
 /// <summary>
@@ -18,7 +20,7 @@ internal sealed class LoaderInvocation
     // such a load.
 
     private readonly LoaderInvoker _loader;
-    private readonly LoadLimiter _limiter;
+    private readonly FifoLimiter _limiter;
     private readonly TimeProvider _time;
     private readonly bool _isRefresh;
     private readonly Action<LoaderInvocation, LoadResult[]> _onCompleted;
@@ -47,7 +49,7 @@ internal sealed class LoaderInvocation
     /// </param>
     public LoaderInvocation(
         LoaderInvoker loader,
-        LoadLimiter limiter,
+        FifoLimiter limiter,
         TimeProvider time,
         IReadOnlyList<Flight> flights,
         bool isRefresh,

@@ -44,7 +44,7 @@ internal sealed class ReadThroughLoader(
     public const int MaxQueuedRefreshes = 1_024;
 
     private readonly LoaderInvoker _loader = new(options, failures, tasks);
-    private readonly LoadLimiter _limiter = new(options.MaxConcurrentLoads);
+    private readonly FifoLimiter _limiter = new(options.MaxConcurrentLoads);
     private readonly ConcurrentDictionary<LoaderInvocation, bool> _invocations = new();
     private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private int _isStopped;

@@ -1,13 +1,14 @@
-namespace Pinyon.Loading;
+namespace Pinyon.Timing;
 
-/// <summary>Limits the number of concurrent loader invocations. Further invocations wait in a FIFO queue.</summary>
-internal sealed class LoadLimiter(int limit)
+/// <summary>Limits the number of concurrent operations. Further operations wait in a FIFO queue.</summary>
+/// <remarks>Unlike a semaphore, it never moves a waiter to the thread pool, and so works in virtual time.</remarks>
+internal sealed class FifoLimiter(int limit)
 {
     private readonly Lock _lock = new();
     private readonly LinkedList<Action> _queue = [];
     private int _activeCount;
 
-    /// <summary>The number of invocations that wait for a permit. It is read without the lock, and may lag.</summary>
+    /// <summary>The number of operations that wait for a permit. It is read without the lock, and may lag.</summary>
     public int QueueLength => _queue.Count;
 
     /// <summary>

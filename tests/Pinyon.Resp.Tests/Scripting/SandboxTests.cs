@@ -17,6 +17,7 @@ public sealed class SandboxTests
     // The expected replies are those of Redis 7.0.
     [Theory]
     [InlineData("return 3.99", ":3")]
+    [InlineData("return redis.REDIS_VERSION", RespServer.RedisVersion)]
     [InlineData("return false", "(nil)")]
     [InlineData("return {ok='fine'}", "fine")]
     [InlineData("return redis.error_reply('MY problem')", "-MY problem")]

@@ -1,5 +1,7 @@
 using Pinyon.Resp.Connections;
+using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting;
+using Pinyon.Timing;
 
 namespace Pinyon.Resp.Tests.Scripting;
 
@@ -99,11 +101,12 @@ public sealed class ScriptCommandTests
     public void LongScript_WithoutAPermit_GetsTryAgain() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();
-        SemaphoreSlim permits = TakeAllPermits(cluster.Servers[0]);
+        FifoLimiter permits = TakeAllPermits(cluster.Servers[0]);
 
         client.Send("EVAL", Delay, 1, "k");
         await cluster.Virtual.AdvanceAsync(RespOptions.DefaultScriptTimeout);
         (await client.ReadAsync()).ShouldStartWith("-TRYAGAIN The node is busy");
+        permits.QueueLength.ShouldBe(0);
 
         permits.Release();
         (await client.CallAsync("EVAL", Delay, 1, "k")).ShouldBe("(nil)");
@@ -195,6 +198,24 @@ public sealed class ScriptCommandTests
         options: new RespOptions { ScriptTimeout = TimeSpan.FromMilliseconds(10) });
 
     [Fact]
+    public void LockTable_FilledByACrashedHolder_GrantsLocksOnceTheyHaveExpired() => RespCluster.Run(1, async cluster =>
+    {
+        var timeout = TimeSpan.FromSeconds(1);
+        var table = new ScriptLockTable(cluster.Servers[0].Time, timeout);
+        var view = new SnapshotView(cluster.Virtual.Nodes[0].GetGroup(), [], 0, 0);
+        TryLock([.. Enumerable.Range(0, ScriptLockTable.MaxLocks).Select(static i => new CacheKey($"k{i}"))])
+            .ShouldBeTrue();
+        TryLock([new CacheKey("other")]).ShouldBeFalse();
+
+        await cluster.Virtual.AdvanceAsync(ScriptLockTable.TimeoutsPerLock * timeout);
+
+        TryLock([new CacheKey("other")]).ShouldBeTrue();
+
+        bool TryLock(CacheKey[] keys) =>
+            !table.Receive(view, ScriptLockTable.CreateRequest(Guid.NewGuid(), TimeSpan.FromHours(1), keys)).IsEmpty;
+    });
+
+    [Fact]
     public void Eval_OnCollections_SeesItsOwnPatches() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();
@@ -269,10 +290,10 @@ public sealed class ScriptCommandTests
                 "own", RespPermissions.Read | RespPermissions.Write, PinyonNodeOptions.DefaultGroup),
         });
 
-    private static SemaphoreSlim TakeAllPermits(RespServer server)
+    private static FifoLimiter TakeAllPermits(RespServer server)
     {
-        SemaphoreSlim permits = server.Features.GetRequired<ScriptEngine>().Permits;
-        for (int i = 0; i < ScriptEngine.MaxRunning; i++) permits.Wait(0).ShouldBeTrue();
+        FifoLimiter permits = server.Features.GetRequired<ScriptEngine>().Permits;
+        for (int i = 0; i < ScriptEngine.MaxRunning; i++) permits.Acquire(new LinkedListNode<Action>(() => { }));
         return permits;
     }
 

@@ -1,15 +1,15 @@
-using Pinyon.Loading;
+using Pinyon.Timing;
 
-namespace Pinyon.Tests.Loading;
+namespace Pinyon.Tests.Timing;
 
-public sealed class LoadLimiterTests
+public sealed class FifoLimiterTests
 {
     private readonly List<int> _inside = [];
 
     [Fact]
     public void Limiter_WithLimitedPermits_AdmitsWaitersInOrder()
     {
-        var limiter = new LoadLimiter(2);
+        var limiter = new FifoLimiter(2);
         LinkedListNode<Action>[] permits =
             [.. Enumerable.Range(0, 6).Select(i => new LinkedListNode<Action>(() => _inside.Add(i)))];
         Array.ForEach(permits, limiter.Acquire);

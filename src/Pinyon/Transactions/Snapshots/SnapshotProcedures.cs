@@ -9,13 +9,11 @@ namespace Pinyon.Transactions.Snapshots;
 /// </summary>
 /// <remarks>
 /// The argument of every procedure is a list of snapshots in <see cref="SnapshotCodec"/> format. The result of a read
-/// is that list, filled in. The result of a write is one byte with a <see cref="WriteStatus"/>.
+/// is that list, filled in, or nothing if the values exceed <see cref="ITransactionView.MaxResultLength"/>. The result
+/// of a write is one byte with a <see cref="WriteStatus"/>.
 /// </remarks>
 internal static class SnapshotProcedures
 {
-    /// <summary>The start of the error for values that are too large for a snapshot.</summary>
-    public const string CopyLimit = "The command can copy at most";
-
     /// <summary>Reads entries without their values, and does not count as an access.</summary>
     public const string ReadMetadata = "peek";
 
@@ -47,12 +45,7 @@ internal static class SnapshotProcedures
             bytes += entry.Attributes.Tags.Length + (readsValues ? entry.Length : 0);
         }
 
-        if (bytes > view.MaxResultLength)
-        {
-            throw new CacheException(CacheFailure.TooLarge, $"{CopyLimit} {view.MaxResultLength} bytes of values.");
-        }
-
-        if (!view.MayCopy(bytes)) return default;
+        if (bytes > view.MaxResultLength || !view.MayCopy(bytes)) return default;
         foreach (KeySnapshot snapshot in snapshots) Fill(view, snapshot, readsValues);
         return SnapshotCodec.Encode(snapshots, clock, valuesOfChangesOnly: false);
     }
