@@ -33,7 +33,7 @@ public sealed partial class NameTests
         "FullyQualifiedName", "Unit_Condition_Outcome", "Allow", "KiB",
 
         // Redis and its clients
-        "Errorstats", "avg_ttl", "execute_command", "set_many",
+        "Errorstats", "RedisCache", "avg_ttl", "execute_command", "set_many",
 
         // gRPC
         "Google.Protobuf", "Grpc.AspNetCore", "Grpc.Net.Client", "Grpc.Tools", "doc/PROTOCOL-HTTP2.md",
