@@ -43,13 +43,15 @@ internal static class LoadsOnceRule
         List<Operation> returns = [.. changes.SelectMany(each => Enumerable.Repeat(each, each.Excuse.FallbackReloads))];
         foreach ((Operation first, Operation second) in loads.Zip(loads.Skip(1)))
         {
+            // The owner's load can come before, between or after the two loads of the fallback node.
+            Operation? own = loads.LastOrDefault(
+                load => load.Client == second.Client && load.Start.Order < second.Start.Order);
+            if (own is not null && TryRemove(returns, each => own.Overlaps(each) && second.Overlaps(each))) continue;
             if (TryRemove(losses, each => each.Start.Order < second.End.Order && each.End.Order > first.Start.Order))
             {
                 continue;
             }
 
-            bool isSameNode = first.Client == second.Client;
-            if (isSameNode && TryRemove(returns, each => first.Overlaps(each) && second.Overlaps(each))) continue;
             throw new RuleException($"'{key}' was loaded too often.", TimeDiagram.Draw([.. loads, .. changes]));
         }
     }
