@@ -136,22 +136,33 @@ public sealed class DotNetFrameworkTests(SharedClusters clusters) : IAsyncDispos
     {
         (IFusionCache first, IFusionCache other) = StartInstances<IFusionCache>(AddFusionCache);
         var started = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        Task<string> loading = first.GetOrSetAsync<string>(_key, LoadSlowlyAsync, token: Cancellation).AsTask();
+        var loaded = new TaskCompletionSource<string>(TaskCreationOptions.RunContinuationsAsynchronously);
+        Task<string> loading = first.GetOrSetAsync<string>(_key, LoadAsync, token: Cancellation).AsTask();
         await Task.WhenAny(started.Task, loading);
+        ConfigurationOptions admin = clusters.ThreeNodes.GetOptions(clusters.ThreeNodes.LastNode);
+        admin.AllowAdmin = true;
+        IServer othersNode = Connect(admin).GetServers()[0];
+        string? setStatistics = await GetSetStatisticsAsync();
 
+        // Each attempt to take the lock is a SET command.
         Task<string> waiting = other.GetOrSetAsync(_key, _ => Task.FromResult("second"), token: Cancellation).AsTask();
+        await Wait.UntilAsync(async () => await GetSetStatisticsAsync() != setStatistics);
+        loaded.SetResult("first");
 
         (await loading).ShouldBe("first");
 
         // A lock that is not released expires after 30 seconds.
         (await waiting.WaitAsync(TimeSpan.FromSeconds(20), TimeProvider.System, Cancellation)).ShouldBe("first");
 
-        async Task<string> LoadSlowlyAsync(CancellationToken token)
+        Task<string> LoadAsync(CancellationToken token)
         {
             started.SetResult();
-            await Task.Delay(TimeSpan.FromSeconds(2), TimeProvider.System, token);
-            return "first";
+            return loaded.Task.WaitAsync(token);
         }
+
+        async Task<string?> GetSetStatisticsAsync() => (await othersNode.InfoAsync("commandstats"))
+            .SelectMany(static section => section)
+            .FirstOrDefault(static line => line.Key is "cmdstat_set").Value;
     }
 
     public async ValueTask DisposeAsync()
