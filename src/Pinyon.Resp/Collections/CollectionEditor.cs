@@ -84,7 +84,10 @@ internal sealed class CollectionEditor : IDisposable
     /// <summary>The maximum length of a collection that is written from one buffer.</summary>
     private int MaxBufferLength => _keyspace.MaxValueLength - AttributeBytes;
 
-    /// <summary>A sparse collection is compacted only up to these used bytes, where no limit can fail it.</summary>
+    /// <summary>
+    /// The most used bytes that a sparse collection can have and still be compacted. Compaction rewrites the whole
+    /// value, so a larger collection could exceed a memory limit and fail the command that removes its members.
+    /// </summary>
     private long MaxCompactedLength => Math.Min(
         Math.Min(_keyspace.View.MaxRewrittenLength, MaxBufferLength / 2), Heap.Budget.MaxBytes / CompactionDivisor);
 

@@ -9,8 +9,8 @@ namespace Pinyon.Transactions.Snapshots;
 /// </summary>
 /// <remarks>
 /// The argument of every procedure is a list of snapshots in <see cref="SnapshotCodec"/> format. The result of a read
-/// is that list, filled in, or nothing if the values exceed <see cref="ITransactionView.MaxResultLength"/>. The result
-/// of a write is one byte with a <see cref="WriteStatus"/>.
+/// is that list, filled in. The result is empty if the values exceed <see cref="ITransactionView.MaxResultLength"/>.
+/// The result of a write is one byte with a <see cref="WriteStatus"/>.
 /// </remarks>
 internal static class SnapshotProcedures
 {
