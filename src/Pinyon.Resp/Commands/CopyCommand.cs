@@ -74,7 +74,7 @@ internal static class CopyCommand
 
         PinyonNode node = session.Server.Node;
         var sources = new SnapshotClient(node.GetGroup(session.GroupName), session);
-        KeySnapshot source = (await sources.ReadAsync([keys[0]], valueKeys: [keys[0]]))![0];
+        KeySnapshot source = await sources.ReadAsync(keys[0], readsValue: true);
         bool isCopied = source.Entry is not null
             && await TryStoreAsync(session, node.GetGroup(targetGroup), keys[1], source, replaces);
         IKeyspaceObserver? observer = session.Server.Features.GetRequired<RespProcedure>().Observer;
@@ -87,7 +87,7 @@ internal static class CopyCommand
         RespSession session, CacheGroup group, CacheKey key, KeySnapshot source, bool replaces)
     {
         var targets = new SnapshotClient(group, session);
-        KeySnapshot target = replaces ? new KeySnapshot(key) : (await targets.ReadAsync([key], valueKeys: []))![0];
+        KeySnapshot target = replaces ? new KeySnapshot(key) : await targets.ReadAsync(key, readsValue: false);
         if (target.Entry is not null) return false;
 
         target.Entry = source.Entry;

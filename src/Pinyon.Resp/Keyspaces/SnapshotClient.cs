@@ -58,6 +58,11 @@ internal sealed class SnapshotClient(CacheGroup group, RespSession session)
             : SnapshotProcedures.ReadMetadata;
     }
 
+    /// <summary>Returns the snapshot of one key, with its value or only with its metadata.</summary>
+    /// <exception cref="CacheException">The key could not be read.</exception>
+    public async Task<KeySnapshot> ReadAsync(CacheKey key, bool readsValue) =>
+        (await ReadAsync([key], readsValue ? [key] : []))![0];
+
     /// <summary>Writes the changes in <paramref name="snapshots"/> to the keys' owners.</summary>
     /// <remarks>
     /// The first slot that receives a value is written alone, and only if none of its checked keys has changed. From
@@ -65,7 +70,10 @@ internal sealed class SnapshotClient(CacheGroup group, RespSession session)
     /// that write had come afterwards. Slots in which keys are only removed come last, so that a failure never loses
     /// the value of a renamed key.
     /// </remarks>
-    /// <returns>False if a key has changed since it was read, and nothing was written.</returns>
+    /// <returns>
+    /// False if nothing was written, because a key has changed since it was read, or because the keys of one
+    /// transaction have migrated to several owners.
+    /// </returns>
     /// <exception cref="CacheException">A write failed. Other slots may have been written.</exception>
     public async Task<bool> TryWriteAsync(TransactionKind kind, KeySnapshot[] snapshots)
     {
@@ -109,6 +117,8 @@ internal sealed class SnapshotClient(CacheGroup group, RespSession session)
     {
         foreach (PeerResult result in await CallAsync(_ => procedure, kind, slots))
         {
+            if (UsesOneTransaction && result.Status is PeerStatus.SeveralOwners) return false;
+
             switch (TransactionResults.GetValue(result).Span)
             {
                 case [(byte)WriteStatus.Stored]:
@@ -142,7 +152,7 @@ internal sealed class SnapshotClient(CacheGroup group, RespSession session)
     private KeySnapshot[] Decode(KeySnapshot[] requested, PeerResult result)
     {
         ReadOnlyMemory<byte> encoded = TransactionResults.GetValue(result);
-        if (encoded.IsEmpty) throw TransactionResults.CreateCopyLimitError();
+        if (encoded.IsEmpty) throw TransactionResults.CreateCopyLimitError(group);
         return SnapshotCodec.TryDecode(encoded, _clock, out KeySnapshot[]? snapshots)
             && snapshots.Select(static each => each.Key).SequenceEqual(requested.Select(static each => each.Key))
                 ? snapshots

@@ -33,7 +33,7 @@ internal sealed class SnapshotExecutor(UnixClock clock)
     /// <param name="valueKeys">The keys whose values the commands need, and not only their metadata.</param>
     /// <param name="run">Runs the commands on a view, reports their events to it, and returns their replies.</param>
     /// <param name="observer">Receives the events of the successful attempt, or null.</param>
-    /// <returns>Nothing if the client uses one transaction and the keys have several owners.</returns>
+    /// <returns>An empty result if the client uses one transaction and the keys have several owners.</returns>
     /// <exception cref="CacheException">A key could not be read or written, or all attempts conflicted.</exception>
     public async ValueTask<ReadOnlyMemory<byte>> RunAsync(
         SnapshotClient client,

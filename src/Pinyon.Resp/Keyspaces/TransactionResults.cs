@@ -16,15 +16,17 @@ internal static class TransactionResults
     public static int GetNeededBytes(CacheGroup group, long neededBytes, long allowedBytes)
     {
         int maxBytes = group.TransactionHost.MaxResultLength;
-        if (neededBytes > maxBytes || allowedBytes >= maxBytes) throw CreateCopyLimitError();
+        if (neededBytes > maxBytes || allowedBytes >= maxBytes) throw CreateCopyLimitError(group);
 
         long bytes = Math.Max(neededBytes, allowedBytes);
         return (int)Math.Min(bytes + (bytes / 8), maxBytes);
     }
 
     /// <summary>Returns the error for values that this node or their owner refuses to copy.</summary>
-    public static CacheException CreateCopyLimitError() => new(
-        CacheFailure.TooLarge, "The values are too large for one command to copy. Use fewer or smaller values.");
+    public static CacheException CreateCopyLimitError(CacheGroup group) => new(
+        CacheFailure.TooLarge,
+        $"The values are too large for one command to copy. The limit is {group.TransactionHost.MaxResultLength} "
+            + "bytes, or less if their owner has less memory. Use fewer or smaller values.");
 
     /// <summary>Returns the result of a procedure.</summary>
     /// <exception cref="CacheException">The procedure did not run, or its result was lost.</exception>

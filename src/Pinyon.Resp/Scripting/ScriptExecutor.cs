@@ -23,8 +23,11 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
     /// <summary>A script's changes to a snapshot may use one part in this many of the memory for scripts.</summary>
     private const int SnapshotsPerBudget = 4;
 
-    /// <summary>How often a short script starts again after the operating system has preempted it.</summary>
-    private const int MaxRepeats = 3;
+    /// <summary>
+    /// How often a script starts again at its keys' owner after its time ran out before its instructions did. The usual
+    /// cause is that the operating system has preempted the script.
+    /// </summary>
+    private const int MaxOwnerRetries = 3;
 
     private const string SnapshotTooLarge =
         "ERR The script is too long or too large to run at its keys' owner, and its declared values are too large to "
@@ -78,8 +81,8 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         // its kind of lock, or else all scripts on a busy key would keep forcing each other into step 2.
         ScriptProcedure procedure = _server.Features.GetRequired<ScriptProcedure>();
         (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) = await procedure.RunAsync(_group, call, command);
-        int repeats = 0;
-        while (outcome is ScriptOutcome.Locked || (outcome is ScriptOutcome.OutOfTime && repeats++ < MaxRepeats))
+        int retries = 0;
+        while (outcome is ScriptOutcome.Locked || (outcome is ScriptOutcome.OutOfTime && retries++ < MaxOwnerRetries))
         {
             if (outcome is ScriptOutcome.OutOfTime) await Task.Yield();
             else await ScriptLockClient.WaitToRetryAsync(_server.Time, _startedAt, _server.Options.ScriptTimeout);
@@ -101,7 +104,10 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
             // The waits do not count against the script's own time.
             _startedAt = _server.Time.GetTimestamp();
             await _locks.RenewAsync();
-            if (outcome is not ScriptOutcome.NeedsRouting && call.Keys.Length > 0)
+
+            // If routing is forbidden, the script must fail on the snapshot, where it has not yet written anything.
+            bool skipsSnapshot = outcome is ScriptOutcome.NeedsRouting && _engine.AllowsRouting;
+            if (!skipsSnapshot && call.Keys.Length > 0)
             {
                 reply = await RunOnSnapshotAsync();
                 if (!reply.IsEmpty) return reply;
@@ -118,8 +124,8 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         }
     }
 
-    // Returns nothing if the commands must be routed. Several owners cannot accept a snapshot's changes together, so a
-    // conflict at one of them would lose the script's writes there.
+    // Returns an empty reply if the commands must be routed. Several owners cannot accept a snapshot's changes
+    // together, so a conflict at one of them would lose the script's writes there.
     private async ValueTask<ReadOnlyMemory<byte>> RunOnSnapshotAsync()
     {
         var client = new SnapshotClient(_group, session) { UsesOneTransaction = true };
@@ -144,7 +150,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         }
     }
 
-    // Returns nothing, and discards the snapshot's changes, if a command cannot run on the snapshot.
+    // Returns an empty reply, and discards the snapshot's changes, if a command cannot run on the snapshot.
     private async ValueTask<ReadOnlyMemory<byte>> RunSlicesAsync(SnapshotView? snapshot)
     {
         using ScriptRun run = await _engine.RunInTurnAsync(

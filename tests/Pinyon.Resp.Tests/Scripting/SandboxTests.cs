@@ -1,4 +1,6 @@
 using Pinyon.Resp.Connections;
+using Pinyon.Resp.Scripting;
+using Pinyon.Resp.Scripting.Lua;
 
 namespace Pinyon.Resp.Tests.Scripting;
 
@@ -173,6 +175,8 @@ public sealed class SandboxTests
             const string Change = "redis.setresp(3) cjson.encode_max_depth(1) math.randomseed(1) while 1 do end";
             const string Look = "return {cjson.encode({{1}}), type(redis.call('get', KEYS[1]))}";
             TestClient client = cluster.Connect();
+            ScriptEngine engine = cluster.Servers[0].Features.GetRequired<ScriptEngine>();
+            LuaState interpreter = GetIdleInterpreter();
             HashSet<string> numbers = [];
             for (int i = 0; i < 3; i++)
             {
@@ -180,6 +184,15 @@ public sealed class SandboxTests
                 numbers.Add(await client.CallAsync("EVAL", "return tostring(math.random())", 0)).ShouldBeTrue();
                 (await client.CallAsync("EVAL", Change, 0)).ShouldContain(Timeout);
                 (await client.CallAsync("EVAL", Look, 1, "k")).ShouldBe("[[[1]], boolean]");
+            }
+
+            GetIdleInterpreter().ShouldBeSameAs(interpreter);
+
+            LuaState GetIdleInterpreter()
+            {
+                LuaState state = engine.Rent();
+                engine.Return(state);
+                return state;
             }
         },
         options: Limits);

@@ -15,6 +15,7 @@ public sealed class ScriptCommandTests
         EVAL return(redis.call('set',KEYS[1],ARGV[1],'EX',100)) 1 a 10 => OK
         EVAL return(redis.call('incrby',KEYS[1],10/2)) 1 a => :15
         EVAL redis.call('append',KEYS[1],'x');return(redis.call('get',KEYS[1])) 1 a => 15x
+        EVAL return(redis.call('decrby',KEYS[1],-tonumber(ARGV[1]))) 1 zero 0 => :0
         TTL a => :100
         EVAL redis.call('setrange',KEYS[1],0,'2');redis.call('expire',KEYS[1],7) 1 a => (nil)
         TTL a => :7
@@ -125,6 +126,30 @@ public sealed class ScriptCommandTests
         (await client.CallAsync("EVAL", Script, 1, cluster.KeyOwnedBy(1))).ShouldBe(":1");
         time.Stalls.ShouldBe(0);
     });
+
+    [Fact]
+    public void LongScript_WhoseSlotsMigrateApart_WritesOnce() => RespCluster.Run(
+        1,
+        async cluster =>
+        {
+            StallingTime? time = null;
+            cluster.WrapTime = inner => time = new StallingTime(inner);
+            TestClient client = cluster.Connect(await cluster.AddAsync());
+            string[] keys = [.. Enumerable.Range(0, 20).Select(i => cluster.KeyOwnedBy(0, $"k{i}-"))];
+            const string Script = "for _, key in ipairs(KEYS) do redis.call('incr', key) end " + Delay + "return 1";
+
+            time!.TimerDelay = TimeSpan.FromSeconds(30);
+            client.Send(["EVAL", Script, keys.Length, .. keys]);
+            (await client.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
+            time.TimerDelay = TimeSpan.Zero;
+            await cluster.Virtual.AddAsync();
+            keys.Select(key => cluster.Virtual.GetOwner(key)).Distinct().Count().ShouldBe(2);
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(30));
+
+            (await client.ReadAsync()).ShouldBe(":1");
+            foreach (string key in keys) await client.ExpectAsync($"GET {key} => 1");
+        },
+        options: new RespOptions { ScriptTimeout = TimeSpan.FromMinutes(1) });
 
     [Fact]
     public void LongScript_OnValuesTooLargeToCopy_SaysWhatToDo() => RespCluster.Run(
@@ -242,6 +267,7 @@ public sealed class ScriptCommandTests
             EVAL return(redis.call('incr','a')) 0 => :1
             CONFIG SET script-undeclared-keys 0 => OK
             EVAL return(redis.call('incr','a')) 0 => -ERR The script needs more than its declared keys…
+            EVAL redis.call('incr',KEYS[1]);redis.call('incr','b') 1 a => -ERR The script needs more than its…
             EVAL return(redis.call('incr','a')) 1 a => :2
             """);
         (await client.CallAsync("INFO", "stats")).ShouldContain("script_routed_calls:1");
@@ -297,12 +323,15 @@ public sealed class ScriptCommandTests
         return permits;
     }
 
-    /// <summary>A clock on which reading the date can take longer than a time slice.</summary>
+    /// <summary>A clock on which reading the date can take longer than a time slice, and timers can be late.</summary>
     private sealed class StallingTime(TimeProvider time) : TimeProvider
     {
         private long _offset;
 
         public int Stalls { get; set; }
+
+        /// <summary>The time that is added to each timer that is created from now on.</summary>
+        public TimeSpan TimerDelay { get; set; }
 
         public override long TimestampFrequency => time.TimestampFrequency;
 
@@ -316,6 +345,6 @@ public sealed class ScriptCommandTests
         }
 
         public override ITimer CreateTimer(TimerCallback callback, object? state, TimeSpan dueTime, TimeSpan period) =>
-            time.CreateTimer(callback, state, dueTime, period);
+            time.CreateTimer(callback, state, dueTime + TimerDelay, period);
     }
 }

@@ -38,7 +38,7 @@ internal sealed class LuaValues(LuaState state)
         {
             int type = lua_type(_thread, index);
             if (type == StringType) command.WriteBulkString(GetBytes(_thread, index));
-            else if (type == NumberType) command.WriteBulkString(FormatNumber(index));
+            else if (type == NumberType) command.WriteBulkString(FormatArgument(index));
             else error = "ERR Lua redis lib command arguments must be strings or integers";
         }
 
@@ -72,6 +72,9 @@ internal sealed class LuaValues(LuaState state)
         ReadOnlySpan<byte> bytes = GetBytes(_thread, index);
         return Encoding.UTF8.GetString(bytes[..Math.Min(bytes.Length, ByteBuffer.MaxUncountedBytes)]);
     }
+
+    // Negating a zero gives the float -0, which commands would reject as an integer.
+    private string FormatArgument(int index) => lua_tonumberx(_thread, index, 0) == 0 ? "0" : FormatNumber(index);
 
     private string FormatNumber(int index)
     {
