@@ -46,16 +46,19 @@ class Page:
     def compare(self, label, pinyon, others, format_value, best=min):
         """Adds Pinyon's value and the best of the other values to the summary."""
         name = best(others, key=others.get)
-        low, high = sorted((pinyon, others[name]))
-        if high <= low * TIE_FACTOR:
-            verdict = "tie"
-        else:
-            verdict = "win" if best(low, high) == pinyon else "loss"
+        verdict = judge(pinyon / others[name], best)
         self.comparisons.append((verdict, [label, name, format_value(pinyon), format_value(others[name])]))
+
+    def compare_rounds(self, label, subjects, field, format_value, best=min, pinyon=PINYON):
+        """Like `compare`, but decides by the median of the rounds' ratios, as an aim does."""
+        values = medians(subjects, field)
+        name = best(without_pinyon(values), key=values.get)
+        verdict = judge(statistics.median(divide_rounds(subjects[pinyon], subjects[name], field)), best)
+        self.comparisons.append((verdict, [label, name, format_value(values[pinyon]), format_value(values[name])]))
 
     def aim(self, label, samples, references, field, at_most=None, at_least=None):
         """Adds the ratio of a field of `samples` to that of `references`, round by round, to the table of aims."""
-        ratios = [sample[field] / reference[field] for sample, reference in zip(samples, references)]
+        ratios = divide_rounds(samples, references, field)
         ratio = statistics.median(ratios)
         is_met = ratio <= at_most if at_most else ratio >= at_least
         limit = f"≤ {at_most:.2f}" if at_most else f"≥ {at_least:.2f}"
@@ -71,6 +74,17 @@ class Page:
     def size_aim(self, label, count, at_most):
         """Adds a number of bytes that was measured once to the table of aims."""
         self.aims.append([label, f"≤ {size(at_most)}", size(count), "", "met" if count <= at_most else "**missed**"])
+
+
+def judge(ratio, best):
+    """Returns the verdict for the ratio of Pinyon's value to another. `best` is `min` if lower values are better."""
+    if 1 / TIE_FACTOR <= ratio <= TIE_FACTOR:
+        return "tie"
+    return "win" if best(ratio, 1) == ratio else "loss"
+
+
+def divide_rounds(samples, references, field):
+    return [sample[field] / reference[field] for sample, reference in zip(samples, references)]
 
 
 def medians(subjects, field):
@@ -206,12 +220,13 @@ def render_resp(page, data):
         for case, subjects in cases.items() for name, samples in subjects.items()], text_columns=2)
     for case, subjects in cases.items():
         others = without_pinyon(cpu[case])
-        page.compare(f"Redis protocol, {case}: CPU", cpu[case][PINYON], others, duration)
+        page.compare_rounds(f"Redis protocol, {case}: CPU", subjects, "cpu", duration)
         best = min((name for name in others if not name.startswith(GARNET)), key=others.get)
         is_pipelined = resp.THREE_NODES in subjects
         page.aim(f"CPU of {case} ÷ {best}", subjects[PINYON], subjects[best], "cpu", 0.65 if is_pipelined else 1.05)
         if is_pipelined:
-            page.compare(f"Redis protocol, {case}, three nodes: CPU", cpu[case][resp.THREE_NODES], others, duration)
+            page.compare_rounds(f"Redis protocol, {case}, three nodes: CPU", subjects, "cpu", duration,
+                                pinyon=resp.THREE_NODES)
             page.aim(f"CPU of {case}, on three nodes ÷ {best}", subjects[resp.THREE_NODES], subjects[best], "cpu", 2)
 
 
@@ -240,7 +255,7 @@ def render_collections(page, data):
         for case, subjects in data["redis_cache"].items() for name, samples in subjects.items()], text_columns=2)
     for case, subjects in data["redis_cache"].items():
         rates = medians(subjects, "rate")
-        page.compare(f"`RedisCache` {case}: throughput", rates[PINYON], without_pinyon(rates), rate, best=max)
+        page.compare_rounds(f"`RedisCache` {case}: throughput", subjects, "rate", rate, best=max)
         redis = max(only_redis(rates), key=rates.get)
         page.aim(f"Rate of `RedisCache` {case} ÷ {redis}", subjects[PINYON], subjects[redis], "rate", at_least=1)
 
@@ -262,7 +277,7 @@ def render_small_collections(page, cases):
                [[case, *map(duration, servers.values())] for case, servers in cpu.items()])
     for case, subjects in cases.items():
         label, others = f"{case}, pipeline {resp.PIPELINE}", without_pinyon(cpu[case])
-        page.compare(f"Redis protocol, {label}: CPU", cpu[case][PINYON], others, duration)
+        page.compare_rounds(f"Redis protocol, {label}: CPU", subjects, "cpu", duration)
         is_script = case == resp_collections.SCRIPT_CASE
         best = min(only_redis(others) if is_script else others, key=others.get)
         page.aim(f"CPU of {label} ÷ {best}", subjects[PINYON], subjects[best], "cpu", 1.25 if is_script else 1)
@@ -506,7 +521,8 @@ def render_setup(page, setup):
 def render_summary(page, comparisons):
     page.blocks.append("## Summary")
     page.prose("Each row compares Pinyon with the best alternative that was measured for the case. The sections below "
-               "explain where the alternatives do less work, or more.")
+               "explain where the alternatives do less work, or more. Like the aims, the rows for the Redis protocol "
+               "and `RedisCache` are judged round by round, so a tie can show medians that differ by more.")
     headings = {"win": "Where Pinyon wins", "tie": f"Ties (within {TIE_FACTOR - 1:.0%})", "loss": "Where Pinyon loses"}
     for verdict, heading in headings.items():
         rows = [row for row_verdict, row in comparisons if row_verdict == verdict]
