@@ -24,8 +24,8 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
     private const int SnapshotsPerBudget = 4;
 
     /// <summary>
-    /// How often a script starts again at its keys' owner after its time ran out before its instructions did. The usual
-    /// cause is that the operating system has preempted the script.
+    /// The maximum number of retries at the keys' owner for a script that exceeded the time limit of a slice, but not
+    /// the instruction limit. The usual cause is that the operating system has preempted the script.
     /// </summary>
     private const int MaxOwnerRetries = 3;
 
@@ -48,6 +48,10 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
     private readonly ScriptEngine _engine = session.Server.Features.GetRequired<ScriptEngine>();
     private readonly CacheGroup _group = session.Server.Node.GetGroup(session.GroupName);
     private readonly TrackingClient? _tracker = session.Features.Get<TrackingClient>();
+
+    /// <summary>Read once, because a change of the setting must not stop a script that has already written.</summary>
+    private readonly bool _allowsRouting = session.Server.Features.GetRequired<ScriptEngine>().AllowsRouting;
+
     private long _startedAt = session.Server.Time.GetTimestamp();
     private ScriptLockClient? _locks;
     private TimeSpan _timeLimit = session.Server.Options.ScriptTimeout;
@@ -77,19 +81,14 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
             await _tracker.OnReadingAsync(DeclaredKeys, command.Arguments);
         }
 
-        // 1. Run a short script at the owner of its keys, while they are locked. Wait for a long script without taking
-        // its kind of lock, or else all scripts on a busy key would keep forcing each other into step 2.
-        ScriptProcedure procedure = _server.Features.GetRequired<ScriptProcedure>();
-        (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) = await procedure.RunAsync(_group, call, command);
-        int retries = 0;
-        while (outcome is ScriptOutcome.Locked || (outcome is ScriptOutcome.OutOfTime && retries++ < MaxOwnerRetries))
-        {
-            if (outcome is ScriptOutcome.OutOfTime) await Task.Yield();
-            else await ScriptLockClient.WaitToRetryAsync(_server.Time, _startedAt, _server.Options.ScriptTimeout);
-            (outcome, reply) = await procedure.RunAsync(_group, call, command);
-        }
-
+        // 1. Run a short script at the owner of its keys, while they are locked.
+        (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) = await RunAtOwnerAsync();
         if (outcome is ScriptOutcome.Completed) return reply;
+
+        // Step 3 would write declared keys before it reaches the forbidden command.
+        bool hasKeys = call.Keys.Length > 0;
+        bool needsRouting = outcome is ScriptOutcome.NeedsRouting;
+        if (hasKeys && needsRouting && !_allowsRouting) throw new ScriptException(RoutingForbidden);
 
         // 2. Exclude other scripts from the keys, and run the script on a snapshot of them.
         _locks = new ScriptLockClient(_group, call.Keys, _server.Time, _server.Options.ScriptTimeout);
@@ -104,10 +103,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
             // The waits do not count against the script's own time.
             _startedAt = _server.Time.GetTimestamp();
             await _locks.RenewAsync();
-
-            // If routing is forbidden, the script must fail on the snapshot, where it has not yet written anything.
-            bool skipsSnapshot = outcome is ScriptOutcome.NeedsRouting && _engine.AllowsRouting;
-            if (!skipsSnapshot && call.Keys.Length > 0)
+            if (hasKeys && !needsRouting)
             {
                 reply = await RunOnSnapshotAsync();
                 if (!reply.IsEmpty) return reply;
@@ -124,6 +120,31 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         }
     }
 
+    // Waits for a long script without taking its kind of lock, or else all scripts on a busy key would keep forcing
+    // each other into step 2.
+    private async ValueTask<(ScriptOutcome, ReadOnlyMemory<byte>)> RunAtOwnerAsync()
+    {
+        ScriptProcedure procedure = _server.Features.GetRequired<ScriptProcedure>();
+        int retries = 0;
+        while (true)
+        {
+            (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) = await procedure.RunAsync(_group, call, command);
+            if (outcome is ScriptOutcome.Locked)
+            {
+                await ScriptLockClient.WaitToRetryAsync(_server.Time, _startedAt, _server.Options.ScriptTimeout);
+            }
+            else if (outcome is ScriptOutcome.OutOfTime && retries < MaxOwnerRetries)
+            {
+                retries++;
+                await Task.Yield();
+            }
+            else
+            {
+                return (outcome, reply);
+            }
+        }
+    }
+
     // Returns an empty reply if the commands must be routed. Several owners cannot accept a snapshot's changes
     // together, so a conflict at one of them would lose the script's writes there.
     private async ValueTask<ReadOnlyMemory<byte>> RunOnSnapshotAsync()
@@ -132,13 +153,17 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         SnapshotView? view = null;
         try
         {
-            return await _server.Features.GetRequired<RespProcedure>().Snapshots.RunAsync(
+            ReadOnlyMemory<byte> reply = await _server.Features.GetRequired<RespProcedure>().Snapshots.RunAsync(
                 client,
                 call.Kind,
                 call.Keys,
                 call.Keys.ToHashSet(),
                 snapshot => RunSlicesAsync(view = snapshot),
                 _engine.Observer);
+
+            // The keys may have migrated while the script ran, and their locks stay at the old owner.
+            if (reply.IsEmpty && view is not null) await _locks!.AcquireAsync(_startedAt);
+            return reply;
         }
         catch (BufferLimitException) when (view is { IsFull: true })
         {
@@ -162,7 +187,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
             ThrowIfStopped();
             LuaStep step = await _engine.RunInTurnAsync(runSlice);
             if (step is LuaStep.Ended) return run.Result;
-            if (step is LuaStep.Called && !_engine.AllowsRouting && !run.IsPendingDeclared)
+            if (step is LuaStep.Called && !_allowsRouting && !run.IsPendingDeclared)
             {
                 throw new ScriptException(RoutingForbidden);
             }

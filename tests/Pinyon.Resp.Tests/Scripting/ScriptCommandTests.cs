@@ -16,6 +16,8 @@ public sealed class ScriptCommandTests
         EVAL return(redis.call('incrby',KEYS[1],10/2)) 1 a => :15
         EVAL redis.call('append',KEYS[1],'x');return(redis.call('get',KEYS[1])) 1 a => 15x
         EVAL return(redis.call('decrby',KEYS[1],-tonumber(ARGV[1]))) 1 zero 0 => :0
+        EVAL return(redis.call('incrby',KEYS[1],tonumber(ARGV[1]))) 1 large 1.7e18 => :1700000000000000000
+        EVAL return(redis.call('echo',tonumber(ARGV[1]))) 0 4.7e18 => 4.7e+18
         TTL a => :100
         EVAL redis.call('setrange',KEYS[1],0,'2');redis.call('expire',KEYS[1],7) 1 a => (nil)
         TTL a => :7
@@ -152,6 +154,37 @@ public sealed class ScriptCommandTests
         options: new RespOptions { ScriptTimeout = TimeSpan.FromMinutes(1) });
 
     [Fact]
+    public void LongScript_ThatRestartsAfterAMigration_ExcludesScriptsAtTheNewOwner() => RespCluster.Run(
+        1,
+        async cluster =>
+        {
+            StallingTime? time = null;
+            cluster.WrapTime = inner => time = new StallingTime(inner);
+            TestClient client = cluster.Connect(await cluster.AddAsync());
+            cluster.WrapTime = static inner => inner;
+            string[] keys = [.. Enumerable.Range(0, 20).Select(i => cluster.KeyOwnedBy(0, $"k{i}-"))];
+            const string Increment = "local old = redis.call('mget', unpack(KEYS)) " + Delay
+                + "for i, key in ipairs(KEYS) do redis.call('set', key, (old[i] or 0) + 1) end return 1";
+
+            // The script pauses once in each run: on the snapshot, and then between its routed reads and writes.
+            time!.TimerDelay = TimeSpan.FromSeconds(20);
+            client.Send(["EVAL", Increment, keys.Length, .. keys]);
+            (await client.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
+            TestClient competitor = cluster.Connect(await cluster.AddAsync());
+            string migrated = keys.First(key => cluster.Virtual.GetOwner(key) == cluster.Virtual.Nodes[^1]);
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(20));
+            time.TimerDelay = TimeSpan.Zero;
+
+            competitor.Send("EVAL", "return redis.call('incr', KEYS[1])", 1, migrated);
+            (await competitor.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(20));
+
+            (await client.ReadAsync()).ShouldBe(":1");
+            (await competitor.ReadAsync()).ShouldBe(":2");
+        },
+        options: new RespOptions { ScriptTimeout = TimeSpan.FromMinutes(1) });
+
+    [Fact]
     public void LongScript_OnValuesTooLargeToCopy_SaysWhatToDo() => RespCluster.Run(
         1,
         async cluster =>
@@ -162,6 +195,10 @@ public sealed class ScriptCommandTests
             foreach (string key in keys) await client.CallAsync("SETRANGE", key, 999_999, "x");
 
             (await client.CallAsync(["EVAL", Delay, keys.Length, .. keys])).ShouldContain("Use fewer commands");
+
+            await client.ExpectAsync("CONFIG SET script-undeclared-keys 0 => OK");
+            (await client.CallAsync(["EVAL", "return redis.call('get', 'undeclared')", keys.Length, .. keys]))
+                .ShouldContain("script-undeclared-keys forbids");
         },
         node => node.Configure(options => options.MemoryBytes = 256 << 20));
 
@@ -271,6 +308,17 @@ public sealed class ScriptCommandTests
             EVAL return(redis.call('incr','a')) 1 a => :2
             """);
         (await client.CallAsync("INFO", "stats")).ShouldContain("script_routed_calls:1");
+    });
+
+    [Fact]
+    public void ForbiddingUndeclaredKeys_DoesNotStopARunningScript() => RespCluster.Run(1, async cluster =>
+    {
+        const string Script = "redis.call('incr', 'a') for i = 1, 4e7 do end return redis.call('incr', 'a')";
+        TestClient running = cluster.Connect();
+        running.Send("EVAL", Script, 0);
+        (await running.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
+        await cluster.Connect().ExpectAsync("CONFIG SET script-undeclared-keys 0 => OK");
+        (await running.ReadAsync()).ShouldBe(":2");
     });
 
     [Fact]

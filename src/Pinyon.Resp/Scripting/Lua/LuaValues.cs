@@ -73,8 +73,14 @@ internal sealed class LuaValues(LuaState state)
         return Encoding.UTF8.GetString(bytes[..Math.Min(bytes.Length, ByteBuffer.MaxUncountedBytes)]);
     }
 
-    // Negating a zero gives the float -0, which commands would reject as an integer.
-    private string FormatArgument(int index) => lua_tonumberx(_thread, index, 0) == 0 ? "0" : FormatNumber(index);
+    // Commands would reject whole floats such as -0 and 1e+17 as integers. Redis 8 converts them in the same range.
+    private string FormatArgument(int index)
+    {
+        const double MaxMagnitude = 1L << 62;
+        double number = lua_tonumberx(_thread, index, 0);
+        bool isWholeFloat = lua_isinteger(_thread, index) == 0 && double.IsInteger(number);
+        return isWholeFloat && Math.Abs(number) <= MaxMagnitude ? $"{(long)number:D}" : FormatNumber(index);
+    }
 
     private string FormatNumber(int index)
     {
