@@ -49,7 +49,10 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
     private readonly CacheGroup _group = session.Server.Node.GetGroup(session.GroupName);
     private readonly TrackingClient? _tracker = session.Features.Get<TrackingClient>();
 
-    /// <summary>Read once, because a change of the setting must not stop a script that has already written.</summary>
+    /// <summary>
+    /// The parameter script-undeclared-keys when the script started. A later change must not stop a script that has
+    /// already written.
+    /// </summary>
     private readonly bool _allowsRouting = session.Server.Features.GetRequired<ScriptEngine>().AllowsRouting;
 
     private long _startedAt = session.Server.Time.GetTimestamp();
@@ -85,7 +88,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) = await RunAtOwnerAsync();
         if (outcome is ScriptOutcome.Completed) return reply;
 
-        // Step 3 would write declared keys before it reaches the forbidden command.
+        // Refuse a forbidden script now, because routing its commands would write keys before the script is stopped.
         bool hasKeys = call.Keys.Length > 0;
         bool needsRouting = outcome is ScriptOutcome.NeedsRouting;
         if (hasKeys && needsRouting && !_allowsRouting) throw new ScriptException(RoutingForbidden);
@@ -120,8 +123,8 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         }
     }
 
-    // Waits for a long script without taking its kind of lock, or else all scripts on a busy key would keep forcing
-    // each other into step 2.
+    // If a long script has locked the keys, retries without taking script locks. Otherwise each waiting script would
+    // lock the keys in turn, and all scripts on a busy key would keep running on snapshots.
     private async ValueTask<(ScriptOutcome, ReadOnlyMemory<byte>)> RunAtOwnerAsync()
     {
         ScriptProcedure procedure = _server.Features.GetRequired<ScriptProcedure>();
@@ -161,7 +164,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
                 snapshot => RunSlicesAsync(view = snapshot),
                 _engine.Observer);
 
-            // The keys may have migrated while the script ran, and their locks stay at the old owner.
+            // Lock the keys again: they may have migrated while the script ran, and locks do not migrate.
             if (reply.IsEmpty && view is not null) await _locks!.AcquireAsync(_startedAt);
             return reply;
         }

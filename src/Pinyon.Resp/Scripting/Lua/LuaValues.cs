@@ -73,7 +73,7 @@ internal sealed class LuaValues(LuaState state)
         return Encoding.UTF8.GetString(bytes[..Math.Min(bytes.Length, ByteBuffer.MaxUncountedBytes)]);
     }
 
-    // Commands would reject whole floats such as -0 and 1e+17 as integers. Redis 8 converts them in the same range.
+    // Like Redis 8, formats a whole float up to 2^62 as an integer, because INCRBY would reject "-0" or "1e+17".
     private string FormatArgument(int index)
     {
         const double MaxMagnitude = 1L << 62;
