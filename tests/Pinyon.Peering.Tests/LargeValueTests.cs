@@ -108,6 +108,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     [Theory]
     [InlineData(0)]
     [InlineData(100_000)]
+    [Trait("Tier", "integration")]
     public async Task Get_WhileOthersReadNothing_ReclaimsTheirBudget(int read)
     {
         const int Slow = 40;   // 32 of them fit into the budget

@@ -56,6 +56,7 @@ public sealed class MembershipChurnTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Member_ThatJoinsAndLeavesHundredsOfTimes_LeavesNeitherMemoryNorThreadsNorSockets()
     {
         await WarmUpAsync();

@@ -117,6 +117,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Message_LargerThanItsQuarterOfTheBudget_IsSentAlone()
     {
         IPeer peer = Connect(_host, _transport);

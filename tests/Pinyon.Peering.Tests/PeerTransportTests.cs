@@ -84,6 +84,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Send_SixtyMegabytes_TravelBothWays()
     {
         byte[] value = new byte[60 << 20];

@@ -11,6 +11,7 @@ public sealed class BulkAnnouncementTests
     private readonly ManualTimeProvider _time = new();
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void LargeValue_AsTheFirstMessageOnEachLink_IsStoredAndReplicated() =>
         VirtualTimeContext.Run(_time, TimeSpan.FromMinutes(1), async () =>
         {

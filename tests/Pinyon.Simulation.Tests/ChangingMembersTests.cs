@@ -20,6 +20,7 @@ public sealed class ChangingMembersTests(ITestOutputHelper output)
 
     [Theory]
     [MemberData(nameof(Worlds))]
+    [Trait("Tier", "integration")]
     public void Keys_WhileMembersChange_AreLostOnlyDuringAChangeAndNeverStale(string name, int replicas)
     {
         Operation[] operations = [.. SeedsFor(replicas).SelectMany(seed => Simulation.Run(With(name, replicas), seed))];
@@ -30,6 +31,7 @@ public sealed class ChangingMembersTests(ITestOutputHelper output)
 
     [Theory]
     [MemberData(nameof(Worlds))]
+    [Trait("Tier", "integration")]
     public void NearCache_WhileMembersChange_IsNeverStaleOneReadLeaseAfterAChange(string name, int replicas)
     {
         var nearCache = new NearCacheTotals();
@@ -45,6 +47,7 @@ public sealed class ChangingMembersTests(ITestOutputHelper output)
 
     [Theory]
     [MemberData(nameof(Worlds))]
+    [Trait("Tier", "integration")]
     public void Loads_WhileMembersChange_NeverReturnStaleValues(string name, int replicas)
     {
         Scenario scenario = ScenarioKinds.ChangingWithLoaders(WorldOf(name), Changes, replicas);

@@ -39,6 +39,7 @@ public sealed class HybridCacheTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Worlds_WithFaults_HaveNoStaleRead()
     {
         int count = Tier.Size(usual: 8, full: 64);

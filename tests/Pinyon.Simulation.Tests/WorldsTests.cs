@@ -9,6 +9,7 @@ public sealed class WorldsTests(ITestOutputHelper output)
     private static readonly int Count = Tier.Size(usual: 140, full: 1500);
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Worlds_OfManySeeds_SatisfyTheGuarantees()
     {
         int[] seeds = [.. Seeds.Given ?? Enumerable.Range(0, Count)];

@@ -25,6 +25,7 @@ public sealed class AdmissionTests
 
     [Theory]
     [MemberData(nameof(Stores))]
+    [Trait("Tier", "integration")]
     public void Write_AnySizeInAnyState_IsReadableOrRejectedWithoutEvictions(
         EvictionPolicyKind policy, int kilobytes, int shards, long maxEntries, int seed)
     {

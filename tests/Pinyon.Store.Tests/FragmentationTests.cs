@@ -14,6 +14,7 @@ public sealed class FragmentationTests(ITestOutputHelper output)
     [InlineData(40, 120, Traits = ["Tier", "full"])]
     [InlineData(200, 2000)]
     [InlineData(16, 20_000)]
+    [Trait("Tier", "integration")]
     public void Write_EveryEntryTwiceInOtherSizes_KeepsNineOfTenEntriesInTheBudget(int low, int high)
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = Budget }, shardCount: 2);
@@ -33,6 +34,7 @@ public sealed class FragmentationTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Write_LargeValuesIntoAStoreOfSmallOnes_FindsWholePages()
     {
         // Uses LRU, which never evicts the entry that was just read. Other policies may prefer the small entries.

@@ -19,6 +19,7 @@ public sealed class InvariantTests
 
     [Theory]
     [MemberData(nameof(Seeds))]
+    [Trait("Tier", "integration")]
     public void Operations_FullStoreOfAllSizes_KeepEveryInvariantAtEveryStep(
         EvictionPolicyKind policy, int seed)
     {

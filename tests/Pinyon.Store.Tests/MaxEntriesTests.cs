@@ -9,6 +9,7 @@ public sealed class MaxEntriesTests
 
     [Theory]
     [MemberData(nameof(Policies))]
+    [Trait("Tier", "integration")]
     public void Write_ManyMoreThanMaxEntries_HoldsAtMostThat(EvictionPolicyKind policy)
     {
         foreach (int shards in new[] { 1, 2, 4, 8 })
@@ -33,6 +34,7 @@ public sealed class MaxEntriesTests
 
     [Theory]
     [MemberData(nameof(Policies))]
+    [Trait("Tier", "integration")]
     public void Write_MaxEntriesFarAboveWhatFits_UsesTheBudget(EvictionPolicyKind policy)
     {
         using var store = new EntryStore(

@@ -22,6 +22,7 @@ public sealed class SharedBudgetTests : IDisposable
 
     [Theory]
     [MemberData(nameof(PoliciesAndValueSizes))]
+    [Trait("Tier", "integration")]
     public void Write_OtherStoreHasBorrowedEverything_TakesTheGuaranteeBackWithoutEvictingOwnEntries(
         EvictionPolicyKind policy, int valueBytes)
     {
@@ -71,6 +72,7 @@ public sealed class SharedBudgetTests : IDisposable
     [InlineData(EvictionPolicyKind.WTinyLfu)]
     [InlineData(EvictionPolicyKind.S3Fifo)]
     [InlineData(EvictionPolicyKind.MidpointLru)]
+    [Trait("Tier", "integration")]
     public void Tick_MostEntriesHaveExpired_LendsTheMemoryOfEntriesIndexAndPolicy(EvictionPolicyKind policy)
     {
         EntryStore first = AddStore(1, policy);
@@ -137,6 +139,7 @@ public sealed class SharedBudgetTests : IDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void BeginWrite_ValueAboveItsShardsGuaranteeInAFullBudget_IsStoredDespiteOtherWrites()
     {
         using BudgetShare share = _budget.AddShare(1);
@@ -165,6 +168,7 @@ public sealed class SharedBudgetTests : IDisposable
     [InlineData(1e-300)]
     [InlineData(1)]
     [InlineData(double.MaxValue)]
+    [Trait("Tier", "integration")]
     public void AddShare_BudgetIsFull_StoreWorksAndGivesItsMemoryBackWhenDisposed(double weight)
     {
         EntryStore first = AddStore(1);
@@ -249,6 +253,7 @@ public sealed class SharedBudgetTests : IDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Stores_UsedConcurrentlyWhileSharesComeAndGo_StoreEveryWriteAndNeverMixValues()
     {
         EntryStore[] stores = [AddStore(1), AddStore(1, EvictionPolicyKind.S3Fifo)];

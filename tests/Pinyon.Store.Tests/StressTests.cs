@@ -17,6 +17,7 @@ public sealed class StressTests
     [Theory]
     [InlineData(1)]
     [InlineData(2)]
+    [Trait("Tier", "integration")]
     public void Operations_ManyThreadsOnFewKeys_NeverShowATornValue(int shards)
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = shards * 200 << 10 }, shards);

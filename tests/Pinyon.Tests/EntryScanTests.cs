@@ -42,6 +42,7 @@ public sealed class EntryScanTests
     [Theory]
     [InlineData(150, 60_000)]
     [InlineData(10_000, 100)]
+    [Trait("Tier", "integration")]
     public void Scan_OfManyBytes_EndsItsPagesAtTheLimit(int count, int length) => Run(async cluster =>
     {
         CacheKey[] keys = CreateKeys(count);

@@ -27,6 +27,7 @@ public sealed class LifecycleTests
     [InlineData("local")]
     [InlineData("gossip")]
     [InlineData("static")]
+    [Trait("Tier", "integration")]
     public async Task Cache_BeforeTheStartAndAfterTheStop_IsThatOfTheCluster(string provider)
     {
         using Application first = Member(0, provider);

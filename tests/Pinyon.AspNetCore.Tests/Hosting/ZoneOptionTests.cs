@@ -12,6 +12,7 @@ public sealed class ZoneOptionTests
     [InlineData("Seeds")]
     [InlineData("Dns")]
     [InlineData("Members")]
+    [Trait("Tier", "integration")]
     public async Task Zone_WithEachProvider_ReachesTheOtherMember(string provider)
     {
         using Application a = Create(0, provider);

@@ -306,6 +306,7 @@ public sealed class LoadLeaseTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void LoadLeases_BeyondTheirMemoryLimit_AreRefusedAndTheirFactoriesRunUncached() => Trio.Run(
         async trio =>
         {

@@ -34,6 +34,7 @@ public sealed class EntriesInUseTests
 
     [Theory]
     [MemberData(nameof(PoliciesAndSizes))]
+    [Trait("Tier", "integration")]
     public void HotKeys_InAFullCache_SurviveAKill(EvictionPolicyKind policy, int valueBytes)
     {
         var workload = new Workload(policy, valueBytes, Replicas: 1);
@@ -82,6 +83,7 @@ public sealed class EntriesInUseTests
 
     [Theory]
     [MemberData(nameof(PoliciesSizesAndReplicas))]
+    [Trait("Tier", "integration")]
     public void HotKeys_InAFullCache_SurviveARollingRestart(EvictionPolicyKind policy, int valueBytes, int replicas)
     {
         var workload = new Workload(policy, valueBytes, replicas);

@@ -71,6 +71,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Tier", "integration")]
     public async Task Load_OfADump_RestoresEveryEntryWithItsMetadata(bool usesPipe)
     {
         const string Metadata = "&ttl=900d&idle=2h&tag=a%26b&tag=%C3%A9&flags=4294967295";

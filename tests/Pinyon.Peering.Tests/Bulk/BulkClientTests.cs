@@ -174,6 +174,7 @@ public sealed class BulkClientTests : IAsyncLifetime
     /// first request that gets its budget could not send its remaining data, and would hold the budget forever.
     /// </summary>
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Send_ManyWaitForTheBudgetOfTheOwner_AllArriveInTheEnd()
     {
         BudgetReservation all = _owners.RequestsReceived.TryReserve(MaxLength)!;

@@ -30,6 +30,7 @@ public sealed class PeerListenerTests
     [InlineData(false, "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")]
     [InlineData(true, "")]
     [InlineData(true, "\x16\x03\x01\x02")]
+    [Trait("Tier", "integration")]
     public async Task UnauthenticatedConnections_ThatStayIdle_DoNotLockOutAMember(bool isEncrypted, string said)
     {
         PeerIdentity? owner = isEncrypted ? MemberFiles.WithSecret("node1", MemberFiles.Secret) : null;

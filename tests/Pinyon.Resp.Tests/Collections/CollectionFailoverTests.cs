@@ -39,6 +39,7 @@ public sealed class CollectionFailoverTests
 
     [Theory]
     [MemberData(nameof(Seeds))]
+    [Trait("Tier", "integration")]
     public void Additions_DuringSingleFailures_SurviveUnlessTwoMembersServeTheKey(int seed) => ExecutionCluster.Run(
         group => group.ReplicaCount = 1,
         async cluster =>

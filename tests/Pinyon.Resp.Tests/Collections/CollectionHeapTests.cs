@@ -29,6 +29,7 @@ public sealed class CollectionHeapTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Lookups_AllOverASetThatExceedsTheLimit_Succeed() => Run(async client =>
     {
         await AddAsync(client, "SADD", "large", 16_000, i => [Pad(i, 1_000)]);
@@ -42,6 +43,7 @@ public sealed class CollectionHeapTests
     [InlineData("LREM list 0 x")]
     [InlineData("EVAL return(redis.call('lrem',KEYS[1],0,'x')) 1 list")]
     [InlineData("MULTI", "SET {list}written first", "LREM list 0 x", "EXEC")]
+    [Trait("Tier", "integration")]
     public void Change_AllOverALargeList_IsRefusedAndChangesNothing(params string[] commands) => Run(async client =>
     {
         await AddAsync(client, "RPUSH", "list", 16_000, i => ["x", Pad(i, 1_000)]);

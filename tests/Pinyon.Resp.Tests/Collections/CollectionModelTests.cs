@@ -56,6 +56,7 @@ public sealed class CollectionModelTests
 
     [Theory]
     [MemberData(nameof(MaxItemLengths))]
+    [Trait("Tier", "integration")]
     public void List_GrowingAndShrinking_MatchesAList(int maxLength) => Run(transact =>
     {
         var random = new Random(maxLength);
@@ -100,6 +101,7 @@ public sealed class CollectionModelTests
 
     [Theory]
     [MemberData(nameof(MaxItemLengths))]
+    [Trait("Tier", "integration")]
     public void SortedSet_WithManyEqualScores_MatchesASortedList(int maxLength) => Run(transact =>
     {
         var random = new Random(maxLength);

@@ -76,6 +76,7 @@ public sealed class FullDatabaseTests
         });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Expire_OfMoreKeysThanTheReserveAllows_SucceedsOnlyIfItTakesEffect() =>
         Run(Owner.ClientsNode, EvictionScope.None, async (client, tag) =>
         {

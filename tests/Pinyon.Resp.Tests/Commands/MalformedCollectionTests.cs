@@ -36,6 +36,7 @@ public sealed class MalformedCollectionTests
 
     [Theory]
     [MemberData(nameof(Cases))]
+    [Trait("Tier", "integration")]
     public void Commands_OnADamagedCollection_ReplyWithoutAnInternalError(string type, int argumentCount) =>
         RespCluster.Run(1, async cluster =>
         {

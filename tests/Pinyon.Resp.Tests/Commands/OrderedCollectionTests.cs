@@ -36,6 +36,7 @@ public sealed class OrderedCollectionTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
+    [Trait("Tier", "integration")]
     public void Replies_FarLongerThanExpected_AreComplete(int owner) => ExecutionCluster.Run(_ => { }, async cluster =>
     {
         TestClient client = cluster.Connect();

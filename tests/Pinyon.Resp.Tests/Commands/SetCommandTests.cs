@@ -60,6 +60,7 @@ public sealed class SetCommandTests
         """);
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void RandomMembers_AreDistinctUnlessTheCountIsNegative() => RespCluster.Run(3, async cluster =>
     {
         TestClient client = cluster.Connect();

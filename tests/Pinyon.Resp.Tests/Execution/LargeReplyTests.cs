@@ -35,6 +35,7 @@ public sealed class LargeReplyTests
     [Theory]
     [InlineData(60_000)]
     [InlineData(2_000_000)]
+    [Trait("Tier", "integration")]
     public void Gets_WhoseRepliesAreNotRead_StopReadingValues(int length) => Run(_ => { }, async cluster =>
     {
         string key = cluster.KeyOwnedBy(1);

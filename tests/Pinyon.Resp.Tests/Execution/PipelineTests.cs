@@ -75,6 +75,7 @@ public sealed class PipelineTests
     [InlineData(Change.Freeze)]
     [InlineData(Change.Stop)]
     [InlineData(Change.Add)]
+    [Trait("Tier", "integration")]
     public void Pipelines_OfPlainCommandsWhileMembersChange_SeeTheirOwnWritesAndNoError(Change change) => Run(
         options =>
         {

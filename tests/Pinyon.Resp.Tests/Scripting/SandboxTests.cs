@@ -93,6 +93,7 @@ public sealed class SandboxTests
     [InlineData("table.insert(math, 1)", ReadOnly)]
     [InlineData("getmetatable('').__index.rep = nil", "attempt to index")]
     [InlineData("redis.call('config', 'get', '*')", "not allowed from script")]
+    [Trait("Tier", "integration")]
     public void HostileScript_Fails_AndChangesNothing(string script, string error) => RespCluster.Run(
         1,
         async cluster =>

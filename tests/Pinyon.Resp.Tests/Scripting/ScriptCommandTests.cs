@@ -243,6 +243,7 @@ public sealed class ScriptCommandTests
         options: new RespOptions { ScriptTimeout = TimeSpan.FromMilliseconds(2) });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Script_ThatKeepsRoutingWrites_HoldsItsLocksUntilALaterTimeLimit() => RespCluster.Run(
         1,
         async cluster =>

@@ -67,6 +67,7 @@ public sealed class GroupTokenTests : IAsyncLifetime
     [InlineData("default")]
     [InlineData("vault")]
     [InlineData("carts")]
+    [Trait("Tier", "integration")]
     public async Task EveryRoute_WithATokenForOneGroup_NeitherUsesNorRevealsAnother(string own)
     {
         string[] others = [.. Groups.Where(group => group != own)];

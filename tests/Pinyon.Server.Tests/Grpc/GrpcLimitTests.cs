@@ -31,6 +31,7 @@ public sealed class GrpcLimitTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Connections_BeyondTheLimit_EvictIdleOnes()
     {
         for (int i = 1; i <= MaxConnections; i++)
@@ -233,6 +234,7 @@ public sealed class GrpcLimitTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task LargeRequests_MoreThanFitInMemoryOnOneConnection_AllSucceed()
     {
         ByteString value = RandomBytes(300_000);

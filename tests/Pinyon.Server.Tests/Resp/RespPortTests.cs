@@ -54,6 +54,7 @@ public sealed class RespPortTests : IDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Port_WithACertificateAndTokens_NeedsBothUntilTheTokenIsRevoked()
     {
         using var authority = new TestAuthority();

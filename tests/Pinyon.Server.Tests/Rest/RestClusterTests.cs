@@ -67,6 +67,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Members_WithReportsAbove64KB_AreComplete()
     {
         string groups = string.Join(',', Enumerable.Range(0, 150).Select(i => $"group{i}"));
@@ -161,6 +162,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Leave_WhoseMigrationTimesOut_SaysSoAndExplainsTheNodesStateMeanwhile()
     {
         (RestClient a, _) = await StartBothAsync("--allow-leave", "--migration-rate=1KB", "--migration-timeout=2s");

@@ -33,6 +33,7 @@ public sealed class ExhaustiveCheckTests(ITestOutputHelper output)
     [InlineData("Leave Overflow")]
     [InlineData("Leave FlushTimeout")]
     [InlineData("Leave Kill")]
+    [Trait("Tier", "integration")]
     public void Faults_InEveryOrder_KeepTheInvariants(string faults)
     {
         Check(new ModelOptions(Replicas: 0, faults)).ShouldBeNull();
@@ -68,6 +69,7 @@ public sealed class ExhaustiveCheckTests(ITestOutputHelper output)
     [InlineData("restarts are not detected", 1, "Kill Restart")]
     [InlineData("transfers are not acknowledged", 0, "Leave")]
     [InlineData("owners are not introduced", 0, "Join Remove")]
+    [Trait("Tier", "integration")]
     public void PlantedBug_IsFound(string bug, int replicas, string faults)
     {
         var options = new ModelOptions(replicas, faults) { Distort = (sent, sender) => Plant(bug, sent, sender) };

@@ -77,6 +77,7 @@ public sealed class WTinyLfuPolicyTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Window_ThatGrewToTheWholeStore_ShrinksDuringAScan()
     {
         // A full shard reports most hits between a write and its eviction, so the window must be able to shrink then

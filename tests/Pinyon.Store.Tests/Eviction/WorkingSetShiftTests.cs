@@ -26,6 +26,7 @@ public sealed class WorkingSetShiftTests : IDisposable
     [InlineData(1000, 1.5, 20, 1000, 0.05)]
     [InlineData(MaxValueBytes, 0.75, 30, MaxValueBytes, 0.75)]
     [InlineData(MixedSizes, 1.5, 30, MixedSizes, 0.75)]
+    [Trait("Tier", "integration")]
     public void Loop_AfterAnotherWorkingSet_HitsByTheFifthPass(
         int oldValueBytes, double oldShare, int oldPasses, int newValueBytes, double newShare)
     {
@@ -66,6 +67,7 @@ public sealed class WorkingSetShiftTests : IDisposable
     [InlineData(0.4, 30_000)]
     [InlineData(0.75, 200)]
     [InlineData(0.75, 30_000)]
+    [Trait("Tier", "integration")]
     public void OneTimeWrites_RightAfterAShift_LeaveTheNewWorkingSet(double share, int scanValueBytes)
     {
         Loop(CreateKeys(8000, share: 0.9), passes: 5);

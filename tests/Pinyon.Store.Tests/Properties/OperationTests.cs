@@ -22,6 +22,7 @@ public sealed class OperationTests
 
     [Theory]
     [MemberData(nameof(Stores))]
+    [Trait("Tier", "integration")]
     public void Operations_CapacityEnough_AgreeWithAPlainDictionary(EvictionPolicyKind policy, int shards)
     {
         var options = new StoreOptions { BudgetBytes = Budget, Eviction = policy };

@@ -12,6 +12,7 @@ public sealed class StreamsTests
 
     [Theory]
     [MemberData(nameof(Names))]
+    [Trait("Tier", "integration")]
     public void DefaultPolicy_Stream_MissesAtMostATenthMoreThanTheBest(string name)
     {
         StreamsOptions options = new()

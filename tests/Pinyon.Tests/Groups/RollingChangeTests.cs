@@ -36,6 +36,7 @@ public sealed class RollingChangeTests
     [InlineData("plain", "one replica")]
     [InlineData("two replicas", "one replica")]
     [InlineData("two replicas", "plain")]
+    [Trait("Tier", "integration")]
     public void Change_DeployedAndRolledBack_FailsNoRequestAndLosesNoWrite(string before, string after) =>
         Run(Versions[before], async (cluster, client) =>
         {

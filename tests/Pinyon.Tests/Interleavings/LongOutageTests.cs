@@ -20,6 +20,7 @@ public sealed class LongOutageTests
     [InlineData("c", "cab", 1)]
     [InlineData("abc", "abc", 0)] // the member's list is unchanged: it was frozen, or cut off from etcd
     [InlineData("abc", "abc", 1)]
+    [Trait("Tier", "integration")]
     public void Member_ThatReturnsTooLate_MigratesOnlyRecentEntries(string itsList, string order, int replicas) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
         {
@@ -76,6 +77,7 @@ public sealed class LongOutageTests
     [InlineData("c", 1)]
     [InlineData("abc", 0)]
     [InlineData("abc", 1)]
+    [Trait("Tier", "integration")]
     public void Member_ThatReturnsAfterTombstonesWereDroppedEarly_ResurrectsNoKey(string itsList, int replicas) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
         {

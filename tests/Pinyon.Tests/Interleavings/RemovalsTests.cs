@@ -47,6 +47,7 @@ public sealed class RemovalsTests
     [InlineData("remove", 0)]
     [InlineData("remove", 1)]
     [InlineData("clear", 0)]
+    [Trait("Tier", "integration")]
     public void Member_ThatReturnsAfterTheTombstoneLifetime_ResurrectsNoKey(string removal, int replicas) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas), async cluster =>
         {

@@ -16,6 +16,7 @@ public sealed class BlockingLoaderTests : IDisposable
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Tier", "integration")]
     public async Task BlockingLoaders_ManyMoreThanThreadsOfThePool_DelayNothingElse(bool awaitsFirst)
     {
         const int loads = 800; // the thread pool would take a minute to grow to this size

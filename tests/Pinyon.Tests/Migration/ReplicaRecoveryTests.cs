@@ -262,6 +262,7 @@ public sealed class ReplicaRecoveryTests
     [InlineData("ab", true, 0, false)]
     [InlineData("ab", false, 0, true)]
     [InlineData("ab", false, 0, false)]
+    [Trait("Tier", "integration")]
     public void TwoNodes_KilledAtOnceOfWhichOneReturns_LoseNothing(
         string killed, bool isNew, int pause, bool isNoticed) =>
         Run("abcd", replicas: 2, test: async cluster =>

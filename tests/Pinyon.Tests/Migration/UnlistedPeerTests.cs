@@ -9,6 +9,7 @@ namespace Pinyon.Tests.Migration;
 public sealed class UnlistedPeerTests
 {
     [Fact]
+    [Trait("Tier", "integration")]
     public void Status_OfMoreUnlistedProcessesThanTheLimit_IsRefused() =>
         ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
         {

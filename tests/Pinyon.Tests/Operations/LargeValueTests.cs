@@ -58,6 +58,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task OpenRead_ValueThatIsReplacedMeanwhile_StaysAsItWas()
     {
         byte[] value = await SetAsync("k", Large);
@@ -163,6 +164,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task GetAndSet_LargeOldValue_IsReadInPlace()
     {
         byte[] value = await SetAsync("k", Large);
@@ -177,6 +179,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task GetAndSet_AtThePinLimit_TakesThePinOfAnotherReader()
     {
         await SetAsync("one", Large);
@@ -201,6 +204,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Set_LargeValueInChunks_IsReceivedDirectlyIntoTheStore()
     {
         byte[] value = RandomBytes(Large);

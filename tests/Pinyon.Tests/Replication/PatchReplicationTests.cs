@@ -25,6 +25,7 @@ public sealed class PatchReplicationTests
     [InlineData(true, "write pine 5 a; expire pine 90000; patch pine 10000001 5 b")]
     [InlineData(false, "expire pine 90000")]
     [InlineData(true, "write pine 77 abc")]
+    [Trait("Tier", "integration")]
     public void Change_OfATenMegabyteValue_SendsAFewBytesToEachReplica(bool waits, string script) => Run(
         CreateGroup(waits, replicaCount: 2),
         length: 10_000_000,

@@ -93,6 +93,7 @@ public sealed class ZoneTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Tier", "integration")]
     public void Zones_RolledOutOneNodeAtATime_LoseNoWrite(bool removesStoppedNodes) =>
         ChangingCluster.Run(All, ChangingCluster.Group(replicas: 1), async cluster =>
         {

@@ -32,6 +32,7 @@ public sealed class PreferenceListTests(ITestOutputHelper output)
     [InlineData(1)]
     [InlineData(2)]
     [InlineData(3)]
+    [Trait("Tier", "integration")]
     public void MemberAt_MembersInAnotherOrder_IsTheSame(int seed)
     {
         MembershipSnapshot members = Clusters.Weighted(17, i => 1 + (i % 3));
@@ -59,6 +60,7 @@ public sealed class PreferenceListTests(ITestOutputHelper output)
     [InlineData(3)]
     [InlineData(25)]
     [InlineData(100)]
+    [Trait("Tier", "integration")]
     public void MemberAt_AllRanksOfAHundredMembers_IsFoundInLittleMemory(int zones)
     {
         var table = new SlotTable(new MembershipSnapshot(

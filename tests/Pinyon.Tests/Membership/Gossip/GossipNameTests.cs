@@ -19,6 +19,7 @@ public sealed class GossipNameTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Start_WithTheNameOfTheLastMemberOfALongTable_StopsAndDisturbsNobody()
     {
         // Names so long that the table travels in several parts.
