@@ -69,5 +69,8 @@ internal sealed class BudgetShare(SharedBudget budget, double weight, PoolAccoun
     /// <inheritdoc cref="SharedBudget.RemoveInvalidatedEntries"/>
     internal bool RemoveInvalidatedEntries() => budget.RemoveInvalidatedEntries?.Invoke() ?? false;
 
+    /// <inheritdoc cref="SharedBudget.WriteEvicted"/>
+    internal void OnWriteEvicted(long writtenBytes) => budget.WriteEvicted?.Invoke(writtenBytes);
+
     public void Dispose() => budget.RemoveShare(this);
 }

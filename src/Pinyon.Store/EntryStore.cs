@@ -261,7 +261,10 @@ internal sealed class EntryStore : IDisposable
         _share?.Activate();
         for (int attempt = 1; ; attempt++)
         {
-            WriteResult result = GetShard(key).Write(key, prefix, value, in options, now);
+            Shard shard = GetShard(key);
+            long evictedBefore = shard.EvictedCount;
+            WriteResult result = shard.Write(key, prefix, value, in options, now);
+            if (shard.EvictedCount != evictedBefore) _share?.OnWriteEvicted(value.Length);
             if (result.Status is not WriteStatus.OutOfMemory || !TryFreeMemory(attempt)) return result;
         }
     }
@@ -292,8 +295,10 @@ internal sealed class EntryStore : IDisposable
         _share?.Activate();
         for (int attempt = 1; ; attempt++)
         {
-            BeginWriteStatus status =
-                GetShard(key).LargeValues.BeginWrite(key, length, now, ignoresQuota, out uncommitted);
+            Shard shard = GetShard(key);
+            long evictedBefore = shard.EvictedCount;
+            BeginWriteStatus status = shard.LargeValues.BeginWrite(key, length, now, ignoresQuota, out uncommitted);
+            if (shard.EvictedCount != evictedBefore) _share?.OnWriteEvicted(length);
             if (status is not BeginWriteStatus.OutOfMemory || !TryFreeMemory(attempt)) return status;
         }
     }

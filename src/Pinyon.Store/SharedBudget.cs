@@ -71,6 +71,12 @@ internal sealed class SharedBudget
     public Func<bool>? RemoveInvalidatedEntries { get; set; }
 
     /// <summary>
+    /// Receives the size in bytes of each write that has evicted entries, so that the stores' user can remove entries
+    /// that it no longer needs. A store calls it without holding a lock.
+    /// </summary>
+    public Action<long>? WriteEvicted { get; set; }
+
+    /// <summary>
     /// The limit on the unevictable entries of all shares together. The shares' own limits add up to it, but a share
     /// stays above its own limit when a new share lowers its guarantee.
     /// </summary>

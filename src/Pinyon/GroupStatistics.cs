@@ -48,8 +48,7 @@ public readonly record struct GroupStatistics
 
     /// <summary>
     /// The number of recent tag removals that this node remembers, in order to invalidate older entries with those
-    /// tags. Each record (watermark) takes 64 bytes and is retained for at least ten minutes; together they may use
-    /// 1/64 of the group's memory.
+    /// tags. Each record (watermark) takes 64 bytes and is retained for ten minutes, or for less if there are many.
     /// </summary>
     public long TagWatermarks { get; init; }
 
@@ -61,7 +60,7 @@ public readonly record struct GroupStatistics
 
     /// <summary>
     /// The number of recently removed key prefixes that this node remembers, in order to invalidate older entries with
-    /// those prefixes. Each record (watermark) is retained for at least ten minutes.
+    /// those prefixes. Each record (watermark) is retained for ten minutes, or for less if there are many.
     /// </summary>
     public long PrefixWatermarks { get; init; }
 

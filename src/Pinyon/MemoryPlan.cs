@@ -41,8 +41,8 @@ internal sealed record MemoryPlan
     /// <summary>The highest value of <see cref="QueueBytes"/>.</summary>
     public const long MaxQueueBytes = 8 * Megabyte;
 
-    /// <summary>The highest value of <see cref="PrefixWatermarkBytes"/>.</summary>
-    public const long MaxPrefixWatermarkBytes = 4 * Megabyte;
+    /// <summary>The highest value of <see cref="WatermarkBytes"/>.</summary>
+    public const long MaxWatermarkBytes = 4 * Megabyte;
 
     /// <summary>
     /// The highest value of <see cref="LeaseWaiters"/>: a quarter of the loads that may wait on one peer connection.
@@ -154,8 +154,11 @@ internal sealed record MemoryPlan
     /// <summary>The number of keys in one replication stream, and of watched missing keys.</summary>
     public int QueueKeys => (int)(QueueBytes / BytesPerQueuedKey);
 
-    /// <summary>The memory for one group's records of removed key prefixes (invalidation watermarks).</summary>
-    public long PrefixWatermarkBytes => Math.Min(WorkingBytes / 32, MaxPrefixWatermarkBytes);
+    /// <summary>
+    /// The memory for one group's records of removed tags and key prefixes (invalidation watermarks), in addition to a
+    /// part of the group's own budget.
+    /// </summary>
+    public long WatermarkBytes => Math.Min(WorkingBytes / 32, MaxWatermarkBytes);
 
     /// <summary>The memory for the keys that local clients track, and for the keys that members watch.</summary>
     public long WatchedKeyBytes => Math.Min(WorkingBytes / 16, 64 * Megabyte);

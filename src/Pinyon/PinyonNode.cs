@@ -128,6 +128,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             Databases = new DatabaseTable(options.Groups, _localGroups);
             _node.Groups = _localGroups;
             _memory.RemoveInvalidatedEntries = RemoveInvalidatedEntries;
+            _memory.WriteEvicted = SweepAfterEviction;
             _leaseWaiters = new LeaseWaiterLimiter(options.MemoryPlan.LeaseWaiters);
             _groups = declared.ToFrozenDictionary(
                 localGroup => localGroup.Name,
@@ -450,6 +451,11 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         bool hasRemoved = false;
         foreach (LocalGroup group in _localGroups.All) hasRemoved |= group.RemoveInvalidatedEntries();
         return hasRemoved;
+    }
+
+    private void SweepAfterEviction(long writtenBytes)
+    {
+        foreach (LocalGroup group in _localGroups.All) group.SweepAfterEviction(writtenBytes);
     }
 
     private void CheckHealth()

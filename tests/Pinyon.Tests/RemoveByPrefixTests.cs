@@ -113,7 +113,7 @@ public sealed class RemoveByPrefixTests
     public void Prefixes_TenThousandInAnHour_AreNeverMerged() =>
         ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
         {
-            long smallestLimit = MemoryPlan.ForServer(128 << 20, entryBytes: 64 << 20).PrefixWatermarkBytes;
+            long smallestLimit = MemoryPlan.ForServer(128 << 20, entryBytes: 64 << 20).WatermarkBytes;
             await cluster.SetAsync('a', "user:0:name", "retained");
             for (int i = 1; i <= 10_000; i++)
             {

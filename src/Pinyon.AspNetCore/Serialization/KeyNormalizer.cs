@@ -30,16 +30,9 @@ internal static class KeyNormalizer
         return IsValid(tag, PeerItem.MaxTagLength) && tag[0] != '\0' ? tag : Convert.ToHexString(ComputeHash(tag));
     }
 
-    /// <summary>
-    /// Converts <paramref name="tags"/> to valid tags, without duplicates. If there are more tags than an entry can
-    /// have, returns a single wildcard tag instead. An entry with the wildcard tag is invalidated by the removal of any
-    /// tag.
-    /// </summary>
-    public static string[] ToTags(IEnumerable<string> tags)
-    {
-        string[] distinctTags = [.. tags.Distinct(StringComparer.Ordinal).Take(PeerItem.MaxTags + 1).Select(ToTag)];
-        return distinctTags.Length > PeerItem.MaxTags ? [TagList.Any] : distinctTags;
-    }
+    /// <summary>Converts any number of <paramref name="tags"/> to the tags that an entry stores.</summary>
+    public static string[] ToTags(IEnumerable<string> tags) =>
+        TagList.Fit([.. tags.Distinct(StringComparer.Ordinal).Take(TagList.MaxCombinedTags + 1).Select(ToTag)]);
 
     private static bool IsValid(string text, int maxBytes) =>
         text.Length > 0 && Encoding.UTF8.GetByteCount(text) <= maxBytes && StrictUtf8.GetValidationError(text) is null;

@@ -31,6 +31,7 @@ internal static class DetailCodecs
         [17] = new ReportRequestCodec(),
         [32] = new SlotStatusCodec(),
         [33] = new ForgottenRemovalsCodec(),
+        [34] = new UpcomingRemovalCodec(),
 
         // Details of results.
         [64] = new EntryMetadataCodec(),
@@ -44,6 +45,7 @@ internal static class DetailCodecs
         [72] = new SubscriberCountCodec(),
         [73] = new NameListCodec(),
         [74] = new WatchLeaseGrantCodec(),
+        [75] = new EntryTagsCodec(),
     }.ToFrozenDictionary();
 
     private static readonly FrozenDictionary<Type, KeyValuePair<byte, DetailCodec>> RowsByType =

@@ -63,6 +63,9 @@ internal sealed class Shard : IDisposable
     /// <summary>The component that reads from this shard without taking its lock.</summary>
     public ShardReader Reader { get; }
 
+    /// <summary>The number of entries that the shard has evicted. It is read without the lock, and may lag.</summary>
+    public long EvictedCount => _registry.Counters.Evicted;
+
     /// <summary>The component that writes large values incrementally and pins values for zero-copy reads.</summary>
     public LargeValueAccessor LargeValues { get; }
 

@@ -5,35 +5,57 @@ namespace Pinyon.Entries;
 
 /// <summary>
 /// Frees the memory of invalidated entries. A clear, or a removal by tag or prefix, only records a watermark: the
-/// version up to which entries are invalid. This class scans the store incrementally, removes those entries, and drops
-/// the watermarks that are no longer needed.
+/// version up to which entries are invalid. This class scans the store incrementally and removes those entries.
 /// </summary>
 internal sealed class InvalidationSweeper(
-    EntryStore store, EntryReader reader, InvalidationWatermarks watermarks, HybridClock clock, MonotonicTime time)
+    EntryStore store, EntryReader reader, InvalidationWatermarks watermarks, MonotonicTime time)
 {
-    // The sweep avoids normal lookups, because every tag removal makes the sweep visit all older entries. It uses only
-    // the data that the store's scan provides, and does a lookup only for entries above 64 KiB that have an
-    // EntryPrefix.
+    // Invalidated entries must make room before live ones are evicted, so a sweep should be fast. But under steady
+    // removals a sweep is always due, and most sweeps find little. A token bucket settles the conflict: examining an
+    // entry costs one token, time adds tokens slowly, and removing an entry adds many. The sweep therefore runs at full
+    // speed after a quiet period and for as long as it frees memory, and slowly otherwise.
 
-    private static readonly TimeSpan TombstoneLifetime = TimeSpan.FromMilliseconds(ExpirationPolicy.TombstoneLifetime);
+    /// <summary>The number of entries that a sweep examines while it holds the lock.</summary>
+    public const int EntriesPerStep = 2_000;
 
-    /// <summary>
-    /// The interval between checks for records of tag removals (watermarks) that are no longer needed, in milliseconds.
-    /// </summary>
-    private const long DropInterval = 10_000;
+    private const int MaxStepsPerTick = 50;
+    private const int TokensPerTick = 2_000;
+    private const int MaxTokens = 2_000_000;
+
+    /// <summary>The tokens for removing an entry, to which each eight bytes of its value add one.</summary>
+    private const int TokensPerRemoval = 32;
 
     private readonly Lock _lock = new();
     private ulong _cursor;
-    private ulong _targetVersion;
-    private ulong _sweptVersion;
-    private long _lastDropAt;
+    private long _sweepingRaiseCount;
+    private long _sweptRaiseCount;
+    private long _tokens = MaxTokens;
     private long _removedEntries;
 
     /// <summary>
-    /// Whether to keep the records (watermarks) of old tag removals, because a member is down and must learn of those
-    /// removals when it returns.
+    /// The <see cref="InvalidationWatermarks.RaiseCount"/> up to which all invalidated entries have been removed.
     /// </summary>
-    public bool RetainWatermarks { get; set; }
+    public long SweptRaiseCount => Volatile.Read(ref _sweptRaiseCount);
+
+    private bool IsDue => SweptRaiseCount != watermarks.RaiseCount;
+
+    /// <summary>Advances the sweep as part of the periodic maintenance.</summary>
+    /// <param name="isUrgent">Whether to run at full speed, even if that frees little memory.</param>
+    public void Tick(bool isUrgent)
+    {
+        lock (_lock) _tokens = Math.Min(_tokens + TokensPerTick, MaxTokens);
+        for (int step = 0; step < MaxStepsPerTick && IsDue; step++)
+        {
+            if (isUrgent) Step(EntriesPerStep);
+            else StepIfWorthwhile(EntriesPerStep);
+        }
+    }
+
+    /// <summary>Advances the sweep like <see cref="Step"/>, unless recent steps have freed too little memory.</summary>
+    public void StepIfWorthwhile(int count)
+    {
+        if (IsDue && Volatile.Read(ref _tokens) > 0) Step(count);
+    }
 
     /// <summary>Advances the sweep by about <paramref name="count"/> entries.</summary>
     /// <returns>Whether any entry was removed.</returns>
@@ -41,45 +63,31 @@ internal sealed class InvalidationSweeper(
     {
         lock (_lock)
         {
+            if (!IsDue) return false;
+            if (_cursor == 0) _sweepingRaiseCount = watermarks.BeginSweep();
             long removedBefore = _removedEntries;
-            StepLocked(count);
+            _tokens = Math.Max(0, _tokens - count);
+
+            // Also remove the entries that were invalidated after this sweep began. A write may need their space.
+            var visitor = new SweepVisitor(this, watermarks.Highest);
+            _cursor = store.Scan(_cursor, count, time.Now, ref visitor, ref visitor);
+            if (_cursor == 0)
+            {
+                watermarks.EndSweep();
+                Volatile.Write(ref _sweptRaiseCount, _sweepingRaiseCount);
+            }
+
             return _removedEntries > removedBefore;
         }
-    }
-
-    private void StepLocked(int count)
-    {
-        if (_cursor == 0)
-        {
-            DropOldWatermarks();
-            // Call BeginSweep before reading the version up to which this sweep removes entries. A slot watermark that
-            // is raised after that read is then kept for the next sweep, instead of being dropped by EndSweep.
-            bool hasUnswept = watermarks.BeginSweep();
-            _targetVersion = watermarks.Highest;
-            if (_targetVersion == _sweptVersion && !hasUnswept && !watermarks.HasSlotWatermarks) return;
-        }
-
-        // Also remove the entries that were invalidated after this sweep began, because a write may need their space.
-        var visitor = new SweepVisitor(this, watermarks.Highest);
-        _cursor = store.Scan(_cursor, count, time.Now, ref visitor, ref visitor);
-        if (_cursor != 0) return;
-        _sweptVersion = _targetVersion;
-        watermarks.EndSweep();
-    }
-
-    private void DropOldWatermarks()
-    {
-        long now = time.Now;
-        if (_sweptVersion == 0 || RetainWatermarks || now - _lastDropAt < DropInterval) return;
-        _lastDropAt = now;
-        watermarks.DropWatermarks(_sweptVersion, HybridClock.Subtract(clock.Now, TombstoneLifetime));
     }
 
     private void Visit(scoped in ScannedEntry entry)
     {
         if (!reader.IsInvalidated(entry, reader.GetSlot(entry.Key), out ulong version)) return;
         var options = new WriteOptions(version, When: Condition.IfVersion, ExpectedVersion: version);
-        if (store.Remove(new EntryKey(entry.Key), options, time.Now).Status is WriteStatus.Removed) _removedEntries++;
+        if (store.Remove(new EntryKey(entry.Key), options, time.Now).Status is not WriteStatus.Removed) return;
+        _removedEntries++;
+        _tokens += TokensPerRemoval + (entry.Info.Length / 8);
     }
 
     private readonly struct SweepVisitor(InvalidationSweeper sweeper, ulong watermark) : IEntryFilter, IScanSink

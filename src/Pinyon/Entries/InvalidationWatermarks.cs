@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using Pinyon.Routing;
-using Pinyon.Text;
+using Pinyon.Timing;
 
 namespace Pinyon.Entries;
 
@@ -14,16 +14,13 @@ internal sealed class InvalidationWatermarks
     // members. Tags are identified by a hash that is the same on all members. A hash collision invalidates extra
     // entries, which is acceptable for a cache.
     //
-    // Each removal of a new tag adds a watermark, so their number is bounded in two ways:
+    // Each removal of a new tag or prefix adds a watermark to a table of limited size. The more the table fills, the
+    // stronger the measure:
     //
-    //   by age    A watermark is dropped once the sweep has removed all local entries that it invalidates, and the
-    //             tombstone lifetime has passed, after which no older entry can arrive.
-    //   by size   When the table is full, the lowest quarter of the watermarks is merged into one watermark for all
-    //             tagged entries. This invalidates too much rather than too little. Merges are counted, and the
-    //             merged watermark ages out like the others.
-    //
-    // A table of n watermarks is therefore exact for up to n removals of different tags within ten minutes. The
-    // watermarks of key prefixes age in the same way, but have their own table and way of merging (PrefixWatermarks).
+    //   half full      WatermarkPruner forgets the older half, which every member has applied. No entry is affected.
+    //   nearly full    Further removals wait for the pruner.
+    //   full           Old watermarks are merged, which invalidates too much rather than too little. The table fills
+    //                  only if the pruner must retain the watermarks for a member that is unreachable.
 
     /// <summary>
     /// The memory used to record one tag's watermark (the version up to which the tag was removed), in bytes: a
@@ -37,15 +34,16 @@ internal sealed class InvalidationWatermarks
     /// </summary>
     private const int MergeDivisor = 4;
 
-    private static readonly ulong ExpiredTag = MemberHash.Of(StrictUtf8.GetBytes(TagList.Expired));
-    private static readonly ulong AnyTag = MemberHash.Of(StrictUtf8.GetBytes(TagList.Any));
+    /// <summary>The upper limit for the table's size, because members send the whole table when they connect.</summary>
+    private const long MaxBytesLimit = 64 << 20;
 
     private readonly Lock _lock = new();
     private readonly SlotWatermarks _slots = new();
     private SlotSet _slotsRaisedDuringSweep = SlotSet.Empty;
     private readonly ConcurrentDictionary<ulong, ulong> _tags = new();
-    private readonly PrefixWatermarks _prefixes;
-    private int _maxTags;
+    private readonly PrefixWatermarks _prefixes = new();
+    private volatile ForgottenWatermarks _forgotten = ForgottenWatermarks.None;
+    private long _maxBytes;
     private ulong _group;
     private ulong _otherTags;
     private ulong _highest;
@@ -53,24 +51,35 @@ internal sealed class InvalidationWatermarks
     private ulong _expired;
     private long _mergedCount;
     private long _raiseCount;
+    private long _clearCount;
     private bool _isRaising;
 
     /// <summary>
-    /// The lowest watermark of a tag or prefix that was raised after the last sweep began, or the highest possible
-    /// version if none was. A watermark that this node learns of late can be lower than those that were already swept.
+    /// The lowest watermark of a tag or prefix that was raised after <see cref="BeginForgetting"/>, or the highest
+    /// possible version if none was.
     /// </summary>
-    private ulong _lowestUnswept = ulong.MaxValue;
+    private ulong _lowestRecent = ulong.MaxValue;
 
     /// <summary>Creates an empty set of invalidation watermarks.</summary>
-    /// <param name="bytes">
-    /// The memory budget for tag watermarks, in bytes. There is always space for at least one.
-    /// </param>
-    /// <param name="prefixBytes">The memory limit for the watermarks of key prefixes, in bytes.</param>
-    public InvalidationWatermarks(long bytes, long prefixBytes = MemoryPlan.MaxPrefixWatermarkBytes)
-    {
-        _prefixes = new PrefixWatermarks(prefixBytes);
-        SetBudget(bytes);
-    }
+    /// <param name="bytes">The memory budget for the watermarks of tags and key prefixes, in bytes.</param>
+    public InvalidationWatermarks(long bytes) => SetBudget(bytes);
+
+    /// <summary>
+    /// Occurs just before watermarks are forgotten. A cache that holds entries outside the store must check them now.
+    /// </summary>
+    public event EventHandler? Forgetting;
+
+    /// <summary>Describes the watermarks of tags and key prefixes that this node no longer has.</summary>
+    /// <remarks>Read this property after checking an entry against the watermarks, not before.</remarks>
+    public ForgottenWatermarks Forgotten => _forgotten;
+
+    /// <summary>Whether the watermarks of tags and key prefixes use half of their memory budget or more.</summary>
+    public bool IsHalfFull => Bytes >= _maxBytes / 2;
+
+    /// <summary>Whether the watermarks of tags and key prefixes use three quarters of their budget or more.</summary>
+    public bool IsNearlyFull => Bytes >= _maxBytes / 4 * 3;
+
+    private long Bytes => ((long)TagCount * BytesPerTag) + _prefixes.Bytes;
 
     /// <summary>
     /// The highest version that any watermark invalidates. An entry with a higher version is certainly not invalidated.
@@ -78,10 +87,13 @@ internal sealed class InvalidationWatermarks
     public ulong Highest => Volatile.Read(ref _highest);
 
     /// <summary>
-    /// The number of times that any invalidation watermark has been raised. In-process (L1) caches compare it with an
-    /// earlier reading to detect clears and tag removals.
+    /// The number of times that any watermark has been raised. An entry that was valid need not be checked again while
+    /// this number is unchanged.
     /// </summary>
     public long RaiseCount => Volatile.Read(ref _raiseCount);
+
+    /// <summary>The part of <see cref="RaiseCount"/> that does not concern a single tag or key prefix.</summary>
+    public long ClearCount => Volatile.Read(ref _clearCount);
 
     /// <summary>
     /// The expiration watermark: entries up to this version stay in the store, but L1 caches treat them as expired. It
@@ -90,7 +102,7 @@ internal sealed class InvalidationWatermarks
     public ulong Expired => Volatile.Read(ref _expired);
 
     /// <summary>The number of removed tags whose watermark (version threshold) is currently stored.</summary>
-    public int TagCount => _tags.Count;
+    public int TagCount { get; private set; }
 
     /// <summary>
     /// The number of tag watermarks (version thresholds of removed tags) that were merged into <see cref="OtherTags"/>
@@ -117,15 +129,22 @@ internal sealed class InvalidationWatermarks
     public ulong OtherTags => Volatile.Read(ref _otherTags);
 
     /// <summary>
-    /// Sets the memory budget for tag watermarks, in bytes. Excess watermarks are merged when further tags are removed.
+    /// Sets the memory budget for the watermarks of tags and key prefixes, in bytes. To avoid merging, a call lowers
+    /// the budget at most until the table is half full, so repeat the call while watermarks are being forgotten.
     /// </summary>
-    public void SetBudget(long bytes) => _maxTags = (int)Math.Clamp(bytes / BytesPerTag, 1, int.MaxValue);
+    public void SetBudget(long bytes) =>
+        _maxBytes = Math.Max(Math.Min(bytes, MaxBytesLimit), Math.Min(_maxBytes, 2 * Bytes));
+
+    /// <summary>Returns the versions of all watermarks of tags and key prefixes, in no particular order.</summary>
+    public IEnumerable<ulong> GetVersions() => _tags.Select(tag => tag.Value)
+        .Concat(_prefixes.GetWatermarks().Select(prefix => prefix.Value))
+        .Concat(OtherTags == 0 ? [] : [OtherTags]);
 
     /// <summary>
     /// Returns the tag watermarks as pairs of tag hash and version, including the expiration watermark.
     /// </summary>
     public KeyValuePair<ulong, ulong>[] ToArray() =>
-        Expired == 0 ? _tags.ToArray() : [.. _tags.ToArray(), new(ExpiredTag, Expired)];
+        Expired == 0 ? _tags.ToArray() : [.. _tags.ToArray(), new(TagList.ExpiredHash, Expired)];
 
     /// <summary>Returns the watermarks of key prefixes as pairs of prefix and version.</summary>
     /// <param name="includeMerged">Whether to include the watermarks that this node may have merged.</param>
@@ -163,6 +182,7 @@ internal sealed class InvalidationWatermarks
         {
             _group = Math.Max(_group, version);
             RaiseHighestLocked(version);
+            Interlocked.Increment(ref _clearCount);
         }
     }
 
@@ -177,6 +197,7 @@ internal sealed class InvalidationWatermarks
             foreach (int slot in slots) _slots.Raise(slot, version);
             _slotsRaisedDuringSweep |= slots;
             RaiseHighestLocked(version);
+            Interlocked.Increment(ref _clearCount);
         }
     }
 
@@ -202,10 +223,8 @@ internal sealed class InvalidationWatermarks
     {
         lock (_lock)
         {
-            // A merge extends old watermarks to more keys, so those watermarks need another sweep too.
-            bool hasMerged = _prefixes.Raise(prefix, version);
-            _lowestUnswept = Math.Min(_lowestUnswept, hasMerged ? 1 : version);
-            RaiseHighestLocked(version);
+            _prefixes.Raise(prefix, version);
+            OnTableChangedLocked(version);
         }
     }
 
@@ -216,11 +235,11 @@ internal sealed class InvalidationWatermarks
     /// <param name="group">The other member's <see cref="Group"/> watermark.</param>
     /// <param name="otherTags">The other member's <see cref="OtherTags"/> watermark.</param>
     /// <param name="tags">The other member's tag watermarks, as pairs of tag hash and version.</param>
-    public void Raise(ulong group, ulong otherTags, IReadOnlyList<KeyValuePair<ulong, ulong>> tags)
+    public void Raise(ulong group, ulong otherTags, IEnumerable<KeyValuePair<ulong, ulong>> tags)
     {
         lock (_lock)
         {
-            if (otherTags > _otherTags) _lowestUnswept = Math.Min(_lowestUnswept, otherTags);
+            if (otherTags > _otherTags) _lowestRecent = Math.Min(_lowestRecent, otherTags);
             Volatile.Write(ref _otherTags, Math.Max(_otherTags, otherTags));
             Volatile.Write(ref _group, Math.Max(_group, group));
             RaiseHighestLocked(Math.Max(group, otherTags));
@@ -247,21 +266,19 @@ internal sealed class InvalidationWatermarks
     }
 
     private ulong GetTagWatermark(ulong tag) =>
-        Math.Max(_group, tag == ExpiredTag ? _expired : _tags.GetValueOrDefault(tag, _otherTags));
+        Math.Max(_group, tag == TagList.ExpiredHash ? _expired : _tags.GetValueOrDefault(tag, _otherTags));
 
     /// <summary>
     /// Marks the start of a sweep, a scan of the store that removes invalidated entries. Slot watermarks that are
     /// raised from now on are retained by <see cref="EndSweep"/>, because this sweep may miss their entries.
     /// </summary>
-    /// <returns>True if the watermark of a tag or prefix was raised since the previous call.</returns>
-    public bool BeginSweep()
+    /// <returns>The <see cref="RaiseCount"/> up to which the sweep removes all invalidated entries.</returns>
+    public long BeginSweep()
     {
         lock (_lock)
         {
-            bool hasUnswept = _lowestUnswept != ulong.MaxValue;
-            _lowestUnswept = ulong.MaxValue;
             _slotsRaisedDuringSweep = SlotSet.Empty;
-            return hasUnswept;
+            return _raiseCount;
         }
     }
 
@@ -281,26 +298,39 @@ internal sealed class InvalidationWatermarks
     /// </summary>
     public bool HasSlotWatermarks => _slots.Any;
 
-    /// <summary>
-    /// Drops the watermarks of tags and key prefixes that are no longer needed: those at or below both
-    /// <paramref name="sweptVersion"/> and <paramref name="agedVersion"/>, unless they were raised after the last sweep
-    /// began. Call it only between sweeps.
-    /// </summary>
-    /// <param name="sweptVersion">
-    /// The version up to which the sweep has removed all invalidated entries from this node.
-    /// </param>
-    /// <param name="agedVersion">The version up to which watermarks are older than the tombstone lifetime.</param>
-    public void DropWatermarks(ulong sweptVersion, ulong agedVersion)
+    /// <summary>Selects the current watermarks of tags and key prefixes up to a version for forgetting.</summary>
+    /// <returns>The argument for <see cref="Forget"/>, which is valid until the next call.</returns>
+    public ForgottenWatermarks BeginForgetting(ulong version, HybridClock clock)
     {
         lock (_lock)
         {
-            ulong limit = Math.Min(Math.Min(sweptVersion, agedVersion), _lowestUnswept - 1);
-            _prefixes.DropUpTo(limit);
-            if (_otherTags <= limit) Volatile.Write(ref _otherTags, 0);
-            foreach ((ulong tag, ulong watermark) in _tags)
+            _lowestRecent = ulong.MaxValue;
+            return new ForgottenWatermarks(version, TagVersion: 0, _raiseCount, clock.Next());
+        }
+    }
+
+    /// <summary>
+    /// Forgets the watermarks that <see cref="BeginForgetting"/> has selected, except those that were raised since. The
+    /// store must no longer have any entry that the selected watermarks invalidate.
+    /// </summary>
+    public void Forget(ForgottenWatermarks selected)
+    {
+        Forgetting?.Invoke(this, EventArgs.Empty);
+        lock (_lock)
+        {
+            ulong limit = Math.Min(selected.Version, _lowestRecent - 1);
+            KeyValuePair<ulong, ulong>[] tags = [.. _tags.Where(tag => tag.Value <= limit)];
+            ulong otherTags = _otherTags <= limit ? _otherTags : 0;
+
+            // Publish the loss first, so that a reader that misses a watermark is certain to see the loss.
+            _forgotten = selected with
             {
-                if (watermark <= limit) _tags.TryRemove(tag, out _);
-            }
+                Version = Math.Max(_forgotten.Version, limit),
+                TagVersion = tags.Select(tag => tag.Value).Append(otherTags).Append(_forgotten.TagVersion).Max(),
+            };
+            if (otherTags != 0) Volatile.Write(ref _otherTags, 0);
+            RemoveTagsLocked(tags);
+            _prefixes.DropUpTo(limit);
         }
     }
 
@@ -329,51 +359,73 @@ internal sealed class InvalidationWatermarks
     /// Returns whether the result of a load that started at <paramref name="version"/> is out of date, because a later
     /// clear, removal by tag or prefix, or expiration of all entries (<see cref="Expired"/>) applies to it.
     /// </summary>
+    /// <remarks>
+    /// A tagged result also counts as out of date if a tag removal from the time of the load has been forgotten.
+    /// Forgotten prefixes do not matter, because the removal of a prefix ends the loads of its keys at once.
+    /// </remarks>
     public bool IsSuperseded(ulong version, in CacheKey key, ReadOnlySpan<byte> tags) =>
-        version <= Expired || IsCleared(version, key.Bytes.Span, tags);
+        version <= Expired
+        || IsCleared(version, key.Bytes.Span, tags)
+        || (!tags.IsEmpty && version <= Forgotten.TagVersion);
 
     private bool IsInvalidatedByTag(ulong version, ReadOnlySpan<byte> tags)
     {
         if (tags.IsEmpty) return false;
-        if (version <= Volatile.Read(ref _otherTags)) return true;
-
-        ReadOnlySpan<byte> rest = tags[1..];
-        for (int i = 0; i < tags[0]; i++)
+        foreach (ulong tag in new TagHashEnumerator(tags))
         {
-            ulong tag = MemberHash.Of(TagList.ReadNext(ref rest));
-            if (tag == AnyTag) return version <= Volatile.Read(ref _anyTag);
+            if (tag == TagList.AnyHash && version <= Volatile.Read(ref _anyTag)) return true;
             if (_tags.TryGetValue(tag, out ulong watermark) && version <= watermark) return true;
         }
 
-        return false;
+        // Read the merged watermark last, because a merge raises it before removing the watermarks that it replaces.
+        return version <= OtherTags;
     }
 
     private void RaiseTagLocked(ulong tag, ulong version)
     {
-        if (tag == ExpiredTag)
+        if (tag == TagList.ExpiredHash)
         {
             Volatile.Write(ref _expired, Math.Max(_expired, version));
-        }
-        else
-        {
-            if (_tags.Count >= _maxTags && !_tags.ContainsKey(tag)) MergeLocked();
-            _tags[tag] = Math.Max(_tags.GetValueOrDefault(tag), version);
-            Volatile.Write(ref _anyTag, Math.Max(_anyTag, version));
-            _lowestUnswept = Math.Min(_lowestUnswept, version);
+            RaiseHighestLocked(version);
+            Interlocked.Increment(ref _clearCount);
+            return;
         }
 
+        if (!_tags.TryGetValue(tag, out ulong previous)) TagCount++;
+        _tags[tag] = Math.Max(previous, version);
+        Volatile.Write(ref _anyTag, Math.Max(_anyTag, version));
+        OnTableChangedLocked(version);
+    }
+
+    private void OnTableChangedLocked(ulong version)
+    {
+        _lowestRecent = Math.Min(_lowestRecent, version);
+        if (Bytes > _maxBytes) MergeLocked();
         RaiseHighestLocked(version);
     }
 
-    // Merges the lowest quarter of the tag watermarks into one. The merged watermark is raised before the individual
-    // ones are removed, so that a concurrent reader never sees an invalidated entry as valid.
+    // Frees memory by merging old watermarks of tags or of prefixes, whichever kind uses more memory.
     private void MergeLocked()
     {
+        // A merge extends old watermarks to more entries, so none may be forgotten before another sweep.
+        _lowestRecent = 1;
+        if (_prefixes.Bytes > Bytes / 2)
+        {
+            _prefixes.MergeOlderHalf();
+            return;
+        }
+
         KeyValuePair<ulong, ulong>[] lowest =
-            [.. _tags.OrderBy(pair => pair.Value).Take(Math.Max(1, _maxTags / MergeDivisor))];
+            [.. _tags.OrderBy(pair => pair.Value).Take(Math.Max(1, TagCount / MergeDivisor))];
         Volatile.Write(ref _otherTags, Math.Max(_otherTags, lowest[^1].Value));
-        foreach (KeyValuePair<ulong, ulong> watermark in lowest) _tags.TryRemove(watermark.Key, out _);
+        RemoveTagsLocked(lowest);
         Interlocked.Add(ref _mergedCount, lowest.Length);
+    }
+
+    private void RemoveTagsLocked(KeyValuePair<ulong, ulong>[] tags)
+    {
+        foreach (KeyValuePair<ulong, ulong> tag in tags) _tags.TryRemove(tag);
+        TagCount -= tags.Length;
     }
 
     private void RaiseHighestLocked(ulong version)

@@ -1,11 +1,10 @@
 namespace Pinyon.Entries;
 
 /// <summary>
-/// Stores the invalidation watermarks of removed key prefixes within a memory limit. An entry is invalid if its version
-/// is at or below the watermark of a prefix of its key. Reads are lock-free; changes must not run concurrently.
+/// Stores the invalidation watermarks of removed key prefixes. An entry is invalid if its version is at or below the
+/// watermark of a prefix of its key. Reads are lock-free; changes must not run concurrently.
 /// </summary>
-/// <param name="maxBytes">The memory limit, in bytes.</param>
-internal sealed class PrefixWatermarks(long maxBytes)
+internal sealed class PrefixWatermarks
 {
     // When the table is full, similar prefixes in its older half are merged into their common prefix: "user:121:" and
     // "user:127:" become "user:12". This invalidates too much rather than too little. The prefixes that lose the fewest
@@ -21,6 +20,9 @@ internal sealed class PrefixWatermarks(long maxBytes)
 
     /// <summary>The number of prefixes that have a watermark.</summary>
     public int Count => _trie.Count;
+
+    /// <inheritdoc cref="PrefixTrie.Bytes"/>
+    public int Bytes => _trie.Bytes;
 
     /// <summary>The number of watermarks that were merged into others because the table was full.</summary>
     public long MergedCount => Interlocked.Read(ref _mergedCount);
@@ -38,21 +40,18 @@ internal sealed class PrefixWatermarks(long maxBytes)
     public IEnumerable<KeyValuePair<byte[], ulong>> GetWatermarks() => _trie.GetWatermarks();
 
     /// <summary>Invalidates the keys with <paramref name="prefix"/> up to <paramref name="version"/>.</summary>
-    /// <returns>True if older watermarks were merged to free memory.</returns>
-    public bool Raise(ReadOnlySpan<byte> prefix, ulong version)
+    public void Raise(ReadOnlySpan<byte> prefix, ulong version)
     {
-        if (Covers(prefix, version)) return false;
-        PrefixTrie raised = _trie.With(prefix, version);
-        bool isFull = raised.Bytes > maxBytes;
-        _trie = isFull ? MergeOlderHalf(raised) : raised;
-        return isFull;
+        if (!Covers(prefix, version)) _trie = _trie.With(prefix, version);
     }
 
     /// <summary>Drops the watermarks that are at or below <paramref name="limit"/>.</summary>
     public void DropUpTo(ulong limit) => _trie = _trie.Where(version => version > limit);
 
-    private PrefixTrie MergeOlderHalf(PrefixTrie trie)
+    /// <summary>Frees memory by replacing similar old prefixes with their common prefix.</summary>
+    public void MergeOlderHalf()
     {
+        PrefixTrie trie = _trie;
         ulong median = trie.GetWatermarks().Select(watermark => watermark.Value).Order().ElementAt(trie.Count / 2);
         PrefixTrie older = trie.Where(version => version <= median);
         PrefixTrie merged = older;
@@ -65,6 +64,6 @@ internal sealed class PrefixWatermarks(long maxBytes)
         Volatile.Write(ref _highestMerged, Math.Max(_highestMerged, median));
         PrefixTrie result = trie.Where(version => version > median);
         foreach ((byte[] prefix, ulong version) in merged.GetWatermarks()) result = result.With(prefix, version);
-        return result;
+        _trie = result;
     }
 }

@@ -1,6 +1,9 @@
+using System.Buffers.Binary;
+using System.Buffers.Text;
 using System.Collections.Immutable;
 using System.Runtime.InteropServices;
 using Pinyon.Loading;
+using Pinyon.Routing;
 using Pinyon.Text;
 
 namespace Pinyon.Entries;
@@ -25,6 +28,34 @@ internal static class TagList
     /// </summary>
     public const string Expired = "\0expired";
 
+    /// <summary>The length of one tag's hash in a combined tag (see <see cref="Fit"/>): 8 bytes in base64url.</summary>
+    public const int HashLength = 11;
+
+    /// <summary>The highest number of tags that <see cref="Fit"/> can represent exactly.</summary>
+    public const int MaxCombinedTags = LoadResultValidator.MaxTags * HashesPerCombinedTag;
+
+    private const int HashesPerCombinedTag = (LoadResultValidator.MaxTagBytes - 2) / HashLength;
+
+    public static readonly ulong AnyHash = MemberHash.Of(StrictUtf8.GetBytes(Any));
+    public static readonly ulong ExpiredHash = MemberHash.Of(StrictUtf8.GetBytes(Expired));
+
+    /// <summary>
+    /// Returns tags that an entry can store in place of any number of valid tags. If there are too many, they are
+    /// replaced by reserved combined tags, each of which is <c>\0#</c> followed by the hashes of several tags. Beyond
+    /// <see cref="MaxCombinedTags"/>, they are replaced by <see cref="Any"/>.
+    /// </summary>
+    public static string[] Fit(string[] tags) => tags.Length switch
+    {
+        <= LoadResultValidator.MaxTags => tags,
+        <= MaxCombinedTags =>
+            [.. tags.Select(FormatHash).Chunk(HashesPerCombinedTag).Select(hashes => "\0#" + string.Concat(hashes))],
+        _ => [Any],
+    };
+
+    /// <summary>Returns the encoded hashes in a combined tag (see <see cref="Fit"/>), or none for other tags.</summary>
+    public static ReadOnlySpan<byte> GetCombinedHashes(ReadOnlySpan<byte> tag) =>
+        tag.StartsWith("\0#"u8) ? tag[2..] : default;
+
     public static byte[] Encode(IReadOnlyList<string> tags) =>
         Pack(tags.Count, tags.Select(tag => (ReadOnlyMemory<byte>)StrictUtf8.GetBytes(tag)));
 
@@ -46,7 +77,7 @@ internal static class TagList
     /// Returns the next tag and advances <paramref name="rest"/> past it. The caller skips the count byte first, and
     /// calls this method once per tag.
     /// </summary>
-    public static ReadOnlySpan<byte> ReadNext(ref ReadOnlySpan<byte> rest)
+    public static ReadOnlySpan<byte> ReadNext(scoped ref ReadOnlySpan<byte> rest)
     {
         ReadOnlySpan<byte> tag = rest.Slice(1, rest[0]);
         rest = rest[(1 + tag.Length)..];
@@ -64,6 +95,13 @@ internal static class TagList
         }
 
         return ImmutableCollectionsMarshal.AsImmutableArray(tags);
+    }
+
+    private static string FormatHash(string tag)
+    {
+        Span<byte> hash = stackalloc byte[sizeof(ulong)];
+        BinaryPrimitives.WriteUInt64LittleEndian(hash, MemberHash.Of(StrictUtf8.GetBytes(tag)));
+        return Base64Url.EncodeToString(hash);
     }
 
     private static byte[] Pack(int count, IEnumerable<ReadOnlyMemory<byte>> tags)

@@ -1,4 +1,5 @@
 using System.Collections.Frozen;
+using System.Collections.Immutable;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
@@ -106,7 +107,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     public GroupAnnouncement Announcement => _announcement;
 
     /// <summary>A snapshot of the groups that this node stores.</summary>
-    public IEnumerable<LocalGroup> All => _groups.Values;
+    public ImmutableArray<LocalGroup> All => _groups.Values;
 
     /// <summary>The slot scanners of all groups. Each enumeration reflects the groups at that time.</summary>
     public IEnumerable<SlotScanner> SlotScanners

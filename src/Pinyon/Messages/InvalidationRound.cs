@@ -8,6 +8,11 @@ namespace Pinyon.Messages;
 /// <param name="Relay">When the receiver repeats the request to the other members.</param>
 internal sealed record InvalidationRound(ulong Watermark = 0, RelayMode Relay = RelayMode.IfRingDiffers) : PeerDetail
 {
+    /// <summary>The members to which the removal was announced, or null if it was not announced.</summary>
+    public RemovalAnnouncement? Announcement { get; init; }
+
+    public override long Bytes => sizeof(ulong) * (Announcement?.Members.Length ?? 0);
+
     /// <summary>Returns the round of a request's item. An item without a detail belongs to the first round.</summary>
     public static InvalidationRound Of(in PeerItem item) => item.Detail as InvalidationRound ?? new();
 }

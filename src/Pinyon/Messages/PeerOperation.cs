@@ -180,4 +180,11 @@ internal enum PeerOperation : byte
     /// is the name of a member.
     /// </summary>
     ProbeMembers,
+
+    /// <summary>
+    /// Announces the removal of the tag or prefix in the single item's key, which has an <see cref="UpcomingRemoval"/>.
+    /// <see cref="PeerStatus.Found"/> confirms that the receiver has stopped serving its cached copies of the affected
+    /// entries. <see cref="PeerStatus.Busy"/> asks the sender to delay the removal.
+    /// </summary>
+    AnnounceRemoval,
 }

@@ -144,6 +144,13 @@ internal static class PeerOperations
         },
         new(PeerOperation.ReportChanges, Urgent, [Found]) { Detail = typeof(ChangeReport) },
         new(PeerOperation.ProbeMembers, Urgent, [Found]) { MinKeyLength = 1 },
+        new(PeerOperation.AnnounceRemoval, Urgent, [Found, NotFound, Busy])
+        {
+            Detail = typeof(UpcomingRemoval),
+            MaxItems = 1,
+            MinKeyLength = 1,
+            MaxKeyLength = PeerItem.MaxPrefixLength,
+        },
     ];
 
     /// <summary>Returns the operation's row of the table.</summary>

@@ -267,7 +267,7 @@ internal sealed class SlotCoordinator(
         if (peer.Status is { } status)
         {
             _lastLossAt = node.Time.Now;
-            replication.Outages.Begin(name, status.RunId);
+            replication.Outages.Begin(name, status.RunId, isLost: !status.IsLeaving);
         }
 
         machine.OnPeerDown(name, isAbsent: hasExited);
@@ -433,7 +433,7 @@ internal sealed class SlotCoordinator(
     // The lost keys may include removals, so their loss counts as an outage even if the member is reachable.
     private void OnKeysLost(string name) => Apply(machine =>
     {
-        if (machine.FindPeer(name)?.Status is { } status) replication.Outages.Begin(name, status.RunId);
+        if (machine.FindPeer(name)?.Status is { } status) replication.Outages.Begin(name, status.RunId, isLost: false);
         machine.OnResyncNeeded(name);
     });
 

@@ -7,10 +7,7 @@ namespace Pinyon.NearCaching;
 /// Counts the changes of each key, so that an in-process object cache (L1) can tell whether its copy is still current.
 /// A key's counter is incremented before a local write to the key, and when the key's owner sends an invalidation.
 /// </summary>
-/// <param name="watermarks">
-/// The version thresholds that record the group's clears and tag removals. Raising any of them counts as a change to
-/// every key.
-/// </param>
+/// <param name="watermarks">Records the group's clears, each of which counts as a change to every key.</param>
 internal sealed class KeyChangeCounters(InvalidationWatermarks watermarks)
 {
     // The node does not know which objects an L1 cache holds. Instead, the L1 cache reads the key's counter before
@@ -34,7 +31,7 @@ internal sealed class KeyChangeCounters(InvalidationWatermarks watermarks)
     /// </summary>
     /// <param name="key">The hash of the key.</param>
     public long GetCount(ulong key) =>
-        watermarks.RaiseCount + Volatile.Read(ref _groupCounter)
+        watermarks.ClearCount + Volatile.Read(ref _groupCounter)
         + Volatile.Read(ref (_counters ?? Allocate())[(ushort)key]);
 
     /// <summary>Increments the change counters of the given keys, which invalidates their L1 objects.</summary>

@@ -33,6 +33,7 @@ internal sealed class NearCache : IDisposable
 
     private readonly int _maxEntryBytes;
     private readonly EntryStore _store;
+    private readonly RemovalFilter _removals;
     // Each stripe is created on first use, so that an unused near cache costs almost no memory.
     private readonly Stripe?[] _stripes = new Stripe?[StripeCount];
     private long _invalidationSequence;
@@ -42,8 +43,11 @@ internal sealed class NearCache : IDisposable
     /// <summary>Creates an empty near cache.</summary>
     /// <param name="share">The group's share of the node's memory.</param>
     /// <param name="fraction">The fraction of the share that is guaranteed to the near cache.</param>
-    public NearCache(BudgetShare share, double fraction)
+    /// <param name="removals">Knows the group's removals by tag or prefix.</param>
+    public NearCache(BudgetShare share, double fraction, RemovalFilter removals)
     {
+        _removals = removals;
+        removals.Watermarks.Forgetting += (_, _) => InvalidateAll();
         long bytes = (long)(share.PlannedBytes * fraction);
         _maxEntryBytes = (int)Math.Min(bytes / MaxEntrySizeDivisor, StoreOptions.MaxValueBytesLimit);
         var options = new StoreOptions { BudgetBytes = bytes, MaxValueBytes = _maxEntryBytes };
@@ -117,19 +121,22 @@ internal sealed class NearCache : IDisposable
         if (_store.Read(key, now, ref cached) is not ReadStatus.Found) return LocalReadStatus.NeedsRequest;
 
         NearCacheHeader header = cached.IsTooLarge ? default : MemoryMarshal.Read<NearCacheHeader>(cached.Stored);
-        if (cached.IsTooLarge || !IsValid(header, lease, entryTime))
+        EntryInfo info = cached.Info;
+        bool hasPrefix = info.IsMarked && !cached.IsTooLarge;
+        EntryPrefix prefix = hasPrefix ? EntryPrefix.Read(cached.Stored[NearCacheHeader.Length..]) : default;
+        if (cached.IsTooLarge
+            || _removals.Affects(info.Version, key.Bytes, prefix.Tags)
+            || !IsValid(header, lease, entryTime))
         {
             Interlocked.Increment(ref _invalidHits);
             return LocalReadStatus.NeedsRequest;
         }
 
         lease.MarkUsed(now);
-        EntryInfo info = cached.Info;
         entry = new LocalEntry(info.Version, info.Flags, ExpirationPolicy.ToRemaining(header.ExpiresAt, entryTime));
         int valueOffset = NearCacheHeader.Length;
-        if (info.IsMarked)
+        if (hasPrefix)
         {
-            var prefix = EntryPrefix.Read(cached.Stored[valueOffset..]);
             entry = entry with { Type = prefix.Type, ContentType = ContentTypeCodec.Decode(prefix.ContentType) };
             valueOffset += prefix.Length;
         }
@@ -151,7 +158,12 @@ internal sealed class NearCache : IDisposable
     /// <param name="now">The current time in monotonic milliseconds.</param>
     public void Add(scoped EntryKey key, in PeerResult entry, in NearCacheHeader header, long expiresAt, long now)
     {
-        var metadata = new EntryPrefix { Type = entry.Type, ContentType = ContentTypeCodec.Encode(entry.ContentType) };
+        var metadata = new EntryPrefix
+        {
+            Type = entry.Type,
+            ContentType = ContentTypeCodec.Encode(entry.ContentType),
+            Tags = entry.Detail is EntryTags tags ? TagList.Encode(tags.Tags) : default,
+        };
         Span<byte> prefix = stackalloc byte[NearCacheHeader.Length + (metadata.IsNeeded ? metadata.Length : 0)];
         if (entry.Value.Length > _maxEntryBytes - prefix.Length) return;
 

@@ -52,12 +52,16 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         _changeCounters = new KeyChangeCounters(watermarks);
         _share = share;
         _table = new TrackingTable(GetTableBudget(share.PlannedBytes));
-        Cache = new NearCache(share, CacheFraction);
+        Removals = new RemovalFilter(watermarks, node.Time);
+        Cache = new NearCache(share, CacheFraction, Removals);
         Invalidator = new NearCacheInvalidator(group, _table, _changeCounters, views, node);
     }
 
     /// <summary>The local cache of entries that other members own.</summary>
     public NearCache Cache { get; }
+
+    /// <summary>Decides which of this node's cached copies a removal by tag or prefix affects.</summary>
+    public RemovalFilter Removals { get; }
 
     /// <summary>The keys that an L1 cache has served, and that have not been reported to their owners yet.</summary>
     public L1HitQueue L1Hits { get; } = new();
@@ -132,7 +136,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// Creates the change token for an object in an L1 cache. Call this method before reading the cluster view, so that
     /// the token detects any later view change.
     /// </summary>
-    public EntryChangeToken CreateChangeToken(in CacheKey key) => new(key, _changeCounters, L1Hits, _views);
+    public EntryChangeToken CreateChangeToken(in CacheKey key) => new(key, _changeCounters, Removals, L1Hits, _views);
 
     /// <inheritdoc cref="TrackingTable.IsWriteInProgress"/>
     public bool IsWriteInProgress(in CacheKey key) => _table.IsWriteInProgress(key.Hash);
@@ -181,6 +185,24 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         for (int i = 0; i < request.Items.Length; i++) Cache.Invalidate(request.Items[i].Key.StoreKey, _node.Time.Now);
     }
 
+    /// <summary>
+    /// Prepares for a clear, or a removal by tag or prefix: invalidates all cached copies of the members to which the
+    /// operation was not announced. Apply the operation before disposing the returned scope.
+    /// </summary>
+    public ValueTask<NearCacheWriteScope> BeginBroadcastWriteAsync(PeerItem[] items)
+    {
+        if (items is [{ Detail: InvalidationRound { Announcement: { } announcement } }]
+            && _node.Clock.Now <= announcement.ValidUntil
+            && announcement.Includes(_views.Current.Self.Name))
+        {
+            return Invalidator.BeginWriteAllAsync(_views.ReadLeases.GetHoldersExcept(announcement));
+        }
+
+        // Also invalidate this node's copies of other members' entries, because an owner that is down cannot.
+        Cache.InvalidateAll();
+        return Invalidator.BeginWriteAllAsync();
+    }
+
     // The following methods concern this node's own keys: they allow other members to cache them, and list those
     // members.
 
@@ -217,6 +239,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     public void Tick(long now, int maxWork)
     {
         Cache.Tick(now, maxWork);
+        Removals.Tick();
         _table.SetBudget(GetTableBudget(_share.NominalBytes));
         _table.Sweep(now);
         _hotKeys.Tick(_node.GetEntryTime(now));

@@ -65,13 +65,24 @@ internal sealed class NearCacheInvalidator(
     public void EndWrite(in CacheKey key) => table.EndWrite(key.Hash, invalidatedHolders: 0);
 
     /// <summary>
-    /// Invalidates all near-cache entries of the group before a clear or a tag removal, and prevents members from
+    /// Invalidates all near-cache entries of the group before a clear, and prevents members from
     /// caching entries again until the returned scope is disposed.
     /// </summary>
     public ValueTask<NearCacheWriteScope> BeginWriteAllAsync()
     {
-        var write = NearCacheWriteScope.BeginAll(table, node.Time.Now);
+        var write = NearCacheWriteScope.BeginAll(table, ulong.MaxValue, node.Time.Now);
         changeCounters.Increment([]);
+        return write.Holders == 0 ? new(write) : InvalidateAsync(write, keys: [], CancellationToken.None);
+    }
+
+    /// <summary>
+    /// Invalidates all near-cache entries of the members in a bit mask, and prevents members from caching entries again
+    /// until the returned scope is disposed.
+    /// </summary>
+    public ValueTask<NearCacheWriteScope> BeginWriteAllAsync(ulong holderMask)
+    {
+        if (holderMask == 0) return default;
+        var write = NearCacheWriteScope.BeginAll(table, holderMask, node.Time.Now);
         return write.Holders == 0 ? new(write) : InvalidateAsync(write, keys: [], CancellationToken.None);
     }
 

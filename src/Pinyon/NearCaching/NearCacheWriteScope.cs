@@ -37,11 +37,11 @@ internal readonly struct NearCacheWriteScope : IDisposable
     }
 
     /// <summary>
-    /// Prevents members from caching any key of the group until the returned scope ends, and collects the members that
-    /// have already cached any.
+    /// Prevents members from caching any key of the group until the returned scope ends, and collects those members in
+    /// <paramref name="holderMask"/> that have already cached any.
     /// </summary>
-    public static NearCacheWriteScope BeginAll(TrackingTable table, long now) =>
-        new(table, items: null, table.BeginWriteAll(now));
+    public static NearCacheWriteScope BeginAll(TrackingTable table, ulong holderMask, long now) =>
+        new(table, items: null, table.BeginWriteAll(now) & holderMask);
 
     /// <summary>
     /// Ends the write after all near-cache copies were invalidated: removes the record of those copies, and allows

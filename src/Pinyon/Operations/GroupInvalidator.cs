@@ -36,6 +36,13 @@ internal sealed class GroupInvalidator(
     // steps, the raised watermark invalidates its entry. In the opposite order, a load that started between the steps
     // would not be detached.
 
+    private readonly ulong _createdAt = node.Clock.Now;
+
+    /// <summary>The locks of the group's keys.</summary>
+    public required KeyLockTable Locks { get; init; }
+
+    public required WatermarkPruner Pruner { get; init; }
+
     /// <summary>
     /// The load leases granted to callers, which are revoked when their slot moves to another member.
     /// </summary>
@@ -66,6 +73,13 @@ internal sealed class GroupInvalidator(
         }
     }
 
+    /// <summary>Handles the item of a <see cref="PeerOperation.AnnounceRemoval"/> request.</summary>
+    public PeerStatus Announce(in PeerItem item)
+    {
+        if (Pruner.IsLagging) return PeerStatus.Busy;
+        return nearCache?.Removals.TryAnnounce(item) == false ? PeerStatus.NotFound : PeerStatus.Found;
+    }
+
     /// <summary>
     /// Clears the group, or removes a tag or a key prefix, on this node. Raises the corresponding invalidation
     /// watermark: the version at or below which entries count as removed. Loads of the affected keys that are in
@@ -77,6 +91,20 @@ internal sealed class GroupInvalidator(
     /// The write deadline as a clock value. If the clock is already past it, no watermark is raised.
     /// </param>
     public PeerResult Apply(PeerOperation operation, in PeerItem item, ulong notAfter)
+    {
+        // Lock all keys, so that the invalidation takes effect between writes and transactions, not within one.
+        Locks.Enter(KeyLockTable.AllStripes);
+        try
+        {
+            return ApplyLocked(operation, item, notAfter);
+        }
+        finally
+        {
+            Locks.Exit(KeyLockTable.AllStripes);
+        }
+    }
+
+    private PeerResult ApplyLocked(PeerOperation operation, in PeerItem item, ulong notAfter)
     {
         PeerResult result;
         watermarks.BeginRaise();
@@ -93,7 +121,12 @@ internal sealed class GroupInvalidator(
 
         ReadOnlyMemory<byte> prefix = item.Key.Bytes;
         if (operation is not PeerOperation.RemovePrefix) flights?.DetachAll();
-        else flights?.DetachWhere(key => key.Bytes.Span.StartsWith(prefix.Span));
+        else DetachLoads(key => key.Bytes.Span.StartsWith(prefix.Span));
+        if (item.Detail is InvalidationRound { Watermark: > 0, Announcement: { } announcement })
+        {
+            nearCache?.Removals.Complete(announcement.Id);
+        }
+
         Observer?.OnInvalidated();
         return result;
     }
@@ -132,21 +165,42 @@ internal sealed class GroupInvalidator(
     private async Task RaiseAsync(GroupWatermarks missed)
     {
         ulong all = CredibleOrZero(missed.All);
-        ulong otherTags = CredibleOrZero(missed.OtherTags);
-        KeyValuePair<ulong, ulong>[] tags = [.. missed.Tags.Where(watermark => CredibleOrZero(watermark.Value) > 0)];
+        ulong otherTags = IsNeeded(missed.OtherTags) ? missed.OtherTags : 0;
+        KeyValuePair<ulong, ulong>[] tags = [.. missed.Tags.Where(watermark => IsNeeded(watermark.Value))];
         KeyValuePair<byte[], ulong>[] prefixes = [.. missed.Prefixes.Where(
-            watermark => CredibleOrZero(watermark.Value) > 0 && !watermarks.IsCleared(watermark.Value, watermark.Key))];
+            watermark => IsNeeded(watermark.Value) && !watermarks.IsCleared(watermark.Value, watermark.Key))];
         IEnumerable<ulong> versions = tags.Select(tag => tag.Value).Concat(prefixes.Select(prefix => prefix.Value));
         node.Clock.Next(versions.Append(Math.Max(all, otherTags)).Max());
         if (prefixes.Length == 0 && !watermarks.IsBehind(all, otherTags, tags)) return;
         using NearCacheWriteScope writeScope = nearCache is null
             ? default
             : await nearCache.Invalidator.BeginWriteAllAsync();
-        watermarks.Raise(all, otherTags, tags);
-        foreach ((byte[] prefix, ulong version) in prefixes) watermarks.RaisePrefix(prefix, version);
+        var raisedPrefixes = new PrefixWatermarks();
+        Locks.Enter(KeyLockTable.AllStripes);
+        try
+        {
+            // Select the watermarks again one by one, because each of them fills the table further.
+            watermarks.Raise(all, otherTags, tags.Where(watermark => IsNeeded(watermark.Value)));
+            foreach ((byte[] prefix, ulong version) in prefixes.Where(watermark => IsNeeded(watermark.Value)))
+            {
+                watermarks.RaisePrefix(prefix, version);
+                raisedPrefixes.Raise(prefix, version);
+            }
+        }
+        finally
+        {
+            Locks.Exit(KeyLockTable.AllStripes);
+        }
+
         flights?.DetachAll();
+        DetachLoads(key => raisedPrefixes.Covers(key.Bytes.Span, _createdAt));
         Observer?.OnInvalidated();
     }
+
+    // Returns whether to store another member's watermark of a tag or prefix. This node has already applied those that
+    // it has forgotten. Those from before it had any entries are only worth passing on while there is space.
+    private bool IsNeeded(ulong version) =>
+        CredibleOrZero(version) > watermarks.Forgotten.Version && (version >= _createdAt || !watermarks.IsHalfFull);
 
     // A load that began while another member owned the slot may have missed a write there. That does not apply to the
     // provisional loads of a fallback node, which lose against any write.
@@ -156,14 +210,16 @@ internal sealed class GroupInvalidator(
     void IViewObserver.OnViewChanged(ClusterView before, ClusterView after) =>
         DetachLoads(before.ServedSlots - after.ServedSlots);
 
-    // Stops the loads in progress in the given slots from storing their results or accepting more callers, and revokes
-    // the slots' load leases. These slots have changed owner, so such a load may return a value that is older than a
-    // write at the other owner.
     private void DetachLoads(SlotSet slots)
     {
-        if (slots.IsEmpty) return;
-        flights?.DetachWhere(key => slots.Contains(key.Slot));
-        LoadLeases.RevokeWhere(key => slots.Contains(key.Slot));
+        if (!slots.IsEmpty) DetachLoads(key => slots.Contains(key.Slot));
+    }
+
+    // Stops the matching keys' loads from storing their results or accepting more callers, and revokes their leases.
+    private void DetachLoads(Predicate<CacheKey> predicate)
+    {
+        flights?.DetachWhere(predicate);
+        LoadLeases.RevokeWhere(predicate);
     }
 
     private ulong CredibleOrZero(ulong version) => node.Clock.IsPlausible(version) ? version : 0;

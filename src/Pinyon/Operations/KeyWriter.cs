@@ -45,7 +45,7 @@ internal sealed class KeyWriter(
     public PeerResult Apply(in KeyWrite write)
     {
         ref readonly PeerItem item = ref write.Item;
-        if (write.Operation.IsBroadcast()) return ApplyInvalidation(write);
+        if (write.Operation.IsBroadcast()) return invalidator.Apply(write.Operation, item, write.NotAfter);
 
         if (LoadLeases.Find(item.Key) is { } lease && ApplyUnderLoadLease(write, lease) is { } applied) return applied;
         if (write.Operation is PeerOperation.SetWithLoadLease) return new PeerResult(PeerStatus.NotFound);
@@ -64,20 +64,6 @@ internal sealed class KeyWriter(
     {
         OnWrittenLocked(key, change: null);
         LoadLeases.Revoke(key);
-    }
-
-    // Locks all keys, so that a clear or a removal by tag or prefix takes effect between transactions, not within one.
-    private PeerResult ApplyInvalidation(in KeyWrite write)
-    {
-        Locks.Enter(KeyLockTable.AllStripes);
-        try
-        {
-            return invalidator.Apply(write.Operation, write.Item, write.NotAfter);
-        }
-        finally
-        {
-            Locks.Exit(KeyLockTable.AllStripes);
-        }
     }
 
     /// <summary>

@@ -22,15 +22,13 @@ namespace Pinyon.Operations;
 /// </remarks>
 internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
 {
-    private const int SweepEntriesPerTick = 2_000;
-
     /// <summary>
-    /// The number of entries that one maintenance tick scans for removal while some slots contain invalidated entries.
-    /// It is high because such a slot cannot be migrated back to this node until those entries are gone.
+    /// The least number of entries that a write sweeps after it has caused an eviction. A sweep then ends before writes
+    /// have evicted 1% of the entries.
     /// </summary>
-    private const int SlotSweepEntriesPerTick = 100_000;
+    private const int MinSweptEntriesPerEviction = 128;
 
-    /// <summary>The records of tag removals (invalidation watermarks) may use 1/64 of the group's memory.</summary>
+    /// <summary>The records of removals (invalidation watermarks) may use 1/64 of the group's memory.</summary>
     private const int WatermarkMemoryDivisor = 64;
 
     /// <summary>The number of seconds after which an empty database gives up its guaranteed share of memory.</summary>
@@ -50,6 +48,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     private readonly EntryWriter _writer;
     private readonly LargeValueStore _largeValues;
     private readonly InvalidationSweeper _sweeper;
+    private readonly WatermarkPruner _pruner;
     private readonly SlotDropper _dropper;
     private readonly ReplicationReceiver _receiver;
     private readonly HotKeyTracker _hotKeys;
@@ -88,14 +87,14 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         double entryFraction = hasNearCache ? 1 - NearCacheCoordinator.CacheFraction : 1;
         long entryBytes = (long)((budgetBytes - GetTableBytes(budgetBytes)) * entryFraction);
         _store = GroupStoreFactory.Create(options, _share, entryFraction, entryBytes, memory.Bytes);
-        _watermarks =
-            new InvalidationWatermarks(budgetBytes / WatermarkMemoryDivisor, node.MemoryPlan.PrefixWatermarkBytes);
+        _watermarks = new InvalidationWatermarks(GetWatermarkBytes(budgetBytes));
         _reader = new EntryReader(_store, _watermarks, node.EntryTime) { UsesHashTags = UsesHashTags };
         _oversizedSlots = new OversizedSlotDetector(options, _store, node);
         _largeValues = new LargeValueStore(
             new LargeValueReader(_reader, node.TimeProvider),
             new LargeValueWriter(_store, node.EntryTime, node.TimeProvider, node.Tasks));
-        _sweeper = new InvalidationSweeper(_store, _reader, _watermarks, node.Clock, node.EntryTime);
+        _sweeper = new InvalidationSweeper(_store, _reader, _watermarks, node.EntryTime);
+        _pruner = new WatermarkPruner(_watermarks, _sweeper, replication.Outages, views, node);
         _hotKeys = new HotKeyTracker(_store, options.NearCacheMinReadsPerSecond);
         var writer = new EntryWriter(_store, node.EntryTime)
         {
@@ -128,6 +127,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         Invalidator = new GroupInvalidator(Name, _watermarks, flights, NearCache, node)
         {
             LoadLeases = LoadLeases,
+            Locks = KeyLocks,
+            Pruner = _pruner,
         };
         node.Watermarks.Add(Invalidator);
         FullGroupMonitor = new FullGroupMonitor(Name, _store, node);
@@ -363,6 +364,19 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         return PeerResultMapper.ToResult(lookup) with { Status = PeerStatus.Unchanged };
     }
 
+    /// <summary>
+    /// Adds an entry's tags to a result that the reader may cache, so that the reader can tell which removals affect
+    /// its copy. Forbids caching instead if the entry has changed since it was read.
+    /// </summary>
+    public PeerResult AddTags(in CacheKey key, in PeerResult result)
+    {
+        if (result.NearCacheMilliseconds == 0) return result;
+        ulong version = _reader.Peek(key, out EntryMetadata metadata).Version;
+        if (version != result.Version) return result with { NearCacheMilliseconds = 0 };
+        if (metadata.Tags.IsEmpty) return result;
+        return result with { Detail = new EntryTags(TagList.Decode(metadata.Tags.Span)) };
+    }
+
     /// <summary>Looks up each key again and loads the missing keys. Requires a group with a loader.</summary>
     /// <param name="keys">The keys, passed together so that a batch loader receives them in one call.</param>
     /// <param name="timeout">The maximum time that the caller waits.</param>
@@ -437,6 +451,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         foreach (PeerItem item in items) _dropper.DropLeftovers(item.Key.Slot);
     }
 
+    private long GetWatermarkBytes(long budget) => (budget / WatermarkMemoryDivisor) + _node.MemoryPlan.WatermarkBytes;
+
     private void RecordHit(in CacheKey key, in EntryLookupResult lookup) => RecordHit(key.Bytes.Span, lookup);
 
     private void RecordHit(ReadOnlySpan<byte> key, in EntryLookupResult lookup)
@@ -458,8 +474,12 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         if (Options.EvictionScope is EvictionScope.All) return false;
 
         // Try twice, because the first step may only complete a sweep that began before the latest invalidation.
-        return _sweeper.Step(SweepEntriesPerTick) || _sweeper.Step(SweepEntriesPerTick);
+        return _sweeper.Step(InvalidationSweeper.EntriesPerStep) || _sweeper.Step(InvalidationSweeper.EntriesPerStep);
     }
+
+    /// <summary>Frees some invalidated entries, after a write of the given size to any group has evicted.</summary>
+    public void SweepAfterEviction(long writtenBytes) => _sweeper.StepIfWorthwhile(
+        (int)Math.Clamp(writtenBytes, MinSweptEntriesPerEviction, InvalidationSweeper.EntriesPerStep));
 
     /// <summary>
     /// Gives up the group's guaranteed share of memory if the group has been empty on this node for ten seconds. The
@@ -519,10 +539,11 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         try
         {
             // The group's guarantee changes when the node adds or removes another group.
-            _watermarks.SetBudget(_share.NominalBytes / WatermarkMemoryDivisor);
+            _watermarks.SetBudget(GetWatermarkBytes(_share.NominalBytes));
             _store.RemoveExpired(_node.EntryTime.Now, maxWork);
-            _sweeper.RetainWatermarks = _views.Current.CountLinks(LinkState.Down) > 0;
-            _sweeper.Step(_watermarks.HasSlotWatermarks ? SlotSweepEntriesPerTick : SweepEntriesPerTick);
+            // A slot cannot migrate back to this node until its invalidated entries are gone.
+            _sweeper.Tick(isUrgent: _watermarks.HasSlotWatermarks || _pruner.NeedsSweep);
+            _pruner.Tick();
             NearCache?.Tick(_node.Time.Now, maxWork);
             _hitReporter?.Tick(isEnabled: _readReporter.HasReplicas);
             _readReporter.Tick();

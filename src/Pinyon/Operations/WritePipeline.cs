@@ -242,11 +242,9 @@ internal sealed class WritePipeline(
     private ValueTask<NearCacheWriteScope> InvalidateNearCachesAsync(PeerRequest request)
     {
         if (nearCache is null) return default;
-        if (!request.Operation.IsBroadcast()) return nearCache.Invalidator.BeginWriteAsync(request.Items);
-
-        // Also invalidate this node's copies of other members' entries, because an owner that is down cannot.
-        nearCache.Cache.InvalidateAll();
-        return nearCache.Invalidator.BeginWriteAllAsync();
+        return request.Operation.IsBroadcast()
+            ? nearCache.BeginBroadcastWriteAsync(request.Items)
+            : nearCache.Invalidator.BeginWriteAsync(request.Items);
     }
 
     private PeerResult Apply(PeerRequest request, in PeerItem item, int epoch, ReceivedValue? received)

@@ -37,15 +37,36 @@ internal sealed class OutageHistory(NodeContext node)
         }
     }
 
+    /// <summary>
+    /// Whether a member became unreachable within the tombstone lifetime without leaving gracefully, and has not
+    /// returned. The member need not be in the member list any more.
+    /// </summary>
+    public bool HasRecentLoss
+    {
+        get
+        {
+            long since = node.Time.Now - ExpirationPolicy.TombstoneLifetime;
+            lock (_lock) return _outages.Values.Any(outage => outage.EndedAt is null && outage.LostAt > since);
+        }
+    }
+
+    /// <summary>Returns whether a member has left gracefully, and has not joined again.</summary>
+    public bool HasLeft(string member) => Find(member) is { EndedAt: null, LostAt: null };
+
     /// <summary>Records that a member's process is missing writes from now on.</summary>
-    public void Begin(string member, ulong runId)
+    /// <param name="member">The member's name.</param>
+    /// <param name="runId">The run ID of the member's process.</param>
+    /// <param name="isLost">Whether the process has become unreachable without announcing that it is leaving.</param>
+    public void Begin(string member, ulong runId, bool isLost)
     {
         ulong start = HybridClock.Subtract(node.Clock.Now, MaxDetectionDelay);
         lock (_lock)
         {
             Outage known = FindLocked(member) ?? new Outage();
             ulong missedSince = known.RunId == runId ? Earliest(known.MissedSince, start) : start;
-            SetLocked(member, new Outage(runId, missedSince, Earliest(known.Start, start)));
+            long? lostAt = known.EndedAt is null ? known.LostAt : null;
+            if (isLost) lostAt ??= node.Time.Now;
+            SetLocked(member, new Outage(runId, missedSince, Earliest(known.Start, start)) { LostAt = lostAt });
         }
     }
 
@@ -135,6 +156,9 @@ internal sealed class OutageHistory(NodeContext node)
     private sealed record Outage(ulong RunId = 0, ulong MissedSince = 0, ulong Start = 0)
     {
         public ulong ReportedStart { get; init; }
+
+        /// <summary>The monotonic time at which the member became unreachable unexpectedly, or null.</summary>
+        public long? LostAt { get; init; }
 
         /// <summary>The monotonic time at which the member became reachable again, or null.</summary>
         public long? EndedAt { get; init; }

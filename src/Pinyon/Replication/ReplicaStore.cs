@@ -176,6 +176,7 @@ internal sealed class ReplicaStore(
         {
             WriteStatus.TooLarge => new PeerResult(PeerStatus.TooLarge),
             WriteStatus.OutOfMemory => new PeerResult(PeerStatus.OutOfMemory),
+            WriteStatus.ConditionFailed when MayPrecedeForgottenRemoval(state) => new(PeerStatus.Refused),
             WriteStatus.ConditionFailed when IsRejectedByWatermark(item, result.CurrentVersion) =>
                 new(PeerStatus.Refused),
             WriteStatus.ConditionFailed when !HasVersion(item, state, result.CurrentVersion) =>
@@ -333,6 +334,8 @@ internal sealed class ReplicaStore(
             return new WriteResult(WriteStatus.ConditionFailed, watermarks.Highest);
         }
 
+        if (MayPrecedeForgottenRemoval(state)) return new WriteResult(WriteStatus.ConditionFailed, 0);
+
         var options = new WriteOptions(
             state.Version,
             item.Flags,
@@ -369,6 +372,10 @@ internal sealed class ReplicaStore(
             ExpiresAt: ExpirationPolicy.ToAbsolute(
                 Math.Min(item.TimeToLive, ExpirationPolicy.TombstoneLifetime), time.Now),
             When: Condition.IfNewer));
+
+    // Returns whether the sender may have read an entry before a removal by tag or prefix that this node has forgotten.
+    private bool MayPrecedeForgottenRemoval(PeerEntryState state) =>
+        !state.IsRemoved && watermarks.Forgotten.MayCoverReceivedCopy(state.Version, state.KnownUntil);
 
     private bool IsRejectedByWatermark(in PeerItem item, ulong refusedBy) =>
         item.State!.KnownUntil != 0

@@ -54,21 +54,30 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             deadline = Deadline.After(timeout, node.TimeProvider);
         }
 
-        // 1. Collect the highest watermark.
+        // 1. Tell the members which cached copies to stop serving. The time that this takes is not deducted from the
+        //    deadline, because a removal that times out in a later step is applied only in part.
         using RequestMeasurement? watch = node.Meter.StartRequest(operation, localGroup.Name);
-        var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
-        var request = new PeerRequest(operation, localGroup.Name, header, [item]);
-        var first = new BroadcastRound();
-        await RunRoundAsync(request, first, deadline, cancellationToken);
+        TimeSpan remaining = deadline.Remaining;
+        var announcer = new RemovalAnnouncer(localGroup, views, node);
+        var detail = new InvalidationRound
+        {
+            Announcement = await announcer.AnnounceAsync(operation, item.Key, deadline, cancellationToken),
+        };
 
-        // 2. Send that watermark to all members on which the first round has not failed. Use a new deadline, because an
+        // 2. Collect the highest watermark.
+        var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
+        var request = new PeerRequest(operation, localGroup.Name, header, [item with { Detail = detail }]);
+        var first = new BroadcastRound();
+        await RunRoundAsync(request, first, Deadline.After(remaining, node.TimeProvider), cancellationToken);
+
+        // 3. Send that watermark to all members on which the first round has not failed. Use a new deadline, because an
         //    unresponsive member may have used up the first one.
-        request = request with { Items = [item with { Detail = new InvalidationRound(first.HighestWatermark) }] };
+        request = request with { Items = [item with { Detail = detail with { Watermark = first.HighestWatermark } }] };
         deadline = Deadline.After(views.OldViewTimeout, node.TimeProvider);
         var second = new BroadcastRound { Failures = first.Failures };
         await RunRoundAsync(request, second, deadline, cancellationToken);
 
-        // 3. Send the watermark to the skipped members anyway. A member that has just reconnected may have exchanged
+        // 4. Send the watermark to the skipped members anyway. A member that has just reconnected may have exchanged
         //    watermarks with this node before this watermark was raised.
         PeerRequest late =
             WithRelay(request, RelayMode.Never) with { Header = header with { NotAfter = ulong.MaxValue } };

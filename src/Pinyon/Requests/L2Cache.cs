@@ -60,9 +60,9 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
 
         PeerResult result = await router.ExecuteAsync(call, cancellationToken);
         if (result.Type is not EntryType.String) throw FailureMapper.CreateWrongTypeException();
-        if (!isStableLocalKey && call.ReadLease is null) return (result, null);
-        long lifetime = Math.Min(result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime);
-        changeToken?.Grant(call.ReadLease, sentAt + lifetime, sentAtEntryTime + lifetime);
+        if (changeToken is null || (!isStableLocalKey && call.ReadLease is null)) return (result, null);
+        if (call.ReadLease is null) result = router.LocalGroup.AddTags(key, result);
+        changeToken.Grant(result, call.ReadLease, sentAt, sentAtEntryTime);
         return (result, changeToken);
     }
 
@@ -88,9 +88,10 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
         for (int i = 0; i < results.Length; i++)
         {
             EntryChangeToken? changeToken = isStableLocalKey[i] || leases[i] is not null ? changeTokens[i] : null;
-            long lifetime = Math.Min(outcomes[i].Result.NearCacheMilliseconds, ExpirationPolicy.MaxNearCacheLifetime);
-            changeToken?.Grant(leases[i], sentAt + lifetime, sentAtEntryTime + lifetime);
-            results[i] = new L2Result(outcomes[i].Result, FailureMapper.GetReadError(outcomes[i]), changeToken);
+            PeerResult result = outcomes[i].Result;
+            if (changeToken is not null && leases[i] is null) result = router.LocalGroup.AddTags(items[i].Key, result);
+            changeToken?.Grant(result, leases[i], sentAt, sentAtEntryTime);
+            results[i] = new L2Result(result, FailureMapper.GetReadError(outcomes[i]), changeToken);
         }
 
         return results;

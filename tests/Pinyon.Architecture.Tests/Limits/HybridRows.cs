@@ -37,15 +37,5 @@ internal static class HybridRows
             WhenFull = "Other callers wait",
             Test = "LoadLeaseTests.Factories_ThatAreAllSlow_RunTwiceAndTheFirstResultIsStored",
         },
-        new()
-        {
-            Resource = "Invalidation watermarks of removed tags, on every member and in every group",
-            Bound = "1/{LocalGroup.WatermarkMemoryDivisor} of the group's memory, at "
-                + "{InvalidationWatermarks.BytesPerTag} bytes for each tag",
-            Time = "Ten minutes, or longer while a member is down",
-            WhenFull = "The oldest quarter of the watermarks is merged, which also invalidates older entries that "
-                + "have other tags",
-            Test = "InvalidationWatermarksTests.TagWatermarks_BeyondCapacity_OverInvalidateAndAreCounted",
-        },
     ];
 }

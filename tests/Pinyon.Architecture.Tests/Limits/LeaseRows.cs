@@ -31,13 +31,23 @@ internal static class LeaseRows
         },
         new()
         {
-            Resource = "Invalidation watermarks of removed key prefixes, on every member and in every group",
-            Bound = "{MemoryPlan.MaxPrefixWatermarkBytes:bytes}, or less in a small container, at "
-                + "{PrefixTrie.BytesPerWatermark} bytes plus twice the length for each prefix",
-            Time = "Ten minutes, or longer while a member is down",
-            WhenFull = "Similar prefixes in the older half are merged, which also invalidates older entries that have "
-                + "their common prefix",
-            Test = "PrefixWatermarksTests.Prefixes_BeyondTheLimit_AreMergedWithoutAffectingOtherKindsOfKeys",
+            Resource = "Invalidation watermarks of removed tags and key prefixes, on every member and in every group",
+            Bound = "1/{LocalGroup.WatermarkMemoryDivisor} of the group's memory plus up to "
+                + "{MemoryPlan.MaxWatermarkBytes:bytes}, at most {InvalidationWatermarks.MaxBytesLimit:bytes}. A tag "
+                + "takes {InvalidationWatermarks.BytesPerTag} bytes, and a prefix {PrefixTrie.BytesPerWatermark} bytes "
+                + "plus twice its length",
+            Time = "Ten minutes, or until the space is needed; longer while a member is unreachable",
+            WhenFull = "Removals wait, and fail as busy at their deadline. While a member is unreachable, old "
+                + "watermarks are merged instead, which also invalidates other old entries",
+            Test = "PreciseInvalidationTests.Removals_FasterThanMembersCanForgetThem_AreSlowedAndLoseNoEntry",
+        },
+        new()
+        {
+            Resource = "Removals by tag or prefix that are announced but not complete, in every group",
+            Bound = "{RemovalFilter.MaxAnnounced}",
+            Time = "30 s",
+            WhenFull = "A further removal invalidates all near-cache entries and L1 objects of the member",
+            Test = "PreciseInvalidationTests.Announcements_BeyondTheLimit_AreRefusedUntilTheyExpire",
         },
     ];
 }

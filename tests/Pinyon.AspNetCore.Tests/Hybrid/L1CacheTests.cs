@@ -51,6 +51,56 @@ public sealed class L1CacheTests
         await trio.ShouldAllHaveAsync(null);
     });
 
+    [Theory]
+    [InlineData(0, false)]
+    [InlineData(1, false)]
+    [InlineData(100, false)]
+    [InlineData(100, true)]
+    [InlineData(368, false)]
+    public void RemovalByTag_InvalidatesOnlyTheObjectsWithThatTag(int tagCount, bool isPrivate) =>
+        Trio.Run(async trio =>
+    {
+        string[] tags = [.. Enumerable.Range(0, tagCount).Select(i => $"product:{i}".PadRight(100, '.'))];
+        foreach (PinyonHybridCache cache in trio.All)
+        {
+            await cache.SetAsync(Key, "old", isPrivate ? Private : null, tags);
+        }
+
+        await trio.WarmAsync("old");
+        int hits = trio.Count(HybridCacheEventKind.LocalHit);
+
+        await trio.A.RemoveByTagAsync("other");
+        await trio.Nodes[1].GetGroup("hybrid").RemoveByPrefixAsync("other");
+
+        await trio.ShouldAllHaveAsync("old");
+        trio.Count(HybridCacheEventKind.LocalHit).ShouldBe(hits + 3);
+        await trio.A.RemoveByTagAsync(tags.LastOrDefault("*"));
+        await trio.ShouldAllHaveAsync(null);
+    });
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Objects_UnreadUntilARemovalIsForgotten_AreInvalidOnlyIfRemoved(bool isPrivate) => Trio.Run(async trio =>
+    {
+        HybridCacheEntryOptions? options = isPrivate ? Private : null;
+        await trio.WarmAsync("old", options);
+        await trio.Owner.SetAsync("unrelated", "old", options, ["bush"]);
+        await trio.A.RemoveByTagAsync("tree");
+        var group = trio.Nodes[0].Node.GetLocalGroup("hybrid");
+
+        for (int i = 0; !group.Watermarks.IsHalfFull; i++)
+        {
+            group.Watermarks.RaiseTag(BitConverter.GetBytes(i), group.Watermarks.Highest + 1);
+        }
+
+        await trio.PassAsync(3);
+
+        group.Watermarks.IsHalfFull.ShouldBeFalse();
+        await trio.ShouldAllHaveAsync(null);
+        (await trio.Owner.TryGetAsync<string>("unrelated")).Value.ShouldBe("old");
+    });
+
     [Fact]
     public void Set_WithAnUnreachableLeaseHolder_WaitsForItsReadLease() => Trio.Run(async trio =>
     {
@@ -100,8 +150,9 @@ public sealed class L1CacheTests
         VirtualNode small = await trio.Cluster.AddAsync(pinyon =>
             pinyon.AddHybridCache().Configure(node => (node.Weight, node.MemoryBytes) = (0, 1 << 20)));
         await trio.GetAsync(trio.A, "kept");
-        await trio.A.RemoveByTagAsync(Enumerable.Range(0, 300).Select(i => $"{i}"));
-        small.GetGroup("hybrid").Statistics.TagWatermarksMerged.ShouldBePositive();
+        await trio.A.RemoveByTagAsync("other");
+        var table = small.Node.GetLocalGroup("hybrid").Watermarks;
+        for (int i = 0; table.MergedCount == 0; i++) table.RaiseTag(BitConverter.GetBytes(i), table.Highest);
 
         foreach (var watermarks in small.Node.Handler.Watermarks)
         {

@@ -132,7 +132,11 @@ internal static class Messages
     {
         PeerOperation.Get => new CachedCopy(AnyNumber(random), (uint)AnyNumber(random)),
         PeerOperation.Clear or PeerOperation.RemoveTag or PeerOperation.RemovePrefix when IsYes(random) =>
-            new InvalidationRound(AnyNumber(random), AnyOf<RelayMode>(random)),
+            new InvalidationRound(AnyNumber(random), AnyOf<RelayMode>(random))
+            {
+                Announcement = IsYes(random) ? null : new(AnyNumber(random), AnyNumber(random), [AnyNumber(random), 7]),
+            },
+        PeerOperation.AnnounceRemoval => new UpcomingRemoval(AnyNumber(random), IsYes(random)),
         PeerOperation.AcquireLoadLease => new LoadLeaseRequest
         {
             ReplacedVersion = AnyNumber(random),
@@ -158,7 +162,7 @@ internal static class Messages
         _ => null,
     };
 
-    private static PeerDetail AnyResultDetail(Random random) => random.Next(10) switch
+    private static PeerDetail AnyResultDetail(Random random) => random.Next(11) switch
     {
         0 => new FallbackRedirect(random.Next(256)),
         1 => new ClockRejection(AnyNumber(random)),
@@ -169,6 +173,7 @@ internal static class Messages
         6 => new SubscriberCount(random.Next()),
         7 => AnyNames(random),
         8 => AnySlotStatus(random),
+        9 => new EntryTags([.. AnyByteStrings(random, random.Next(1, 17))]),
         _ => new WatchLeaseGrant(AnyNumber(random)),
     };
 
@@ -176,6 +181,8 @@ internal static class Messages
     private static string ListsOf(PeerDetail? detail) => detail switch
     {
         KeyUsage usage => $"{usage.IsHot} {string.Join(',', usage.LeaseHolders)}",
+        EntryTags tags => string.Join(',', tags.Tags.Select(HexOf)),
+        InvalidationRound round => $"{round} {string.Join(',', round.Announcement?.Members ?? [])}",
         NameList names => HexOf(names.Encoded),
         WatchLeaseRenewal renewal => ListsOf(renewal.Prefixes),
         PeerScan scan => $"{scan.Type} {HexOf(scan.FallbackSlots?.AsBytes().ToArray())}",

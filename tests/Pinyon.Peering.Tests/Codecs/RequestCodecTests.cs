@@ -56,7 +56,7 @@ public sealed class RequestCodecTests
             "RenewReadLease", "Update", "Touch", "Scan", "ExchangeSlotStatus", "DropEntries", "Publish",
             "AcquireLoadLease", "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease", "ReportReads", "RemovePrefix",
             "GetReport", "ReadTransaction", "WriteTransaction", "UpdateTransaction", "CountSubscribers",
-            "ListSubscriptions", "WatchKeys", "ReportChanges", "ProbeMembers",
+            "ListSubscriptions", "WatchKeys", "ReportChanges", "ProbeMembers", "AnnounceRemoval",
         ]);
         Enum.GetNames<PeerUpdateKind>().ShouldBe(
         [

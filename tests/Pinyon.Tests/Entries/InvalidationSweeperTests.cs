@@ -24,7 +24,7 @@ public sealed class InvalidationSweeperTests : IDisposable
         _clock = new HybridClock(_time);
         _reader = new EntryReader(_store, _watermarks, time);
         _writer = new EntryWriter(_store, time);
-        _sweep = new InvalidationSweeper(_store, _reader, _watermarks, _clock, time);
+        _sweep = new InvalidationSweeper(_store, _reader, _watermarks, time);
     }
 
     public void Dispose() => _store.Dispose();
@@ -87,16 +87,18 @@ public sealed class InvalidationSweeperTests : IDisposable
         _writer.Write("tree", new EntryPrefix { Tags = TagList.Encode(["tree"]) }, [], new WriteOptions(_clock.Next()));
         ulong missed = _clock.Next();
         _watermarks.RaiseTag("bush"u8, _clock.Next());
+        ForgottenWatermarks selected = _watermarks.BeginForgetting(_clock.Now, _clock);
         _sweep.Step(count: 1000);
-        _time.Advance(TimeSpan.FromMinutes(11));
 
         if (isTag) _watermarks.RaiseTag("tree"u8, missed);
         else _watermarks.RaisePrefix("tr"u8, missed);
-        for (int minute = 0; minute < 2; minute++)
-        {
-            _sweep.Step(count: 1000);
-            _time.Advance(TimeSpan.FromMinutes(1));
-        }
+        _watermarks.Forget(selected);
+        _reader.Lookup("tree").State.ShouldBe(EntryState.Absent);
+
+        selected = _watermarks.BeginForgetting(_clock.Now, _clock);
+        _sweep.SweptRaiseCount.ShouldBeLessThan(selected.RaiseCount);
+        _sweep.Step(count: 1000);
+        _watermarks.Forget(selected);
 
         (_watermarks.TagCount, _watermarks.PrefixCount).ShouldBe((0, 0));
         _reader.Lookup("tree").State.ShouldBe(EntryState.Absent);

@@ -1,5 +1,6 @@
 using Pinyon.Entries;
 using Pinyon.Routing;
+using Pinyon.Timing;
 
 namespace Pinyon.Tests.Entries;
 
@@ -7,6 +8,7 @@ public sealed class InvalidationWatermarksTests
 {
     private const int MaxTags = 4096;
 
+    private readonly HybridClock _clock = new(TimeProvider.System);
     private readonly InvalidationWatermarks _watermarks = new(bytes: MaxTags * InvalidationWatermarks.BytesPerTag);
 
     [Fact]
@@ -63,20 +65,38 @@ public sealed class InvalidationWatermarksTests
     }
 
     [Fact]
-    public void Forget_OldAndSweptWatermarks_RemovesThem()
+    public void Forget_UpToAVersion_DistrustsOnlyOlderEntriesThatWereCheckedEarlier()
     {
         Raise(1, 10);
         Raise(2, 20);
-        Raise(3, 30);
-        _watermarks.BeginSweep();
+        ulong before = _clock.Now;
 
-        _watermarks.DropWatermarks(sweptVersion: 20, agedVersion: 10);
+        _watermarks.Forget(_watermarks.BeginForgetting(10, _clock));
 
-        IsInvalidated(1, TagOf(1)).ShouldBeFalse("it was swept, and a tombstone's life has passed");
-        IsInvalidated(1, TagOf(2)).ShouldBeTrue("it is too young");
-        _watermarks.DropWatermarks(sweptVersion: 20, agedVersion: 30);
-        IsInvalidated(1, TagOf(2)).ShouldBeFalse();
-        IsInvalidated(1, TagOf(3)).ShouldBeTrue("it was not swept");
+        IsInvalidated(1, TagOf(1)).ShouldBeFalse();
+        IsInvalidated(1, TagOf(2)).ShouldBeTrue();
+        _watermarks.Forgotten.MayCoverReceivedCopy(10, readAt: before - 1).ShouldBeTrue();
+        _watermarks.Forgotten.MayCoverReceivedCopy(11, readAt: before - 1).ShouldBeFalse();
+        _watermarks.Forgotten.MayCoverReceivedCopy(10, readAt: _clock.Now).ShouldBeFalse();
+    }
+
+    [Fact]
+    public void Prefixes_ThatAreLongAndUnrelated_StayWithinTheLimit()
+    {
+        const int MaxBytes = 768 << 10;
+        var random = new Random(1);
+        var watermarks = new InvalidationWatermarks(MaxBytes);
+        var prefix = new byte[CacheGroup.MaxPrefixLength];
+
+        for (ulong version = 1; version <= 5000; version++)
+        {
+            random.NextBytes(prefix);
+            watermarks.RaisePrefix(prefix, version);
+        }
+
+        int[] lengths = [.. watermarks.GetPrefixes(includeMerged: true).Select(watermark => watermark.Key.Length)];
+        lengths.Sum(length => 160 + (2 * length)).ShouldBeLessThanOrEqualTo(MaxBytes);
+        lengths.ShouldNotContain(0);
     }
 
     [Fact]
@@ -84,9 +104,8 @@ public sealed class InvalidationWatermarksTests
     {
         for (int i = 1; i <= MaxTags + 1; i++) Raise(i, (ulong)i);
         IsInvalidated(1, TagOf(-1)).ShouldBeTrue();
-        _watermarks.BeginSweep();
 
-        _watermarks.DropWatermarks(sweptVersion: MaxTags / 4, agedVersion: ulong.MaxValue);
+        _watermarks.Forget(_watermarks.BeginForgetting(MaxTags / 4, _clock));
 
         IsInvalidated(1, TagOf(-1)).ShouldBeFalse();
     }

@@ -14,7 +14,7 @@ public sealed class PrefixWatermarksTests
     public void Covers_AfterRandomRaisesAndDrops_AgreesWithAList(int seed)
     {
         var random = new Random(seed);
-        var watermarks = new PrefixWatermarks(MaxBytes);
+        var watermarks = new PrefixWatermarks();
         List<(byte[] Prefix, ulong Version)> expected = [];
         for (ulong now = 50; now < 1000; now++)
         {
@@ -45,7 +45,7 @@ public sealed class PrefixWatermarksTests
     public void Prefixes_BeyondTheLimit_AreMergedWithoutAffectingOtherKindsOfKeys(bool areRandom)
     {
         var random = new Random(1);
-        var watermarks = new PrefixWatermarks(MaxBytes);
+        var watermarks = new PrefixWatermarks();
         string[] prefixes =
         [
             "product:1:", "product:2:",
@@ -55,6 +55,7 @@ public sealed class PrefixWatermarksTests
         for (int i = 0; i < prefixes.Length; i++)
         {
             watermarks.Raise(Encoding.ASCII.GetBytes(prefixes[i]), VersionOf(i));
+            if (watermarks.Bytes > MaxBytes) watermarks.MergeOlderHalf();
             watermarks.Count.ShouldBeLessThan(MaxBytes / 160);
         }
 
@@ -71,23 +72,5 @@ public sealed class PrefixWatermarksTests
         watermarks.Covers("order:1"u8, 1).ShouldBeFalse();
 
         static ulong VersionOf(int index) => (ulong)index + 1;
-    }
-
-    [Fact]
-    public void Prefixes_ThatAreLongAndUnrelated_StayWithinTheLimit()
-    {
-        var random = new Random(1);
-        var watermarks = new PrefixWatermarks(MaxBytes * 3);
-        var prefix = new byte[CacheGroup.MaxPrefixLength];
-
-        for (ulong version = 1; version <= 5000; version++)
-        {
-            random.NextBytes(prefix);
-            watermarks.Raise(prefix, version);
-        }
-
-        watermarks.GetWatermarks().Sum(watermark => 160 + (2 * watermark.Key.Length))
-            .ShouldBeLessThanOrEqualTo(MaxBytes * 3);
-        watermarks.GetWatermarks().ShouldAllBe(watermark => watermark.Key.Length > 0);
     }
 }

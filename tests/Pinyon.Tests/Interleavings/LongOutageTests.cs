@@ -131,7 +131,7 @@ public sealed class LongOutageTests
         {
             OutageHistory outages = cluster['a'].Replication.Outages;
 
-            for (int i = 0; i < 1_100; i++) outages.Begin($"member{i}", runId: 1);
+            for (int i = 0; i < 1_100; i++) outages.Begin($"member{i}", runId: 1, isLost: true);
             await cluster.PassAsync(1);
 
             outages.Count.ShouldBe(OutageHistory.MaxOutages);

@@ -44,6 +44,12 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// <summary>The migration rate limit of the nodes that start from now on.</summary>
     public long MigrationBytesPerSecond { get; set; }
 
+    /// <summary>The memory for entries of the nodes that start from now on.</summary>
+    public long MemoryBytes { get; set; } = 16 << 20;
+
+    /// <summary>The other memory limits of the nodes that start from now on.</summary>
+    public MemoryPlan MemoryPlan { get; set; } = MemoryPlan.Largest;
+
     /// <summary>The groups of the nodes that start from now on.</summary>
     public IList<GroupOptions> Groups { get; set; }
 
@@ -120,7 +126,8 @@ internal sealed class ChangingCluster : IAsyncDisposable
             Name = name,
             Membership = list,
             Transport = Transport.CreateSender(member, time),
-            MemoryBytes = 16 << 20,
+            MemoryBytes = MemoryBytes,
+            MemoryPlan = MemoryPlan,
             TimeProvider = time,
             LoggerFactory = Log,
             Groups = Groups,

@@ -118,7 +118,7 @@ public sealed class NearCacheCoordinatorTests : IAsyncDisposable
         var header = new PeerHeader(View.Slots.RingChecksum, 0, IsRedirected: false, NotAfter: 0);
         NearCacheRequest sent = Coordinator.PrepareRequest(View, Owner, ref header);
         _cluster.Advance(inFlight);
-        var result = new PeerResult(PeerStatus.Found, "v"u8.ToArray(), TimeToLive: timeToLive)
+        var result = new PeerResult(PeerStatus.Found, "v"u8.ToArray(), Version: 1, TimeToLive: timeToLive)
         {
             NearCacheMilliseconds = grantedFor,
         };

@@ -12,7 +12,11 @@ public sealed class NearCacheTests : IDisposable
 {
     private const ulong Ring = 1;
 
-    private readonly NearCache _nearCache = new(new SharedBudget(128 << 10, 0, [1]).AddShare(1), fraction: 1);
+    private readonly NearCache _nearCache = new(
+        new SharedBudget(128 << 10, 0, [1]).AddShare(1),
+        fraction: 1,
+        new RemovalFilter(new InvalidationWatermarks(bytes: 1 << 16), new(TimeProvider.System)));
+
     private readonly HeldLeaseTracker _leases = new(new ReadLeaseCounters());
 
     public void Dispose() => _nearCache.Dispose();

@@ -196,7 +196,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
         TestCluster.MemberNamed("a"), new ScriptedPeer(request => Reply(request, result)));
 
     private ScriptedPeer Finder(ulong lease = 0, long leaseTime = 0, long grantedFor = 0) => new(request =>
-        Reply(request, _ => new PeerResult(PeerStatus.Found, "said"u8.ToArray(), TimeToLive: long.MaxValue)
+        Reply(request, _ => new PeerResult(PeerStatus.Found, "said"u8.ToArray(), Version: 1, TimeToLive: long.MaxValue)
         {
             NearCacheMilliseconds = grantedFor,
         }) with

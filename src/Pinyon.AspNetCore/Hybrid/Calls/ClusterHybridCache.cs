@@ -55,6 +55,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         _components = new HybridCacheComponents(tiers, _events, options.MaximumFactoryTime, _disposed.Token);
         _reader = new HybridCacheReader(_components);
         _writer = new HybridCacheWriter(_components);
+        l2.Watermarks.Forgetting += OnForgettingWatermarks;
         using AsyncFlowControl suppressedFlow = ExecutionContext.SuppressFlow();
         _sweepTimer = _components.Time.CreateTimer(_ => Sweep(tiers), state: null, SweepInterval, SweepInterval);
     }
@@ -198,6 +199,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         if (_disposed.IsCancellationRequested) return;
 
         _sweepTimer.Dispose();
+        _components.Tiers.L2.Watermarks.Forgetting -= OnForgettingWatermarks;
         _l1.Close();
         _disposed.Cancel();
     }
@@ -269,6 +271,8 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     private void Sweep(TieredReader tiers)
     {
         _clock.Recalibrate();
-        _l1.Sweep(tiers.NodeTime, tiers.Now);
+        _l1.Sweep(tiers.Now);
     }
+
+    private void OnForgettingWatermarks(object? sender, EventArgs e) => _l1.Sweep(_components.Tiers.Now);
 }

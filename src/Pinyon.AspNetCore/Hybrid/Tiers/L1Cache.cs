@@ -102,15 +102,15 @@ internal sealed class L1Cache
     }
 
     /// <summary>
-    /// Removes all entries whose time in the L1 cache has elapsed. Also removes entries that were never written to the
-    /// cluster, if their tag or the whole cache has been invalidated.
+    /// Removes all entries whose time in the L1 cache has elapsed, or that a clear or a removal by tag or prefix has
+    /// invalidated.
     /// </summary>
-    /// <inheritdoc cref="L1Entry.IsCurrent" path="/param"/>
-    public void Sweep(long nodeTime, long now)
+    /// <param name="now">The current time on the clock by which entries expire.</param>
+    public void Sweep(long now)
     {
         foreach ((_, L1Entry entry) in _entries)
         {
-            if (now >= entry.RetainedUntil || entry.LocalOnly?.IsValid(entry, nodeTime) == false) Remove(entry);
+            if (now >= entry.RetainedUntil || !entry.CheckRemovals()) Remove(entry);
         }
     }
 
@@ -118,7 +118,7 @@ internal sealed class L1Cache
     public void Close()
     {
         lock (_lock) _maxEntries = 0;
-        Sweep(long.MaxValue, long.MaxValue);
+        Sweep(long.MaxValue);
     }
 
     private string EvictLocked()

@@ -114,7 +114,10 @@ internal abstract class L1Entry
     /// <param name="now">The current time on the clock by which entries expire.</param>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public bool IsCurrent(long nodeTime, long now) =>
-        _changeToken?.IsValid(nodeTime, now) ?? LocalOnly?.IsValid(this, nodeTime) ?? false;
+        _changeToken?.IsValid(nodeTime, now) ?? LocalOnly?.IsValid(this) ?? false;
+
+    /// <summary>Checks the entry against the removals by tag or prefix, and returns false if any applies.</summary>
+    public bool CheckRemovals() => _changeToken?.CheckRemovals() ?? LocalOnly?.IsValid(this) ?? true;
 
     /// <summary>Updates the entry after the key's owner has confirmed that its version is the latest.</summary>
     /// <param name="changeToken">

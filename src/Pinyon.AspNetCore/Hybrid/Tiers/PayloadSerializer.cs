@@ -36,7 +36,7 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
 
             if (isReadable && IsSameFormat(header, codec))
             {
-                var entry = new TypedL1Entry<T>(call, header.ReloadInfo, found.Length, sentAt, found.TimeToLive)
+                var entry = new TypedL1Entry<T>(call, header.ReloadInfo, found.Bytes, sentAt, found.TimeToLive)
                 {
                     Version = found.Version,
                     Checksum = found.Flags,
@@ -83,7 +83,9 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
             int start = buffer.WrittenCount;
             if (needsSerialization) codec.Write(value, buffer);
 
-            var entry = new TypedL1Entry<T>(call, lifetime.ReloadInfo, buffer.WrittenCount, now, lifetime.TimeToLive)
+            long size = buffer.WrittenCount;
+            foreach (ReadOnlyMemory<byte> tag in lifetime.Tags) size += tag.Length;
+            var entry = new TypedL1Entry<T>(call, lifetime.ReloadInfo, size, now, lifetime.TimeToLive)
             {
                 Checksum = ComputeChecksum(buffer.WrittenSpan),
             };

@@ -13,8 +13,8 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer serializer, HybridEventReporter events)
 {
     // An L1 entry is returned without contacting the owner only while its change token is valid. The token becomes
-    // invalid when the key is written, when the read lease expires, when the membership changes, when entries are
-    // cleared, and after ten seconds. The entry then stays in L1: the next read sends its version to the owner, which
+    // invalid when the key is written, when the read lease expires, when the membership changes, when the entry is
+    // removed, and after ten seconds. The entry then stays in L1: the next read sends its version to the owner, which
     // usually replies "unchanged" and issues a new token. A token that is invalidated unnecessarily therefore costs one
     // small round trip, but no transfer or deserialization of the value.
 
@@ -95,8 +95,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     /// </summary>
     public void StoreLocalOnly(HybridCall call, L1Entry entry, in EntryLifetime lifetime, ulong version)
     {
-        entry.LocalOnly =
-            new LocalOnlyEntryValidator(call.Key.Bytes, TagList.Encode(lifetime.Tags), l2.Watermarks, NodeTime);
+        entry.LocalOnly = new LocalOnlyEntryValidator(call.Key.Bytes, TagList.Encode(lifetime.Tags), l2.Watermarks);
         StoreInL1(call, entry, version);
     }
 

@@ -28,9 +28,9 @@ internal sealed class LoadLeaseTable(
     //   renew 7, twice a second ──────►
     //   set with lease 7, the value ──► stored as version 7 ─────────► found: B reads the value
     //
-    // A write revokes the key's lease, so a value that was loaded before the write is not stored. Clears and removals
-    // by tag or prefix need not revoke leases. They invalidate entries with earlier versions, and a loaded value gets
-    // its lease token, which was issued before the load started, as its version.
+    // A write revokes the key's lease, so a value that was loaded before the write is not stored. So does the removal
+    // of a prefix. Clears and tag removals need not: they invalidate entries with earlier versions, and a loaded value
+    // gets its lease token, which was issued before the load started, as its version.
     //
     // These are the leases of Nishtala et al., "Scaling Memcache at Facebook" (2013), except that waiters do not poll.
 

@@ -49,6 +49,23 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
         Array.FindAll(Volatile.Read(ref _leases), lease => (lease.HolderBit & holderMask) != 0 && lease.IsActive(now));
 
     /// <summary>
+    /// Returns a bit mask of the members that have or may get a read lease, and have not confirmed an announcement.
+    /// </summary>
+    public ulong GetHoldersExcept(RemovalAnnouncement announcement)
+    {
+        ulong mask = 0;
+        foreach (GrantedLease lease in Volatile.Read(ref _leases))
+        {
+            // The holder behind a closed link may be an earlier process with the name of a member that has confirmed.
+            bool isUnaware =
+                lease.Link is { IsClosed: true } ? lease.IsActive(time.Now) : !announcement.Includes(lease.HolderName);
+            if (isUnaware) mask |= lease.HolderBit;
+        }
+
+        return mask;
+    }
+
+    /// <summary>
     /// Gives every read lease a new number, which invalidates all near-cache entries that were cached under the old
     /// numbers. Called when this node stops serving some slots.
     /// </summary>

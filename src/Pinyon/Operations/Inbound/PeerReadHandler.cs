@@ -98,7 +98,7 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
             {
                 bool isGranted = request.Items[0].IsForL1 && TryGrant(group, readLease, request.Items[0]);
                 EntryLookupResult lookup = group.Open(request.Items[0]);
-                reply.SetFirst(ToResult(group, request, lookup, isGranted));
+                reply.SetFirst(ToResult(group, request, request.Items[0].Key, lookup, isGranted));
             }
 
             // 3. Load the missing keys. Count the loaded values against the memory budget for replies until this reply
@@ -171,23 +171,23 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
         // If the requester may cache this key, record that before reading the store. A concurrent write is then certain
         // to find the record and invalidate the requester's copy (see TrackingTable).
         bool isGranted = TryGrant(group, readLease, item);
-        if (group.CheckUnchanged(item) is { } unchanged) return WithNearCacheGrant(unchanged, isGranted);
-        return ToResult(group, request, group.LookupWithinLimit(item, maxValueBytes), isGranted);
+        if (group.CheckUnchanged(item) is { } unchanged) return WithGrant(group, key, unchanged, isGranted);
+        return ToResult(group, request, key, group.LookupWithinLimit(item, maxValueBytes), isGranted);
     }
 
     private static bool TryGrant(LocalGroup group, GrantedLease? readLease, in PeerItem item) =>
         readLease is not null && group.NearCache is not null
         && group.NearCache.TryGrant(readLease, item.Key, isForL1: item.IsForL1 && group.Contains(item.Key));
 
-    private static PeerResult WithNearCacheGrant(in PeerResult result, bool isGranted) =>
-        isGranted ? result : result with { NearCacheMilliseconds = 0 };
+    private static PeerResult WithGrant(LocalGroup group, in CacheKey key, in PeerResult result, bool isGranted) =>
+        isGranted ? group.AddTags(key, result) : result with { NearCacheMilliseconds = 0 };
 
     /// <summary>Returns the result of a lookup, or null if this node must load the key.</summary>
     private static PeerResult? ToResult(
-        LocalGroup group, PeerRequest request, in EntryLookupResult lookup, bool isGranted)
+        LocalGroup group, PeerRequest request, in CacheKey key, in EntryLookupResult lookup, bool isGranted)
     {
         bool needsLoad = lookup.IsMissing && request.Operation is PeerOperation.Load;
-        if (!needsLoad) return WithNearCacheGrant(PeerResultMapper.ToResult(lookup), isGranted);
+        if (!needsLoad) return WithGrant(group, key, PeerResultMapper.ToResult(lookup), isGranted);
         return group.HasLoader ? null : new PeerResult(PeerStatus.NotFound) { IsNotLoaded = true };
     }
 

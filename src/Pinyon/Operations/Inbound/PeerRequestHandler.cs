@@ -92,6 +92,8 @@ internal sealed class PeerRequestHandler(
             PeerOperation.Get or PeerOperation.Load =>
                 await _readHandler.HandleAsync(group, view, request, readLease, cancellationToken),
             PeerOperation.Invalidate => (InvalidateNearCache(group, request), BudgetReservation.None),
+            PeerOperation.AnnounceRemoval =>
+                ([new PeerResult(group.Invalidator.Announce(request.Items[0]))], BudgetReservation.None),
             PeerOperation.ReportReads => (group.ReceiveReadReport(request), BudgetReservation.None),
             PeerOperation.DropEntries => ([await group.DropEntriesAsync(request)], BudgetReservation.None),
             PeerOperation.Explain or PeerOperation.Touch =>

@@ -1,0 +1,21 @@
+using System.Text;
+using Pinyon.Routing;
+
+namespace Pinyon.Messages;
+
+/// <summary>
+/// Lists the members that have confirmed a <see cref="PeerOperation.AnnounceRemoval"/>, and whose near caches the
+/// owners therefore need not invalidate for that removal.
+/// </summary>
+/// <param name="Id">The <see cref="UpcomingRemoval.Id"/> of the removal.</param>
+/// <param name="ValidUntil">The reading of the hybrid logical clock until which an owner may rely on the list.</param>
+/// <param name="Members">The results of <see cref="HashName"/> for the members' names.</param>
+internal sealed record RemovalAnnouncement(ulong Id, ulong ValidUntil, ulong[] Members)
+{
+    /// <summary>The time from the first request of an announcement to <see cref="ValidUntil"/>.</summary>
+    public static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(10);
+
+    public static ulong HashName(string member) => MemberHash.Of(Encoding.UTF8.GetBytes(member));
+
+    public bool Includes(string member) => Members.AsSpan().Contains(HashName(member));
+}
