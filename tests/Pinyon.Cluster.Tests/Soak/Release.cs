@@ -15,6 +15,9 @@ internal sealed record Release(int ReplicaCount = 1, bool HasSessions = false, b
     /// <summary>An optional group that loads its values from an origin.</summary>
     public const string PagesGroup = "pages";
 
+    /// <summary>A group of every node that is never full, and loads one value at a time on each node.</summary>
+    public const string CatalogGroup = "catalog";
+
     public bool Declares(string group) => group switch
     {
         SessionsGroup => HasSessions,
@@ -27,6 +30,7 @@ internal sealed record Release(int ReplicaCount = 1, bool HasSessions = false, b
     public string[] ToFlags(string origin)
     {
         List<string> groups = [$"{DefaultGroup};share=4;near-cache-min-reads=5"];
+        groups.Add($"{CatalogGroup}={origin}/{CatalogGroup}/{{key}};ttl=5s;max-concurrent-loads=1");
         if (HasSessions) groups.Add(SessionsGroup);
         if (HasPages) groups.Add($"{PagesGroup}={origin}/{PagesGroup}/{{key}};ttl=20s");
 

@@ -44,6 +44,14 @@ internal sealed class SoakCluster : IAsyncDisposable
     public void StartLoad(int perSecond) =>
         _sending = RequestPacer.RunAsync(perSecond, _ => !_isDisposed, Load.SendAsync);
 
+    /// <summary>Adds the clients of <see cref="FeatureLoad"/>, which run until the cluster is disposed.</summary>
+    public async Task StartFeatureLoadAsync()
+    {
+        var load = new FeatureLoad(_balancer, Checker, _report, _log);
+        await load.FillAsync();
+        _sending = Task.WhenAll(_sending, load.RunAsync(() => NodeCount, _ => !_isDisposed));
+    }
+
     /// <summary>Starts nodes with all current members as seeds, and waits until the cluster has settled.</summary>
     public async Task StartAsync(IReadOnlyList<SoakNode> nodes, Origin origin)
     {

@@ -106,6 +106,15 @@ internal sealed class SoakNode(PlannedNode plan, int httpPort, int peerPort) : I
         await ThrowIfFailedAsync(response);
     }
 
+    /// <summary>Sends a request to the REST API, with a path below <c>/v1/groups/</c>.</summary>
+    public async Task<(HttpStatusCode Status, string Body)> SendAsync(HttpMethod method, string path)
+    {
+        using var request = new HttpRequestMessage(method, $"v1/groups/{path}");
+        if (method == HttpMethod.Put) request.Content = new ByteArrayContent(new byte[500]);
+        using HttpResponseMessage response = await _client.SendAsync(request);
+        return (response.StatusCode, await response.Content.ReadAsStringAsync());
+    }
+
     public ValueTask DisposeAsync()
     {
         _client.Dispose();

@@ -20,6 +20,7 @@ internal sealed class SoakReport
     private readonly Dictionary<Verdict, int> _verdicts = [];
     private readonly HashSet<SoakKey> _lostHotKeys = [];
     private readonly List<double> _fills = [];
+    private readonly Dictionary<SoakAim, (double Achieved, double Possible)> _scores = [];
     private int _hotReads;
     private int _hotHits;
     private double _worstHotKeyLoss;
@@ -42,6 +43,16 @@ internal sealed class SoakReport
             _hotReads++;
             if (isHit) _hotHits++;
             else _lostHotKeys.Add(key);
+        }
+    }
+
+    /// <summary>Counts successes toward an aim, and the number of successes that were possible.</summary>
+    public void AddScore(SoakAim aim, double achieved, double possible = 1)
+    {
+        lock (_lock)
+        {
+            (double Achieved, double Possible) score = _scores.GetValueOrDefault(aim);
+            _scores[aim] = (score.Achieved + achieved, score.Possible + possible);
         }
     }
 
@@ -77,6 +88,10 @@ internal sealed class SoakReport
             if (_worstHotKeyLoss > MaxHotKeyLoss) violations.Add($"Over {MaxHotKeyLoss:P0} of the hot keys were lost.");
             if (_peakMemoryBytes > MaxMemoryBytes) violations.Add($"A node used over {MaxMemoryBytes >> 20} MB.");
             if (MeanFill < MinMeanFill) violations.Add("The caches were not full.");
+            violations.AddRange(
+                from score in _scores
+                where score.Value.Achieved < score.Key.MinRatio * score.Value.Possible
+                select $"The {score.Key.Name} are below {score.Key.MinRatio:P0}.");
         }
 
         return violations;
@@ -90,7 +105,9 @@ internal sealed class SoakReport
                 + $"{CountOf(Verdict.Foreign)} foreign values, {CountOf(Verdict.Stale)} stale reads "
                 + $"(and {CountOf(Verdict.ExcusedStale)} within the stated exceptions), "
                 + $"hot-key hit ratio {HotHitRatio:0.0000} (at most {_worstHotKeyLoss:P1} lost in one operation), "
-                + $"peak memory {_peakMemoryBytes >> 20} MB, caches {MeanFill:P0} full";
+                + $"peak memory {_peakMemoryBytes >> 20} MB, caches {MeanFill:P0} full"
+                + string.Concat(_scores.Select(
+                    score => $", {score.Key.Name} {score.Value.Achieved:N0} of {score.Value.Possible:N0}"));
         }
     }
 

@@ -25,6 +25,7 @@ public sealed class SoakReportTests
     {
         ViolationsAfter(report => MissHotKeys(report, reads: 200, keys: 1)).ShouldHaveSingleItem();
         ViolationsAfter(report => MissHotKeys(report, reads: 20, keys: 20)).ShouldHaveSingleItem();
+        ViolationsAfter(report => report.AddScore(SoakAim.Sessions, 98, 100)).ShouldHaveSingleItem();
         ViolationsAfter(report => report.AddMemorySample(145 << 20)).ShouldHaveSingleItem();
         ViolationsAfter(report => report.EndOperation(fill: 0.1)).ShouldHaveSingleItem();
     }

@@ -12,7 +12,7 @@ internal sealed class SoakRun(int seed, SoakReport report, SoakLog log) : IAsync
     /// <summary>The interval between operations, at which a week takes ten minutes.</summary>
     private static readonly TimeSpan OperationInterval = TimeSpan.FromMinutes(10) / (7 * SoakPlan.OperationsPerDay);
 
-    private readonly Origin _origin = new();
+    private readonly Origin _origin = new() { SlowResponseTime = FeatureLoad.OriginResponseTime };
     private readonly Dictionary<PlannedCluster, SoakCluster> _clusters = [];
     private readonly Dictionary<int, (int Http, int Peer)> _ports = [];
 
@@ -26,6 +26,7 @@ internal sealed class SoakRun(int seed, SoakReport report, SoakLog log) : IAsync
         await main.Load.FillAsync(main.NodeCount);
         main.StartLoad(MainRequestsPerSecond);
         await main.Load.WarmUpAsync();
+        await main.StartFeatureLoadAsync();
 
         // 2. Run the operations on schedule. An operation that takes longer only delays the following ones.
         long start = Time.GetTimestamp();

@@ -24,6 +24,9 @@ internal sealed class Origin : IAsyncDisposable
     /// <summary>The base URL, with a trailing slash.</summary>
     public string Address { get; }
 
+    /// <summary>The time that the response takes if the path contains "slow".</summary>
+    public TimeSpan SlowResponseTime { get; init; }
+
     /// <summary>Completes when the first request has arrived.</summary>
     public Task FirstRequest => _firstRequest.Task;
 
@@ -60,6 +63,7 @@ internal sealed class Origin : IAsyncDisposable
         _requestCounts.AddOrUpdate(path, 1, (_, count) => count + 1);
         _firstRequest.TrySetResult();
         await _mayAnswer.Task;
+        if (path.Contains("slow", StringComparison.Ordinal)) await Task.Delay(SlowResponseTime, TimeProvider.System);
         bool isThere = !path.Contains("missing", StringComparison.Ordinal);
         try
         {

@@ -1,0 +1,15 @@
+namespace Pinyon.Cluster.Tests.Soak;
+
+/// <summary>A lower bound on the successes of one kind of client in <see cref="FeatureLoad"/>.</summary>
+/// <param name="Name">The successes, as a plural noun for the report.</param>
+/// <param name="MinRatio">The least fraction of the possible successes.</param>
+internal sealed record SoakAim(string Name, double MinRatio)
+{
+    public static SoakAim Loads { get; } = new("loads from the saturated origin", 0.9);
+
+    public static SoakAim Sessions { get; } = new("surviving sessions", 0.99);
+
+    public static SoakAim Removals { get; } = new("precise tag removals", 1);
+
+    public static SoakAim Scans { get; } = new("complete scans", 1);
+}
