@@ -22,6 +22,12 @@ public readonly record struct CacheEntry(
     /// <inheritdoc cref="Entries.EntryLookupResult.OmittedLength"/>
     internal int OmittedLength { get; init; }
 
+    /// <summary>Whether the value is stale or private.</summary>
+    internal CacheStatus CacheStatus { get; init; }
+
+    /// <summary>Whether the value has expired, and is returned under <see cref="GroupOptions.StaleIfError"/>.</summary>
+    public bool IsStale => CacheStatus.IsStale;
+
     /// <summary>The content type that was stored with the value, or null if there is none.</summary>
     public string? ContentType { get; init; }
 

@@ -28,6 +28,11 @@ public sealed class CacheEntryStream : Stream
     /// <inheritdoc cref="CacheEntry.ContentType"/>
     public string? ContentType => _entry.ContentType;
 
+    /// <inheritdoc cref="CacheEntry.IsStale"/>
+    public bool IsStale => _entry.IsStale;
+
+    internal CacheStatus CacheStatus => _entry.CacheStatus;
+
     /// <summary>The application-defined flags that were stored with the value.</summary>
     public uint Flags => _entry.Flags;
 

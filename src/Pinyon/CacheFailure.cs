@@ -46,8 +46,8 @@ public enum CacheFailure
     LoadFailed,
 
     /// <summary>
-    /// The request was rejected because of overload: the group's limit on concurrent loads stayed exhausted until the
-    /// request timed out, too many requests are already queued for the owner, the message budget of this node or the
+    /// The request was rejected because of overload: the group's limit on concurrent loads would not let the load
+    /// finish in time, too many requests are already queued for the owner, the message budget of this node or the
     /// owner had no space in time, or there are too many load leases or callers that wait for them. A write was not
     /// applied.
     /// </summary>

@@ -19,8 +19,8 @@ namespace Pinyon;
 /// <param name="key">The key to load.</param>
 /// <param name="context">The group's name, and whether this load is a background refresh.</param>
 /// <param name="cancellationToken">
-/// Cancelled when no caller is waiting any more, or after <see cref="GroupOptions.LoadTimeout"/>. A loader that ignores
-/// the token does not delay callers; its result is discarded.
+/// Cancelled after <see cref="GroupOptions.LoadTimeout"/>, but not when callers stop waiting. A loader that ignores the
+/// token does not delay callers; its result is discarded.
 /// </param>
 public delegate ValueTask<LoadResult> CacheLoader(
     CacheKey key, LoadContext context, CancellationToken cancellationToken);

@@ -191,6 +191,9 @@ public sealed class GroupOptions
     /// </summary>
     internal TaskScheduler? LoadScheduler { get; set; }
 
+    /// <summary>The name of the loader's origin in health messages, or null. It must contain no credentials.</summary>
+    internal string? OriginName { get; set; }
+
     internal bool HasLoader => Loader is not null || BatchLoader is not null;
 
     /// <summary>Returns a copy of these options. The copy shares the loader delegates.</summary>

@@ -17,4 +17,10 @@ public sealed record LoadContext
     /// refresh; the old value is served until the new value is stored.
     /// </summary>
     public bool IsRefresh { get; }
+
+    /// <summary>
+    /// The <see cref="LoadResult.Validator"/> of the cached value that this load replaces. It is null if there is none,
+    /// and in a call for several keys. If the value is still current, return <see cref="LoadResult.NotModified"/>.
+    /// </summary>
+    public string? Validator { get; internal init; }
 }

@@ -19,7 +19,15 @@ public sealed record LoadResult
     public static LoadResult NotFound { get; } = new(LoadStatus.NotFound);
 
     /// <summary>
+    /// The result for a value that has not changed since <see cref="LoadContext.Validator"/> was issued. The cached
+    /// bytes, flags, content type and tags are stored again with the other options of this result. The validator stays
+    /// the same unless this result has another one.
+    /// </summary>
+    public static LoadResult NotModified { get; } = new(LoadStatus.NotModified);
+
+    /// <summary>
     /// The time after which the loaded entry expires, with no jitter applied. Null uses the group's default.
+    /// Zero makes every read reload the value, and requires a <see cref="Validator"/> or <see cref="StaleIfError"/>.
     /// </summary>
     public TimeSpan? TimeToLive { get; init; }
 
@@ -43,9 +51,39 @@ public sealed record LoadResult
     /// </summary>
     public bool IsCacheable { get; init; } = true;
 
+    /// <summary>
+    /// Whether the result is meant for one caller. It is not stored, and each concurrent caller gets its own load.
+    /// </summary>
+    public bool IsPrivate { get; init; }
+
+    /// <summary>
+    /// How long after its expiration the value may be served if reloading it fails. Zero forbids that, and null uses
+    /// <see cref="GroupOptions.StaleIfError"/>.
+    /// </summary>
+    public TimeSpan? StaleIfError { get; init; }
+
+    /// <summary>
+    /// Up to 512 ASCII characters that identify the origin's version of the value, such as an ETag or a row version.
+    /// The next load of the key receives them in <see cref="LoadContext.Validator"/>. For that purpose, an expired
+    /// entry stays in memory for ten more minutes, unless it is evicted.
+    /// </summary>
+    public string? Validator { get; init; }
+
     internal static LoadResult TimedOut { get; } = new(LoadStatus.TimedOut);
 
-    internal LoadStatus Status { get; }
+    internal static LoadResult Busy { get; } = new(LoadStatus.Busy);
+
+    internal LoadStatus Status { get; private init; }
+
+    internal bool IsFailure => Status is LoadStatus.Failed or LoadStatus.TimedOut or LoadStatus.Busy;
+
+    internal bool IsStorable => IsCacheable && !IsPrivate;
+
+    /// <summary>Whether a value is worth storing even if it has already expired.</summary>
+    internal bool IsUsefulWhenExpired => Status is LoadStatus.NotModified
+        || (Status is LoadStatus.Found && (Validator is not null || StaleIfError > TimeSpan.Zero));
+
+    internal CacheStatus CacheStatus => new(IsPrivate ? CacheStatusKind.Private : CacheStatusKind.Fresh);
 
     internal ReadOnlyMemory<byte> Bytes { get; private init; }
 
@@ -65,4 +103,7 @@ public sealed record LoadResult
         ArgumentNullException.ThrowIfNull(message);
         return new LoadResult(LoadStatus.Failed) { Message = message };
     }
+
+    /// <summary>Returns a successful result with the options of this result.</summary>
+    internal LoadResult WithValue(ReadOnlyMemory<byte> bytes) => this with { Status = LoadStatus.Found, Bytes = bytes };
 }

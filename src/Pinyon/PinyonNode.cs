@@ -245,6 +245,10 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     internal string? FullGroupProblem =>
         _localGroups.All.Select(group => group.FullGroupMonitor.Problem).OfType<string>().FirstOrDefault();
 
+    /// <summary>One health message for each group whose origin is failing or overloaded.</summary>
+    internal IEnumerable<string> OriginProblems =>
+        _localGroups.All.Select(group => group.OriginProblem).OfType<string>();
+
     /// <inheritdoc cref="GroupRegistry.All"/>
     internal IEnumerable<LocalGroup> LocalGroups => _localGroups.All;
 

@@ -37,7 +37,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         {
             // Mention only the first problem with members, because several can describe the same unreachable member.
             string[] messages = [.. FindProblems()
-                .DistinctBy(problem => IsAboutMembers(problem) ? "" : problem.Code)
+                .DistinctBy(problem => IsAboutMembers(problem) ? "" : problem.Message)
                 .Select(problem => problem.Message)];
             return messages.Length == 0 ? null : string.Join(' ', messages);
         }
@@ -66,6 +66,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         }
 
         if (node.ReplicaProblem is { } replicas) yield return new(HealthProblem.MissingReplicas, replicas);
+        foreach (string origin in node.OriginProblems) yield return new(HealthProblem.Origin, origin);
         if (node.GroupProblem is { } groups) yield return new(HealthProblem.Groups, groups);
         if (node.UnstoredCopyProblem is { } copies) yield return new(HealthProblem.UnstoredCopies, copies);
         if (node.FullGroupProblem is { } fullGroup) yield return new(HealthProblem.FullGroup, fullGroup);

@@ -1,3 +1,4 @@
+using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Store;
 
@@ -7,6 +8,7 @@ namespace Pinyon.Peering.Codecs;
 /// Wire format: version u64 | marks u8 | refresh ms i64 | stale-if-error ms i64 | remaining idle ms i64 | known until
 /// u64. Bits 3 and 4 of the marks are the access frequency. With the mark for patches, these fields follow: value
 /// length u32 | checksum u64 | count u32 | for each patch: base version u64 | base checksum u64 | length u32 | ranges.
+/// With the mark for a validator, the validator precedes those fields: length u16 | ASCII.
 /// </summary>
 internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
 {
@@ -22,6 +24,7 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
         Provisional = 4,
         ForOwner = 32,
         Patches = 64,
+        Validator = 128,
     }
 
     public override PeerEntryState? Read(ref MessageReader message)
@@ -38,10 +41,12 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
             StaleIfError = message.ReadInt64(),
             IdleRemaining = message.ReadInt64(),
             KnownUntil = message.ReadUInt64(),
+            Validator = marks.HasFlag(Marks.Validator) ? message.ReadText() : null,
             Frequency = (AccessFrequency)(((int)marks >> FrequencyShift) & FrequencyMask),
         };
         bool hasNegativeDuration = (state.RefreshIn | state.StaleIfError | state.IdleRemaining) < 0;
         if (version == 0 || hasNegativeDuration) return null;
+        if (state.Validator is { } validator && !LoadResultValidator.IsValidValidator(validator)) return null;
         if (!marks.HasFlag(Marks.Patches)) return state;
         return !state.IsRemoved && ReadChain(ref message) is { } chain ? state with { Chain = chain } : null;
     }
@@ -52,6 +57,7 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
             | (detail.IsNegative ? Marks.Negative : Marks.None)
             | (detail.IsProvisional ? Marks.Provisional : Marks.None)
             | (detail.IsForOwner ? Marks.ForOwner : Marks.None)
+            | (detail.Validator is null ? Marks.None : Marks.Validator)
             | (detail.Chain is null ? Marks.None : Marks.Patches);
         message.Write(detail.Version);
         message.Write((byte)((int)marks | ((int)detail.Frequency << FrequencyShift)));
@@ -59,6 +65,7 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
         message.Write(detail.StaleIfError);
         message.Write(detail.IdleRemaining);
         message.Write(detail.KnownUntil);
+        if (detail.Validator is { } validator) message.Write(validator);
         if (detail.Chain is { } chain) WriteChain(chain, ref message);
     }
 

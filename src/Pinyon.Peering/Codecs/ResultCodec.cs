@@ -17,6 +17,7 @@ internal static class ResultCodec
     //   not loaded      no data
     //   content type    length u16 | ASCII
     //   data type       u8
+    //   cache status    kind u8 | seconds since the value expired u32
     //   detail          see DetailCodecs
 
     /// <summary>The encoded size in bytes of a result that has only a status.</summary>
@@ -37,7 +38,8 @@ internal static class ResultCodec
         ContentType = 1 << 8,
         Type = 1 << 9,
         Detail = 1 << 10,
-        All = (Detail << 1) - 1,
+        CacheStatus = 1 << 11,
+        All = (CacheStatus << 1) - 1,
     }
 
     /// <summary>Returns the encoded size of a result in bytes, excluding its value.</summary>
@@ -51,7 +53,8 @@ internal static class ResultCodec
             + (fields.HasFlag(Fields.TimeToLive) ? sizeof(long) : 0)
             + (fields.HasFlag(Fields.NearCacheTime) ? sizeof(long) : 0)
             + (fields.HasFlag(Fields.ContentType) ? MessageWriter.SizeOf(result.ContentType!) : 0)
-            + (fields.HasFlag(Fields.Type) ? 1 : 0);
+            + (fields.HasFlag(Fields.Type) ? 1 : 0)
+            + (fields.HasFlag(Fields.CacheStatus) ? sizeof(byte) + sizeof(uint) : 0);
         if (result.Owner is { } owner)
         {
             size += MessageWriter.SizeOf(owner.Name) + MessageWriter.SizeOf(owner.Address.ToString());
@@ -81,6 +84,12 @@ internal static class ResultCodec
         if (fields.HasFlag(Fields.NearCacheTime)) message.Write(result.NearCacheMilliseconds);
         if (result.ContentType is { } contentType) message.Write(contentType);
         if (fields.HasFlag(Fields.Type)) message.Write((byte)result.Type);
+        if (fields.HasFlag(Fields.CacheStatus))
+        {
+            message.Write((byte)result.CacheStatus.Kind);
+            message.Write(result.CacheStatus.StaleSeconds);
+        }
+
         if (result.Detail is { } detail) DetailCodecs.Write(detail, ref message);
     }
 
@@ -111,6 +120,9 @@ internal static class ResultCodec
             NearCacheMilliseconds = fields.HasFlag(Fields.NearCacheTime) ? message.ReadInt64() : 0,
             ContentType = fields.HasFlag(Fields.ContentType) ? message.ReadContentType() : null,
             Type = fields.HasFlag(Fields.Type) ? (EntryType)message.ReadByte() : EntryType.String,
+            CacheStatus = fields.HasFlag(Fields.CacheStatus)
+                ? new CacheStatus((CacheStatusKind)message.ReadByte(), message.ReadUInt32())
+                : default,
         };
 
         ProtocolError error = ProtocolError.None;
@@ -123,6 +135,7 @@ internal static class ResultCodec
         if (message.IsMalformed) return ProtocolError.Malformed;
         if (error is not ProtocolError.None) return error;
         if (fields.HasFlag(Fields.Type) && !Enum.IsDefined(result.Type)) return ProtocolError.Unsupported;
+        if (result.CacheStatus.Kind > CacheStatusKind.Private) return ProtocolError.Unsupported;
         if ((result.TimeToLive | result.NearCacheMilliseconds) < 0) return ProtocolError.BadDuration;
 
         bool hasOwner = result.Owner is not null;
@@ -143,6 +156,7 @@ internal static class ResultCodec
         | (result.NearCacheMilliseconds == 0 ? Fields.None : Fields.NearCacheTime)
         | (result.ContentType is null ? Fields.None : Fields.ContentType)
         | (result.Type is EntryType.String ? Fields.None : Fields.Type)
+        | (result.CacheStatus == default ? Fields.None : Fields.CacheStatus)
         | (result.Detail is null ? Fields.None : Fields.Detail);
 
     private static Member? ReadOwner(ref MessageReader message)

@@ -15,7 +15,7 @@ internal static class GroupOptionTable
         ("ConnectionEnv", null, "The name of an environment variable that contains the database connection string."),
         ("CheckKey", "0", "The key that is loaded to test the origin. It need not exist."),
         ("MaxValueSize", "16MB", "The maximum size of a loaded value, up to 64MB. Lower in a small container."),
-        ("LoadTimeout", "10s", "The timeout of one load. A load is cancelled earlier if no caller is waiting."),
+        ("LoadTimeout", "10s", "The timeout of one load. A load that has started outlasts its callers."),
         ("MaxConcurrentLoads", "256", "The maximum number of concurrent loads, and thus of connections to the origin, "
             + $"per node: 1 to 10000. The default for a database is {ConfiguredGroup.DefaultSqlLoads}."),
         ("TimeToLive", null, "How long an entry lives, unless its writer or its origin specifies a time."),

@@ -16,16 +16,19 @@ internal sealed class ServerGroups : IDisposable
             GroupOptions group = All.First(group => group.Name == configured.Options.Name);
             if (configured.Directory is { } directory)
             {
+                group.OriginName = $"file:{directory}";
                 group.Loader = new FileLoader(directory, configured.MaxValueBytes).LoadAsync;
             }
             else if (configured.GetSqlOptions() is { } source)
             {
+                group.OriginName = $"{configured.Database}";
                 SqlLoader loader = source.CreateLoader();
                 _loaders.Add(loader);
                 group.Loader = loader.LoadAsync;
             }
             else if (configured.Origin is { } origin)
             {
+                group.OriginName = origin.Server;
                 var loader = new HttpLoader(origin, configured.MaxValueBytes, group.MaxConcurrentLoads, time);
                 _loaders.Add(loader);
                 group.Loader = loader.LoadAsync;

@@ -4,14 +4,14 @@ using System.Net.Http.Headers;
 namespace Pinyon.Server.Loaders;
 
 /// <summary>
-/// Computes how long an origin's HTTP response may be cached, following the rules of RFC 9111 for a shared cache that
-/// does not revalidate.
+/// Computes how an origin's HTTP response may be cached, following the rules of RFC 9111 for a shared cache.
 /// </summary>
 internal static class FreshnessCalculator
 {
     // The first rule that applies determines the freshness lifetime (with the sections of RFC 9111):
     //
-    //   no-store, no-cache, private, Vary: *     not cached, regardless of other headers     5.2.2, 4.1
+    //   no-store, private, Vary: *               neither cached nor shared between callers   5.2.2, 4.1
+    //   no-cache                                 zero, so every read asks the origin         5.2.2.4
     //   s-maxage, otherwise max-age              that many seconds                           4.2.1
     //   Expires                                  the time from Date until Expires            5.3
     //   none of these                            the group's time to live                    4.2.2
@@ -26,26 +26,55 @@ internal static class FreshnessCalculator
     /// </summary>
     private const long MaxSeconds = int.MaxValue;
 
-    private static readonly string[] UncacheableDirectives = ["no-store", "no-cache", "private"];
+    private static readonly string[] PrivateDirectives = ["no-store", "private"];
+
+    private static readonly string[] RevalidationDirectives = ["must-revalidate", "proxy-revalidate", "no-cache"];
 
     private static readonly string[] DateFormats =
         ["r", "dddd, dd-MMM-yy HH:mm:ss 'GMT'", "ddd MMM d HH:mm:ss yyyy"];
 
-    /// <summary>Returns how much longer an HTTP response may be cached.</summary>
+    /// <summary>Returns a load result with the caching options that the response's headers specify.</summary>
+    /// <param name="result">The value and its validator, or "not found".</param>
     /// <param name="response">The origin's response.</param>
     /// <param name="received">The time at which the response arrived.</param>
     /// <param name="delay">The time between sending the request and receiving the response.</param>
-    /// <returns>
-    /// The remaining freshness lifetime; zero if the response must not be cached; or null if its headers specify no
-    /// lifetime.
-    /// </returns>
-    public static TimeSpan? GetRemainingLifetime(HttpResponseMessage response, DateTimeOffset received, TimeSpan delay)
+    public static LoadResult Apply(
+        LoadResult result, HttpResponseMessage response, DateTimeOffset received, TimeSpan delay)
     {
         var control = CacheControlDirectives.Parse(GetRawValues(response.Headers, "Cache-Control"));
         bool varies =
             GetRawValues(response.Headers, "Vary").Any(text => text.Split(',').Any(name => name.Trim() == "*"));
-        if (varies || UncacheableDirectives.Any(control.Contains)) return TimeSpan.Zero;
+        if (varies || PrivateDirectives.Any(control.Contains))
+        {
+            return result with { IsCacheable = false, IsPrivate = true };
+        }
 
+        TimeSpan? remaining = GetRemainingLifetime(response, control, received, delay);
+        TimeSpan? staleIfError = GetStaleIfError(control);
+        bool isFresh = remaining is null || remaining > TimeSpan.Zero;
+        if (isFresh) return result with { TimeToLive = remaining, StaleIfError = staleIfError };
+
+        // The response is stale on arrival, and has already used a part of its stale-if-error period.
+        staleIfError += remaining;
+        result = result with { StaleIfError = staleIfError < TimeSpan.Zero ? TimeSpan.Zero : staleIfError };
+        return result.IsUsefulWhenExpired
+            ? result with { TimeToLive = TimeSpan.Zero }
+            : result with { IsCacheable = false };
+    }
+
+    // Returns null if the group's setting applies. s-maxage implies proxy-revalidate (section 5.2.2.10), but an origin
+    // that sends it together with stale-if-error (RFC 5861) has asked for stale values explicitly.
+    private static TimeSpan? GetStaleIfError(CacheControlDirectives control)
+    {
+        if (RevalidationDirectives.Any(control.Contains)) return TimeSpan.Zero;
+        if (control.Contains("stale-if-error")) return ParseSeconds(control["stale-if-error"]);
+        return control.Contains("s-maxage") ? TimeSpan.Zero : null;
+    }
+
+    // Returns the freshness lifetime minus the response's age, or null if the headers specify no lifetime.
+    private static TimeSpan? GetRemainingLifetime(
+        HttpResponseMessage response, CacheControlDirectives control, DateTimeOffset received, TimeSpan delay)
+    {
         DateTimeOffset date = GetRawValues(response.Headers, "Date") is [{ } text]
             ? ParseDate(text) ?? received
             : received;
@@ -54,13 +83,13 @@ internal static class FreshnessCalculator
 
         TimeSpan apparentAge = received - date;
         TimeSpan correctedAge = ParseAge(GetRawValues(response.Headers, "Age")) + delay;
-        TimeSpan remaining = lifetime.Value - (apparentAge > correctedAge ? apparentAge : correctedAge);
-        return remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero;
+        return lifetime.Value - (apparentAge > correctedAge ? apparentAge : correctedAge);
     }
 
     private static TimeSpan? GetLifetime(
         HttpResponseMessage response, CacheControlDirectives control, DateTimeOffset date)
     {
+        if (control.Contains("no-cache")) return TimeSpan.Zero;
         if (control.Contains("s-maxage")) return ParseSeconds(control["s-maxage"]);
         if (control.Contains("max-age")) return ParseSeconds(control["max-age"]);
         string[] expires = GetRawValues(response.Content.Headers, "Expires");

@@ -12,6 +12,7 @@ internal sealed class HttpLoader : IDisposable
     // The origin's status code determines the result of a load:
     //
     //   200             the body is the value, cached with its content type for the response's freshness lifetime
+    //   304             the cached value, whose validator the request carried, gets a new freshness lifetime
     //   404, 410        not found, cached for the response's freshness lifetime
     //   a redirect      followed only if it stays at the scheme, host and port of the URL template
     //   anything else   the load fails, and the error message contains the status
@@ -47,7 +48,6 @@ internal sealed class HttpLoader : IDisposable
         var handler = new SocketsHttpHandler
         {
             AllowAutoRedirect = false,
-            AutomaticDecompression = DecompressionMethods.All,
             ConnectTimeout = ConnectTimeout,
             MaxConnectionsPerServer = maxConnections,
             MaxResponseHeadersLength = MaxHeaderKilobytes,
@@ -59,6 +59,7 @@ internal sealed class HttpLoader : IDisposable
         // its cancellation token.
         _client = new HttpClient(handler) { Timeout = Timeout.InfiniteTimeSpan };
         _client.DefaultRequestHeaders.UserAgent.ParseAdd("pinyon");
+        _client.DefaultRequestHeaders.AcceptEncoding.ParseAdd(ContentDecoder.AcceptedEncodings);
     }
 
     public void Dispose() => _client.Dispose();
@@ -73,7 +74,7 @@ internal sealed class HttpLoader : IDisposable
 
         try
         {
-            return await FetchAsync(address, cancellationToken);
+            return await FetchAsync(address, context.Validator, cancellationToken);
         }
         catch (HttpRequestException exception) when (exception.HttpRequestError is HttpRequestError.NameResolutionError
             || exception.InnerException is SocketException { SocketErrorCode: SocketError.TryAgain })
@@ -90,6 +91,10 @@ internal sealed class HttpLoader : IDisposable
         {
             return LoadResult.Failed($"The request to the origin failed: {exception.Message}");
         }
+        catch (InvalidDataException exception)
+        {
+            return LoadResult.Failed($"The origin's response cannot be decompressed: {exception.Message}");
+        }
         catch (IOException exception)
         {
             return LoadResult.Failed($"The origin's response ended early: {exception.Message}");
@@ -97,16 +102,24 @@ internal sealed class HttpLoader : IDisposable
     }
 
     /// <summary>Requests a URL, and follows redirects within the origin.</summary>
-    private async Task<LoadResult> FetchAsync(Uri address, CancellationToken cancellationToken)
+    private async Task<LoadResult> FetchAsync(Uri address, string? validator, CancellationToken cancellationToken)
     {
         long requestTimestamp = _time.GetTimestamp();
         for (int redirects = 0; redirects <= MaxRedirects; redirects++)
         {
-            using HttpResponseMessage response = await _client.GetAsync(
-                address, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
+            using var request = new HttpRequestMessage(HttpMethod.Get, address);
+            HttpValidator.AddConditions(request, validator);
+            using HttpResponseMessage response = await _client.SendAsync(
+                request, HttpCompletionOption.ResponseHeadersRead, cancellationToken);
             if (GetRedirectTarget(address, response) is not { } target)
             {
-                return await ReadResultAsync(response, requestTimestamp, cancellationToken);
+                DateTimeOffset received = _time.GetUtcNow();
+                TimeSpan delay = _time.GetElapsedTime(requestTimestamp);
+                LoadResult result = await ReadResultAsync(response, validator, cancellationToken);
+
+                // A validator belongs to one URL, and the next load may be redirected to another one.
+                if (redirects == 0) result = result with { Validator = HttpValidator.Create(response, received) };
+                return FreshnessCalculator.Apply(result, response, received, delay);
             }
 
             if (!_origin.IsSameOrigin(target))
@@ -118,6 +131,7 @@ internal sealed class HttpLoader : IDisposable
             }
 
             address = target;
+            validator = null;
         }
 
         return LoadResult.Failed($"The origin redirected more than {MaxRedirects} times.");
@@ -134,15 +148,19 @@ internal sealed class HttpLoader : IDisposable
     }
 
     private async Task<LoadResult> ReadResultAsync(
-        HttpResponseMessage response, long requestTimestamp, CancellationToken cancellationToken)
+        HttpResponseMessage response, string? validator, CancellationToken cancellationToken)
     {
-        TimeSpan? lifetime = FreshnessCalculator.GetRemainingLifetime(
-            response, _time.GetUtcNow(), _time.GetElapsedTime(requestTimestamp));
+        if (response.StatusCode is HttpStatusCode.NotModified && validator is not null)
+        {
+            HttpValidator.AddStoredHeaders(response, validator);
+            return LoadResult.NotModified;
+        }
+
         int status = (int)response.StatusCode;
         return response.StatusCode switch
         {
-            HttpStatusCode.OK => WithLifetime(await ReadBodyAsync(response, cancellationToken), lifetime),
-            HttpStatusCode.NotFound or HttpStatusCode.Gone => WithLifetime(LoadResult.NotFound, lifetime),
+            HttpStatusCode.OK => await ReadBodyAsync(response, cancellationToken),
+            HttpStatusCode.NotFound or HttpStatusCode.Gone => LoadResult.NotFound,
 
             // Use the standard reason phrase, because the origin's own phrase can quote credentials from the URL.
             _ => LoadResult.Failed($"The origin responded with {status} {ReasonPhrases.GetReasonPhrase(status)}."),
@@ -151,15 +169,18 @@ internal sealed class HttpLoader : IDisposable
 
     private async Task<LoadResult> ReadBodyAsync(HttpResponseMessage response, CancellationToken cancellationToken)
     {
-        if (response.Content.Headers.ContentLength > _maxBytes)
+        // The length of a compressed body says nothing about the length of the value.
+        bool isEncoded = response.Content.Headers.ContentEncoding.Count > 0;
+        long? knownLength = isEncoded ? null : response.Content.Headers.ContentLength;
+        if (knownLength > _maxBytes)
         {
             return TooLarge();
         }
 
-        await using Stream body = await response.Content.ReadAsStreamAsync(cancellationToken);
+        await using Stream body = await ContentDecoder.OpenAsync(response.Content, cancellationToken);
 
         // Each buffer has one spare byte, so that a full buffer shows that the body is longer.
-        long expectedLength = response.Content.Headers.ContentLength ?? (LoadBufferAllocator.MaxSmallBytes - 1);
+        long expectedLength = knownLength ?? (LoadBufferAllocator.MaxSmallBytes - 1);
         byte[] buffer = await LoadBufferAllocator.AllocateAsync((int)expectedLength + 1, cancellationToken);
         int length = 0;
         for (int read; (read = await body.ReadAsync(buffer.AsMemory(length), cancellationToken)) > 0;)
@@ -183,7 +204,4 @@ internal sealed class HttpLoader : IDisposable
     }
 
     private LoadResult TooLarge() => LoadResult.Failed($"The origin's response has more than {_maxBytes} bytes.");
-
-    private static LoadResult WithLifetime(LoadResult result, TimeSpan? lifetime) =>
-        lifetime == TimeSpan.Zero ? result with { IsCacheable = false } : result with { TimeToLive = lifetime };
 }

@@ -34,6 +34,9 @@ internal sealed partial class OriginUrlTemplate
         _segmentSuffix = end < 0 ? suffix : suffix[..end];
     }
 
+    /// <summary>The scheme, host and port. Unlike the path and the query, they cannot contain credentials.</summary>
+    public string Server => $"{_server.Scheme}://{_server.Authority}";
+
     public static OriginUrlTemplate? TryParse(string text)
     {
         if (text.Trim().Split(KeyPlaceholder) is not [var prefix, var suffix]) return null;

@@ -35,6 +35,9 @@ internal readonly record struct EntryLookupResult(
     /// <inheritdoc cref="CacheEntry.ContentType"/>
     public string? ContentType { get; init; }
 
+    /// <summary>Marks a value that has expired but is within its stale-if-error period.</summary>
+    public CacheStatus CacheStatus { get; init; }
+
     /// <summary>
     /// The number of bytes that are missing from the start of the value, because the reader asked for a later position
     /// or the whole value exceeds the reader's size limit.

@@ -23,6 +23,9 @@ internal readonly record struct EntryMetadata(
     /// <summary>The length of the prefix in bytes, which is the offset of the value in the stored bytes.</summary>
     public int PrefixLength { get; init; }
 
+    /// <inheritdoc cref="EntryPrefix.Validator"/>
+    public ReadOnlyMemory<byte> Validator { get; init; }
+
     /// <inheritdoc cref="EntryPrefix.IsProvisional"/>
     public bool IsProvisional { get; init; }
 
@@ -48,6 +51,7 @@ internal readonly record struct EntryMetadata(
             Length = info.Length - prefix.Length,
             PrefixLength = prefix.Length,
             IsProvisional = prefix.IsProvisional,
+            Validator = prefix.Validator.ToArray(),
         };
     }
 }

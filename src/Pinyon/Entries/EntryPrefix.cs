@@ -1,4 +1,5 @@
 using System.Buffers.Binary;
+using Pinyon.Loading;
 
 namespace Pinyon.Entries;
 
@@ -11,19 +12,20 @@ internal readonly ref struct EntryPrefix
 {
     // The layout, with sizes in bytes:
     //
-    //   kind (1)   [ refresh at (8)   expires at (8) ]   [ content type ]   [ count (1)   { length (1)   tag } … ]   value
+    //   kind (1)   [ times ]   [ content type ]   [ count (1)   { length (1)   tag } … ]   value
     //     bit 0: a negative cache entry (a cached "not found")
-    //     bit 1: the two times are present, in milliseconds on this node's clock
+    //     bit 1: the times are present: refresh at (8), expires at (8), validator length (2), validator
     //     bit 2: tags are present
     //     bit 3: the entry was loaded by a fallback node
     //     bit 4: a content type is present
     //     bits 5 to 7: the data type. A string is 0, so a string needs no prefix.
     //
-    // The store removes the entry at its own expiration time, which is later than "expires at" by the group's
-    // stale-if-error period.
+    // The store removes the entry at its own expiration time, which is later than "expires at" by the
+    // stale-if-error period, plus ExpirationPolicy.RevalidationPeriod if the entry has a validator.
 
     /// <summary>The maximum size of a prefix, in bytes.</summary>
-    public const int MaxLength = 1 + TimesLength + ContentTypeCodec.MaxLength + TagList.MaxLength;
+    public const int MaxLength =
+        1 + TimesLength + LoadResultValidator.MaxValidatorLength + ContentTypeCodec.MaxLength + TagList.MaxLength;
 
     private const byte NegativeBit = 1;
     private const byte TimesBit = 2;
@@ -31,7 +33,8 @@ internal readonly ref struct EntryPrefix
     private const byte ProvisionalBit = 8;
     private const byte ContentTypeBit = 16;
     private const int TypeShift = 5;
-    private const int TimesLength = 16;
+    private const int ValidatorLengthOffset = 2 * sizeof(long);
+    private const int TimesLength = ValidatorLengthOffset + sizeof(ushort);
 
     /// <summary>The data type of the value.</summary>
     public EntryType Type { get; init; }
@@ -59,6 +62,9 @@ internal readonly ref struct EntryPrefix
     /// </summary>
     public long ExpiresAt { get; init; }
 
+    /// <summary>The <see cref="LoadResult.Validator"/> in ASCII, or empty. It is stored only with the times.</summary>
+    public ReadOnlySpan<byte> Validator { get; init; }
+
     /// <summary>The content type in <see cref="ContentTypeCodec"/> format, or an empty span if there is none.</summary>
     public ReadOnlySpan<byte> ContentType { get; init; }
 
@@ -68,7 +74,7 @@ internal readonly ref struct EntryPrefix
     /// <summary>Whether the prefix contains any information and must therefore be stored with the value.</summary>
     public bool IsNeeded => IsNegative || IsProvisional || Type is not EntryType.String || Length > 1;
 
-    public int Length => 1 + (RefreshAt == 0 ? 0 : TimesLength) + ContentType.Length + Tags.Length;
+    public int Length => 1 + (RefreshAt == 0 ? 0 : TimesLength + Validator.Length) + ContentType.Length + Tags.Length;
 
     /// <summary>
     /// Parses the metadata prefix at the start of an entry's stored bytes. Call it only for an entry that has a prefix
@@ -80,11 +86,13 @@ internal readonly ref struct EntryPrefix
         ReadOnlySpan<byte> rest = stored[1..];
         long refreshAt = 0;
         long expiresAt = 0;
+        ReadOnlySpan<byte> validator = default;
         if ((kind & TimesBit) != 0)
         {
             refreshAt = BinaryPrimitives.ReadInt64LittleEndian(rest);
             expiresAt = BinaryPrimitives.ReadInt64LittleEndian(rest[sizeof(long)..]);
-            rest = rest[TimesLength..];
+            validator = rest.Slice(TimesLength, BinaryPrimitives.ReadUInt16LittleEndian(rest[ValidatorLengthOffset..]));
+            rest = rest[(TimesLength + validator.Length)..];
         }
 
         int contentTypeLength = (kind & ContentTypeBit) == 0 ? 0 : ContentTypeCodec.GetEncodedLength(rest);
@@ -98,16 +106,11 @@ internal readonly ref struct EntryPrefix
             IsProvisional = (kind & ProvisionalBit) != 0,
             RefreshAt = refreshAt,
             ExpiresAt = expiresAt,
+            Validator = validator,
             ContentType = contentType,
             Tags = tags,
         };
     }
-
-    /// <summary>
-    /// Overwrites the refresh time in an entry's stored bytes. The entry must have a prefix that contains times.
-    /// </summary>
-    public static void PostponeRefresh(Span<byte> stored, long refreshAt) =>
-        BinaryPrimitives.WriteInt64LittleEndian(stored[1..], refreshAt);
 
     /// <summary>Returns a new array with the encoded prefix followed by <paramref name="value"/>.</summary>
     public byte[] Encode(ReadOnlySpan<byte> value)
@@ -133,7 +136,9 @@ internal readonly ref struct EntryPrefix
         {
             BinaryPrimitives.WriteInt64LittleEndian(rest, RefreshAt);
             BinaryPrimitives.WriteInt64LittleEndian(rest[sizeof(long)..], ExpiresAt);
-            rest = rest[TimesLength..];
+            BinaryPrimitives.WriteUInt16LittleEndian(rest[ValidatorLengthOffset..], (ushort)Validator.Length);
+            Validator.CopyTo(rest[TimesLength..]);
+            rest = rest[(TimesLength + Validator.Length)..];
         }
 
         ContentType.CopyTo(rest);

@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Pinyon.Loading;
 using Pinyon.Routing;
 using Pinyon.Store;
 using Pinyon.Timing;
@@ -22,6 +23,9 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <inheritdoc cref="GroupOptions.UseHashTags"/>
     public bool UsesHashTags { get; init; }
 
+    /// <summary>The failures of the group's origin, or null if the group has no loader.</summary>
+    public OriginHealth? Origin { get; init; }
+
     /// <summary>The locks of the group's keys.</summary>
     public KeyLockTable Locks { get; } = new();
 
@@ -36,10 +40,11 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <param name="maxBytes">
     /// The maximum number of bytes to copy. A larger entry is reported as <see cref="EntryState.TooLarge"/>.
     /// </param>
-    public EntryLookupResult Lookup(in CacheKey key, int maxBytes = int.MaxValue)
+    /// <param name="servesStale">Whether an entry in its stale-if-error period is found if its origin fails.</param>
+    public EntryLookupResult Lookup(in CacheKey key, int maxBytes = int.MaxValue, bool servesStale = false)
     {
         ArraySink sink = default;
-        return Read(key.StoreKey, key.Slot, maxBytes, ref sink) with { Value = sink.Value };
+        return Read(key.StoreKey, key.Slot, maxBytes, ref sink, servesStale) with { Value = sink.Value };
     }
 
     /// <summary>Looks up a key and copies its value into <paramref name="sink"/>, without allocating.</summary>
@@ -49,8 +54,10 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// The maximum number of bytes to copy. A larger entry is reported as <see cref="EntryState.TooLarge"/>.
     /// </param>
     /// <param name="sink">Receives the value, if the entry is found and the sink accepts its data type.</param>
+    /// <param name="servesStale">Whether an entry in its stale-if-error period is found if its origin fails.</param>
     /// <returns>The lookup result, without the value.</returns>
-    public EntryLookupResult Read<TSink>(scoped EntryKey key, int slot, int maxBytes, ref TSink sink)
+    public EntryLookupResult Read<TSink>(
+        scoped EntryKey key, int slot, int maxBytes, ref TSink sink, bool servesStale = false)
         where TSink : IValueSink, allows ref struct
     {
         long now = time.Now;
@@ -66,6 +73,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         }
 
         EntryLookupResult lookup = Evaluate(key.Bytes, slot, entry.Info, entry.Stored, now, out int valueOffset);
+        if (servesStale) ApplyStaleIfError(key.Hash, ref lookup);
         if (lookup.State is EntryState.Found) entry.CommitValue(lookup.Type, valueOffset);
         sink = entry.Sink;
         return lookup;
@@ -76,8 +84,10 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <param name="lookup">The lookup result, without the value.</param>
     /// <param name="pin">The pinned memory, or null if the entry was not found. The caller must dispose it.</param>
     /// <param name="valueOffset">The offset of the value in the pinned bytes, after the prefix.</param>
+    /// <param name="servesStale">Whether an entry in its stale-if-error period is found if its origin fails.</param>
     /// <returns>False if the store's limit on pinned memory is reached.</returns>
-    public bool TryPin(in CacheKey key, out EntryLookupResult lookup, out EntryPin? pin, out int valueOffset)
+    public bool TryPin(
+        in CacheKey key, out EntryLookupResult lookup, out EntryPin? pin, out int valueOffset, bool servesStale = false)
     {
         long now = time.Now;
         lookup = new EntryLookupResult(EntryState.Absent);
@@ -91,6 +101,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         if (pin is null) return true;
 
         lookup = Evaluate(key.Bytes.Span, key.Slot, pin.Info, prefix, now, out valueOffset);
+        if (servesStale) ApplyStaleIfError(key.Hash, ref lookup);
         if (lookup.State is EntryState.Found) return true;
 
         pin.Dispose();
@@ -137,7 +148,19 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         }
 
         info = sink.Info;
-        return Evaluate(key.Bytes.Span, key.Slot, info, sink.Stored, now, out valueOffset);
+        EntryLookupResult lookup = Evaluate(key.Bytes.Span, key.Slot, info, sink.Stored, now, out valueOffset);
+        ApplyStaleIfError(key.Hash, ref lookup);
+        return lookup;
+    }
+
+    // While the origin fails, a stale entry is a hit that needs a background reload. Writes still treat it as missing.
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private void ApplyStaleIfError(ulong keyHash, ref EntryLookupResult lookup)
+    {
+        if (lookup.CacheStatus.IsStale && Origin?.IsFailing(keyHash) is true)
+        {
+            lookup = lookup with { State = EntryState.Found, IsRefreshDue = true };
+        }
     }
 
     /// <inheritdoc cref="EntryStore.TryReadRange"/>
@@ -261,6 +284,9 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         return watermarks.IsInvalidated(lookup.Version, key, metadata.Tags.Span);
     }
 
+    /// <summary>Returns false if <see cref="IsSuperseded"/> is false for every key and all tags.</summary>
+    public bool MayBeSuperseded(ulong version) => version <= watermarks.Highest;
+
     /// <inheritdoc cref="InvalidationWatermarks.IsSuperseded"/>
     public bool IsSuperseded(ulong version, in CacheKey key, ReadOnlySpan<byte> tags) =>
         watermarks.IsSuperseded(version, key, tags);
@@ -361,9 +387,6 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
                 TimeToLive: ExpirationPolicy.ToRemaining(info.ExpiresAt, now));
         }
 
-        // Treat the entry as stale only if both its refresh time and its time to live have passed. A failed reload
-        // moves the refresh time a second into the future, so an expired entry is served during that second
-        // (stale-if-error).
         bool isRefreshDue = prefix.RefreshAt != 0 && now >= prefix.RefreshAt;
         long expiresAt = prefix.RefreshAt == 0 ? info.ExpiresAt : prefix.ExpiresAt;
         bool isStale = isRefreshDue && expiresAt != 0 && now >= expiresAt;
@@ -377,11 +400,20 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         {
             Type = prefix.Type,
             ContentType = ContentTypeCodec.Decode(prefix.ContentType),
+            CacheStatus = isStale ? GetStaleStatus(info, prefix, now) : default,
             IsExpired = info.Version <= watermarks.Expired,
             NearCacheLifetime = isRefreshDue
                 ? 0
                 : GetNearCacheLifetime(info.TimeToIdle, prefix.RefreshAt == 0 ? expiresAt : prefix.RefreshAt, now),
         };
+    }
+
+    // Returns the status with which an expired entry may be served, or the default after its stale-if-error period.
+    private static CacheStatus GetStaleStatus(in EntryInfo info, in EntryPrefix prefix, long now)
+    {
+        long servedUntil = info.ExpiresAt - (prefix.Validator.IsEmpty ? 0 : ExpirationPolicy.RevalidationPeriod);
+        long staleSeconds = 1 + ((now - prefix.ExpiresAt) / TimeSpan.MillisecondsPerSecond);
+        return now < servedUntil ? new CacheStatus(CacheStatusKind.Stale, (uint)staleSeconds) : default;
     }
 
     private static byte[] CopyPrefixBytes(EntryPin pin)

@@ -13,7 +13,7 @@ internal enum EntryState : byte
     NegativeHit,
 
     /// <summary>
-    /// The value's time to live has passed. The value may be served only if reloading fails (stale-if-error).
+    /// The value's time to live has passed. The value is retained for stale-if-error or for a conditional reload.
     /// </summary>
     Stale,
 

@@ -16,6 +16,11 @@ internal sealed class ExpirationPolicy(GroupOptions options, ulong seed)
     /// <summary>The time for which a tombstone records that an entry was removed, in milliseconds.</summary>
     public const long TombstoneLifetime = 600_000;
 
+    /// <summary>
+    /// The time for which an entry with a validator is retained after it may no longer be served, in milliseconds.
+    /// </summary>
+    public const long RevalidationPeriod = 600_000;
+
     private readonly Jitter _jitter = new(options.JitterRatio, seed);
     private readonly long _refreshAfter = ToMilliseconds(options.RefreshAfter);
     private readonly long _notFoundTimeToLive = ToMilliseconds(options.NotFoundTimeToLive);

@@ -1,3 +1,4 @@
+using System.Text;
 using Pinyon.Loading;
 using Pinyon.Store;
 using Pinyon.Timing;
@@ -10,12 +11,6 @@ namespace Pinyon.Entries;
 internal sealed class LoadResultStore(
     EntryReader reader, EntryWriter writer, ExpirationPolicy times, HybridClock clock, MonotonicTime time) : ILoadTarget
 {
-    /// <summary>
-    /// The time for which the old value is served after a failed load before the next load is attempted, in
-    /// milliseconds.
-    /// </summary>
-    private const long RetryDelay = 1000;
-
     /// <summary>Returns whether this node is serving the given slot as a fallback for an unreachable owner.</summary>
     public required Func<int, bool> IsFallbackFor { get; init; }
 
@@ -23,7 +18,7 @@ internal sealed class LoadResultStore(
 
     public LoadOutcome? Lookup(in CacheKey key)
     {
-        EntryLookupResult lookup = reader.Lookup(key);
+        EntryLookupResult lookup = reader.Lookup(key, servesStale: true);
         return lookup.State switch
         {
             EntryState.Found => ToOutcome(lookup),
@@ -35,10 +30,40 @@ internal sealed class LoadResultStore(
     public LoadOutcome? LookupStale(in CacheKey key)
     {
         EntryLookupResult lookup = reader.Lookup(key, int.MaxValue, out _);
-        return lookup.State is EntryState.Found or EntryState.Stale ? ToOutcome(lookup) : null;
+        if (lookup.State is EntryState.Found) return ToOutcome(lookup);
+        if (!lookup.CacheStatus.IsStale) return null;
+        CacheStatus status = lookup.CacheStatus with { Kind = CacheStatusKind.StaleAfterLoad };
+        return ToOutcome(lookup) with { CacheStatus = status };
     }
 
-    public bool IsRefreshDue(in CacheKey key) => reader.Peek(key, out _).IsRefreshDue;
+    public bool IsRefreshDue(in CacheKey key) =>
+        reader.Peek(key, out _) is { IsRefreshDue: true } or { State: EntryState.Stale };
+
+    public bool MayBeInvalidated(ulong version) => reader.MayBeSuperseded(version);
+
+    public bool IsInvalidated(in CacheKey key, ulong version, LoadResult result) =>
+        reader.MayBeSuperseded(version) && reader.IsSuperseded(version, key, TagList.Encode(result.Tags));
+
+    public string? GetValidator(in CacheKey key)
+    {
+        EntryLookupResult lookup = reader.Peek(key, out EntryMetadata metadata);
+        return GetValidator(lookup, metadata);
+    }
+
+    public LoadResult? Revalidate(in CacheKey key, string validator, LoadResult notModified)
+    {
+        EntryLookupResult lookup = reader.PeekValue(key, int.MaxValue, out EntryMetadata metadata);
+        if (GetValidator(lookup, metadata) != validator) return null;
+        return notModified.WithValue(lookup.Value) with
+        {
+            Validator = notModified.Validator ?? validator,
+            Flags = lookup.Flags,
+            ContentType = lookup.ContentType,
+            Tags = metadata.Tags.IsEmpty
+                ? []
+                : [.. TagList.Decode(metadata.Tags.Span).Select(static tag => Encoding.UTF8.GetString(tag.Span))],
+        };
+    }
 
     public LoadOutcome StoreResult(in CacheKey key, ulong version, LoadResult result, bool shouldStore)
     {
@@ -50,39 +75,46 @@ internal sealed class LoadResultStore(
                 StoreNotFound(key, version, result, shouldStore);
                 return LoadOutcome.NotFound;
             default:
-                if (shouldStore) PostponeRefresh(key);
-                return LookupStale(key)
-                    ?? (result.Status is LoadStatus.TimedOut
-                        ? LoadOutcome.TimedOut
-                        : LoadOutcome.Failed(result.Message));
+                return LookupStale(key) ?? LoadOutcome.FromFailure(result);
         }
     }
+
+    private static string? GetValidator(in EntryLookupResult lookup, in EntryMetadata metadata) =>
+        lookup.State is EntryState.Absent || metadata.Validator.IsEmpty
+            ? null
+            : Encoding.ASCII.GetString(metadata.Validator.Span);
 
     private static LoadOutcome ToOutcome(in EntryLookupResult lookup) =>
         new(LoadStatus.Found, lookup.Value, lookup.Flags, lookup.Version, lookup.TimeToLive, lookup.ContentType)
         {
             Type = lookup.Type,
+            CacheStatus = lookup.CacheStatus,
+            IsRefreshDue = lookup.IsRefreshDue,
         };
 
     private LoadOutcome StoreValue(in CacheKey key, ulong version, LoadResult result, bool shouldStore)
     {
-        long timeToLive = times.GetTimeToLive(ExpirationPolicy.ToMilliseconds(result.TimeToLive));
-        if (shouldStore && result.IsCacheable)
+        // Callers are told that an expired value has one millisecond left, because zero would mean "never expires".
+        bool isExpired = result.TimeToLive == TimeSpan.Zero;
+        long timeToLive = isExpired ? 1 : times.GetTimeToLive(ExpirationPolicy.ToMilliseconds(result.TimeToLive));
+        if (shouldStore && result.IsStorable)
         {
             long now = time.Now;
-            long expiresAt = ExpirationPolicy.ToAbsolute(timeToLive, now);
+            long expiresAt = isExpired ? now : ExpirationPolicy.ToAbsolute(timeToLive, now);
+            long retention = GetRetention(result);
             var prefix = new EntryPrefix
             {
                 IsProvisional = WouldBeProvisional(key),
-                RefreshAt = GetRefreshTime(now, expiresAt),
+                RefreshAt = GetRefreshTime(now, expiresAt, retention),
                 ExpiresAt = expiresAt,
+                Validator = result.Validator is { } validator ? Encoding.ASCII.GetBytes(validator) : [],
                 ContentType = ContentTypeCodec.Encode(result.ContentType),
                 Tags = TagList.Encode(result.Tags),
             };
             WriteIfNewer(key, prefix, result.Bytes.Span, new WriteOptions(
                 version,
                 result.Flags,
-                expiresAt == 0 ? 0 : ExpirationPolicy.SaturatingAdd(expiresAt, times.StaleIfError),
+                expiresAt == 0 ? 0 : ExpirationPolicy.SaturatingAdd(expiresAt, retention),
                 times.GetTimeToIdle(ExpirationPolicy.ToMilliseconds(result.TimeToIdle))));
         }
         else if (shouldStore)
@@ -90,13 +122,16 @@ internal sealed class LoadResultStore(
             RemoveSuperseded(key, version);
         }
 
-        return new LoadOutcome(LoadStatus.Found, result.Bytes, result.Flags, version, timeToLive, result.ContentType);
+        return new LoadOutcome(LoadStatus.Found, result.Bytes, result.Flags, version, timeToLive, result.ContentType)
+        {
+            CacheStatus = result.CacheStatus,
+        };
     }
 
     private void StoreNotFound(in CacheKey key, ulong version, LoadResult result, bool shouldStore)
     {
         long timeToLive = times.GetNotFoundTimeToLive(ExpirationPolicy.ToMilliseconds(result.TimeToLive));
-        if (shouldStore && result.IsCacheable && timeToLive != 0)
+        if (shouldStore && result.IsStorable && timeToLive != 0)
         {
             var prefix = new EntryPrefix
             {
@@ -136,27 +171,19 @@ internal sealed class LoadResultStore(
     }
 
     // Returns the time at which the entry should be reloaded: after the group's refresh interval if that precedes
-    // expiration, otherwise at expiration if stale-if-error is enabled, otherwise 0 (never).
-    private long GetRefreshTime(long now, long expiresAt)
+    // expiration, otherwise at expiration if the entry is retained beyond that, otherwise 0 (never).
+    private long GetRefreshTime(long now, long expiresAt, long retention)
     {
         long refreshAt = ExpirationPolicy.ToAbsolute(times.GetRefreshAfter(), now);
         bool isBeforeExpiration = refreshAt != 0 && (expiresAt == 0 || refreshAt < expiresAt);
         if (isBeforeExpiration) return refreshAt;
-        return times.StaleIfError == 0 ? 0 : expiresAt;
+        return retention == 0 ? 0 : expiresAt;
     }
 
-    // After a failed load, postpones the entry's next reload by one second. The version and expiration are unchanged.
-    private void PostponeRefresh(in CacheKey key)
+    // Returns how long a value stays in the store after it has expired, in milliseconds.
+    private long GetRetention(LoadResult result)
     {
-        byte[]? stored = reader.ReadStored(key, out EntryInfo info);
-        if (stored is null || !info.IsMarked || EntryPrefix.Read(stored).RefreshAt == 0) return;
-
-        EntryPrefix.PostponeRefresh(stored, ExpirationPolicy.ToAbsolute(RetryDelay, time.Now));
-        var options = new WriteOptions(
-            info.Version, info.Flags, info.ExpiresAt, info.TimeToIdle, Condition.IfVersion, info.Version)
-        {
-            IsMarked = true,
-        };
-        writer.WriteStored(key, stored, options);
+        long staleIfError = result.StaleIfError is { } own ? ExpirationPolicy.ToMilliseconds(own) : times.StaleIfError;
+        return staleIfError + (result.Validator is null ? 0 : ExpirationPolicy.RevalidationPeriod);
     }
 }

@@ -15,6 +15,9 @@ internal readonly record struct LocalEntry(ulong Version, uint Flags, long TimeT
     /// <inheritdoc cref="CacheEntry.ContentType"/>
     public string? ContentType { get; init; }
 
+    /// <summary>Whether the value is stale or private.</summary>
+    public CacheStatus CacheStatus { get; init; }
+
     /// <summary>The status of the read that found this entry.</summary>
     public LocalReadStatus Status => Type is EntryType.String ? LocalReadStatus.Hit : LocalReadStatus.WrongType;
 }

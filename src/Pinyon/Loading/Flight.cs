@@ -12,13 +12,16 @@ internal sealed class Flight(CacheKey key, ulong version)
     // The load's outcome. Its continuations run synchronously on the thread that completes the load, so that replies to
     // other members are sent without a thread switch. Callers on this node may block, so LocalRequestHandler moves them
     // to another thread.
-    private readonly TaskCompletionSource<LoadOutcome> _outcome = new();
+    private readonly TaskCompletionSource<LoadOutcome?> _outcome = new();
 
     private LoaderInvocation? _call;
 
     public CacheKey Key => key;
 
     public ulong Version => version;
+
+    /// <summary>The <see cref="LoadResult.Validator"/> of the entry that this load replaces, or null.</summary>
+    public string? Validator { get; init; }
 
     public bool IsCompleted => _outcome.Task.IsCompleted;
 
@@ -39,7 +42,7 @@ internal sealed class Flight(CacheKey key, ulong version)
 
     /// <summary>
     /// Whether the result of this load must not be stored, because the key was written, its slot moved, or all callers
-    /// stopped waiting. Guarded by the key's lock in <see cref="FlightTable"/>.
+    /// left before it started. Guarded by the key's lock in <see cref="FlightTable"/>.
     /// </summary>
     public bool IsDetached { get; set; }
 
@@ -48,7 +51,14 @@ internal sealed class Flight(CacheKey key, ulong version)
     /// </summary>
     public bool IsStored { get; set; }
 
-    public Task<LoadOutcome> Completion => _outcome.Task;
+    /// <summary>Whether a removal by tag or the like covers the result. Set before the flight completes.</summary>
+    public bool IsInvalidated { get; set; }
 
-    public void Complete(LoadOutcome outcome) => _outcome.TrySetResult(outcome);
+    /// <summary>Whether only the load's first caller may use the result. Set before the flight completes.</summary>
+    public bool IsPrivate { get; set; }
+
+    /// <summary>The outcome, or null if the origin has confirmed a cached value that is gone by now.</summary>
+    public Task<LoadOutcome?> Completion => _outcome.Task;
+
+    public void Complete(LoadOutcome? outcome) => _outcome.TrySetResult(outcome);
 }

@@ -11,16 +11,8 @@ internal sealed class FlightStripe(Lock keyLock)
 
     public Flight? FindLocked(in CacheKey key) => _flights.GetValueOrDefault(key);
 
-    /// <summary>
-    /// Adds a load of <paramref name="key"/>. The load has its own copy of the key, because it can outlive the request
-    /// that started it, and must not retain that request's buffer.
-    /// </summary>
-    public Flight StartLocked(in CacheKey key, ulong version)
-    {
-        var flight = new Flight(key.Copy(), version);
-        _flights[flight.Key] = flight;
-        return flight;
-    }
+    /// <summary>Adds a load, which later callers can then join.</summary>
+    public void AddLocked(Flight flight) => _flights[flight.Key] = flight;
 
     /// <summary>
     /// Detaches the key's load in progress, if any, so that later callers start a new load and the old result is not

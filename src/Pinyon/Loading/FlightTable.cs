@@ -16,7 +16,7 @@ internal sealed class FlightTable(IReadOnlyList<Lock> keyLocks)
     public FlightStripe this[in CacheKey key] => _stripes[(int)key.Hash & (_stripes.Length - 1)];
 
     /// <summary>
-    /// Detaches all loads in progress after a clear or a tag removal, so that their results are not stored.
+    /// Detaches all loads in progress after a clear, so that their results are not stored.
     /// </summary>
     public void DetachAll() => DetachWhere(static _ => true);
 

@@ -22,9 +22,27 @@ internal interface ILoadTarget
     LoadOutcome? LookupStale(in CacheKey key);
 
     /// <summary>
-    /// Returns whether <paramref name="key"/> has a valid entry that is old enough for a background refresh.
+    /// Returns whether <paramref name="key"/> has an entry that is old enough for a background refresh.
     /// </summary>
     bool IsRefreshDue(in CacheKey key);
+
+    /// <summary>Returns whether any entries were invalidated in bulk after a load got its version.</summary>
+    bool MayBeInvalidated(ulong version);
+
+    /// <summary>
+    /// Returns whether a clear, or a removal by tag or prefix, has invalidated the result of the load that started at
+    /// <paramref name="version"/>.
+    /// </summary>
+    bool IsInvalidated(in CacheKey key, ulong version, LoadResult result);
+
+    /// <summary>Returns the <see cref="LoadResult.Validator"/> of the key's entry, even if it has expired.</summary>
+    string? GetValidator(in CacheKey key);
+
+    /// <summary>
+    /// Completes a "not modified" result with the cached value. Returns null if the key no longer has an entry with
+    /// <paramref name="validator"/>.
+    /// </summary>
+    LoadResult? Revalidate(in CacheKey key, string validator, LoadResult notModified);
 
     /// <summary>
     /// Stores the result of a load. If the load failed, falls back to the old entry where the group allows

@@ -32,6 +32,15 @@ internal sealed record LoadOutcome(
     /// <summary>The data type of the value. It is a string unless the key was already cached.</summary>
     public EntryType Type { get; init; }
 
+    /// <summary>Whether the value is stale or private.</summary>
+    public CacheStatus CacheStatus { get; init; }
+
+    /// <summary>Whether the value was already cached, and should be reloaded in the background.</summary>
+    public bool IsRefreshDue { get; init; }
+
+    public static LoadOutcome FromFailure(LoadResult result) =>
+        result.Status is LoadStatus.Failed ? Failed(result.Message) : new LoadOutcome(result.Status);
+
     // Creates a failed outcome. The message is truncated without splitting a surrogate pair, and invalid characters are
     // replaced when it is encoded as UTF-8.
     public static LoadOutcome Failed(string message)

@@ -14,12 +14,21 @@ internal static class LoadResultValidator
 
     public const int MaxTagBytes = 255;
 
+    public const int MaxValidatorLength = 512;
+
+    public static bool IsValidValidator(string validator) =>
+        validator.Length is > 0 and <= MaxValidatorLength && Ascii.IsValid(validator);
+
     /// <summary>Validates a loader's result, and returns an error message, or null if the result is valid.</summary>
     public static string? Validate(LoadResult result) => result switch
     {
         { Bytes.Length: > StoreOptions.MaxValueBytesLimit } =>
             $"The loader returned {result.Bytes.Length} bytes; the limit is {StoreOptions.MaxValueBytesLimit}.",
-        { TimeToLive: { } time } when time <= TimeSpan.Zero => $"The loader's time to live is not positive: {time}.",
+        { TimeToLive.Ticks: < 0 } or { TimeToLive.Ticks: 0, IsUsefulWhenExpired: false } =>
+            $"The loader's time to live is not positive: {result.TimeToLive}.",
+        { StaleIfError.Ticks: < 0 } => $"The loader's stale-if-error period is negative: {result.StaleIfError}.",
+        { Validator: { } validator } when !IsValidValidator(validator) =>
+            $"A validator must have 1 to {MaxValidatorLength} ASCII characters.",
         { TimeToIdle: { } time } when time <= TimeSpan.Zero => $"The loader's time to idle is not positive: {time}.",
         { ContentType: { } type } when !ContentTypes.IsValid(type) => ContentTypes.InvalidMessage,
         { Tags: null } => "The loader's tags are null.",

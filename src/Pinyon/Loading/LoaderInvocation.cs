@@ -1,5 +1,3 @@
-using Pinyon.Timing;
-
 namespace Pinyon.Loading;
 
 /// <summary>
@@ -9,9 +7,11 @@ namespace Pinyon.Loading;
 internal sealed class LoaderInvocation
 {
     // The loader is untrusted: it can hang, ignore cancellation, or register cancellation callbacks that throw or
-    // block. The invocation therefore completes at the first of three events: the loader returns results, the load
-    // timeout expires, or the last caller stops waiting. Cancellation does not wait for callbacks, and the permit is
-    // held for as long as the loader blocks a thread.
+    // block. The invocation therefore completes when the loader returns results or the load timeout expires.
+    // Cancellation does not wait for callbacks, and the permit is held for as long as the loader blocks a thread.
+    //
+    // A call that has started continues when its callers leave. Most origins would finish a cancelled request anyway,
+    // so starting another one would exceed the limit, and a client's retry can use the result.
     //
     //   queued ──► permit granted ──► loader starts on a loader thread ──► loader releases the thread ──► results
     //
@@ -20,11 +20,11 @@ internal sealed class LoaderInvocation
     // such a load.
 
     private readonly LoaderInvoker _loader;
-    private readonly FifoLimiter _limiter;
+    private readonly LoadLimiter _limiter;
     private readonly TimeProvider _time;
     private readonly bool _isRefresh;
     private readonly Action<LoaderInvocation, LoadResult[]> _onCompleted;
-    private readonly LinkedListNode<Action> _queueNode;
+    private readonly LoadPermitRequest _permit;
     // Cancels the token that is passed to the loader. Null while this loader call is still queued.
     private CancellationTokenSource? _cancellation;
     private ITimer? _timeoutTimer;
@@ -32,7 +32,8 @@ internal sealed class LoaderInvocation
     private int _hasStarted;
     private int _isCompleted;
     // The concurrency permit is released when this count reaches zero. It is decremented once when the loader stops
-    // occupying its thread, and once when this loader call has completed.
+    // occupying its thread, and once when this loader call has completed. A call that was rejected has no
+    // permit, and its count never reaches zero.
     private int _permitReferences = 2;
 
     /// <summary>
@@ -43,24 +44,24 @@ internal sealed class LoaderInvocation
     /// <param name="limiter">Limits the number of concurrent loader calls.</param>
     /// <param name="time">The time source for the load timeout.</param>
     /// <param name="flights">The loads in progress, one per key, that wait for this call.</param>
-    /// <param name="isRefresh">Whether this is a background refresh of entries that are still being served.</param>
+    /// <param name="deadline">The monotonic time until which the caller waits, or null for a refresh.</param>
     /// <param name="onCompleted">
     /// The completion callback, invoked once with one result per key, in the same order.
     /// </param>
     public LoaderInvocation(
         LoaderInvoker loader,
-        FifoLimiter limiter,
+        LoadLimiter limiter,
         TimeProvider time,
         IReadOnlyList<Flight> flights,
-        bool isRefresh,
+        TimeSpan? deadline,
         Action<LoaderInvocation, LoadResult[]> onCompleted)
     {
         _loader = loader;
         _limiter = limiter;
         _time = time;
         _onCompleted = onCompleted;
-        _queueNode = new LinkedListNode<Action>(Run);
-        _isRefresh = isRefresh;
+        _permit = new LoadPermitRequest { Deadline = deadline, OnGranted = Run, OnRejected = Reject };
+        _isRefresh = deadline is null;
         _awaitedFlights = flights.Count;
         Flights = flights;
         foreach (Flight flight in Flights) flight.Call = this;
@@ -73,21 +74,27 @@ internal sealed class LoaderInvocation
     /// </summary>
     public bool HasStarted => Volatile.Read(ref _hasStarted) != 0;
 
+    /// <summary>The monotonic time at which this call left the queue, if it <see cref="HasStarted"/>.</summary>
+    public TimeSpan StartedAt => _permit.GrantedAt;
+
     /// <summary>
     /// Calls the loader as soon as the limit on concurrent loads allows it. Until then, this call is queued.
     /// </summary>
-    public void Start() => _limiter.Acquire(_queueNode);
+    public void Start() => _limiter.Acquire(_permit);
+
+    /// <inheritdoc cref="LoadLimiter.ExtendDeadline"/>
+    public void ExtendDeadline(TimeSpan deadline)
+    {
+        if (!HasStarted) _limiter.ExtendDeadline(_permit, deadline);
+    }
 
     /// <summary>
     /// Records that no caller is waiting any more for one of the keys of this loader call. When that is true of all its
-    /// keys, the loader is cancelled.
+    /// keys, a call that is still queued completes as busy.
     /// </summary>
     public void Abandon()
     {
-        if (Interlocked.Decrement(ref _awaitedFlights) == 0)
-        {
-            Abort();
-        }
+        if (Interlocked.Decrement(ref _awaitedFlights) == 0 && _limiter.TryCancel(_permit)) Reject();
     }
 
     /// <summary>
@@ -95,6 +102,8 @@ internal sealed class LoaderInvocation
     /// wait for it to stop.
     /// </summary>
     public void Abort() => Complete(null);
+
+    private void Reject() => Complete([.. Flights.Select(static _ => LoadResult.Busy)]);
 
     private void Run()
     {
@@ -151,13 +160,13 @@ internal sealed class LoaderInvocation
         }
         finally
         {
-            if (HasStarted || !_limiter.TryCancelWait(_queueNode)) ReleasePermitReference();
+            if (HasStarted || !_limiter.TryCancel(_permit)) ReleasePermitReference();
         }
     }
 
     private void ReleasePermitReference()
     {
-        if (Interlocked.Decrement(ref _permitReferences) == 0) _limiter.Release();
+        if (Interlocked.Decrement(ref _permitReferences) == 0) _limiter.Release(_permit);
     }
 
     private void ContinueSynchronously<T>(Task<T> task, Action<Task<T>, object?> next) =>

@@ -34,6 +34,7 @@ internal sealed class LoaderInvoker(GroupOptions options, LoadFailureLog failure
         IReadOnlyList<Flight> flights, bool isRefresh, CancellationToken cancellationToken)
     {
         LoadContext context = isRefresh ? _refreshContext : _loadContext;
+        if (flights is [{ Validator: { } validator }]) context = context with { Validator = validator };
         try
         {
             return Task.Factory.StartNew(
@@ -79,9 +80,10 @@ internal sealed class LoaderInvoker(GroupOptions options, LoadFailureLog failure
             // Do not call the loader if the load was cancelled while it was waiting for a thread.
             cancellationToken.ThrowIfCancellationRequested();
             results = options.Loader is { } loader && (flights.Count == 1 || !SupportsBatches)
-                ? [Validate(await loader(flights[0].Key, context, cancellationToken))]
+                ? [Validate(await loader(flights[0].Key, context, cancellationToken), context)]
                 : ValidateBatch(
                     flights,
+                    context,
                     await options.BatchLoader!([.. flights.Select(flight => flight.Key)], context, cancellationToken));
         }
         catch (Exception exception)
@@ -98,9 +100,10 @@ internal sealed class LoaderInvoker(GroupOptions options, LoadFailureLog failure
 
     // Validates a batch loader's results, and enumerates its list only once. The list is user code, so its Count can
     // differ from the number of items that it yields.
-    private static LoadResult[] ValidateBatch(IReadOnlyList<Flight> flights, IReadOnlyList<LoadResult>? returned)
+    private static LoadResult[] ValidateBatch(
+        IReadOnlyList<Flight> flights, LoadContext context, IReadOnlyList<LoadResult>? returned)
     {
-        LoadResult[] results = [.. (returned ?? []).Take(flights.Count + 1).Select(Validate)];
+        LoadResult[] results = [.. (returned ?? []).Take(flights.Count + 1).Select(each => Validate(each, context))];
         return results.Length == flights.Count && returned!.Count == flights.Count
             ? results
             : FailAll(flights, $"The loader returned {returned?.Count ?? 0} results for {flights.Count} keys.");
@@ -108,9 +111,14 @@ internal sealed class LoaderInvoker(GroupOptions options, LoadFailureLog failure
 
     // Validates a loader's result and returns a failure if it is invalid. The tag list is copied first, so that the
     // user cannot modify it after validation.
-    private static LoadResult Validate(LoadResult? result)
+    private static LoadResult Validate(LoadResult? result, LoadContext context)
     {
         if (result is null) return LoadResult.Failed("The loader returned null.");
+        if (result.Status is LoadStatus.NotModified && context.Validator is null)
+        {
+            return LoadResult.Failed("The loader returned NotModified, although its context had no validator.");
+        }
+
         if (result.Tags is { } tags) result = result with { Tags = [.. tags] };
         return LoadResultValidator.Validate(result) is { } error ? LoadResult.Failed(error) : result;
     }

@@ -14,7 +14,7 @@ internal sealed class LoaderTaskScheduler(int maxConcurrentLoads) : TaskSchedule
 {
     // The scheduler receives two kinds of tasks:
     //
-    //   loader starts (LongRunning)   wait for a free thread. An invocation holds its FifoLimiter permit until its
+    //   loader starts (LongRunning)   wait for a free thread. An invocation holds its LoadLimiter permit until its
     //                                 start has returned, so their number is bounded by the concurrency limit.
     //   continuations, cancellations  may block too, but a blocked thread may be waiting for exactly this task, as in
     //                                 LoadAsync().Result. If all threads are busy, they run on the thread pool.

@@ -14,13 +14,15 @@ internal sealed class ReadThroughLoader(
     GroupOptions options,
     ILoadTarget entries,
     FlightTable flights,
+    OriginHealth origin,
     IFlightObserver observer,
     GroupCounters counters,
     LoadFailureLog failures,
     BackgroundTasks tasks,
+    MonotonicTime clock,
     TimeProvider time) : IAsyncDisposable
 {
-    // A flight is the load in progress for one key. This class handles two races.
+    // A flight is the load in progress for one key. This class handles three races.
     //
     // Race 1: two callers miss the same key. Without a second lookup, the later caller would load the key again:
     //
@@ -36,53 +38,58 @@ internal sealed class ReadThroughLoader(
     //   flight   version 7 ── reads the origin ───────────────── returns the old value to A only; it is not stored
     //   writer                          version 9, detaches the flight, acknowledges
     //   C                                                        lookup: version 9 (after a delete: a new flight)
+    //
+    // Race 3: a tag is removed during a load. The load's tags are unknown until it ends, so callers keep joining it. If
+    // the result has the tag, it is not stored, and the callers that may have arrived after the removal load again.
+    // Their second load began after they arrived, so they take its result whatever is removed meanwhile.
 
     /// <summary>
-    /// The number of queued loads at which no more background refreshes start. No caller waits for a refresh, so a slow
+    /// The number of queued background refreshes at which no more are added. No caller waits for a refresh, so a slow
     /// origin could otherwise queue one for every entry. A later read starts the skipped refresh.
     /// </summary>
     public const int MaxQueuedRefreshes = 1_024;
 
+    private const int MaxPrivateKeys = 256;
+
     private readonly LoaderInvoker _loader = new(options, failures, tasks);
-    private readonly FifoLimiter _limiter = new(options.MaxConcurrentLoads);
+    private readonly LoadLimiter _limiter = new(options.MaxConcurrentLoads, clock);
     private readonly ConcurrentDictionary<LoaderInvocation, bool> _invocations = new();
     private readonly TaskCompletionSource _drained = new(TaskCreationOptions.RunContinuationsAsynchronously);
+
+    // The hashes of keys whose last result was private, indexed by hash. Their callers do not first wait for a shared
+    // load, which would double their latency. A collision only costs that wait.
+    private readonly ulong[] _privateKeys = new ulong[MaxPrivateKeys];
     private int _isStopped;
 
     /// <inheritdoc cref="LoaderInvoker.Scheduler"/>
     public TaskScheduler Scheduler => _loader.Scheduler;
+
+    /// <summary>A health message if the origin is failing or overloaded, or null.</summary>
+    public string? Problem
+    {
+        get
+        {
+            string name = options.OriginName is { } known ? $"origin {known}" : "origin";
+            string subject = $"The {name} of the group '{options.Name}'";
+            if (origin.HasLastLoadFailed) return $"{subject} fails or hangs, so reads fail or return stale values.";
+            return _limiter.IsOverloaded ? $"{subject} is overloaded, so some reads fail as busy." : null;
+        }
+    }
 
     /// <summary>
     /// Returns one outcome per key: from the store if the key has been cached meanwhile, otherwise from a new or shared
     /// load. Waits for at most <paramref name="timeout"/>.
     /// </summary>
     /// <exception cref="OperationCanceledException">
-    /// The caller cancelled its wait. The load continues for any other callers.
+    /// The caller cancelled its wait. The load continues if it has started or has other callers.
     /// </exception>
     public async ValueTask<LoadOutcome[]> LoadAsync(
         IReadOnlyList<CacheKey> keys, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        var outcomes = new LoadOutcome?[keys.Count];
-        var joined = new Flight?[keys.Count];
-        List<Flight> started = new(keys.Count);
         counters.Loads.Add(keys.Count);
-        try
-        {
-            // 1. Look up each key in the store again. On a miss, join the key's load in progress (its flight) or create
-            //    one.
-            for (int i = 0; i < joined.Length; i++) joined[i] = JoinOrStart(keys[i], started, out outcomes[i]);
-        }
-        finally
-        {
-            // 2. Call the loader for the loads that step 1 created. Do so even if step 1 threw, because other callers
-            //    may already be waiting for them.
-            Start(started, isRefresh: false);
-        }
-
-        // 3. Wait until all loads have completed or the caller's timeout expires.
-        if (joined.Length != 1) return await WaitForAllAsync(joined, outcomes, timeout, cancellationToken);
-        if (joined[0] is { } flight) outcomes[0] = await WaitAsync(flight, timeout, cancellationToken);
-        return outcomes!;
+        FlightWaiter[] waiters = [.. keys.Select(static key => new FlightWaiter(key))];
+        await ResolveAsync(waiters, clock.PreciseNow + timeout, cancellationToken);
+        return Array.ConvertAll(waiters, static waiter => waiter.Outcome!);
     }
 
     /// <summary>
@@ -91,7 +98,7 @@ internal sealed class ReadThroughLoader(
     /// </summary>
     public void Refresh(in CacheKey key)
     {
-        if (_limiter.QueueLength >= MaxQueuedRefreshes) return;
+        if (_limiter.BackgroundQueueLength >= MaxQueuedRefreshes || !origin.AllowsReload(key.Hash)) return;
         FlightStripe stripe = flights[key];
         Flight flight;
         lock (stripe.Lock)
@@ -101,30 +108,32 @@ internal sealed class ReadThroughLoader(
                 return;
             }
 
-            flight = stripe.StartLocked(key, entries.NextVersion());
+            flight = CreateFlight(key);
+            stripe.AddLocked(flight);
         }
 
-        Start([flight], isRefresh: true);
+        Start([flight], deadline: null);
     }
 
     /// <summary>
     /// Calls the loader for a key that another member owns, and returns the result without storing it. The call counts
-    /// against the limit on concurrent loads, and the load timeout includes the wait for that limit.
+    /// against the limit on concurrent loads, and waits for a permit for at most <paramref name="timeout"/>.
     /// </summary>
-    public async Task<LoadResult> InvokeAsync(CacheKey key)
+    public async Task<LoadResult> InvokeAsync(CacheKey key, TimeSpan timeout)
     {
         var completion = new TaskCompletionSource<LoadResult>();
         counters.Loads.Add(1);
         counters.LoadsDeduplicated.Add(1);
-        LoaderInvocation invocation = StartInvocation([new Flight(key, version: 0)], isRefresh: false, OnCompleted);
-        if (!await completion.Task.CompletesWithinAsync(_loader.Timeout, time, default)) invocation.Abort();
+        var flight = new Flight(key, version: 0);
+        LoaderInvocation invocation = StartInvocation([flight], clock.PreciseNow + timeout, OnCompleted);
+        if (!await completion.Task.CompletesWithinAsync(timeout, time, default)) invocation.Abandon();
         await Task.Yield(); // Leave the loader's thread, which has completed the call.
         return await completion.Task;
 
         void OnCompleted(LoaderInvocation completed, LoadResult[] results)
         {
-            bool hasFailed = results[0].Status is LoadStatus.Failed or LoadStatus.TimedOut;
-            (hasFailed ? counters.LocalLoadErrors : counters.LocalLoads).Add(1);
+            RecordHealth(flight, results[0]);
+            (results[0].IsFailure ? counters.LocalLoadErrors : counters.LocalLoads).Add(1);
             completion.SetResult(results[0]);
             Forget(completed);
         }
@@ -140,30 +149,79 @@ internal sealed class ReadThroughLoader(
         (Scheduler as LoaderTaskScheduler)?.ReleaseIdleThreads();
     }
 
-    private Flight? JoinOrStart(in CacheKey key, List<Flight> started, out LoadOutcome? cached)
+    // Gives each waiter its outcome.
+    private Task ResolveAsync(FlightWaiter[] waiters, TimeSpan deadline, CancellationToken cancellationToken)
     {
+        List<Flight> started = new(waiters.Length);
+        try
+        {
+            // 1. Look up each key in the store again. On a miss, join the key's load in progress (its flight) or create
+            //    one.
+            foreach (FlightWaiter waiter in waiters)
+            {
+                JoinOrStart(waiter, started);
+                if (waiter.Outcome is null) waiter.Flight!.Call?.ExtendDeadline(deadline);
+                else if (waiter.Outcome.IsRefreshDue) Refresh(waiter.Key);
+            }
+        }
+        finally
+        {
+            // 2. Call the loader for the loads that step 1 created. Do so even if step 1 threw, because other callers
+            //    may already be waiting for them.
+            Start(started, deadline);
+        }
+
+        // 3. Wait for each loader call separately, so that a hanging call does not delay step 4 for the others.
+        if (waiters is [{ Outcome: null }]) return WaitForCallAsync(waiters, deadline, cancellationToken);
+        return Task.WhenAll(waiters
+            .Where(static waiter => waiter.Outcome is null)
+            .GroupBy(static waiter => waiter.Flight!.Call)
+            .Select(call => WaitForCallAsync([.. call], deadline, cancellationToken)));
+    }
+
+    private async Task WaitForCallAsync(FlightWaiter[] waiters, TimeSpan deadline, CancellationToken cancellationToken)
+    {
+        await Task.WhenAll(Array.ConvertAll(waiters, waiter => WaitAsync(waiter, deadline, cancellationToken)));
+
+        // 4. Load the keys again whose outcomes this caller may not use.
+        FlightWaiter[] unresolved = Array.FindAll(waiters, static waiter => waiter.Outcome is null);
+        if (unresolved.Length > 0) await ResolveAsync(unresolved, deadline, cancellationToken);
+    }
+
+    private void JoinOrStart(FlightWaiter waiter, List<Flight> started)
+    {
+        CacheKey key = waiter.Key;
+        Flight? previous = waiter.Flight;
+        bool isPrivate = previous is { IsPrivate: true } || _privateKeys[key.Hash % MaxPrivateKeys] == key.Hash;
         FlightStripe stripe = flights[key];
         lock (stripe.Lock)
         {
-            cached = entries.Lookup(key);
-            if (cached is not null)
+            waiter.Outcome = entries.Lookup(key);
+            if (waiter.Outcome is not null) return;
+
+            Flight? running = stripe.FindLocked(key);
+            if (running is not null && !isPrivate)
             {
-                return null;
+                running.WaiterCount++;
+                bool beganAfterArrival = running.Version > previous?.Version;
+                waiter.Join(running, mayFollowRemoval: !beganAfterArrival && entries.MayBeInvalidated(running.Version));
+                return;
             }
 
-            if (stripe.FindLocked(key) is { } flight)
-            {
-                flight.WaiterCount++;
-                return flight;
-            }
-
-            flight = stripe.StartLocked(key, entries.NextVersion());
+            // Writes find only one flight per key, so a further flight must not store its result.
+            Flight flight = CreateFlight(key);
+            if (running is null) stripe.AddLocked(flight);
+            else flight.IsDetached = true;
+            waiter.Start(flight);
             started.Add(flight);
-            return flight;
         }
     }
 
-    private void Start(List<Flight> started, bool isRefresh)
+    // The flight gets a copy of the key, because it can outlive the request and must not retain the request's buffer.
+    private Flight CreateFlight(in CacheKey key) =>
+        new(key.Copy(), entries.NextVersion()) { Validator = entries.GetValidator(key) };
+
+    private void Start(List<Flight> started, TimeSpan? deadline)
     {
         if (started.Count == 0)
         {
@@ -171,14 +229,14 @@ internal sealed class ReadThroughLoader(
         }
 
         counters.LoadsDeduplicated.Add(started.Count);
-        if (_loader.SupportsBatches) StartInvocation(started, isRefresh, Complete);
-        else started.ForEach(flight => StartInvocation([flight], isRefresh, Complete));
+        if (_loader.SupportsBatches) StartInvocation(started, deadline, Complete);
+        else started.ForEach(flight => StartInvocation([flight], deadline, Complete));
     }
 
     private LoaderInvocation StartInvocation(
-        IReadOnlyList<Flight> flights, bool isRefresh, Action<LoaderInvocation, LoadResult[]> onCompleted)
+        IReadOnlyList<Flight> flights, TimeSpan? deadline, Action<LoaderInvocation, LoadResult[]> onCompleted)
     {
-        var invocation = new LoaderInvocation(_loader, _limiter, time, flights, isRefresh, onCompleted);
+        var invocation = new LoaderInvocation(_loader, _limiter, time, flights, deadline, onCompleted);
         // Add the loader call to the set of running calls before starting it, because it can complete synchronously and
         // then removes itself from that set.
         _invocations[invocation] = true;
@@ -208,14 +266,16 @@ internal sealed class ReadThroughLoader(
 
     private void Complete(Flight flight, LoadResult result)
     {
-        LoadOutcome outcome = LoadOutcome.TimedOut;
+        LoadOutcome? outcome = LoadOutcome.TimedOut;
         try
         {
-            outcome = StoreResult(flight, result, out bool failed);
+            RecordHealth(flight, result);
+            if (!result.IsFailure) RecordPrivacy(flight, result.IsPrivate);
+            outcome = StoreResult(flight, result);
 
             // Count the load only after storing the result, so that anyone who sees the counter change also finds the
             // entry.
-            (failed ? counters.LocalLoadErrors : counters.LocalLoads).Add(1);
+            (result.IsFailure ? counters.LocalLoadErrors : counters.LocalLoads).Add(1);
             if (flight.IsStored) observer.OnStored(flight);
         }
         catch (ObjectDisposedException) when (_isStopped != 0)
@@ -236,17 +296,43 @@ internal sealed class ReadThroughLoader(
         }
     }
 
-    private LoadOutcome StoreResult(Flight flight, LoadResult result, out bool failed)
+    private void RecordHealth(Flight flight, LoadResult result)
     {
-        failed = result.Status is LoadStatus.Failed or LoadStatus.TimedOut;
+        if (result.Status is LoadStatus.Busy || Volatile.Read(ref _isStopped) != 0) return;
+
+        bool hasTimedOut = result.Status is LoadStatus.TimedOut;
+        if (hasTimedOut) failures.Record("The origin did not respond within the load timeout.", exception: null);
+        if (result.IsFailure) origin.RecordFailure(flight.Key.Hash, hasTimedOut || IsSlow(flight));
+        else origin.RecordSuccess(flight.Key.Hash);
+    }
+
+    private bool IsSlow(Flight flight) =>
+        flight.Call is { HasStarted: true } call && clock.PreciseNow - call.StartedAt >= OriginHealth.SlowFailure;
+
+    private void RecordPrivacy(Flight flight, bool isPrivate)
+    {
+        flight.IsPrivate = isPrivate;
+        ref ulong remembered = ref _privateKeys[flight.Key.Hash % MaxPrivateKeys];
+        if (isPrivate) remembered = flight.Key.Hash;
+        else if (remembered == flight.Key.Hash) remembered = 0;
+    }
+
+    private LoadOutcome? StoreResult(Flight flight, LoadResult loaded)
+    {
         FlightStripe stripe = flights[flight.Key];
         lock (stripe.Lock)
         {
             try
             {
-                bool isDetached = flight.IsDetached;
-                LoadOutcome outcome = entries.StoreResult(flight.Key, flight.Version, result, shouldStore: !isDetached);
-                flight.IsStored = !failed && !isDetached;
+                LoadResult? result = loaded.Status is LoadStatus.NotModified
+                    ? entries.Revalidate(flight.Key, flight.Validator!, loaded)
+                    : loaded;
+                if (result is null) return null;
+
+                flight.IsInvalidated = entries.IsInvalidated(flight.Key, flight.Version, result);
+                bool shouldStore = !flight.IsDetached && !flight.IsInvalidated;
+                LoadOutcome outcome = entries.StoreResult(flight.Key, flight.Version, result, shouldStore);
+                flight.IsStored = shouldStore && !result.IsFailure;
                 return outcome;
             }
             finally
@@ -256,22 +342,26 @@ internal sealed class ReadThroughLoader(
         }
     }
 
-    private Task<LoadOutcome[]> WaitForAllAsync(
-        Flight?[] joined, LoadOutcome?[] cached, TimeSpan timeout, CancellationToken cancellationToken) =>
-        Task.WhenAll(joined.Select((flight, i) => flight is null
-            ? Task.FromResult(cached[i]!)
-            : WaitAsync(flight, timeout, cancellationToken)));
-
-    private async Task<LoadOutcome> WaitAsync(Flight flight, TimeSpan timeout, CancellationToken cancellationToken)
+    private async Task WaitAsync(FlightWaiter waiter, TimeSpan deadline, CancellationToken cancellationToken)
     {
+        Flight flight = waiter.Flight!;
         try
         {
-            return await flight.Completion.WaitAsync(timeout, time, cancellationToken);
+            var timeout = TimeSpan.FromTicks(Math.Max(0, (deadline - clock.PreciseNow).Ticks));
+            LoadOutcome? outcome = await flight.Completion.WaitAsync(timeout, time, cancellationToken);
+            if (waiter.MayUseOutcome) waiter.Outcome = outcome;
         }
         catch (TimeoutException)
         {
-            return entries.LookupStale(flight.Key)
-                ?? (flight.Call is { HasStarted: true } ? LoadOutcome.TimedOut : LoadOutcome.Busy);
+            bool hasStarted = flight.Call is { HasStarted: true };
+            if (hasStarted && !flight.IsCompleted) origin.RecordFailure(flight.Key.Hash, isSlow: true);
+            waiter.Outcome = entries.LookupStale(flight.Key) ?? (hasStarted ? LoadOutcome.TimedOut : LoadOutcome.Busy);
+        }
+        catch (OperationCanceledException) when (IsSlow(flight) && !flight.IsCompleted)
+        {
+            // The caller's own timeout is shorter than the request timeout.
+            origin.RecordFailure(flight.Key.Hash, isSlow: true);
+            throw;
         }
         finally
         {
@@ -279,14 +369,14 @@ internal sealed class ReadThroughLoader(
         }
     }
 
-    // Records that one caller has stopped waiting for a load. If it was the last caller, the load is abandoned and
-    // removed from the table, so that later callers start a new load instead of joining a cancelled one.
+    // Records that one caller has stopped waiting for a load. If it was the last caller, a load that is still
+    // queued is abandoned and removed from the table, so that later callers do not join a cancelled load.
     private void RemoveWaiter(Flight flight)
     {
         FlightStripe stripe = flights[flight.Key];
         lock (stripe.Lock)
         {
-            if (--flight.WaiterCount > 0 || flight.IsCompleted)
+            if (--flight.WaiterCount > 0 || flight.IsCompleted || flight.Call is { HasStarted: true })
             {
                 return;
             }

@@ -41,9 +41,12 @@ internal sealed record PeerEntryState(ulong Version) : PeerDetail
     public long RefreshIn { get; init; }
 
     /// <summary>
-    /// How many milliseconds after its expiration the entry may still be served if reloading it fails.
+    /// How many milliseconds after its expiration the entry is retained, for stale-if-error and revalidation.
     /// </summary>
     public long StaleIfError { get; init; }
+
+    /// <summary>The <see cref="LoadResult.Validator"/> of a loaded entry, or null.</summary>
+    public string? Validator { get; init; }
 
     /// <summary>
     /// The milliseconds that remain of the entry's time to idle, or zero if the entry has no time to idle.
@@ -60,5 +63,5 @@ internal sealed record PeerEntryState(ulong Version) : PeerDetail
     public PeerPatchChain? Chain { get; init; }
 
     /// <inheritdoc/>
-    public override long Bytes => Chain?.Bytes ?? 0;
+    public override long Bytes => (Chain?.Bytes ?? 0) + (Validator?.Length ?? 0);
 }

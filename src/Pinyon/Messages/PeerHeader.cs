@@ -14,8 +14,8 @@ namespace Pinyon.Messages;
 /// The write deadline: the receiver rejects the write if its hybrid logical clock is past this value. Zero for reads.
 /// </param>
 /// <param name="WaitMilliseconds">
-/// How many milliseconds the receiver may wait for loads before it replies with the results that it has. Zero for
-/// operations that do not wait for loads.
+/// How many milliseconds the receiver may wait for loads before it replies with the results that it has. This also
+/// bounds the wait for memory for a large reply. Zero for operations that wait for neither.
 /// </param>
 internal readonly record struct PeerHeader(
     ulong RingChecksum, ulong Clock, bool IsRedirected, ulong NotAfter, long WaitMilliseconds = 0)

@@ -33,6 +33,9 @@ internal readonly record struct PeerResult(
     /// <summary>The entry's content type, or null if it has none.</summary>
     public string? ContentType { get; init; }
 
+    /// <summary>Whether the value is stale or private.</summary>
+    public CacheStatus CacheStatus { get; init; }
+
     /// <summary>
     /// Whether the entry counts as expired because of a clear. An in-process (L1) cache may then return the value only
     /// as a fail-safe, when loading a fresh value fails.

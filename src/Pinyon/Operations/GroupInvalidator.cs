@@ -34,7 +34,7 @@ internal sealed class GroupInvalidator(
     // Every invalidation first raises the watermark (the version up to which entries count as removed), and then
     // detaches the loads in progress, which stops them from storing their results. If a load completes between the two
     // steps, the raised watermark invalidates its entry. In the opposite order, a load that started between the steps
-    // would not be detached.
+    // would not be detached. A tag removal detaches nothing: ReadThroughLoader checks the tags of each result.
 
     private readonly ulong _createdAt = node.Clock.Now;
 
@@ -120,8 +120,8 @@ internal sealed class GroupInvalidator(
         if (result.Status is not PeerStatus.Stored) return result;
 
         ReadOnlyMemory<byte> prefix = item.Key.Bytes;
-        if (operation is not PeerOperation.RemovePrefix) flights?.DetachAll();
-        else DetachLoads(key => key.Bytes.Span.StartsWith(prefix.Span));
+        if (operation is PeerOperation.Clear) flights?.DetachAll();
+        if (operation is PeerOperation.RemovePrefix) DetachLoads(key => key.Bytes.Span.StartsWith(prefix.Span));
         if (item.Detail is InvalidationRound { Watermark: > 0, Announcement: { } announcement })
         {
             nearCache?.Removals.Complete(announcement.Id);

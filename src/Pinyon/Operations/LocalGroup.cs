@@ -88,7 +88,11 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         long entryBytes = (long)((budgetBytes - GetTableBytes(budgetBytes)) * entryFraction);
         _store = GroupStoreFactory.Create(options, _share, entryFraction, entryBytes, memory.Bytes);
         _watermarks = new InvalidationWatermarks(GetWatermarkBytes(budgetBytes));
-        _reader = new EntryReader(_store, _watermarks, node.EntryTime) { UsesHashTags = UsesHashTags };
+        _reader = new EntryReader(_store, _watermarks, node.EntryTime)
+        {
+            UsesHashTags = UsesHashTags,
+            Origin = options.HasLoader ? new OriginHealth(node.Time) : null,
+        };
         _oversizedSlots = new OversizedSlotDetector(options, _store, node);
         _largeValues = new LargeValueStore(
             new LargeValueReader(_reader, node.TimeProvider),
@@ -115,8 +119,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
                 IsFallbackFor = slot => views.Current.IsServingAsFallback(slot),
             };
             _readThrough = new ReadThroughLoader(
-                options, loaded, flights, this, Counters, new LoadFailureLog(Name, node.Logger, node.Time),
-                node.Tasks, node.TimeProvider);
+                options, loaded, flights, _reader.Origin!, this, Counters,
+                new LoadFailureLog(Name, node.Logger, node.Time), node.Tasks, node.Time, node.TimeProvider);
         }
 
         NearCache = hasNearCache
@@ -242,6 +246,9 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <summary>The scheduler on which the group's loader runs, or null if the group has no loader.</summary>
     public TaskScheduler? LoaderScheduler => _readThrough?.Scheduler;
 
+    /// <inheritdoc cref="ReadThroughLoader.Problem"/>
+    public string? OriginProblem => _readThrough?.Problem;
+
     public GroupStatistics Statistics => new()
     {
         Gets = Counters.Gets.Value + Counters.L1Hits.Value,
@@ -309,7 +316,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// </param>
     public EntryLookupResult Lookup(in CacheKey key, int maxBytes = int.MaxValue)
     {
-        EntryLookupResult lookup = _reader.Lookup(key, maxBytes);
+        EntryLookupResult lookup = _reader.Lookup(key, maxBytes, servesStale: true);
         RecordHit(key, lookup);
         return lookup;
     }
@@ -322,7 +329,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     public EntryLookupResult Read<TSink>(scoped EntryKey key, int slot, int maxBytes, ref TSink sink)
         where TSink : IValueSink, allows ref struct
     {
-        EntryLookupResult lookup = _reader.Read(key, slot, maxBytes, ref sink);
+        EntryLookupResult lookup = _reader.Read(key, slot, maxBytes, ref sink, servesStale: true);
         RecordHit(key.Bytes, lookup);
         return lookup;
     }
@@ -387,7 +394,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         _readThrough!.LoadAsync(keys, timeout < MaxLoadWait ? timeout : MaxLoadWait, cancellationToken);
 
     /// <inheritdoc cref="ReadThroughLoader.InvokeAsync"/>
-    public Task<LoadResult> InvokeLoaderAsync(CacheKey key) => _readThrough!.InvokeAsync(key);
+    public Task<LoadResult> InvokeLoaderAsync(CacheKey key, TimeSpan timeout) =>
+        _readThrough!.InvokeAsync(key, timeout);
 
     /// <summary>
     /// Looks up a large value and returns it as a stream that reads directly from the store, from the item's
@@ -548,6 +556,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             _hitReporter?.Tick(isEnabled: _readReporter.HasReplicas);
             _readReporter.Tick();
             LoadLeases.Tick();
+            _reader.Origin?.Tick();
             _oversizedSlots.Tick(_views.Current);
             FullGroupMonitor.Tick();
             _dropper.Tick();

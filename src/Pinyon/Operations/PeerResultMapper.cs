@@ -17,6 +17,7 @@ internal static class PeerResultMapper
             {
                 Type = lookup.Type,
                 ContentType = lookup.ContentType,
+                CacheStatus = lookup.CacheStatus,
                 NearCacheMilliseconds = lookup.OmittedLength == 0 ? lookup.NearCacheLifetime : 0,
                 Metadata = lookup.OmittedLength == 0 ? null : new(lookup.OmittedLength + (lookup.Stream?.Length ?? 0)),
                 IsExpired = lookup.IsExpired,
@@ -33,6 +34,7 @@ internal static class PeerResultMapper
             {
                 Type = outcome.Type,
                 ContentType = outcome.ContentType,
+                CacheStatus = outcome.CacheStatus,
             },
         LoadStatus.NotFound => new PeerResult(PeerStatus.NotFound),
         LoadStatus.Failed => new PeerResult(PeerStatus.LoadFailed)

@@ -1,3 +1,4 @@
+using System.Text;
 using Pinyon.Entries;
 using Pinyon.Entries.LargeValues;
 using Pinyon.Messages;
@@ -305,6 +306,7 @@ internal sealed class ReplicaStore(
                 Frequency = usage.Frequency,
                 IdleRemaining = usage.IdleRemaining,
                 RefreshIn = ExpirationPolicy.ToRemaining(prefix.RefreshAt, now),
+                Validator = prefix.Validator.IsEmpty ? null : Encoding.ASCII.GetString(prefix.Validator),
                 StaleIfError =
                     ExpirationPolicy.ToRemaining(info.ExpiresAt, now) - ExpirationPolicy.ToRemaining(expiresAt, now),
             },
@@ -321,6 +323,7 @@ internal sealed class ReplicaStore(
         IsProvisional = item.State.IsProvisional,
         RefreshAt = item.State.RefreshIn == 0 ? 0 : ExpirationPolicy.ToAbsolute(item.State.RefreshIn, time.Now),
         ExpiresAt = item.TimeToLive == 0 ? 0 : ExpirationPolicy.ToAbsolute(item.TimeToLive, time.Now),
+        Validator = item.State.Validator is { } validator ? Encoding.ASCII.GetBytes(validator) : [],
         ContentType = ContentTypeCodec.Encode(item.ContentType),
         Tags = item.Tags.IsDefaultOrEmpty ? default : TagList.Encode(item.Tags),
     };

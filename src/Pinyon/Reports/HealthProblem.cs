@@ -20,6 +20,9 @@ internal sealed record HealthProblem(string Code, string Message)
     /// <summary>Some slots that the member serves have fewer replicas than a group asks for.</summary>
     public const string MissingReplicas = "missing_replicas";
 
+    /// <summary>The origin of a group is failing or overloaded.</summary>
+    public const string Origin = "origin";
+
     /// <summary>The member's groups differ from those of other members.</summary>
     public const string Groups = "groups";
 

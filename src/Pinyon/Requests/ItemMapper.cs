@@ -96,13 +96,18 @@ internal static class ItemMapper
         return new CacheEntry(result.Value, result.Flags, result.Version, ToTimeSpan(result.TimeToLive))
         {
             ContentType = result.ContentType,
+            CacheStatus = result.CacheStatus,
             OmittedLength = result.OmittedLength,
             Stream = result.Stream,
         };
     }
 
     public static CacheEntry ToEntry(in LocalEntry entry, ReadOnlyMemory<byte> value) =>
-        new(value, entry.Flags, entry.Version, ToTimeSpan(entry.TimeToLive)) { ContentType = entry.ContentType };
+        new(value, entry.Flags, entry.Version, ToTimeSpan(entry.TimeToLive))
+        {
+            ContentType = entry.ContentType,
+            CacheStatus = entry.CacheStatus,
+        };
 
     public static ExportedEntry ToExportedEntry(PeerScanEntry entry) => new()
     {

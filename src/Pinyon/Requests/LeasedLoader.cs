@@ -63,7 +63,7 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
             // 2. Load the key. The load continues if this caller stops waiting, because others may be waiting for it.
             if (grant.Status is PeerStatus.LoadLeaseGranted)
             {
-                Task<PeerResult> load = LoadAndStoreAsync(key, LoadLeaseGrant.Of(grant));
+                Task<PeerResult> load = LoadAndStoreAsync(key, LoadLeaseGrant.Of(grant), call.Deadline.WaitTimeout);
                 TimeSpan timeout = call.Deadline.Remaining;
                 if (!await load.CompletesWithinAsync(timeout, node.TimeProvider, cancellationToken)) break;
                 return (await load).Trim(missing.ReadOptions);
@@ -84,26 +84,26 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
 
     // Runs the loader, renews the lease meanwhile, and delivers the result to the owner. A lease token of 0 means that
     // the owner has released all waiting callers at once, and will not store their results.
-    private async Task<PeerResult> LoadAndStoreAsync(CacheKey key, LoadLeaseGrant grant)
+    private async Task<PeerResult> LoadAndStoreAsync(CacheKey key, LoadLeaseGrant grant, TimeSpan timeout)
     {
         var keyOnly = new PeerItem(key);
-        Task<LoadResult> load = Group.InvokeLoaderAsync(key);
+        Task<LoadResult> load = Group.InvokeLoaderAsync(key, timeout);
         while (!await load.CompletesWithinAsync(RenewalInterval, node.TimeProvider, CancellationToken.None))
         {
             await SendIfLeasedAsync(PeerOperation.RenewLoadLease, keyOnly, new LoadLeaseRenewal(grant.Token));
         }
 
         LoadResult result = await load;
-        if (result.Status is not (LoadStatus.Found or LoadStatus.NotFound))
+        if (result.IsFailure)
         {
             await SendIfLeasedAsync(PeerOperation.ReleaseLoadLease, keyOnly, grant.ReleaseAfterFailure());
-            return PeerResultMapper.ToResult(
-                result.Status is LoadStatus.TimedOut ? LoadOutcome.TimedOut : LoadOutcome.Failed(result.Message));
+            return PeerResultMapper.ToResult(LoadOutcome.FromFailure(result));
         }
 
         bool isFound = result.Status is LoadStatus.Found;
         PeerItem entry = CreateEntry(key, result);
-        if (result.IsCacheable && (isFound || entry.TimeToLive != 0))
+        bool isFresh = isFound ? result.TimeToLive != TimeSpan.Zero : entry.TimeToLive != 0;
+        if (result.IsStorable && isFresh)
         {
             await SendIfLeasedAsync(PeerOperation.SetWithLoadLease, entry, new LoadLeaseWrite(grant.Token, !isFound));
         }
@@ -117,6 +117,7 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
             ? new PeerResult(PeerStatus.Found, result.Bytes, result.Flags, grant.Token, entry.TimeToLive)
             {
                 ContentType = result.ContentType,
+                CacheStatus = result.CacheStatus,
             }
             : new PeerResult(PeerStatus.NotFound);
 

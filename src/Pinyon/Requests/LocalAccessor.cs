@@ -107,6 +107,7 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
             {
                 Type = lookup.Type,
                 ContentType = lookup.ContentType,
+                CacheStatus = lookup.CacheStatus,
             };
             return entry.Status;
         }

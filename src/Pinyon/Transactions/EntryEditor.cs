@@ -147,6 +147,7 @@ internal sealed class EntryEditor(
         prefix = prefix with
         {
             RefreshAt = keepsRefresh ? metadata.RefreshAt : expiresAt,
+            Validator = metadata.Validator.Span,
             ExpiresAt = expiresAt,
         };
         long removeAt = keepsRefresh && expiresAt != 0

@@ -187,9 +187,17 @@ internal static class ClientRows
             Resource = "Concurrent loads in a group",
             Bound = "The group's `max-concurrent-loads` (default {GroupOptions.MaxConcurrentLoads})",
             Time = "The group's `load-timeout` (default {GroupOptions.LoadTimeout})",
-            WhenFull = "Further loads wait in a queue and fail with 503 at their deadline",
+            WhenFull = "Further loads wait in a queue if they can finish in time, and otherwise fail early with 503",
             Shown = ["groups.*.localLoads", "groups.*.localLoadErrors"],
-            Test = "HangingLoaderTests.Callers_BeyondTheLoadLimit_QueueOrFailAsBusy",
+            Test = "OverloadTests.NewKeys_BeyondCapacity_SucceedAtCapacityAndTheRestFailEarly",
+        },
+        new()
+        {
+            Resource = "Keys whose reloads back off separately after a failure",
+            Bound = "{OriginHealth.MaxFailingKeys} for each group",
+            Time = "{OriginHealth.FailureLifetime} after the last failure",
+            WhenFull = "Further keys share one backoff",
+            Test = "FailingOriginTests.FailingKeys_BeyondTheLimit_ShareOneBackoff",
         },
         new()
         {

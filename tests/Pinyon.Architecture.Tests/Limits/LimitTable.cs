@@ -208,15 +208,6 @@ internal static class LimitTable
         },
         new()
         {
-            Resource = "Loads that continue after the requesting member has cancelled them",
-            Bound = "{PeerReadHandler.MaxDelayedCancellations} keys",
-            Time = "{PeerReadHandler.CancelDelay}",
-            WhenFull = "Further loads are cancelled immediately",
-            Shown = ["groups.*.localLoadErrors"],
-            Test = "LoadsDuringLossTests.Loads_ThatAMemberCancels_GoOnOnlyUpToALimit",
-        },
-        new()
-        {
             Resource = "Unread replies on one peer connection",
             Bound = "{ServerConnection.MaxUnreadBytes:bytes}, plus the same amount of very small replies",
             Time = "{FrameWriter.WriteTimeout} for each {FrameWriter.MaxWriteBytes:bytes}",

@@ -277,6 +277,7 @@ internal static class Messages
         KnownUntil = AnyNumber(random),
         RefreshIn = AnyTime(random),
         StaleIfError = AnyTime(random),
+        Validator = IsYes(random) ? "\"v1\"" : null,
         IdleRemaining = AnyTime(random),
         Frequency = random.GetItems(Enum.GetValues<AccessFrequency>(), 1)[0],
     };

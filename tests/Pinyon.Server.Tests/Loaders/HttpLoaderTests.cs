@@ -265,12 +265,14 @@ public sealed class HttpLoaderTests : IAsyncLifetime
         (await LoadAsync("k")).Message.ShouldBe("The origin's response has more than 100 bytes.");
     }
 
-    [Fact]
-    public async Task Load_ResponseIsTruncated_Fails()
+    [Theory]
+    [InlineData(50)]
+    [InlineData(null)] // chunked
+    public async Task Load_ResponseIsTruncated_Fails(int? length)
     {
         _respond = async context =>
         {
-            context.Response.ContentLength = 50;
+            context.Response.ContentLength = length;
             await context.Response.WriteAsync("half", context.RequestAborted);
             await context.Response.Body.FlushAsync(context.RequestAborted);
             context.Abort();

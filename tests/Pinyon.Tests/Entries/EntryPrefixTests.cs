@@ -7,8 +7,8 @@ public sealed class EntryPrefixTests
     [Theory]
     [InlineData(false, 0, 0, new string[0], 1)]
     [InlineData(true, 0, 0, new string[0], 1)]
-    [InlineData(false, 5, 0, new string[0], 17)]
-    [InlineData(false, 5, long.MaxValue, new[] { "tree", "" }, 17 + 1 + 5 + 1)]
+    [InlineData(false, 5, 0, new string[0], 19)]
+    [InlineData(false, 5, long.MaxValue, new[] { "tree", "" }, 19 + 1 + 5 + 1)]
     [InlineData(true, 0, 0, new[] { "a", "b", "c" }, 1 + 1 + 6)]
     public void Prefix_BeforeAValue_RoundTrips(
         bool isAbsent, long refreshAt, long expiresAt, string[] tags, int length)
@@ -39,15 +39,5 @@ public sealed class EntryPrefixTests
         var read = EntryPrefix.Read(prefix.Encode("nut"u8));
 
         read.Length.ShouldBe(1 + 1 + 16 * 256);
-    }
-
-    [Fact]
-    public void PostponeRefresh_OfAStoredEntry_ChangesNothingElse()
-    {
-        byte[] stored = new EntryPrefix { RefreshAt = 5, ExpiresAt = 9, Tags = TagList.Encode(["t"]) }.Encode("nut"u8);
-
-        EntryPrefix.PostponeRefresh(stored, 7);
-
-        stored.ShouldBe(new EntryPrefix { RefreshAt = 7, ExpiresAt = 9, Tags = TagList.Encode(["t"]) }.Encode("nut"u8));
     }
 }

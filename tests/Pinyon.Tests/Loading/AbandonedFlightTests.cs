@@ -3,7 +3,7 @@ using Pinyon.Tests.Operations;
 
 namespace Pinyon.Tests.Loading;
 
-/// <summary>A flight without waiting callers is abandoned, even if its loader call continues for another key.</summary>
+/// <summary>A flight that has started continues without callers, and writes still detach it.</summary>
 public sealed class AbandonedFlightTests : IAsyncDisposable
 {
     private static readonly CacheKey Left = "{t}left";
@@ -28,25 +28,21 @@ public sealed class AbandonedFlightTests : IAsyncDisposable
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
     [Fact]
-    public async Task Flight_AbandonedByAllCallers_IsNotJoined()
+    public async Task Flight_AbandonedByAllCallers_ServesALaterCaller()
     {
         (Call first, Task<CacheEntry?> wanted) = await LeaveAsync();
 
         Task<CacheEntry?> later = Owner.GetAsync(Left, Cancellation).AsTask();
-        Call second = await NextCallAsync();
         first.Text.SetResult("old");
-        second.Text.SetResult("new");
 
-        second.Keys.ShouldBe([Left]);
-        ScriptedLoader.TextOf(await later).ShouldBe("new");
+        ScriptedLoader.TextOf(await later).ShouldBe("old");
         ScriptedLoader.TextOf(await wanted).ShouldBe("old");
     }
 
     [Fact]
-    public async Task Flight_AbandonedByAllCallers_IsNotStored()
+    public async Task Flight_AbandonedByAllCallers_IsNotStoredAfterAWrite()
     {
-        // A write can no longer find the flight to detach it. Here the written entry is gone again when the load
-        // completes.
+        // The written entry is gone again when the load completes.
         (Call call, Task<CacheEntry?> wanted) = await LeaveAsync();
         var brief = new CacheValue("set"u8.ToArray(), TimeToLive: TimeSpan.FromSeconds(1));
         await Owner.SetAsync(Left, brief, Cancellation);

@@ -65,8 +65,8 @@ public sealed class DetachedFlightTests : IAsyncDisposable
             _ => On('b').RemoveByTagAsync("tree", Cancellation).AsTask(),
         });
         Task<CacheEntry?> after = On('c').GetAsync("pine", Cancellation).AsTask();
-        await _loader.WhenCalledAsync(Cancellation);
         _loader.Release(ScriptedLoader.Text("old") with { Tags = ["tree"] });
+        await _loader.WhenCalledAsync(Cancellation);
 
         ScriptedLoader.TextOf(await before.WaitAsync(ScriptedLoader.WaitTimeout, Cancellation)).ShouldBe("old");
         (await On('a').GetIfPresentAsync("pine", Cancellation)).ShouldBeNull();

@@ -20,7 +20,7 @@ public sealed class HangingLoaderTests : IAsyncDisposable
     [InlineData('a')]
     [InlineData('b')]
     [InlineData('c')]
-    public async Task HangingLoader_AtTheCallersDeadline_TimesOutAndTheNextCallWorks(char node)
+    public async Task HangingLoader_AtTheCallersDeadline_TimesOutAndIsReplacedAtTheLoadTimeout(char node)
     {
         TestCluster cluster = Start(new GroupOptions { Name = "default", Loader = _loader.LoadAsync });
         CacheGroup group = cluster[$"{node}"].GetGroup("default");
@@ -32,8 +32,9 @@ public sealed class HangingLoaderTests : IAsyncDisposable
 
         (await Should.ThrowAsync<CacheException>(WithinTimeout(asked))).Failure.ShouldBe(CacheFailure.TimedOut);
         _loader.Script = (_, _) => ValueTask.FromResult(ScriptedLoader.Text("nut"));
-        ScriptedLoader.TextOf(await group.GetAsync("pine", Cancellation)).ShouldBe("nut");
         ScriptedLoader.TextOf(await group.GetAsync("oak", Cancellation)).ShouldBe("nut");
+        cluster.Time.Advance(TimeSpan.FromSeconds(7));
+        ScriptedLoader.TextOf(await group.GetAsync("pine", Cancellation)).ShouldBe("nut");
     }
 
     [Fact]

@@ -113,21 +113,22 @@ public sealed class RefreshTests : IAsyncDisposable
         await LoadAsync("second");
     }
 
-    [Fact]
-    public async Task StaleIfError_WithALoadThatHangs_ServesTheOldValueAtTheDeadline()
+    [Theory]
+    [InlineData('a')]
+    [InlineData('b')]
+    [InlineData('c')]
+    public async Task StaleIfError_WithALoadThatHangs_ServesTheOldValueAtTheDeadline(char node)
     {
         await LoadAsync("first");
         _cluster.Time.Advance(TimeSpan.FromSeconds(101));
         _loader.Hold();
-        foreach (char node in "abc")
-        {
-            Task<CacheEntry?> asked = On(node).GetAsync("pine", Cancellation).AsTask();
-            await _loader.WhenCalledAsync(Cancellation);
+        Task<CacheEntry?> asked = On(node).GetAsync("pine", Cancellation).AsTask();
+        await _loader.WhenCalledAsync(Cancellation);
 
-            _cluster.Time.Advance(TimeSpan.FromSeconds(3));
+        _cluster.Time.Advance(TimeSpan.FromSeconds(3));
 
-            ScriptedLoader.TextOf(await asked).ShouldBe("first");
-        }
+        ScriptedLoader.TextOf(await asked).ShouldBe("first");
+        (await asked).ShouldNotBeNull().IsStale.ShouldBeTrue();
     }
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;

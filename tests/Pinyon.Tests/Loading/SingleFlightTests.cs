@@ -143,7 +143,7 @@ public sealed class SingleFlightTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task LastCaller_WhoLeaves_CancelsTheLoad_AndTheNextOneStartsAnother()
+    public async Task Load_WhoseLastCallerLeaves_IsCancelledAtTheLoadTimeout()
     {
         _loader.Hold();
         foreach (char node in "abc")
@@ -157,7 +157,9 @@ public sealed class SingleFlightTests : IAsyncDisposable
             await leaving.CancelAsync();
 
             await Should.ThrowAsync<OperationCanceledException>(only);
-            for (int i = 0; i < 10; i++) _cluster.Time.Advance(TimeSpan.FromMilliseconds(100));   // for another node
+            _cluster.Time.Advance(TimeSpan.FromSeconds(9));
+            cancelled.Task.IsCompleted.ShouldBeFalse();
+            _cluster.Time.Advance(TimeSpan.FromSeconds(1));
             await cancelled.Task.WaitAsync(TimeSpan.FromSeconds(20), Cancellation);
         }
 

@@ -73,21 +73,22 @@ public sealed class LoadsDuringLossTests
     }
 
     [Fact]
-    public void Loads_ThatAMemberCancels_GoOnOnlyUpToALimit()
+    public void Loads_ThatAMemberCancels_GoOnOnlyIfTheyHaveStarted()
     {
+        const int DefaultLimit = 256;
         var never = new TaskCompletionSource<LoadResult>();
         ChangingCluster.Run("ab", GroupOf((_, _, _) => new(never.Task)), async cluster =>
         {
             using var limit = new CancellationTokenSource(TimeSpan.FromMilliseconds(10), cluster.Time);
-            foreach (CacheKey key in ChangingCluster.KeysOf(("ab", 'a')).Take(4_100))
+            foreach (CacheKey key in ChangingCluster.KeysOf(("ab", 'a')).Take(DefaultLimit + 4))
             {
                 _ = cluster.On('b').GetAsync(key, limit.Token).AsTask();
             }
 
             await cluster.PassAsync(500);
             cluster.On('a').Statistics.LocalLoadErrors.ShouldBe(4);
-            await cluster.PassAsync(600);
-            cluster.On('a').Statistics.LocalLoadErrors.ShouldBe(4_100);
+            await cluster.PassAsync(10_000);
+            cluster.On('a').Statistics.LocalLoadErrors.ShouldBe(DefaultLimit + 4);
         });
     }
 

@@ -46,6 +46,7 @@ internal static class HealthCheck
         "membership" => "Start the missing members, or correct --min-members and the settings that find members.",
         "ring_mismatch" => MemberListCheck.Fix,
         "missing_replicas" => "Start the members that are down, and stop no other member until the replicas are back.",
+        "origin" => "Check the origin and the members' logs. If it has spare capacity, raise max-concurrent-loads.",
         "groups" => "Give all members the same group settings, and restart the members that have old ones.",
         "unstored_copies" => "Raise --memory, or add members if they are full, and write the lost entries again.",
         "full_group" => "Delete keys, add members or raise their --memory, or change --eviction-scope.",

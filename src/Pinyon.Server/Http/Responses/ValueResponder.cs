@@ -42,9 +42,20 @@ internal sealed class ValueResponder(
     public Task SendAsync(HttpContext context, in CacheEntry entry)
     {
         context.Response.ContentType = contentType;
+        WriteCacheHeaders(context.Response, entry.CacheStatus);
         return entry.Length > StreamingResponse.ChunkSize
             ? streaming.SendAsync(context, entry, prefix, suffix, escapeAsJson: false)
             : SendSmallValueAsync(context.Response, prefix, entry.Value, suffix);
+    }
+
+    /// <summary>Marks a stale value as RFC 9211 describes, and forbids other caches to store a private value.</summary>
+    public static void WriteCacheHeaders(HttpResponse response, CacheStatus status)
+    {
+        if (status.Kind is CacheStatusKind.Private) response.Headers.CacheControl = "private, no-store";
+        if (!status.IsStale) return;
+
+        string handling = status.Kind is CacheStatusKind.Stale ? "hit" : "fwd=stale";
+        response.Headers["Cache-Status"] = $"Pinyon; {handling}; ttl=-{status.StaleSeconds}; detail=stale-if-error";
     }
 
     /// <summary>

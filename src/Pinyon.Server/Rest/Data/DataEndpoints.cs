@@ -39,7 +39,7 @@ internal sealed class DataEndpoints(
             [
                 new(200, "The value, with its stored content type.", typeof(Stream))
                 {
-                    Headers = [ETag, RemainingTime],
+                    Headers = [ETag, RemainingTime, Staleness],
                 },
                 new(206, "A range of the value.", typeof(Stream)) { Headers = [ETag, RemainingTime, ContentRange] },
                 NotModified,

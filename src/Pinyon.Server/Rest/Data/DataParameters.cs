@@ -81,6 +81,9 @@ internal static class DataParameters
     public static readonly RestParameter RemainingTime = RestParameter.Header(
         RestHeaders.TimeToLive, "The remaining time to live in milliseconds. Absent if the entry does not expire.");
 
+    public static readonly RestParameter Staleness = RestParameter.Header(
+        "Cache-Status", "Present if the value has expired and is served because its origin fails (RFC 9211).");
+
     public static readonly RestParameter NextCursor = RestParameter.Header(
         RestHeaders.NextCursor, "The cursor of the next page, percent-encoded. Absent on the last page.");
 

@@ -77,6 +77,7 @@ internal sealed class KeyReadHandler(StreamingResponse streaming, TimeProvider t
         }
 
         WriteVersionHeaders(context.Response, entry.Version, entry.TimeToLive);
+        ValueResponder.WriteCacheHeaders(context.Response, entry.CacheStatus);
         WriteContentHeaders(context, entry.ContentType, entry.Flags);
         return ValueResponder.SendSmallValueAsync(context.Response, prefix: default, entry.Value, suffix: default);
     }
@@ -177,6 +178,7 @@ internal sealed class KeyReadHandler(StreamingResponse streaming, TimeProvider t
         }
 
         WriteVersionHeaders(response, value.Version, value.TimeToLive);
+        ValueResponder.WriteCacheHeaders(response, value.CacheStatus);
         if (!conditions.IfMatchHolds(value.Version)) return ConditionFailed.WriteAsync(context);
         if (!conditions.IfNoneMatchHolds(value.Version))
         {

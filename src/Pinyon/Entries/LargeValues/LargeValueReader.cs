@@ -29,7 +29,7 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
     /// <returns>The lookup result, which includes a stream if the entry was found.</returns>
     public EntryLookupResult Open(in CacheKey key, Index start)
     {
-        if (TryOpenPinned(key, out EntryLookupResult lookup, start))
+        if (TryOpenPinned(key, out EntryLookupResult lookup, start, servesStale: true))
         {
             if (lookup.Stream is not PinnedValueStream stream) return lookup;
             // Add the stream to the list of streams that may be unpinned, with a callback that removes it when it is
@@ -52,11 +52,12 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
     /// the entry is replaced.
     /// </summary>
     /// <returns>False if the limit on pinned memory is reached and no stream can be unpinned.</returns>
-    public bool TryOpenPinned(in CacheKey key, out EntryLookupResult lookup, Index start = default)
+    public bool TryOpenPinned(
+        in CacheKey key, out EntryLookupResult lookup, Index start = default, bool servesStale = false)
     {
         EntryPin? pin;
         int valueOffset;
-        while (!reader.TryPin(key, out lookup, out pin, out valueOffset))
+        while (!reader.TryPin(key, out lookup, out pin, out valueOffset, servesStale))
         {
             if (!UnpinOldest()) return false;
         }

@@ -23,17 +23,6 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
     /// <summary>The size of the largest value that is copied into a reply to a batch, in bytes.</summary>
     private const int MaxBatchValueBytes = 1 << 20;
 
-    private const int MaxDelayedCancellations = 4_096;
-
-    /// <summary>
-    /// The time that a load continues after the requesting member has cancelled it. A node that resumes after a freeze
-    /// finds many cancelled requests for one key, and without this delay would start a separate load for each.
-    /// </summary>
-    private static readonly TimeSpan CancelDelay = TimeSpan.FromSeconds(1);
-
-    /// <summary>The number of keys whose loads are still running after their requests were cancelled.</summary>
-    private int _delayedCancellations;
-
     /// <summary>
     /// Looks up the requested keys, loads the missing keys if the request is a load, and returns the results with the
     /// message budget that they occupy.
@@ -125,37 +114,12 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
     // Loads all missing keys in one call, so that a batch loader receives them together. The keys are always loaded on
     // this node and never requested from another member, so two members that each consider the other to be the owner
     // cannot deadlock.
-    private async ValueTask<LoadOutcome[]> LoadAsync(
-        LocalGroup group, PeerRequest request, List<int> indexes, CancellationToken cancellationToken)
-    {
-        using var delayedCancellation = new CancellationTokenSource(Timeout.InfiniteTimeSpan, node.TimeProvider);
-        int delayed = 0;
-        try
-        {
-            using CancellationTokenRegistration cancelled = cancellationToken.UnsafeRegister(_ => Cancel(), null);
-            return await group.LoadAsync(
-                [.. indexes.Select(index => request.Items[index].Key)],
-                TimeSpan.FromMilliseconds(Math.Min(request.Header.WaitMilliseconds, int.MaxValue)),
-                delayedCancellation.Token);
-        }
-        finally
-        {
-            if (delayed > 0) Interlocked.Add(ref _delayedCancellations, -delayed);
-        }
-
-        void Cancel()
-        {
-            delayed = indexes.Count;
-            if (Interlocked.Add(ref _delayedCancellations, delayed) <= MaxDelayedCancellations)
-            {
-                delayedCancellation.CancelAfter(CancelDelay);
-            }
-            else
-            {
-                delayedCancellation.Cancel();
-            }
-        }
-    }
+    private static ValueTask<LoadOutcome[]> LoadAsync(
+        LocalGroup group, PeerRequest request, List<int> indexes, CancellationToken cancellationToken) =>
+        group.LoadAsync(
+            [.. indexes.Select(index => request.Items[index].Key)],
+            TimeSpan.FromMilliseconds(Math.Min(request.Header.WaitMilliseconds, int.MaxValue)),
+            cancellationToken);
 
     private PeerResult? Lookup(
         LocalGroup group, ClusterView view, PeerRequest request, GrantedLease? readLease, int index, int maxValueBytes)

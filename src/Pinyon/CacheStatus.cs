@@ -1,0 +1,12 @@
+using System.Runtime.InteropServices;
+
+namespace Pinyon;
+
+/// <summary>Tells the caller of a read that the value is stale or private. The default is an ordinary value.</summary>
+/// <param name="Kind">Whether the value is fresh, stale or private.</param>
+/// <param name="StaleSeconds">The time since a stale value expired, rounded up.</param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct CacheStatus(CacheStatusKind Kind, uint StaleSeconds = 0)
+{
+    public bool IsStale => Kind is CacheStatusKind.Stale or CacheStatusKind.StaleAfterLoad;
+}

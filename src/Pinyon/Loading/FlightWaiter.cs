@@ -1,0 +1,41 @@
+namespace Pinyon.Loading;
+
+/// <summary>One caller's request for one key, which waits for loads until it gets an outcome that it may use.</summary>
+internal sealed class FlightWaiter(CacheKey key)
+{
+    private bool _hasJoined;
+    private bool _mayFollowRemoval;
+
+    public CacheKey Key => key;
+
+    /// <summary>The latest load that the caller has started or joined, or null if there is none.</summary>
+    public Flight? Flight { get; private set; }
+
+    /// <summary>The caller's final outcome, or null while it still needs a load.</summary>
+    public LoadOutcome? Outcome { get; set; }
+
+    /// <summary>Whether the caller may use the outcome of <see cref="Flight"/>, which must have completed.</summary>
+    public bool MayUseOutcome => Flight switch
+    {
+        _ when !_hasJoined => true,
+        { IsPrivate: true } => false,
+        { IsInvalidated: true } => !_mayFollowRemoval,
+        _ => true,
+    };
+
+    public void Start(Flight flight)
+    {
+        Flight = flight;
+        _hasJoined = false;
+    }
+
+    /// <summary>Records that the caller waits for another caller's load.</summary>
+    /// <param name="flight">The load.</param>
+    /// <param name="mayFollowRemoval">Whether a tag may have been removed between its start and the request.</param>
+    public void Join(Flight flight, bool mayFollowRemoval)
+    {
+        Flight = flight;
+        _hasJoined = true;
+        _mayFollowRemoval = mayFollowRemoval;
+    }
+}

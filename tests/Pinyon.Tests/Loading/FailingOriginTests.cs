@@ -1,0 +1,108 @@
+using Pinyon.Loading;
+using Pinyon.Testing.InProcess;
+using Pinyon.Timing;
+using Reply = Pinyon.Tests.Loading.VirtualOrigin.Reply;
+
+namespace Pinyon.Tests.Loading;
+
+/// <summary>After the origin's first failure, stale values return at once, while reloads back off.</summary>
+public sealed class FailingOriginTests
+{
+    private const int Hangs = 600_000;
+
+    private static readonly string[] Keys = ["{t}pine", "{t}oak", "{t}elm"];
+
+    [Fact]
+    public void HangingOrigin_AfterTheFirstTimeout_DelaysNoKeyUntilItRecovers() => Run(async origin =>
+    {
+        origin.Latency = _ => Hangs;
+        (await origin.GetAsync(Keys[0])).Text.ShouldBe("nut");
+
+        for (int i = 0; i < 90; i++)
+        {
+            (await origin.GetAsync(Keys[i % 3], node: i / 3)).ShouldBe(new Reply("nut", 0));
+            await origin.PassAsync(300);
+        }
+
+        origin.Latency = _ => 200;
+        for (int i = 0; i < 25 && (await origin.GetAsync(Keys[0])).Text == "nut"; i++) await origin.PassAsync(1000);
+        (await origin.GetAsync(Keys[0])).Text.ShouldBe("new");
+    });
+
+    [Fact]
+    public void FailingOrigin_IsRetriedLessAndLessOften() => Run(async origin =>
+    {
+        origin.Respond = (_, _) => LoadResult.Failed("down");
+
+        for (int i = 0; i < 150; i++)
+        {
+            (await origin.GetAsync(Keys[0], node: i)).ShouldBe(new Reply("nut", i == 0 ? 200 : 0));
+            await origin.PassAsync(200);
+        }
+
+        origin.Requests.ShouldBeInRange(4, 7);
+    });
+
+    [Fact]
+    public void OneHangingKey_WhileOthersLoad_IsTheOnlyStaleKey() => Run(async origin =>
+    {
+        origin.Latency = key => key == Keys[0] ? Hangs : 200;
+        await origin.GetAsync(Keys[0]);
+        await origin.GetAsync("{t}other");
+
+        for (int i = 0; i < 10; i++)
+        {
+            (await origin.GetAsync(Keys[0])).ShouldBe(new Reply("nut", 0));
+            (await origin.GetAsync(Keys[1])).ShouldBe(new Reply("new", 200));
+            await origin.PassAsync(2500);
+        }
+    });
+
+    [Fact]
+    public void BatchReads_AfterAFailure_StartTheReload() => Run(async origin =>
+    {
+        origin.Respond = (_, _) => LoadResult.Failed("down");
+        await origin.GetAsync(Keys[0]);
+
+        for (int node = 0; node < 3; node++)
+        {
+            await origin.PassAsync(11_000);
+            ScriptedLoader.TextOf((await origin[node].GetManyAsync([Keys[0]]))[0].Entry).ShouldBe("nut");
+            origin.Requests.ShouldBe(2 + node);
+        }
+    });
+
+    [Fact]
+    public void FailingKeys_BeyondTheLimit_ShareOneBackoff()
+    {
+        var time = new ManualTimeProvider();
+        var health = new OriginHealth(new MonotonicTime(time));
+        for (ulong key = 1; key <= OriginHealth.MaxFailingKeys; key++) health.RecordFailure(key, isSlow: false);
+
+        health.AllowsReload(0).ShouldBeFalse();
+        time.Advance(TimeSpan.FromSeconds(1));
+        health.AllowsReload(0).ShouldBeTrue();
+
+        time.Advance(OriginHealth.FailureLifetime);
+        health.Tick();
+        health.IsFailing(1).ShouldBeFalse();
+    }
+
+    // Runs a test on keys whose cached value "nut" has expired, and whose value at the origin is "new".
+    private static void Run(Func<VirtualOrigin, Task> test) => VirtualOrigin.Run(
+        nodes: 3,
+        group =>
+        {
+            group.UseHashTags = true;
+            group.TimeToLive = TimeSpan.FromSeconds(2);
+            group.StaleIfError = TimeSpan.FromHours(1);
+        },
+        async origin =>
+        {
+            foreach (string key in Keys) await origin.GetAsync(key);
+            await origin.PassAsync(2000);
+            origin.Requests = 0;
+            origin.Respond = (_, _) => ScriptedLoader.Text("new");
+            await test(origin);
+        });
+}

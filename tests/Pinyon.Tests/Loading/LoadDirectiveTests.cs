@@ -1,0 +1,80 @@
+using Reply = Pinyon.Tests.Loading.VirtualOrigin.Reply;
+
+namespace Pinyon.Tests.Loading;
+
+/// <summary>A loader's result decides whether it is shared, served when stale, and reloaded conditionally.</summary>
+public sealed class LoadDirectiveTests
+{
+    private static readonly LoadResult Nut = ScriptedLoader.Text("nut") with { Validator = "v1", Tags = ["tree"] };
+
+    [Fact]
+    public void PrivateResult_IsLoadedForEachCallerWithinTheLimit() => Run(async origin =>
+    {
+        origin.Respond = (_, _) => ScriptedLoader.Text($"{origin.Requests}") with { IsPrivate = true };
+
+        Reply[] first = await Task.WhenAll(Enumerable.Range(0, 9).Select(node => origin.GetAsync("pine", node)));
+        Reply[] later = await Task.WhenAll(Enumerable.Range(0, 3).Select(node => origin.GetAsync("pine", node)));
+
+        first.Concat(later).Select(reply => reply.Text).ShouldBeUnique();
+        (origin.Requests, origin.PeakConcurrency).ShouldBe((12, 4));
+        later.ShouldAllBe(reply => reply.Milliseconds == 200);
+    });
+
+    [Theory]
+    [InlineData(null, 5, "nut")]
+    [InlineData(null, 15, "LoadFailed")]
+    [InlineData(0, 5, "LoadFailed")]
+    [InlineData(20, 15, "nut")]
+    public void StaleIfError_OfAResult_OverridesTheGroups(int? period, int age, string expected) => Run(async origin =>
+    {
+        origin.Respond = (_, _) => Nut with { StaleIfError = period * TimeSpan.FromSeconds(1) };
+        await origin.GetAsync("pine");
+        await origin.PassAsync(1000 * age);
+        origin.Respond = (_, _) => LoadResult.Failed("down");
+
+        for (int node = 0; node < 3; node++) (await origin.GetAsync("pine", node)).Text.ShouldBe(expected);
+    });
+
+    [Fact]
+    public void NotModified_AtTheOwnerAndAfterAFailover_RenewsTheValueWithItsTags() => Run(async origin =>
+    {
+        origin.Respond = (_, _) => Nut;
+        await origin.GetAsync("pine");
+        origin.Respond = (_, context) => context.Validator == "v1" ? LoadResult.NotModified : LoadResult.NotFound;
+        await origin.PassAsync(20_000);
+        (await origin.GetAsync("pine")).ShouldBe(new Reply("nut", 200));
+
+        await origin.PassAsync(3000);
+        origin.Cluster.Kill(origin.Cluster.GetOwner("pine"));
+        (await origin.GetAsync("pine")).Text.ShouldBe("nut");
+        (await origin.GetAsync("pine")).ShouldBe(new Reply("nut", 0));
+
+        await origin[0].RemoveByTagAsync("tree");
+        (await origin.GetAsync("pine")).Text.ShouldBe("NotFound");
+    });
+
+    [Fact]
+    public void NotModified_ForAValueThatWasRemovedMeanwhile_LoadsTheWholeValue() => Run(async origin =>
+    {
+        origin.Respond = (_, _) => Nut with { TimeToLive = TimeSpan.Zero };
+        await origin.GetAsync("pine");
+        origin.Respond = (_, load) => load.Validator is null ? ScriptedLoader.Text("new") : LoadResult.NotModified;
+
+        Task<Reply> reply = origin.GetAsync("pine");
+        await origin.PassAsync(100);
+        await origin[0].RemoveByTagAsync("tree");
+
+        (await reply).ShouldBe(new Reply("new", 400));
+    });
+
+    private static void Run(Func<VirtualOrigin, Task> test) => VirtualOrigin.Run(
+        nodes: 3,
+        group =>
+        {
+            group.TimeToLive = TimeSpan.FromSeconds(2);
+            group.StaleIfError = TimeSpan.FromSeconds(10);
+            group.MaxConcurrentLoads = 4;
+            group.ReplicaCount = 1;
+        },
+        test);
+}
