@@ -135,20 +135,21 @@ internal sealed class BulkCallTimeouts : IDisposable
     }
 
     /// <summary>
-    /// Reserves <paramref name="length"/> bytes of a message budget, waiting up to <paramref name="timeout"/> for
-    /// them.
+    /// Reserves <paramref name="length"/> bytes of a message budget, and leaves a part of <paramref name="timeout"/>
+    /// for the transfer.
     /// </summary>
     /// <exception cref="PeerException">The wait timed out (<see cref="PeerFailure.Busy"/>).</exception>
     public async ValueTask<BudgetReservation> ReserveAsync(MessageBudget budget, long length, TimeSpan timeout)
     {
         if (budget.TryReserve(length) is { } immediate) return _reservation = immediate;
         _source.CancelAfter(Remaining + BudgetWaitMargin);
-        BudgetReservation? reservation = await budget.ReserveAsync(length, timeout, Token);
+        TimeSpan wait = Deadline.GetQueueTimeout(timeout);
+        BudgetReservation? reservation = await budget.ReserveAsync(length, wait, Token);
         if (reservation is null)
         {
             throw new PeerException(
                 PeerFailure.Busy,
-                $"timed out after {timeout.TotalSeconds:0.###} s waiting for {length} bytes of the message budget");
+                $"timed out after {wait.TotalSeconds:0.###} s waiting for {length} bytes of the message budget");
         }
 
         StopProgressTimeout();

@@ -151,7 +151,7 @@ internal sealed class BulkService(
     private async Task<PeerReply> HandleAsync(
         PeerRequest request, BudgetReservation reservation, BulkCallTimeouts timeouts)
     {
-        request.BudgetTimeout = timeouts.WaitTimeout;
+        request.BudgetTimeout = Deadline.GetQueueTimeout(timeouts.WaitTimeout);
         Task<PeerReply> running = handler.HandleAsync(request, timeouts.Token).AsTask();
         try
         {

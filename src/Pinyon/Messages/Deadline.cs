@@ -41,5 +41,11 @@ internal readonly struct Deadline
         }
     }
 
+    /// <summary>
+    /// Returns the part of a timeout for which a transfer may wait for memory. If it could wait for the whole timeout,
+    /// every transfer in an overloaded queue would start just before its deadline, and none would complete.
+    /// </summary>
+    public static TimeSpan GetQueueTimeout(TimeSpan timeout) => timeout - (timeout / 3);
+
     public static Deadline After(TimeSpan timeout, TimeProvider time) => new(time, timeout);
 }

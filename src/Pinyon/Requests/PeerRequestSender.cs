@@ -87,8 +87,8 @@ internal sealed class PeerRequestSender(
         // Reserve the value's size in the memory budget for incoming values, but only until this method returns. After
         // that, the filled buffer belongs to the caller.
         long length = reply.Results[0].Length;
-        using BudgetReservation? share =
-            await reassemblyBudget.ReserveAsync(length, call.Deadline.Remaining, cancellationToken);
+        TimeSpan wait = Deadline.GetQueueTimeout(call.Deadline.Remaining);
+        using BudgetReservation? share = await reassemblyBudget.ReserveAsync(length, wait, cancellationToken);
         if (share is null)
         {
             reply.Dispose();
@@ -119,7 +119,8 @@ internal sealed class PeerRequestSender(
         ulong now = node.Clock.Now;
         ulong baseClock = Math.Max(now, call.GetHighestRejectionClock(indexes));
         ulong notAfter = call.Operation.IsWrite() ? HybridClock.Add(baseClock, StartWriteAttempt(call, attempts)) : 0;
-        long wait = call.Operation.WaitsForLoads() ? (long)call.Deadline.WaitTimeout.TotalMilliseconds : 0;
+        bool mayWait = call.Operation.WaitsForLoads() || call.Operation.HasLargeReplies();
+        long wait = mayWait ? (long)call.Deadline.WaitTimeout.TotalMilliseconds : 0;
         var header = new PeerHeader(call.View.RingChecksum, now, target.IsRedirected, notAfter, wait)
         {
             FallbackRank = target.Rank,

@@ -259,7 +259,7 @@ internal sealed class ServerConnection : IDisposable
         // 3. Run the handler. Most requests complete synchronously and are answered here.
         long wait = request.Header.WaitMilliseconds;
         request.BudgetTimeout = wait > 0
-            ? TimeSpan.FromMilliseconds(Math.Min(wait, int.MaxValue))
+            ? Deadline.GetQueueTimeout(TimeSpan.FromMilliseconds(Math.Min(wait, int.MaxValue)))
             : DefaultBudgetTimeout;
         CancellationTokenSource? loadCancellation = operation.WaitsForLoads() ? RentCancellationSource() : null;
         ValueTask<PeerReply> replyTask = InvokeHandler(request, loadCancellation?.Token ?? _closing.Token);
