@@ -66,6 +66,8 @@ internal sealed class Peer : IPeer
         _maxSmallRequestBytes = Math.Min(MaxSmallRequestBytes, options.MaxMessageBytes);
     }
 
+    public TimeSpan? TimeUntilUnresponsive => Volatile.Read(ref _connection)?.TimeUntilUnresponsive;
+
     private ClientConnection Connection =>
         Volatile.Read(ref _connection) is { IsClosed: false } open ? open : Connect();
 

@@ -86,6 +86,8 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
 
     private sealed class Peer(SimulatedProcess process, Member to, IPeer inner) : IPeer
     {
+        public TimeSpan? TimeUntilUnresponsive => inner.TimeUntilUnresponsive;
+
         // Await here, because the node's handling of a reply from a peer connection might continue on the thread pool.
         public async ValueTask<PeerReply> SendAsync(
             PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)

@@ -91,6 +91,9 @@ internal sealed class ClientConnection
     /// <summary>The negotiated protocol version, or zero until the member's hello has arrived.</summary>
     public int Version => _version;
 
+    /// <inheritdoc cref="IPeer.TimeUntilUnresponsive"/>
+    public TimeSpan? TimeUntilUnresponsive => _keepAlive.TimeUntilUnresponsive;
+
     /// <summary>Whether any request or thread pool check is waiting for a response.</summary>
     public bool HasPendingRequests => !_pendingRequests.IsEmpty || Volatile.Read(ref _poolCheck) is not null;
 

@@ -19,12 +19,31 @@ internal sealed class KeepAliveMonitor(ClientConnection connection, PeerConnecti
     private readonly TimeSpan _pingDelay = options.KeepAliveTimeout / 2;
     private ITimer? _timer;
     private long _lastReceived;
+    private long _awaitingSince;
     private long _timerSetAt;
     private TimeSpan _timerDelay;
     private int _state;
     private bool _isIdle;
     private bool _isInSecondHalf;
     private volatile bool _isStopped;
+
+    /// <inheritdoc cref="IPeer.TimeUntilUnresponsive"/>
+    public TimeSpan? TimeUntilUnresponsive
+    {
+        get
+        {
+            if (_timer is null || _isStopped) return null;
+            if (Volatile.Read(ref _state) != AwaitingNothing)
+            {
+                TimeSpan waited = _time.GetElapsedTime(Volatile.Read(ref _awaitingSince));
+                return waited < _responseTimeout ? _responseTimeout - waited : TimeSpan.Zero;
+            }
+
+            // After a longer silence than the ping delay, the timer can send the ping at any moment.
+            TimeSpan idleTime = IdleTime;
+            return idleTime < _pingDelay ? _pingDelay - idleTime + _responseTimeout : _responseTimeout;
+        }
+    }
 
     private TimeSpan IdleTime => _time.GetElapsedTime(Volatile.Read(ref _lastReceived));
 
@@ -113,6 +132,7 @@ internal sealed class KeepAliveMonitor(ClientConnection connection, PeerConnecti
         _isInSecondHalf = isUnanswered;
         if (!isUnanswered)
         {
+            Volatile.Write(ref _awaitingSince, _time.GetTimestamp());
             Volatile.Write(ref _state, next);
             if (next == AwaitingPong) connection.Writer.Add(0, FrameType.Ping);
         }

@@ -99,6 +99,9 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// </summary>
     public ulong ImplausibleClock => Volatile.Read(ref _implausibleClock);
 
+    /// <inheritdoc cref="IPeer.TimeUntilUnresponsive"/>
+    public TimeSpan? TimeUntilUnresponsive => _peer.TimeUntilUnresponsive;
+
     public LinkState State => (LinkState)Volatile.Read(ref _state);
 
     /// <summary>

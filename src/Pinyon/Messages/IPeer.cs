@@ -5,6 +5,12 @@ namespace Pinyon.Messages;
 /// </summary>
 internal interface IPeer : IDisposable
 {
+    /// <summary>
+    /// How long the member may stay silent from now on before a small request fails as unresponsive, or null if that is
+    /// not known. It is shorter for a member that is silent already.
+    /// </summary>
+    TimeSpan? TimeUntilUnresponsive => null;
+
     /// <summary>Sends a request to the member and waits up to <paramref name="timeout"/> for the reply.</summary>
     /// <exception cref="PeerException">
     /// No valid reply arrived. <see cref="PeerException.Failure"/> gives the reason.

@@ -21,6 +21,10 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     //                                              the write, and a retry would undo other callers' later writes
     //   a conditional write or an update           never once it has been sent, because the outcome is unknown
     //
+    // A small write expires no later than the moment at which its member would count as unresponsive, so it can then be
+    // retried at once. If it had to wait, the member could resume and stall again meanwhile. The retry would go to that
+    // member, and the request has no time to detect a second stall.
+    //
     // A fallback node refuses a write while it can reach the owner or an earlier fallback node. After a refusal, this
     // node pings those members, because one may have just recovered. If they are still down, the write is retried at
     // the same fallback node, which may have detected their failure by then.
@@ -35,12 +39,12 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     private const double MinBytesPerSecond = 1 << 20;
 
     /// <summary>
-    /// The delay before retrying a write that a fallback node refused, for example because it could still reach the
-    /// key's owner.
+    /// The delay before a write is sent to a fallback node again after a refusal, for example because that node could
+    /// still reach the key's owner. A retry at an owner that has recovered is not delayed.
     /// </summary>
     private static readonly TimeSpan RefusalRetryDelay = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>How long one attempt of a write of up to 64 KB stays valid after it is sent.</summary>
+    /// <summary>The longest time for which one attempt of a write of up to 64 KB stays valid.</summary>
     public static readonly TimeSpan SmallWriteAttemptTimeout = TimeSpan.FromSeconds(1.5);
 
     /// <summary>
@@ -48,8 +52,9 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     /// this time, so that a frozen member cannot wake up and apply it over the writes that a fallback node accepted.
     /// </summary>
     /// <param name="call">The request that the write belongs to.</param>
+    /// <param name="link">The link to the receiving member, or null if the member is not in the view.</param>
     /// <param name="attempts">The number of attempts to the same member, including this one.</param>
-    public static TimeSpan GetWriteAttemptTimeout(RoutedRequest call, int attempts)
+    public static TimeSpan GetWriteAttemptTimeout(RoutedRequest call, MemberLink? link, int attempts)
     {
         TimeSpan remaining = call.Deadline.Remaining;
         long largeBytes = Math.Max(call.ValueBytes - PeerResult.MaxInlineValueLength, 0);
@@ -60,6 +65,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
         if (isSlowTransfer) return remaining;
 
         TimeSpan timeout = SmallWriteAttemptTimeout + TimeSpan.FromSeconds(largeBytes / MinBytesPerSecond);
+        if (largeBytes == 0 && link?.TimeUntilUnresponsive is { } limit && limit < timeout) timeout = limit;
         return timeout < remaining ? timeout : remaining;
     }
 
@@ -95,8 +101,8 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
 
         call.View = views.Current;
         List<Batch<RequestTarget>> next = call.CreateBatches(index => SelectRetryTarget(call, index, broken));
-        bool wasRefused = next.Exists(batch => call.Outcomes[batch.Indexes[0]].IsRefused);
-        if (wasRefused) await Task.Delay(RefusalRetryDelay, node.TimeProvider, cancellationToken);
+        bool retriesFallback = next.Exists(batch => call.Outcomes[batch.Indexes[0]].IsRefused && batch.Target.Rank > 0);
+        if (retriesFallback) await Task.Delay(RefusalRetryDelay, node.TimeProvider, cancellationToken);
         return call.Deadline.Remaining > TimeSpan.Zero ? next : [];
     }
 

@@ -118,7 +118,9 @@ internal sealed class PeerRequestSender(
     {
         ulong now = node.Clock.Now;
         ulong baseClock = Math.Max(now, call.GetHighestRejectionClock(indexes));
-        ulong notAfter = call.Operation.IsWrite() ? HybridClock.Add(baseClock, StartWriteAttempt(call, attempts)) : 0;
+        ulong notAfter = call.Operation.IsWrite()
+            ? HybridClock.Add(baseClock, StartWriteAttempt(call, target.Link, attempts))
+            : 0;
         bool mayWait = call.Operation.WaitsForLoads() || call.Operation.HasLargeReplies();
         long wait = mayWait ? (long)call.Deadline.WaitTimeout.TotalMilliseconds : 0;
         var header = new PeerHeader(call.View.RingChecksum, now, target.IsRedirected, notAfter, wait)
@@ -164,9 +166,9 @@ internal sealed class PeerRequestSender(
     }
 
     // Returns how long the receiving member may apply a write attempt that is sent now, and records when that ends.
-    private TimeSpan StartWriteAttempt(RoutedRequest call, int attempts)
+    private TimeSpan StartWriteAttempt(RoutedRequest call, MemberLink? link, int attempts)
     {
-        TimeSpan timeout = FailoverPolicy.GetWriteAttemptTimeout(call, attempts);
+        TimeSpan timeout = FailoverPolicy.GetWriteAttemptTimeout(call, link, attempts);
         call.RecordWriteAttempt(node.Time.Now + (long)Math.Ceiling(timeout.TotalMilliseconds));
         return timeout;
     }
