@@ -1,6 +1,7 @@
 using System.Buffers;
 using Pinyon.Messages;
 using Pinyon.Requests;
+using Pinyon.Routing;
 using Pinyon.Transactions;
 
 namespace Pinyon;
@@ -538,13 +539,13 @@ public sealed class CacheGroup
     // The following methods span all keys of the group, on all members.
 
     /// <summary>
-    /// Returns one page of the group's keys, using one request to one member. Call it repeatedly to scan the cluster.
+    /// Returns one page of the group's keys, from one member. Call it repeatedly to scan the cluster.
     /// </summary>
     /// <remarks>
-    /// A key that exists during the whole scan, and whose slot does not migrate, is returned at least once. Keys that
-    /// are added or removed during the scan may or may not be returned, and a key may be returned twice. Scanning does
-    /// not reset idle timers, except for loaded or tagged entries above 64 KB. The keys of a member that is down are
-    /// listed from its fallback nodes, so the scan returns the keys that reads would find.
+    /// A key that exists during the whole scan is returned at least once, even if members join, leave or restart. Such
+    /// a change makes the scan repeat keys. Keys that are added or removed during the scan may or may not be returned.
+    /// Scanning does not reset idle timers, except for loaded or tagged entries above 64 KB. The keys of a member that
+    /// is down are listed from its fallback nodes, so the scan returns the keys that reads would find.
     /// </remarks>
     /// <param name="cursor">
     /// <c>default</c> to start a scan, or <see cref="ScanPage.Next"/> of the previous page.
@@ -607,14 +608,14 @@ public sealed class CacheGroup
     /// examined, in requests of 100,000 entries. The entries of a member that is down are counted on fallback nodes.
     /// </summary>
     /// <exception cref="CacheException">
-    /// A member is up but did not reply, a key's owner and all its fallback nodes are down, or counting timed out.
+    /// A member is up but did not reply, or a key's owner and all its fallback nodes are down.
     /// </exception>
     public ValueTask<long> CountAsync(CancellationToken cancellationToken = default) =>
-        _scanner.CountAsync(static _ => true, cancellationToken);
+        _scanner.CountAsync(SlotSet.All, cancellationToken);
 
-    /// <summary>Counts the keys that the selected members serve.</summary>
-    internal ValueTask<long> CountAtAsync(Func<Member, bool> isIncluded, CancellationToken cancellationToken) =>
-        _scanner.CountAsync(isIncluded, cancellationToken);
+    /// <summary>Counts the keys in the given slots.</summary>
+    internal ValueTask<long> CountInSlotsAsync(SlotSet slots, CancellationToken cancellationToken) =>
+        _scanner.CountAsync(slots, cancellationToken);
 
     /// <summary>Removes all entries that have <paramref name="tag"/>, on every member.</summary>
     /// <remarks>A member that is down does not fail the call. It applies the removal when it reconnects.</remarks>

@@ -53,6 +53,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     private readonly SlotCoordinator _slots;
     private readonly GroupRegistry _localGroups;
     private readonly LeaseWaiterLimiter _leaseWaiters;
+    private readonly ScanPassCache _scanPasses = new();
     private readonly FrozenDictionary<string, CacheGroup> _groups;
     private readonly ConditionalWeakTable<LocalGroup, CacheGroup> _databaseGroups = new();
     private readonly ConditionalWeakTable<LocalGroup, CacheGroup>.CreateValueCallback _createDatabaseGroup;
@@ -438,7 +439,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     private CacheGroup CreateCacheGroup(LocalGroup localGroup, TimeSpan requestTimeout)
     {
         var router = new RequestRouter(localGroup, Budgets.Reassembly, _views, requestTimeout, _node);
-        var scanner = new ClusterScanner(router, _views, _node);
+        var scanner = new ClusterScanner(router, _scanPasses, _views);
         return new CacheGroup(
             router,
             new Broadcaster(localGroup, _views, _node),

@@ -3,34 +3,25 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon;
 
-/// <summary>The position of a cluster-wide key scan: a member, and a position within that member's keys.</summary>
+/// <summary>The position of a cluster-wide key scan.</summary>
 /// <remarks>
-/// The <c>default</c> value starts a scan, and in <see cref="ScanPage.Next"/> it marks the end. Members are scanned in
-/// name order, so a cursor remains valid when members join or leave. A member that has left is skipped, and the keys
-/// of a member that is down are listed from its fallback nodes.
+/// The <c>default</c> value starts a scan, and in <see cref="ScanPage.Next"/> it marks the end. A cursor is valid on
+/// every node and does not expire. After members have joined, left or restarted, the scan can repeat keys.
 /// </remarks>
 [StructLayout(LayoutKind.Auto)]
 public readonly record struct ScanCursor
 {
-    internal ScanCursor(string member, ulong position)
+    internal ScanCursor(uint passId, ulong position)
     {
-        Member = member;
+        PassId = passId;
         Position = position;
     }
 
-    /// <summary>The name of the member to scan next, or null to start with the first member.</summary>
-    internal string? Member { get; }
+    /// <summary>Identifies the slots that remain to be scanned, and the process that is listing its keys.</summary>
+    internal uint PassId { get; }
 
-    /// <summary>
-    /// An opaque position within the keys of <see cref="Member"/>, or 0 to start with that member's first key.
-    /// </summary>
+    /// <summary>An opaque position in the store of the member that is listing its keys, or 0 at its start.</summary>
     internal ulong Position { get; }
-
-    /// <summary>
-    /// The name of the member that lists keys in place of <see cref="Member"/>, which is down, or null. If it is set,
-    /// <see cref="Position"/> refers to the keys of this fallback node.
-    /// </summary>
-    internal string? FallbackNode { get; init; }
 
     /// <summary>Parses a cursor from the text that <see cref="ToString"/> produces.</summary>
     /// <param name="text">The text of a cursor. <c>0</c> stands for <c>default</c>.</param>
@@ -41,34 +32,14 @@ public readonly record struct ScanCursor
         cursor = default;
         if (text is null or "0") return text is not null;
 
-        // The text is "position.member" or "position-length.memberfallback", where length is that of the member's
-        // name. Both numbers are hexadecimal. No character could separate the names, because a name may contain any.
-        if (text.Split('.', 2) is not [string numbers, string name]) return false;
-        string[] fields = numbers.Split('-', 2);
-        if (!TryParseHex(fields[0], out ulong position)) return false;
+        if (text.Split('.', 2) is not [string passText, string positionText]) return false;
+        if (!uint.TryParse(passText, NumberStyles.AllowHexSpecifier, null, out uint passId)) return false;
+        if (!ulong.TryParse(positionText, NumberStyles.AllowHexSpecifier, null, out ulong position)) return false;
 
-        string? fallbackNode = null;
-        if (fields is [_, string lengthText])
-        {
-            if (!TryParseHex(lengthText, out ulong length) || length > (ulong)name.Length) return false;
-            fallbackNode = name[(int)length..];
-            name = name[..(int)length];
-            if (!Pinyon.Member.IsValidName(fallbackNode)) return false;
-        }
-
-        if (!Pinyon.Member.IsValidName(name)) return false;
-        cursor = new(name, position) { FallbackNode = fallbackNode };
+        cursor = new ScanCursor(passId, position);
         return true;
     }
 
     /// <summary>Formats the cursor as text that a client can send back to continue the scan.</summary>
-    public override string ToString() => this switch
-    {
-        { Member: null } => "0",
-        { FallbackNode: null } => $"{Position:x}.{Member}",
-        _ => $"{Position:x}-{Member.Length:x}.{Member}{FallbackNode}",
-    };
-
-    private static bool TryParseHex(string text, out ulong number) =>
-        ulong.TryParse(text, NumberStyles.AllowHexSpecifier, null, out number);
+    public override string ToString() => this == default ? "0" : $"{PassId:x}.{Position:x}";
 }

@@ -63,14 +63,15 @@ public sealed class CliProcessTests : IDisposable
             response.EnsureSuccessStatusCode();
         }
 
-        // The last node's keys move to members that the scan visits before it.
+        // The dump can have a key twice, so count its keys by loading it into the emptied cluster.
         string output = await RunAsync(cluster.Nodes[0], $"""
             pinyon dump cache.dump --json 2>errors &
             until [[ -n $(find . -name 'cache.dump*' -size +0) ]]; do sleep 0.01; done
             kill {cluster.Nodes[2].Process.Id}; wait $!
+            pinyon invalidate --all --yes; pinyon load cache.dump 2>errors
             """);
 
-        output.ShouldContain($"\"entries\":{Keys},");
+        output.ShouldContain("Loaded 30,000 entries.");
         output.ShouldContain("\"complete\":true");
     }
 

@@ -131,7 +131,7 @@ public sealed class EntryTypeTests
         ulong cursor = 0;
         do
         {
-            (List<ReadOnlyMemory<byte>> page, cursor) =
+            (List<ReadOnlyMemory<byte>> page, cursor, _) =
                 await group.Lister.ListAsync(cursor, count: 1000, pattern: default, type, CancellationToken.None);
             keys.AddRange(page.Select(key => new CacheKey(key)));
         }

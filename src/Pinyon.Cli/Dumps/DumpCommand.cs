@@ -29,20 +29,12 @@ internal sealed class DumpCommand : CliCommand
 
         // Unless the dump went to a file, it may occupy standard output.
         PrintSummary(context, summary, usesOutput: destination.IsFile);
-        if (summary.Complete is null)
-        {
-            terminal.Warn(
-                "If a node joined, left or failed during the dump, keys can be missing.",
-                "With an admin token for all groups, the command detects that.");
-        }
-        else if (summary.Complete is false)
-        {
-            terminal.Warn(
-                "Keys can be missing, because a member was down, joined or left during the dump.",
-                "Dump again when 'pinyon members' shows no unreachable member and no migration.");
-        }
+        if (summary.Complete) return ExitCode.Success;
 
-        return summary.Complete is false ? ExitCode.ProblemsFound : ExitCode.Success;
+        terminal.Warn(
+            "Keys can be missing, because a member was down during the dump.",
+            "Dump again when 'pinyon members' shows no unreachable member.");
+        return ExitCode.ProblemsFound;
     }
 
     private static async Task<IReadOnlyList<GroupInfo>> GetGroupsAsync(

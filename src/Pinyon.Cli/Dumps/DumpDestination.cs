@@ -23,7 +23,7 @@ internal sealed class DumpDestination : IDisposable
         _hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, _ => DeleteTemporaryFile());
     }
 
-    /// <summary>Whether the destination is a regular file. Only such a file can be written a second time.</summary>
+    /// <summary>Whether the destination is a regular file.</summary>
     public bool IsFile => _finalPath is not null;
 
     /// <summary>Opens a path, or standard output for "-".</summary>
@@ -60,12 +60,8 @@ internal sealed class DumpDestination : IDisposable
         }
     }
 
-    /// <summary>Discards an earlier attempt, and returns a buffered stream. Flush it, but do not close it.</summary>
-    public Stream Begin()
-    {
-        if (IsFile) _stream.SetLength(0);
-        return new BufferedStream(_stream, DumpFormat.BufferBytes);
-    }
+    /// <summary>Returns a buffered stream. Flush it, but do not close it.</summary>
+    public Stream Begin() => new BufferedStream(_stream, DumpFormat.BufferBytes);
 
     /// <summary>Writes a regular file to disk, and gives it its final name.</summary>
     public void Commit()

@@ -5,8 +5,5 @@ namespace Pinyon.Cli.Dumps;
 /// <param name="Entries">The number of entries in the dump.</param>
 /// <param name="Bytes">The size of the dump.</param>
 /// <param name="Changed">The number of large values that were left out, because they changed or were removed.</param>
-/// <param name="Complete">
-/// False if a member was down or slots moved during the dump, and null if the token could not check for moved slots.
-/// </param>
-internal sealed record DumpSummary(
-    IReadOnlyList<string> Groups, long Entries, long Bytes, long Changed, bool? Complete);
+/// <param name="Complete">False if a member was down during the dump.</param>
+internal sealed record DumpSummary(IReadOnlyList<string> Groups, long Entries, long Bytes, long Changed, bool Complete);

@@ -3,8 +3,8 @@ using Pinyon.Messages;
 namespace Pinyon.Peering.Codecs;
 
 /// <summary>
-/// Wire format: cursor u64 | count u32 | mode u8 | data type u8 | pattern length u16 | pattern | has fallback slots u8
-/// | the bitmap of those slots, if any.
+/// Wire format: cursor u64 | count u32 | mode u8 | data type u8 | pattern length u16 | pattern | ownership hash u64
+/// | slots.
 /// </summary>
 internal sealed class ScanCodec : DetailCodec<PeerScan>
 {
@@ -31,7 +31,8 @@ internal sealed class ScanCodec : DetailCodec<PeerScan>
         {
             ReturnsEntries = mode is Mode.Entries,
             Type = type == AnyType ? null : (EntryType)type,
-            FallbackSlots = message.ReadBoolean() ? message.ReadSlots() : null,
+            OwnershipHash = message.ReadUInt64(),
+            Slots = message.ReadSlots(),
         };
     }
 
@@ -49,7 +50,7 @@ internal sealed class ScanCodec : DetailCodec<PeerScan>
         message.Write((byte?)detail.Type ?? AnyType);
         message.Write((ushort)detail.Pattern.Length);
         message.Write(detail.Pattern.Span);
-        message.Write(detail.FallbackSlots is not null);
-        if (detail.FallbackSlots is { } slots) message.Write(slots);
+        message.Write(detail.OwnershipHash);
+        message.Write(detail.Slots);
     }
 }

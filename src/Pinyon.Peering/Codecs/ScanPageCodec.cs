@@ -1,10 +1,12 @@
 using Pinyon.Messages;
+using Pinyon.Routing;
 
 namespace Pinyon.Peering.Codecs;
 
 /// <summary>
 /// Wire format: next cursor u64 | count i64 | is from fallback u8 | number of keys u32 | for each key: length u16 | key
-/// | number of entries u32 | entries (see <see cref="ScanEntryCodec"/>).
+/// | number of entries u32 | entries (see <see cref="ScanEntryCodec"/>) | ownership hash u64 | has skipped slots u8
+/// | those slots, if any.
 /// </summary>
 internal sealed class ScanPageCodec : DetailCodec<PeerScanPage>
 {
@@ -34,7 +36,13 @@ internal sealed class ScanPageCodec : DetailCodec<PeerScanPage>
         }
 
         if (error is not ProtocolError.None) return null;
-        return new PeerScanPage(nextCursor, count, keys) { Entries = entries, IsFromFallback = isFromFallback };
+        return new PeerScanPage(nextCursor, count, keys)
+        {
+            Entries = entries,
+            IsFromFallback = isFromFallback,
+            OwnershipHash = message.ReadUInt64(),
+            SkippedSlots = message.ReadBoolean() ? message.ReadSlots() : SlotSet.Empty,
+        };
     }
 
     protected override void Write(PeerScanPage detail, ref MessageWriter message)
@@ -51,5 +59,8 @@ internal sealed class ScanPageCodec : DetailCodec<PeerScanPage>
 
         message.Write((uint)detail.Entries.Count);
         foreach (PeerScanEntry entry in detail.Entries) ScanEntryCodec.Write(entry, ref message);
+        message.Write(detail.OwnershipHash);
+        message.Write(!detail.SkippedSlots.IsEmpty);
+        if (!detail.SkippedSlots.IsEmpty) message.Write(detail.SkippedSlots);
     }
 }

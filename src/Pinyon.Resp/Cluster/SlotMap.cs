@@ -52,16 +52,18 @@ internal sealed class SlotMap
         return _candidates[slot * _candidates.Length / KeySlot.Count];
     }
 
-    /// <summary>Returns whether the slot of a key is announced at this node.</summary>
-    public bool IsAnnouncedHere(ReadOnlySpan<byte> key) =>
-        ReferenceEquals(GetNode(KeySlot.Of(key, useHashTags: true)), Self);
+    /// <summary>Returns whether a slot is announced at this node.</summary>
+    public bool IsAnnouncedHere(int slot) => ReferenceEquals(GetNode(slot), Self);
 
     /// <summary>
-    /// Returns whether this node's DBSIZE includes a member's keys. The first node counts the keys of the members that
-    /// clients cannot use, so that the sum over all nodes is the size of the database.
+    /// Returns whether this node's SCAN and KEYS include a key. A leaving node still lists its assigned slots, because
+    /// the client may already have scanned the nodes at which those slots are announced now.
     /// </summary>
-    public bool CountsKeysOf(Member member) =>
-        (Array.Find(_candidates, node => node.Name == member.Name) ?? _candidates[0]) == Self;
+    public bool ListsKey(ReadOnlySpan<byte> key)
+    {
+        int slot = KeySlot.Of(key, useHashTags: true);
+        return IsAnnouncedHere(slot) || _slots.Members.Members[_slots.OwnerOf(slot)].Name == Self.Name;
+    }
 
     /// <summary>Returns all slots in ascending order. A member's slots are scattered over many ranges.</summary>
     public List<SlotRange> GetRanges()

@@ -2,6 +2,7 @@ using Pinyon.Groups;
 using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
+using Pinyon.Routing;
 using static Pinyon.Resp.Connections.CommandFlags;
 
 namespace Pinyon.Resp.Commands;
@@ -25,7 +26,8 @@ internal static class FlushCommands
         // A cluster-aware client adds up the counts of all nodes.
         SlotMap? map = session.IsClusterMode ? await ClusterCommands.GetMapAsync(session) : null;
         CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
-        reply.WriteInteger(await group.CountAtAsync(member => map?.CountsKeysOf(member) ?? true, session.Closed));
+        SlotSet slots = map is null ? SlotSet.All : SlotSet.All.Where(map.IsAnnouncedHere);
+        reply.WriteInteger(await group.CountInSlotsAsync(slots, session.Closed));
     }
 
     private static ValueTask FlushAsync(RespSession session, StoredCommand command, RespWriter reply) =>

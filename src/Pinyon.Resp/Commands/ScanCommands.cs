@@ -36,8 +36,8 @@ internal static class ScanCommands
             return;
         }
 
-        (List<ReadOnlyMemory<byte>> keys, ulong next) = options.HasUnknownType
-            ? ([], 0)
+        (List<ReadOnlyMemory<byte>> keys, ulong next, _) = options.HasUnknownType
+            ? ([], 0, false)
             : await ListAsync(session, cursor, options);
         reply.WriteArrayHeader(2);
         reply.WriteBulkString((long)next);
@@ -58,18 +58,29 @@ internal static class ScanCommands
         using var collected = new RespWriter(reply.Protocol, session.Server.Buffers);
         int count = 0;
         ulong cursor = 0;
-        do
+        while (true)
         {
-            (List<ReadOnlyMemory<byte>> keys, cursor) =
+            (List<ReadOnlyMemory<byte>> keys, cursor, bool repeatsKeys) =
                 await ListAsync(session, cursor, new ScanOptions(ScanOptions.MaxCount, command[1]));
+            if (repeatsKeys)
+            {
+                // Slots have moved. Start again, because KEYS must not return a key twice.
+                collected.Truncate(0);
+                count = 0;
+                cursor = 0;
+                continue;
+            }
+
             foreach (ReadOnlyMemory<byte> key in keys) collected.WriteBulkString(key.Span);
             count += keys.Count;
-            if (collected.Length <= maxBytes) continue;
+            if (collected.Length > maxBytes)
+            {
+                reply.WriteError($"ERR the keys that match exceed the limit of {maxBytes} bytes for KEYS. Use SCAN.");
+                return;
+            }
 
-            reply.WriteError($"ERR the keys that match exceed the limit of {maxBytes} bytes for KEYS. Use SCAN.");
-            return;
+            if (cursor == 0) break;
         }
-        while (cursor != 0);
 
         reply.WriteArrayHeader(count);
         reply.WriteRaw(collected.WrittenSpan);
@@ -81,12 +92,12 @@ internal static class ScanCommands
         else reply.WriteNull();
     }
 
-    private static async Task<(List<ReadOnlyMemory<byte>> Keys, ulong Next)> ListAsync(
+    private static async Task<(List<ReadOnlyMemory<byte>> Keys, ulong Next, bool RepeatsKeys)> ListAsync(
         RespSession session, ulong cursor, ScanOptions options)
     {
         await session.Memory.ReserveKeysAsync(options.Count / ListedKeysPerRoutedKey);
         var pattern = new KeyPattern(options.Pattern.GetValueOrDefault());
-        (List<ReadOnlyMemory<byte>> keys, ulong next) =
+        (List<ReadOnlyMemory<byte>> keys, ulong next, bool repeatsKeys) =
             await GetLister(session).ListAsync(cursor, options.Count, pattern, options.Type, session.Closed);
 
         // In Redis, an empty pattern matches only the empty key, and the only other pattern that matches it is "*".
@@ -95,9 +106,9 @@ internal static class ScanCommands
         {
             // A cluster-aware client lists the keys of every node, and would otherwise get each key several times.
             SlotMap map = await ClusterCommands.GetMapAsync(session);
-            keys.RemoveAll(key => !map.IsAnnouncedHere(key.Span));
+            keys.RemoveAll(key => !map.ListsKey(key.Span));
         }
 
-        return (keys, next);
+        return (keys, next, repeatsKeys);
     }
 }

@@ -65,8 +65,8 @@ internal enum PeerOperation : byte
     Touch,
 
     /// <summary>
-    /// Lists or counts one page of the keys that the receiver owns. The single item has a <see cref="PeerScan"/> and no
-    /// key. The result is never <see cref="PeerStatus.Moved"/>.
+    /// Lists or counts one page of the keys that the receiver serves. The single item has a <see cref="PeerScan"/>, and
+    /// a key that only routes the request to the owner of its slot.
     /// </summary>
     Scan,
 

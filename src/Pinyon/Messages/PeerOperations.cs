@@ -71,11 +71,10 @@ internal static class PeerOperations
             MaxItems = 1,
         },
         new(PeerOperation.Touch, Reads | ForOwner, [Found, NotFound]),
-        new(PeerOperation.Scan, LargeReplies, [Found, Busy])
+        new(PeerOperation.Scan, ForOwner | LargeReplies, [Found, Busy, RejectedByFallback])
         {
             Detail = typeof(PeerScan),
             MaxItems = 1,
-            MaxKeyLength = 0,
         },
         new(PeerOperation.ExchangeSlotStatus, Urgent, [Found, Busy])
         {
@@ -191,8 +190,11 @@ internal static class PeerOperations
         operation.GetDefinition().Detail == typeof(PeerTransaction);
 
     /// <summary>Returns whether the operation reads or changes the receiver's storage of the request's group.</summary>
-    public static bool NeedsStorage(this PeerOperation operation) =>
-        operation.Has(ForOwner | Writes) || operation is PeerOperation.Scan;
+    public static bool NeedsStorage(this PeerOperation operation) => operation.Has(ForOwner | Writes);
+
+    /// <summary>Returns whether a fallback node runs the operation only after it has taken the slot over.</summary>
+    public static bool NeedsTakeover(this PeerOperation operation) =>
+        operation.GetDefinition().CanReturn(RejectedByFallback);
 
     /// <summary>
     /// Returns whether the outcome of a write depends on the existing entry, as it does for updates and conditional

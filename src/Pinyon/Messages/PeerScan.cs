@@ -20,9 +20,12 @@ internal sealed record PeerScan(
     /// <summary>The data type that entries must have, or null to match all types.</summary>
     public EntryType? Type { get; init; }
 
+    /// <summary>The slots to scan, as far as the receiver serves them.</summary>
+    public SlotSet Slots { get; init; } = SlotSet.All;
+
     /// <summary>
-    /// The slots of an unreachable owner to scan, or null to scan the slots that the receiver owns. Slots that the
-    /// receiver has taken over from that owner are left out, because the scan of its own slots lists them.
+    /// The <see cref="PeerScanPage.OwnershipHash"/> of the previous page, or 0 if there is none. A receiver whose hash
+    /// differs from the previous page's ignores <see cref="Cursor"/>, and returns its first page.
     /// </summary>
-    public SlotSet? FallbackSlots { get; init; }
+    public ulong OwnershipHash { get; init; }
 }

@@ -1,3 +1,5 @@
+using Pinyon.Routing;
+
 namespace Pinyon.Messages;
 
 /// <summary>One page of the result of scanning a member's keys.</summary>
@@ -7,6 +9,12 @@ namespace Pinyon.Messages;
 internal sealed record PeerScanPage(ulong NextCursor, long Count, IReadOnlyList<ReadOnlyMemory<byte>> Keys)
     : PeerDetail
 {
+    /// <summary>A hash of the member's name, its run ID and the slots that it has scanned. It is never 0.</summary>
+    public ulong OwnershipHash { get; init; }
+
+    /// <summary>The requested slots that the member does not serve.</summary>
+    public SlotSet SkippedSlots { get; init; } = SlotSet.Empty;
+
     /// <summary>Whether the page covers slots of which the member may lack entries, as it is not their owner.</summary>
     public bool IsFromFallback { get; init; }
 

@@ -110,7 +110,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         var times =
             new ExpirationPolicy(options, GroupStoreFactory.GetJitterSeed(views.Current.Self.Name, options.Name));
         Expiration = times;
-        KeyScanner = new LocalKeyScanner(_store, _reader, writer, node.EntryTime);
+        Scans = new ScanHandler(new LocalKeyScanner(_store, _reader, writer, node.EntryTime), views, node);
         FlightTable? flights = options.HasLoader ? new FlightTable(KeyLocks.Stripes) : null;
         if (flights is not null)
         {
@@ -238,7 +238,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     public SlotScanner SlotScanner { get; }
 
     /// <summary>Lists and counts the keys that this node owns in the group.</summary>
-    public LocalKeyScanner KeyScanner { get; }
+    public ScanHandler Scans { get; }
 
     /// <summary>Whether the group has a loader for missing keys.</summary>
     public bool HasLoader => _readThrough is not null;

@@ -1,4 +1,3 @@
-using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Routing;
@@ -7,11 +6,10 @@ using Pinyon.Timing;
 
 namespace Pinyon.Operations;
 
-/// <summary>Lists, counts and exports the entries of a group that this node owns, one page at a time.</summary>
+/// <summary>Lists, counts and exports a group's local entries in a set of slots, one page at a time.</summary>
 /// <remarks>
 /// An entry that exists during the whole scan is visited at least once. The scan skips invalidated and stale entries,
-/// cached "not found" results, and entries that this node stores for other owners, unless it is asked for their slots.
-/// An export also skips the entries that are not strings.
+/// and cached "not found" results.
 /// </remarks>
 internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, EntryWriter writer, MonotonicTime time)
 {
@@ -33,25 +31,12 @@ internal sealed class LocalKeyScanner(EntryStore store, EntryReader reader, Entr
     /// <summary>
     /// Scans the next page of local entries, and returns the matching keys, entries or count, and the next position.
     /// </summary>
-    /// <param name="view">The cluster view that decides which keys this node owns.</param>
-    /// <param name="scan">The start position, the number of entries to examine, and the key pattern.</param>
-    public PeerScanPage ScanNextPage(ClusterView view, PeerScan scan)
-    {
-        // The slots of a failed owner are listed only on request, because this node can take them over during a scan.
-        SlotSet ownSlots = view.ServedSlots - view.FallbackSlots;
-        if (scan.FallbackSlots is null) return ScanSlots(ownSlots, scan);
-
-        SlotSet slots = scan.FallbackSlots - ownSlots;
-        return slots.IsEmpty
-            ? new PeerScanPage(NextCursor: 0, Count: 0, Keys: [])
-            : ScanSlots(slots, scan) with { IsFromFallback = true };
-    }
-
-    private PeerScanPage ScanSlots(SlotSet slots, PeerScan scan)
+    /// <param name="scan">The slots, the start position, the number of entries to examine, and the key pattern.</param>
+    public PeerScanPage ScanNextPage(PeerScan scan)
     {
         int maxEntries = Math.Min(scan.Count, scan.CountOnly ? MaxCountedPerPage : MaxListedPerPage);
         bool isBounded = !scan.CountOnly || !scan.Pattern.IsEmpty;
-        var collector = new PageCollector(reader, slots, scan, hasNoLoader: !writer.HasLoadedEntries);
+        var collector = new PageCollector(reader, scan.Slots, scan, hasNoLoader: !writer.HasLoadedEntries);
         ulong position = scan.Cursor;
         do
         {

@@ -9,7 +9,7 @@ namespace Pinyon.Requests;
 internal static class FailureMapper
 {
     private const string FallbackRefusedMessage =
-        "The key's owner is unreachable, and no fallback node can accept this write.";
+        "The key's owner is unreachable, and no fallback node can accept this request.";
 
     /// <summary>
     /// Converts a transport error into the exception for one item. A conditional write or an update that may have been
@@ -25,9 +25,12 @@ internal static class FailureMapper
 
         // Report a timeout instead of "busy" if it was a write's reply that could not be received. "Busy" promises the
         // caller that the write was not applied, but this write reached the member and may have been applied.
-        if (exception is { IsReplyFailure: true, Failure: PeerFailure.Busy } && operation.IsWrite())
+        bool lacksReply = exception is { IsReplyFailure: true, Failure: PeerFailure.Busy }
+            or { WasNeverSent: false, Failure: PeerFailure.TimedOut };
+        if (lacksReply && operation.IsWrite())
         {
-            return new CacheException(CacheFailure.TimedOut, exception.Message, exception);
+            string message = $"The write may have been applied: {exception.Message}";
+            return new CacheException(CacheFailure.TimedOut, message, exception);
         }
 
         return ToException(exception);

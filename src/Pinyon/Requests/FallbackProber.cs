@@ -35,8 +35,8 @@ internal static class FallbackProber
 
         var probes = GetPredecessors(view, slots).ToDictionary(
             static fallback => fallback.Key,
-            fallback => call.Operation.IsWrite()
-                ? PrepareForWritesAsync(fallback.Key, fallback.Value, node)
+            fallback => call.Operation.NeedsTakeover()
+                ? PrepareTakeoverAsync(fallback.Key, fallback.Value, node)
                 : fallback.Key.ProbeAsync());
         await Task.WhenAll(slots.Select(WaitForFirstResponsiveAsync))
             .CompletesWithinAsync(call.Deadline.Remaining, node.TimeProvider, cancellationToken);
@@ -72,7 +72,7 @@ internal static class FallbackProber
     }
 
     // Pings a fallback node, and asks it to ping its predecessors. Returns whether the fallback node is reachable.
-    private static async Task<bool> PrepareForWritesAsync(
+    private static async Task<bool> PrepareTakeoverAsync(
         MemberLink fallback, HashSet<MemberLink> predecessors, NodeContext node)
     {
         Task<bool> ping = fallback.ProbeAsync();

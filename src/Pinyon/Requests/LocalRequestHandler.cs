@@ -38,6 +38,7 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher v
             PeerOperation.Load or PeerOperation.Get => await ReadAsync(call, items, cancellationToken),
             PeerOperation.Touch => [.. items.Select(item => localGroup.Touch(item.Key))],
             PeerOperation.Explain => [.. items.Select(item => localGroup.Explain(item.Key))],
+            PeerOperation.Scan => [await ScanAsync(request)],
             _ when call.Operation.IsTransaction() => await localGroup.Transactions.RunAsync(request),
             _ when call.Operation.IsLoadLeaseOperation() =>
                 await localGroup.LoadLeases.HandleAsync(request, cancellationToken),
@@ -72,6 +73,13 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher v
         }
 
         return moved;
+    }
+
+    private async ValueTask<PeerResult> ScanAsync(PeerRequest request)
+    {
+        // Yield before each page, so that a long scan of local keys does not monopolize the thread.
+        await Task.Yield();
+        return await localGroup.Scans.HandleAsync(request);
     }
 
     private async ValueTask<PeerResult[]> ReadAsync(

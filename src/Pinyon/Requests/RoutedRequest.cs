@@ -1,3 +1,4 @@
+using System.Collections.Immutable;
 using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
@@ -28,7 +29,7 @@ internal sealed record RoutedRequest(
 
     private readonly ClusterView _initialView = View;
     private HashSet<Member>? _unknownMembers;
-    private HashSet<Member>? _unreachableMembers;
+    private ImmutableHashSet<Member> _unreachableMembers = [];
     private long _writesExpireAt;
 
     /// <summary>The shared list of item indexes for a request that has a single item.</summary>
@@ -209,9 +210,14 @@ internal sealed record RoutedRequest(
         FirstErrors[index] ??= Outcomes[index].Error;
     }
 
+    /// <summary>Records a transport error. The batches of one request can call this method concurrently.</summary>
     public void RecordFailure(IReadOnlyList<int> indexes, RequestTarget target, PeerException exception)
     {
-        if (target.UnknownMember is { } unknownMember) (_unreachableMembers ??= []).Add(unknownMember);
+        if (target.UnknownMember is { } unknownMember)
+        {
+            ImmutableInterlocked.Update(ref _unreachableMembers, members => members.Add(unknownMember));
+        }
+
         foreach (int index in indexes)
         {
             CacheException error = FailureMapper.ToException(exception, Operation, Items[index]);
@@ -226,7 +232,7 @@ internal sealed record RoutedRequest(
     /// <param name="currentView">The current cluster view, which may have changed since the request started.</param>
     public List<Batch<RequestTarget>> CreateRedirectBatches(ClusterView currentView)
     {
-        bool isRead = Operation.IsRead() || Operation.IsLoadLeaseOperation();
+        bool isRead = !Operation.IsWrite();
         if (!Array.Exists(
             Outcomes,
             outcome => outcome.Result.Status is PeerStatus.Moved || outcome.IsRedirectTargetUnreachable(isRead)))
@@ -237,13 +243,13 @@ internal sealed record RoutedRequest(
         View = currentView;
         // Check whether this request has already reached a member outside this node's member list. If so, redirects to
         // further unknown members are not followed.
-        bool hasReachedUnknownMember = _unknownMembers?.Count > (_unreachableMembers?.Count ?? 0);
+        bool hasReachedUnknownMember = _unknownMembers?.Count > _unreachableMembers.Count;
         return CreateBatches(index =>
         {
             ItemOutcome outcome = Outcomes[index];
             if (outcome.IsRedirectTargetUnreachable(isRead)) SaveFirstError(index);
             else if (outcome is not { Error: null, Result: { Status: PeerStatus.Moved, Owner: not null } }) return null;
-            return outcome.Result.Owner is { } owner && _unreachableMembers?.Contains(owner) != true
+            return outcome.Result.Owner is { } owner && !_unreachableMembers.Contains(owner)
                 ? GetTarget(owner, hasReachedUnknownMember)?.WithFallbackRank(outcome.Result)
                 : GetTarget(index).AsRedirected();
         });

@@ -53,6 +53,19 @@ internal static class Crc16
         return (ushort)crc;
     }
 
+    /// <summary>Returns the two bytes whose CRC is <paramref name="crc"/>, by undoing its 16 division steps.</summary>
+    public static byte[] Invert(ushort crc)
+    {
+        int message = crc;
+        for (int bit = 0; bit < 16; bit++)
+        {
+            if ((message & 1) != 0) message ^= (1 << 16) | Polynomial;
+            message >>= 1;
+        }
+
+        return [(byte)(message >> 8), (byte)message];
+    }
+
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private static int Append(ReadOnlySpan<ushort> tables, int crc, byte b) =>
         ((crc << 8) & 0xFFFF) ^ tables[(crc >> 8) ^ b];

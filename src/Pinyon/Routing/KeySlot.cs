@@ -14,6 +14,9 @@ internal static class KeySlot
     public static int Of(ReadOnlySpan<byte> key, bool useHashTags) =>
         Crc16.Compute(useHashTags ? GetHashTagOrKey(key) : key) & (Count - 1);
 
+    /// <summary>Returns a key that has the given slot, with or without hash tags.</summary>
+    public static byte[] CreateKey(int slot) => Crc16.Invert((ushort)slot);
+
     private static ReadOnlySpan<byte> GetHashTagOrKey(ReadOnlySpan<byte> key)
     {
         int open = key.IndexOf((byte)'{');

@@ -438,6 +438,13 @@ internal static class LimitTable
         },
         new()
         {
+            Resource = "Slot sets that a node caches for scan cursors, of up to 4 KB each",
+            Bound = "{ScanPassCache.Capacity}",
+            WhenFull = "The oldest is dropped, and its cursor is resolved by asking the members",
+            Test = "ScanTests.PassCache_WhenFull_ForgetsTheOldestPass",
+        },
+        new()
+        {
             Resource = "One page of an entry scan",
             Bound = "{LocalKeyScanner.MaxListedPerPage} entries, {EntryScanPage.MaxBytes:bytes}",
             WhenFull = "The remaining entries are returned in the next page",

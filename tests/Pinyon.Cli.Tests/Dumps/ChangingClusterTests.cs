@@ -27,69 +27,16 @@ public sealed class ChangingClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Dump_DuringWhichASlotMoves_StartsOverAndHasEveryKeyOnce()
+    public async Task Dump_WhoseScanRepeatsKeys_LoadsEachKeyOnce()
     {
-        int scans = 0;
-        TestCli cli = CreateProxy((path, json) =>
+        TestCli cli = CreateProxy((_, json) =>
         {
-            if (path == "/v1/members") MigrationOf(json)["slotsMigrated"] = Math.Min(scans, 1);
-            if (json["entries"] is JsonArray entries && ++scans == 1) entries.RemoveAt(0);
+            if (json["entries"] is JsonArray entries) entries.Add(entries[0]!.DeepClone());
         });
-
-        (await cli.RunAsync("dump", DumpFile)).ShouldSucceed().ShouldStartWith("Dumped 2 entries");
-
-        (await _direct.RunAsync("load", DumpFile)).Output.ShouldEndWith(" and 2 existing.\n");
-    }
-
-    [Theory]
-    [InlineData(false, 3)]
-    [InlineData(true, 1)]
-    public async Task Dump_WhileSlotsKeepMoving_Warns(bool usesPipe, int attempts)
-    {
-        int scans = 0;
-        TestCli cli = CreateProxy((path, json) =>
-        {
-            if (path == "/v1/members") MigrationOf(json)["slotsMigrated"] = scans;
-            if (json["entries"] is JsonArray) scans++;
-        });
-
-        CliResult result = await cli.RunAsync("dump", usesPipe ? "-" : DumpFile);
-
-        result.ExitCode.ShouldBe(ExitCode.ProblemsFound);
-        result.Error.ShouldContain("Keys can be missing");
-        scans.ShouldBe(attempts);
-    }
-
-    [Theory]
-    [InlineData(true)]
-    [InlineData(false)]
-    public async Task Dump_DuringAJoinOrLeave_WaitsForItsEnd(bool isJoin)
-    {
-        List<string> requests = [];
-        TestCli cli = CreateProxy((path, json) =>
-        {
-            requests.Add(path.Split('/')[^1]);
-            if (requests is not [_, "members"]) return;
-            MigrationOf(json)["slotsImporting"] = isJoin ? 1 : 0;
-            json["members"]![0]!["state"] = isJoin ? "alive" : "leaving";
-        });
-
-        Task<CliResult> run = cli.RunAsync("dump", DumpFile);
-        await _time.PassAsync(1);
-
-        (await run).ShouldSucceed();
-        requests.ShouldBe(["groups", "members", "members", "entries", "members"]);
-    }
-
-    [Fact]
-    public async Task Dump_WhileSlotsWaitForAStoppedMemberToReturn_DoesNotWait()
-    {
-        TestCli cli = CreateProxy((path, json) =>
-        {
-            if (path == "/v1/members") MigrationOf(json)["slotsMigrating"] = 1;
-        });
-
         (await cli.RunAsync("dump", DumpFile)).ShouldSucceed();
+        await _direct.RunAsync("invalidate", "--all", "--yes");
+
+        (await _direct.RunAsync("load", DumpFile)).ShouldSucceed().ShouldStartWith("Loaded 2 entries.");
     }
 
     [Fact]
@@ -108,7 +55,7 @@ public sealed class ChangingClusterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Dump_WithATokenThatCannotListMembers_SaysThatItCouldNotCheck()
+    public async Task Dump_WithATokenThatCannotListMembers_IsComplete()
     {
         var cli = new TestCli((request, token) => request.RequestUri!.AbsolutePath == "/v1/members"
             ? Task.FromResult(TestCli.Problem(403, "permission_denied"))
@@ -116,8 +63,7 @@ public sealed class ChangingClusterTests : IAsyncLifetime
 
         CliResult result = await cli.RunAsync("dump", DumpFile, "--json");
 
-        result.ShouldSucceed().ShouldContain("\"complete\":null");
-        result.Error.ShouldContain("keys can be missing");
+        result.ShouldSucceed().ShouldContain("\"complete\":true");
     }
 
     [Fact]
@@ -178,8 +124,6 @@ public sealed class ChangingClusterTests : IAsyncLifetime
 
         (await run).ShouldSucceed().ShouldStartWith("Loaded 1 entry.");
     }
-
-    private static JsonNode MigrationOf(JsonNode cluster) => cluster["members"]![0]!["report"]!["migration"]!;
 
     /// <summary>Returns a command whose responses pass through <paramref name="alter"/> with their paths.</summary>
     private TestCli CreateProxy(Action<string, JsonNode> alter) => new(async (request, token) =>

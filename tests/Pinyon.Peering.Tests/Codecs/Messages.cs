@@ -185,8 +185,8 @@ internal static class Messages
         InvalidationRound round => $"{round} {string.Join(',', round.Announcement?.Members ?? [])}",
         NameList names => HexOf(names.Encoded),
         WatchLeaseRenewal renewal => ListsOf(renewal.Prefixes),
-        PeerScan scan => $"{scan.Type} {HexOf(scan.FallbackSlots?.AsBytes().ToArray())}",
-        PeerScanPage page => $"{page.IsFromFallback}",
+        PeerScan scan => $"{scan.Type} {scan.OwnershipHash} {TextOf(scan.Slots)}",
+        PeerScanPage page => $"{page.IsFromFallback} {page.OwnershipHash} {TextOf(page.SkippedSlots)}",
         ForgottenRemovals removals => TextOf(removals.Slots),
         SlotStatusMessage message =>
             $"{message.Sender.RunId} {string.Join(',', SetsOf(message.Status).Select(TextOf))} "
@@ -263,7 +263,8 @@ internal static class Messages
         var scan = new PeerScan(AnyNumber(random), random.Next(1, int.MaxValue), AnyBytes(random, 0, 512))
         {
             Type = IsYes(random) ? null : AnyOf<EntryType>(random),
-            FallbackSlots = IsYes(random) ? null : SlotSet.Of([random.Next(KeySlot.Count)]),
+            OwnershipHash = AnyNumber(random),
+            Slots = SlotSet.Of([random.Next(KeySlot.Count)]),
         };
         return IsYes(random) ? scan with { CountOnly = true } : scan with { ReturnsEntries = IsYes(random) };
     }
@@ -310,6 +311,8 @@ internal static class Messages
         new(AnyNumber(random), random.Next(), [.. AnyByteStrings(random, random.Next(9))])
         {
             IsFromFallback = IsYes(random),
+            OwnershipHash = AnyNumber(random),
+            SkippedSlots = IsYes(random) ? SlotSet.Empty : SlotSet.Of([random.Next(KeySlot.Count)]),
             Entries = [.. Enumerable.Range(0, random.Next(3)).Select(_ => AnyScanEntry(random))],
         };
 

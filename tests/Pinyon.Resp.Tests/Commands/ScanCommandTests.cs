@@ -17,7 +17,9 @@ public sealed class ScanCommandTests
             TestClient[] clients = [cluster.Connect(0), cluster.Connect(2)];
             await FillAsync(clients[0]);
             if (isNodeDown) cluster.Virtual.Partition(cluster.Virtual.Nodes[1]);
-            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(3));
+
+            // The count makes the nodes notice the failure. A scan during which slots move may repeat keys.
+            (await clients[0].RequestAsync("DBSIZE")).Integer.ShouldBe(Keys.Length);
 
             List<string> listed = [];
             long cursor = 0;
@@ -35,6 +37,53 @@ public sealed class ScanCommandTests
             listed.Order(StringComparer.Ordinal).ShouldBe(Keys.Order(StringComparer.Ordinal));
         },
         pinyon => pinyon.AddGroup(PinyonNodeOptions.DefaultGroup, group => group.ReplicaCount = 1));
+
+    [Theory]
+    [InlineData("SET {0} v", "SCAN")]
+    [InlineData("HSET moving {0} v", "HSCAN moving")]
+    [InlineData("SADD moving {0}", "SSCAN moving")]
+    [InlineData("ZADD moving 1 {0}", "ZSCAN moving")]
+    public void Scan_WhileNodesAreReplaced_ListsEverything(string add, string scan) => RespCluster.Run(
+        3,
+        async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            await client.PipelineAsync([.. Keys.Select(key => add.Replace("{0}", key, StringComparison.Ordinal))]);
+
+            List<string> listed = [];
+            string cursor = "0";
+            for (int page = 0; page == 0 || cursor != "0"; page++)
+            {
+                RespReply reply = await client.RequestAsync($"{scan} {cursor} COUNT 300");
+                cursor = reply.Items[0].Text;
+                listed.AddRange(reply.Items[1].Items.Select(item => item.Text));
+                if (page > 2) continue;
+
+                await cluster.Virtual.StopAsync(cluster.Virtual.GetOwner("moving"));
+                client = cluster.Connect(await cluster.AddAsync());
+            }
+
+            Keys.Except(listed).ShouldBeEmpty();
+        });
+
+    [Theory]
+    [InlineData("DBSIZE", false)]
+    [InlineData("KEYS *", false)]
+    [InlineData("GET {0}", false)]
+    [InlineData("HGETALL {0}", false)]
+    [InlineData("SET {0} v", true)]
+    public void Timeout_MentionsAWrite_OnlyForAWrite(string command, bool isWrite) => RespCluster.Run(
+        2,
+        async cluster =>
+        {
+            string key = cluster.KeyOwnedBy(1);
+            cluster.Virtual.Delay(cluster.Virtual.Nodes[1], TimeSpan.FromSeconds(2));
+
+            string reply = await cluster.Connect().CallAsync(command.Replace("{0}", key, StringComparison.Ordinal));
+
+            reply.ShouldStartWith("-ERR The command timed out.");
+            reply.Contains("may have been applied", StringComparison.Ordinal).ShouldBe(isWrite);
+        });
 
     [Fact]
     public void Scan_OfASmallDatabase_EndsAfterOneCall() => Transcript.ExpectEverywhere("""

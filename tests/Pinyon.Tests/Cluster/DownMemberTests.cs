@@ -92,21 +92,28 @@ public sealed class DownMemberTests
         });
 
     [Fact]
-    public void Count_WhoseFallbackNodeFailsToo_Fails() =>
-        ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
+    public void Count_WhoseFallbackNodeFailsToo_UsesTheNextOne() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 2), async cluster =>
         {
             await FillAsync(cluster);
             cluster.SetLinks("b", "ac", InProcessLinkState.Refused);
             cluster.Transport.BeforeDelivery = async (_, request) =>
             {
-                bool isForFallbackSlots = request.Items is [{ Scan.FallbackSlots: not null }];
-                if (!isForFallbackSlots) return;
+                if (request.Header.FallbackRank == 0) return;
                 cluster.SetLinks("c", "a", InProcessLinkState.Silent);
                 await cluster.PassAsync(60_000);
             };
 
-            CacheException error =
-                await Assert.ThrowsAsync<CacheException>(() => cluster.On('a').CountAsync(Cancellation).AsTask());
+            (await cluster.On('a').CountAsync()).ShouldBe(Keys.Length);
+        });
+
+    [Fact]
+    public void Scan_ByTheOnlyNodeThatCannotReachAnOwner_FailsInsteadOfMissingKeys() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
+        {
+            await cluster.CutOffAsync('a', "b");
+
+            CacheException error = await Assert.ThrowsAsync<CacheException>(() => ScanAsync(cluster.On('a'), default));
 
             error.Failure.ShouldBe(CacheFailure.OwnerUnreachable);
         });
@@ -117,10 +124,10 @@ public sealed class DownMemberTests
         {
             await FillAsync(cluster);
             ScanPage first = await cluster.On('b').ScanAsync(default, count: 1);
-            first.Next.Member.ShouldBe("a");
-            await cluster.StopAsync('a');
+            char owner = cluster['b'].GetOwner(first.Keys[0]).Name[0];
+            await cluster.StopAsync(owner);
 
-            List<string> rest = await ScanAsync(cluster.On('c'), first.Next);
+            List<string> rest = await ScanAsync(cluster.On("cab".First(name => name != owner)), first.Next);
 
             rest.Union(first.Keys.Select(key => key.ToString())).ShouldBe(Keys, ignoreOrder: true);
         });

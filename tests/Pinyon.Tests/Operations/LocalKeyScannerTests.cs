@@ -1,9 +1,6 @@
-using Pinyon.Cluster;
-using Pinyon.Cluster.Slots;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Operations;
-using Pinyon.Routing;
 using Pinyon.Store;
 using Pinyon.Testing.InProcess;
 using Pinyon.Timing;
@@ -33,11 +30,8 @@ public sealed class LocalKeyScannerTests : IDisposable
         time.Advance(TimeSpan.FromSeconds(1));
         var reader = new EntryReader(_store, new InvalidationWatermarks(bytes: 1 << 16), monotonic);
         var scan = new LocalKeyScanner(_store, reader, new EntryWriter(_store, monotonic), monotonic);
-        var table = new SlotTable(new([TestCluster.MemberNamed("a")]));
-        var states = new SlotStates(table.SlotsAtRank(0, rank: 0), Importing: SlotSet.Empty);
-        var view = new ClusterView(TestCluster.MemberNamed("a"), table, [null], [], states);
 
-        PeerScanPage page = scan.ScanNextPage(view, new PeerScan(0, Count, CountOnly: true));
+        PeerScanPage page = scan.ScanNextPage(new PeerScan(0, Count, CountOnly: true));
 
         page.Count.ShouldBeInRange(Count, Count + 95);
     }

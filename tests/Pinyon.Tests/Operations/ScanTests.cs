@@ -1,5 +1,7 @@
 using System.Text;
 using Pinyon.Messages;
+using Pinyon.Requests;
+using Pinyon.Routing;
 
 namespace Pinyon.Tests.Operations;
 
@@ -113,19 +115,31 @@ public sealed class ScanTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Cursor_OfAMemberThatHasLeft_GoesOnWithTheNext()
+    public async Task Cursor_ThatNoNodeKnows_StartsTheScanAgain()
     {
-        string[] keys = await FillAsync(100);
-        ScanCursor.TryParse("ffff.bb", out ScanCursor cursor).ShouldBeTrue();
+        await FillAsync(100);
+        ScanPage first = await On("a").ScanAsync(default, 1, cancellationToken: Cancellation);
 
-        ScanPage page = await On("a").ScanAsync(cursor, int.MaxValue, cancellationToken: Cancellation);
+        ScanPage page = await On("a").ScanAsync(new ScanCursor(1, 1UL << 63), 1, cancellationToken: Cancellation);
 
-        page.Keys.Select(key => key.ToString())
-            .ShouldBe(keys.Where(key => _cluster["a"].GetOwner(key).Name == "c"), ignoreOrder: true);
-        page.IsLast.ShouldBeTrue();
-        ScanCursor.TryParse("0.zzz", out ScanCursor last).ShouldBeTrue();
-        (await On("a").ScanAsync(last, 1, cancellationToken: Cancellation)).IsLast.ShouldBeTrue();
+        page.Keys.ShouldBe(first.Keys);
+        page.Next.ShouldBe(first.Next);
     }
+
+    [Fact]
+    public void PassCache_WhenFull_ForgetsTheOldestPass()
+    {
+        var cache = new ScanPassCache();
+
+        uint[] ids =
+            [.. Enumerable.Range(0, ScanPassCache.Capacity + 1).Select(i => cache.Add(new ScanPass(SlotSet.Of([i]))))];
+
+        ids.Where(id => cache.Find(id) is null).ShouldBe([ids[0]]);
+    }
+
+    [Fact]
+    public void RoutingKey_OfEachSlot_HasThatSlot() => SlotSet.All
+        .Where(slot => KeySlot.Of(KeySlot.CreateKey(slot), useHashTags: true) != slot).Count.ShouldBe(0);
 
     [Theory]
     [InlineData(null)]
@@ -135,10 +149,7 @@ public sealed class ScanTests : IAsyncDisposable
     [InlineData("xyz.a")]
     [InlineData("0.")]
     [InlineData("-1.a")]
-    [InlineData("0-0.ab")]
-    [InlineData("0-2.ab")]
-    [InlineData("0-ffffffff.ab")]
-    [InlineData("0-1-1.ab")]
+    [InlineData("1.2.3")]
     [InlineData("11112222333344445.a")]
     public void Cursor_FromInvalidText_IsRejected(string? text) => ScanCursor.TryParse(text, out _).ShouldBeFalse();
 
@@ -150,8 +161,15 @@ public sealed class ScanTests : IAsyncDisposable
     public async Task Scan_OfAMemberThatReturnsAnEarlierPosition_FailsWithInvalidReply(
         ulong position, ulong next, bool isGood)
     {
-        AnswerB(new PeerScanPage(next, 0, []));
-        ScanCursor.TryParse($"{position:x}.b", out ScanCursor cursor).ShouldBeTrue();
+        ulong returned = position;
+        AnswerB(() => new PeerScanPage(returned, 0, []));
+        ScanCursor cursor = default;
+        while (cursor.Position == 0)
+        {
+            cursor = (await On("a").ScanAsync(cursor, int.MaxValue, cancellationToken: Cancellation)).Next;
+        }
+
+        returned = next;
 
         Task<ScanPage> scan = On("a").ScanAsync(cursor, 1, cancellationToken: Cancellation).AsTask();
 
@@ -159,10 +177,12 @@ public sealed class ScanTests : IAsyncDisposable
         else (await Should.ThrowAsync<CacheException>(scan)).Failure.ShouldBe(CacheFailure.InvalidReply);
     }
 
-    [Fact]
-    public async Task Scan_AnsweredWithoutAPage_FailsWithInvalidReply()
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public async Task Scan_AnsweredWithoutAPageOrForNoSlot_FailsWithInvalidReply(bool hasPage)
     {
-        AnswerB(null);
+        AnswerB(() => hasPage ? new PeerScanPage(0, 0, []) { SkippedSlots = SlotSet.All } : null);
 
         (await Should.ThrowAsync<CacheException>(On("a").CountAsync(Cancellation).AsTask())).Failure
             .ShouldBe(CacheFailure.InvalidReply);
@@ -177,7 +197,8 @@ public sealed class ScanTests : IAsyncDisposable
     {
         await FillAsync(100);
         var header = new PeerHeader(_cluster["b"].RingChecksum, Clock: 0, IsRedirected: false, NotAfter: 0);
-        var item = new PeerItem { Scan = new PeerScan(position, int.MaxValue) };
+        CacheKey key = TestCluster.KeysOf(_cluster["a"], "b").First();
+        var item = new PeerItem(key) { Scan = new PeerScan(position, int.MaxValue) };
         var request = new PeerRequest(PeerOperation.Scan, PinyonNodeOptions.DefaultGroup, header, [item]);
 
         PeerReply reply = await _cluster["b"].Handler.HandleAsync(request, Cancellation);
@@ -188,12 +209,12 @@ public sealed class ScanTests : IAsyncDisposable
     [Fact]
     public async Task Scan_OfLongKeys_EndsItsPageByBytes()
     {
-        foreach (int i in Enumerable.Range(0, 100)) await SetAsync($"{i}{new string('x', 60_000)}");
+        foreach (int i in Enumerable.Range(0, 1_000)) await SetAsync($"{i}{new string('x', 4_000)}");
 
         ScanPage page = await On("a").ScanAsync(default, int.MaxValue, cancellationToken: Cancellation);
 
-        page.Keys.Count.ShouldBeInRange(5, 40);
-        (await On("a").CountAsync(Cancellation)).ShouldBe(100);
+        page.Keys.Count.ShouldBeInRange(65, 65 + 96, "a page ends with the bucket group in which it reaches 256 KB");
+        (await On("a").CountAsync(Cancellation)).ShouldBe(1_000);
     }
 
     [Fact]
@@ -215,7 +236,7 @@ public sealed class ScanTests : IAsyncDisposable
     [InlineData(int.MaxValue)]
     public async Task Count_AsReportedByMembers_IsTheirSum(int said)
     {
-        AnswerB(new PeerScanPage(0, said, []));
+        AnswerB(() => new PeerScanPage(0, said, []));
 
         (await On("a").CountAsync(Cancellation)).ShouldBe(said);
     }
@@ -223,7 +244,7 @@ public sealed class ScanTests : IAsyncDisposable
     [Fact]
     public async Task Count_ImpossiblyLarge_FailsWithInvalidReply()
     {
-        AnswerB(new PeerScanPage(0, long.MaxValue, []));
+        AnswerB(() => new PeerScanPage(0, long.MaxValue, []));
 
         (await Should.ThrowAsync<CacheException>(On("a").CountAsync(Cancellation).AsTask())).Failure
             .ShouldBe(CacheFailure.InvalidReply);
@@ -233,10 +254,10 @@ public sealed class ScanTests : IAsyncDisposable
     public void Scan_OfNothing_IsRejectedAtOnce() => Should.Throw<ArgumentOutOfRangeException>(
         () => On("a").ScanAsync(default, 0, cancellationToken: Cancellation).AsTask());
 
-    private void AnswerB(PeerScanPage? page) => _cluster.Transport.Listen(
+    private void AnswerB(Func<PeerScanPage?> page) => _cluster.Transport.Listen(
         TestCluster.MemberNamed("b"),
         new ScriptedPeer(request => new PeerReply(
-            request.Header.RingChecksum, request.Header.Clock, [new PeerResult(PeerStatus.Found) { Page = page }])));
+            request.Header.RingChecksum, request.Header.Clock, [new PeerResult(PeerStatus.Found) { Page = page() }])));
 
     private async Task<string[]> FillAsync(int count)
     {

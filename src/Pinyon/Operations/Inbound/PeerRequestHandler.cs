@@ -98,7 +98,7 @@ internal sealed class PeerRequestHandler(
             PeerOperation.DropEntries => ([await group.DropEntriesAsync(request)], BudgetReservation.None),
             PeerOperation.Explain or PeerOperation.Touch =>
                 await ReadMetadataAsync(group, view, request, cancellationToken),
-            PeerOperation.Scan => await ScanAsync(group, view, request, cancellationToken),
+            PeerOperation.Scan => await ScanAsync(group, request, cancellationToken),
             _ when request.Operation.IsTransaction() =>
                 await _transactionHandler.HandleAsync(group, request, cancellationToken),
             _ when request.Operation.IsLoadLeaseOperation() =>
@@ -184,12 +184,14 @@ internal sealed class PeerRequestHandler(
     }
 
     private async ValueTask<(PeerResult[] Results, BudgetReservation Share)> ScanAsync(
-        LocalGroup group, ClusterView view, PeerRequest request, CancellationToken cancellationToken)
+        LocalGroup group, PeerRequest request, CancellationToken cancellationToken)
     {
-        PeerScanPage page = group.KeyScanner.ScanNextPage(view, request.Items[0].Scan!);
+        PeerResult result = await group.Scans.HandleAsync(request);
+        if (result.Page is not { } page) return ([result], BudgetReservation.None);
+
         long bytes = page.Keys.Sum(static key => (long)key.Length) + page.Entries.Sum(static entry => entry.Bytes);
         return await budget.ReserveAsync(bytes, request.BudgetTimeout, cancellationToken) is { } share
-            ? ([new PeerResult(PeerStatus.Found) { Page = page }], share)
+            ? ([result], share)
             : ([new PeerResult(PeerStatus.Busy)], BudgetReservation.None);
     }
 

@@ -1,0 +1,46 @@
+using System.Text;
+using Pinyon.Cluster;
+using Pinyon.Messages;
+using Pinyon.Routing;
+
+namespace Pinyon.Operations;
+
+/// <summary>Answers a group's scan requests for the slots that this node serves. See <c>ClusterScanner</c>.</summary>
+internal sealed class ScanHandler(LocalKeyScanner scanner, ViewPublisher views, NodeContext node)
+{
+    /// <summary>Returns a page, or a redirect or refusal if this node does not serve the request's key.</summary>
+    public async ValueTask<PeerResult> HandleAsync(PeerRequest request)
+    {
+        if (request.Header.FallbackRank > 0) await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
+        PeerItem item = request.Items[0];
+        while (true)
+        {
+            ClusterView view = views.Current;
+            if (FallbackWritePolicy.FindRefusal(view, request, item) is { } refusal) return refusal;
+            PeerScanPage page = ScanServedSlots(view, item.Scan!);
+
+            // The entries of a slot that has moved meanwhile may have been dropped.
+            if (views.Current.ServedSlots.Equals(view.ServedSlots)) return new(PeerStatus.Found) { Page = page };
+        }
+    }
+
+    private PeerScanPage ScanServedSlots(ClusterView view, PeerScan scan)
+    {
+        SlotSet slots = scan.Slots & view.ServedSlots;
+        ulong hash = GetOwnershipHash(view.Self.Name, slots);
+        bool isCursorValid = scan.OwnershipHash == 0 || scan.OwnershipHash == hash;
+        PeerScanPage page = scanner.ScanNextPage(scan with { Slots = slots, Cursor = isCursorValid ? scan.Cursor : 0 });
+        return page with
+        {
+            OwnershipHash = hash,
+            SkippedSlots = scan.Slots - slots,
+            IsFromFallback = !(slots & view.FallbackSlots).IsEmpty,
+        };
+    }
+
+    private ulong GetOwnershipHash(string name, SlotSet slots)
+    {
+        ulong process = MemberHash.Of(Encoding.UTF8.GetBytes($"{node.RunId:x} {name}"));
+        return (process ^ MemberHash.Of(slots.AsBytes())) | 1;
+    }
+}

@@ -1,0 +1,30 @@
+using Pinyon.Messages;
+using Pinyon.Requests;
+
+namespace Pinyon.Tests.Operations;
+
+public sealed class RoutedRequestTests
+{
+    [Fact]
+    public async Task Redirects_ToUnknownMembersThatFailedConcurrently_AreNotFollowedAgain()
+    {
+        await using var cluster = TestCluster.Of("a");
+        Member[] unknown =
+            [.. Enumerable.Range(0, RoutedRequest.MaxUnknownMembers).Select(i => TestCluster.MemberNamed($"m{i}"))];
+        PeerItem[] items = [.. unknown.Select(member => new PeerItem(new CacheKey(member.Name)))];
+        var failure = new PeerException(PeerFailure.Unreachable, "The connection was refused.");
+        for (int round = 0; round < 1_000; round++)
+        {
+            var call = new RoutedRequest(cluster["a"].View, PeerOperation.Get, items, default);
+
+            Parallel.For(0, items.Length, i => call.RecordFailure([i], new RequestTarget(null, unknown[i]), failure));
+
+            for (int i = 0; i < items.Length; i++)
+            {
+                call.Outcomes[i] = new ItemOutcome(new PeerResult(PeerStatus.Moved, Owner: unknown[i]));
+            }
+
+            call.CreateRedirectBatches(call.View).ShouldHaveSingleItem().Target.IsLocal.ShouldBeTrue();
+        }
+    }
+}
