@@ -118,6 +118,13 @@ internal sealed class EntryStore : IDisposable
         set => _shared.EntryDropped = value;
     }
 
+    /// <inheritdoc cref="SharedShardState.RetainsExpired"/>
+    public Func<ulong, long, bool> RetainsExpired
+    {
+        get => _shared.RetainsExpired;
+        set => _shared.RetainsExpired = value;
+    }
+
     // The shards, which are created now if the store has none yet.
     private Shard[] Shards => _shards ?? CreateShards();
 

@@ -202,7 +202,7 @@ internal sealed class BufferedView(ITransactionView view) : ITransactionView, IK
             status = view.Patch(change.Key, entry.Version, patch);
         }
 
-        // The replicator can change a version without the key's lock. The lost change must not leave a stale value.
+        // The entry has been evicted. The lost change must not leave a stale value on a replica.
         if (status is WriteStatus.NotFound) view.Remove(change.Key);
         return status is WriteStatus.Stored && change.HasNewExpiration
             ? view.SetExpiration(change.Key, entry.Attributes.ExpiresAt, entry.Attributes.TimeToIdle)

@@ -171,8 +171,19 @@ internal sealed unsafe class EntryRegistry : IDisposable
     /// <summary>Returns the unexpired entry for a key, or 0 if the key has no entry or only a tombstone.</summary>
     public uint FindLive(scoped EntryKey key, long now)
     {
-        uint entry = Find(key, now);
-        return entry != 0 && Memory.IsTombstone(entry) ? 0 : entry;
+        ThrowIfClosed();
+        uint entry = Index.Find(key.Bytes, key.Hash);
+        if (entry == 0) return 0;
+        if (Memory.GetExpirationOrNever(entry) > now) return Memory.IsTombstone(entry) ? 0 : entry;
+        TryRemoveExpired(entry, key.Hash);
+        return 0;
+    }
+
+    private bool TryRemoveExpired(uint entry, ulong hash)
+    {
+        if (_shared.RetainsExpired(hash, Memory.ExpirationTime(entry))) return false;
+        Remove(entry, hash, RemovalReason.Expired);
+        return true;
     }
 
     /// <summary>Returns the memory usage and eviction policy charge of a new entry with the given block plan.</summary>
@@ -367,10 +378,13 @@ internal sealed unsafe class EntryRegistry : IDisposable
         for (; work < maxWork && Wheel.Advance(now, out uint fired); work++)
         {
             if (fired == 0) continue;
-            if (Memory.ExpirationTime(fired) <= now) Remove(fired, Memory.ComputeHash(fired), RemovalReason.Expired);
-            // Schedule the entry again instead of removing it. It has not expired, because an access restarted its time
-            // to idle after it was scheduled.
-            else Wheel.Schedule(fired);
+            bool isExpired = Memory.ExpirationTime(fired) <= now;
+            if (isExpired && TryRemoveExpired(fired, Memory.ComputeHash(fired))) continue;
+
+            // An access has restarted the entry's time to idle, or the entry is retained. A retained entry is due again
+            // at once, so the remaining entries are left for the next call.
+            Wheel.Schedule(fired);
+            if (isExpired) break;
         }
 
         return work;

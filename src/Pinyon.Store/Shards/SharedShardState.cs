@@ -19,6 +19,12 @@ internal sealed class SharedShardState(StoreOptions options, BudgetShare? share 
     /// <summary>Called for every entry that expires or is evicted, or null.</summary>
     public EntryDroppedHandler? EntryDropped { get; set; }
 
+    /// <summary>
+    /// Receives the key hash and expiration time of an expired entry, and returns whether a caller with an earlier
+    /// time is still using the entry. Reads and the timer wheel then leave the entry in the store.
+    /// </summary>
+    public Func<ulong, long, bool> RetainsExpired { get; set; } = static (_, _) => false;
+
     public MidpointSettings Midpoint { get; } = new()
     {
         OldPercent = options.MidpointOldPercent,

@@ -27,7 +27,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public OriginHealth? Origin { get; init; }
 
     /// <summary>The locks of the group's keys.</summary>
-    public KeyLockTable Locks { get; } = new();
+    public KeyLockTable Locks { get; } = new(time);
 
     /// <summary>Returns the slot that a stored key has in this group.</summary>
     public int GetSlot(ReadOnlySpan<byte> key) => KeySlot.Of(key, UsesHashTags);
@@ -60,7 +60,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         scoped EntryKey key, int slot, int maxBytes, ref TSink sink, bool servesStale = false)
         where TSink : IValueSink, allows ref struct
     {
-        long now = time.Now;
+        long now = Locks.GetTime(key.Hash);
         var entry = new ValueSinkAdapter<TSink>(sink, Math.Min(maxBytes, StoreOptions.MaxValueBytesLimit));
         if (ReadStore(key, now, ref entry) is not ReadStatus.Found) return new EntryLookupResult(EntryState.Absent);
         if (entry.IsTooLarge)
@@ -89,7 +89,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public bool TryPin(
         in CacheKey key, out EntryLookupResult lookup, out EntryPin? pin, out int valueOffset, bool servesStale = false)
     {
-        long now = time.Now;
+        long now = Locks.GetTime(key.Hash);
         lookup = new EntryLookupResult(EntryState.Absent);
         valueOffset = 0;
         byte[] prefix;
@@ -127,7 +127,8 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         in CacheKey key, bool isAccess, out EntryPin? pin, out byte[] prefix, bool ignoresQuota = false)
     {
         prefix = [];
-        if (!store.TryPin(key.StoreKey, time.Now, out pin, isAccess, ignoresQuota)) return GetLength(key) == 0;
+        long now = Locks.GetTime(key.Hash);
+        if (!store.TryPin(key.StoreKey, now, out pin, isAccess, ignoresQuota)) return GetLength(key) == 0;
         if (pin.Info.IsMarked) prefix = CopyPrefixBytes(pin);
         return true;
     }
@@ -138,7 +139,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <param name="valueOffset">The offset of the value in the stored bytes, after the prefix.</param>
     public EntryLookupResult Locate(in CacheKey key, out EntryInfo info, out int valueOffset)
     {
-        long now = time.Now;
+        long now = Locks.GetTime(key.Hash);
         var sink = new BoundedSink(NoValue);
         info = default;
         valueOffset = 0;
@@ -165,10 +166,11 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
 
     /// <inheritdoc cref="EntryStore.TryReadRange"/>
     public bool TryReadRange(in CacheKey key, ulong version, long valueOffset, Span<byte> target) =>
-        store.TryReadRange(key.StoreKey, version, valueOffset, target, time.Now);
+        store.TryReadRange(key.StoreKey, version, valueOffset, target, Locks.GetTime(key.Hash));
 
     /// <inheritdoc cref="EntryStore.GetChecksum"/>
-    public ulong? GetChecksum(in CacheKey key, ulong version) => store.GetChecksum(key.StoreKey, version, time.Now);
+    public ulong? GetChecksum(in CacheKey key, ulong version) =>
+        store.GetChecksum(key.StoreKey, version, Locks.GetTime(key.Hash));
 
     /// <summary>Looks up a key, and returns both its value and the metadata that an update must preserve.</summary>
     /// <param name="key">The key to look up.</param>
@@ -201,7 +203,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public EntryLookupResult ReadStart(
         scoped in CacheKey key, byte[] buffer, out EntryMetadata metadata, out ReadOnlySpan<byte> start)
     {
-        long now = time.Now;
+        long now = Locks.GetTime(key.Hash);
         var sink = new BufferSink(buffer);
         if (store.Read(key.StoreKey, now, ref sink) is not ReadStatus.Found)
         {
@@ -217,12 +219,12 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     }
 
     /// <inheritdoc cref="EntryStore.GetUsage"/>
-    public EntryUsage? GetUsage(in CacheKey key) => store.GetUsage(key.StoreKey, time.Now);
+    public EntryUsage? GetUsage(in CacheKey key) => store.GetUsage(key.StoreKey, Locks.GetTime(key.Hash));
 
     // Reads the store only once, so that the value and the metadata belong to the same version.
     private EntryLookupResult Read(in CacheKey key, int maxLength, bool isAccess, out EntryMetadata metadata)
     {
-        long now = time.Now;
+        long now = Locks.GetTime(key.Hash);
         var sink = new BoundedSink(maxLength);
         metadata = default;
         ReadStatus status =
@@ -264,7 +266,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public byte[]? ReadStored(in CacheKey key, out EntryInfo info, int maxBytes = int.MaxValue)
     {
         var sink = new CopySink(maxBytes);
-        store.Peek(key.StoreKey, time.Now, ref sink);
+        store.Peek(key.StoreKey, Locks.GetTime(key.Hash), ref sink);
         info = sink.Info;
         return sink.Value;
     }
@@ -297,7 +299,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     public long GetLength(in CacheKey key)
     {
         var sink = new CopySink(-1);
-        store.Peek(key.StoreKey, time.Now, ref sink);
+        store.Peek(key.StoreKey, Locks.GetTime(key.Hash), ref sink);
         return sink.Info.Length;
     }
 

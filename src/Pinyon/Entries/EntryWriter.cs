@@ -1,5 +1,4 @@
 using Pinyon.Store;
-using Pinyon.Timing;
 
 namespace Pinyon.Entries;
 
@@ -7,7 +6,7 @@ namespace Pinyon.Entries;
 /// Writes entries to a group's store, adding the <see cref="EntryPrefix"/> where one is needed and rejecting values
 /// that are too large.
 /// </summary>
-internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
+internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
 {
     /// <summary>
     /// The upper limit on the size of a value, in bytes. The store can still reject a smaller value that does not fit.
@@ -69,7 +68,7 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
         in WriteOptions marked,
         UncommittedEntry? received)
     {
-        if (received is not null) return store.Write(received, marked, time.Now);
+        if (received is not null) return store.Write(received, marked, locks.GetTime(key.Hash));
         return marked.IsMarked ? WriteWithPrefix(key, prefix, value, marked) : WriteStored(key, value, marked);
     }
 
@@ -84,15 +83,16 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
 
         Span<byte> encodedPrefix = stackalloc byte[prefix.Length];
         prefix.WriteTo(encodedPrefix);
-        return store.Write(key.StoreKey, encodedPrefix, value, options, time.Now);
+        return store.Write(key.StoreKey, encodedPrefix, value, options, locks.GetTime(key.Hash));
     }
 
     // The caller's buffer is bounded, and so is the uncommitted entry, which exists only while the buffer is copied.
     private WriteResult WriteOversized(
         in CacheKey key, in EntryPrefix prefix, ReadOnlySpan<byte> value, in WriteOptions options)
     {
+        long now = locks.GetTime(key.Hash);
         BeginWriteStatus status = store.BeginWrite(
-            key.StoreKey, prefix.Length + value.Length, time.Now, out UncommittedEntry? entry, ignoresQuota: true);
+            key.StoreKey, prefix.Length + value.Length, now, out UncommittedEntry? entry, ignoresQuota: true);
         if (entry is null)
         {
             return new(status is BeginWriteStatus.OutOfMemory ? WriteStatus.OutOfMemory : WriteStatus.TooLarge, 0);
@@ -102,7 +102,7 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
         {
             entry.Append(prefix.Encode([]));
             entry.Append(value);
-            return store.Write(entry, options, time.Now);
+            return store.Write(entry, options, now);
         }
     }
 
@@ -110,14 +110,14 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
     public WriteResult WriteStored(in CacheKey key, ReadOnlySpan<byte> stored, in WriteOptions options) =>
         stored.Length > StoreOptions.MaxValueBytesLimit
             ? new WriteResult(WriteStatus.TooLarge, 0)
-            : store.Write(key.StoreKey, stored, options, time.Now);
+            : store.Write(key.StoreKey, stored, options, locks.GetTime(key.Hash));
 
     /// <summary>
     /// Removes an entry. If <paramref name="options"/> has a version and an expiration time, the store leaves a
     /// tombstone.
     /// </summary>
     public WriteResult Remove(in CacheKey key, in WriteOptions options) =>
-        store.Remove(key.StoreKey, options, time.Now);
+        store.Remove(key.StoreKey, options, locks.GetTime(key.Hash));
 
     /// <summary>
     /// Returns whether a key has neither an entry nor a tombstone. It finds out by attempting a removal with the lowest
@@ -134,16 +134,17 @@ internal sealed class EntryWriter(EntryStore store, MonotonicTime time)
 
     /// <inheritdoc cref="EntryStore.MergeUsage"/>
     public bool MergeUsage(in CacheKey key, ulong version, EntryUsage usage) =>
-        store.MergeUsage(key.StoreKey, version, usage, time.Now);
+        store.MergeUsage(key.StoreKey, version, usage, locks.GetTime(key.Hash));
 
     /// <summary>Overwrites ranges of the value that follows an entry's prefix, if that is possible in place.</summary>
     public bool TryPatch(in CacheKey key, int prefixLength, PatchRanges ranges, in WriteOptions options) =>
-        store.TryPatch(key.StoreKey, ranges, prefixLength, options with { IsMarked = prefixLength > 0 }, time.Now);
+        store.TryPatch(
+            key.StoreKey, ranges, prefixLength, options with { IsMarked = prefixLength > 0 }, locks.GetTime(key.Hash));
 
     /// <summary>Changes an entry's version and expiration without rewriting its value.</summary>
     /// <param name="key">The key of the entry.</param>
     /// <param name="options">The new version and expiration, and the condition for the change.</param>
     /// <param name="prefix">An encoded prefix that replaces the entry's prefix of the same length, or empty.</param>
     public WriteResult Expire(in CacheKey key, in WriteOptions options, ReadOnlySpan<byte> prefix = default) =>
-        store.SetExpiration(key.StoreKey, options, time.Now, prefix);
+        store.SetExpiration(key.StoreKey, options, locks.GetTime(key.Hash), prefix);
 }

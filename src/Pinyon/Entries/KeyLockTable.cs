@@ -1,4 +1,5 @@
 using System.Numerics;
+using Pinyon.Timing;
 
 namespace Pinyon.Entries;
 
@@ -6,7 +7,8 @@ namespace Pinyon.Entries;
 /// The locks under which a group's keys are written, and which make a transaction on several keys atomic for readers
 /// and writers.
 /// </summary>
-internal sealed class KeyLockTable
+/// <param name="time">The clock by which entries expire.</param>
+internal sealed class KeyLockTable(MonotonicTime time)
 {
     // Keys are divided by hash into 64 stripes, so a set of stripes is one 64-bit mask. A write of one key holds the
     // lock of its stripe. A transaction holds the locks of all its keys, and takes them in ascending order.
@@ -18,6 +20,9 @@ internal sealed class KeyLockTable
     //
     // A write of one key leaves the number unchanged, because the store already makes that write atomic.
     //
+    // Time stands still in a transaction. Each stripe records when its transaction began, and that thread reads and
+    // writes the stripe's keys at that time. Other threads see such a key expire, but leave its entry in the store.
+    //
     // Lock order: key locks, then the lock of a load lease or of the invalidation watermarks, then the store's locks.
 
     /// <summary>The mask that covers every key.</summary>
@@ -25,11 +30,11 @@ internal sealed class KeyLockTable
 
     private const int StripeCount = 64;
 
-    /// <summary>The distance between two sequence numbers, in array elements, which is one cache line.</summary>
-    private const int Stride = 16;
+    /// <summary>The distance between the states of two stripes, in array elements, which is one cache line.</summary>
+    private const int Stride = 4;
 
     private readonly Lock[] _locks = [.. Enumerable.Range(0, StripeCount).Select(_ => new Lock())];
-    private readonly int[] _sequences = new int[StripeCount * Stride];
+    private readonly (int Sequence, long StartTime)[] _states = new (int, long)[StripeCount * Stride];
 
     /// <summary>The lock of each stripe. The low bits of a key's hash are the index of its stripe.</summary>
     public IReadOnlyList<Lock> Stripes => _locks;
@@ -43,14 +48,25 @@ internal sealed class KeyLockTable
     /// Begins a transaction, which excludes all other readers and writers from the stripes in <paramref name="mask"/>
     /// until <see cref="Exit"/>. The thread must not hold any key lock yet.
     /// </summary>
-    public void Enter(ulong mask)
+    /// <returns>The time of all the transaction's reads and writes.</returns>
+    public long Enter(ulong mask)
     {
-        for (; mask != 0; mask &= mask - 1)
+        for (ulong rest = mask; rest != 0; rest &= rest - 1)
         {
-            int stripe = BitOperations.TrailingZeroCount(mask);
+            int stripe = BitOperations.TrailingZeroCount(rest);
             _locks[stripe].Enter();
-            Interlocked.Increment(ref _sequences[stripe * Stride]);
+            Interlocked.Increment(ref _states[stripe * Stride].Sequence);
         }
+
+        // Read the clock last, so that an entry that another thread has just decided to remove is expired here too.
+        // Until now, the stripes have had the time of an earlier transaction, which only retains more entries.
+        long now = time.Now;
+        for (ulong rest = mask; rest != 0; rest &= rest - 1)
+        {
+            Volatile.Write(ref _states[BitOperations.TrailingZeroCount(rest) * Stride].StartTime, now);
+        }
+
+        return now;
     }
 
     /// <summary>Ends the transaction that this thread has begun with the same <paramref name="mask"/>.</summary>
@@ -59,7 +75,7 @@ internal sealed class KeyLockTable
         for (; mask != 0; mask &= mask - 1)
         {
             int stripe = BitOperations.TrailingZeroCount(mask);
-            ref int sequence = ref _sequences[stripe * Stride];
+            ref int sequence = ref _states[stripe * Stride].Sequence;
             Volatile.Write(ref sequence, sequence + 1);
             _locks[stripe].Exit();
         }
@@ -68,13 +84,25 @@ internal sealed class KeyLockTable
     /// <summary>Begins a read without a lock. Returns false if a transaction holds the key's stripe.</summary>
     public bool TryBeginRead(ulong keyHash, out int sequence)
     {
-        sequence = Volatile.Read(ref _sequences[GetStripe(keyHash) * Stride]);
+        sequence = Volatile.Read(ref _states[GetStripe(keyHash) * Stride].Sequence);
         return (sequence & 1) == 0;
     }
 
     /// <summary>Returns whether no transaction has entered the key's stripe since <see cref="TryBeginRead"/>.</summary>
     public bool IsReadValid(ulong keyHash, int sequence) =>
-        Volatile.Read(ref _sequences[GetStripe(keyHash) * Stride]) == sequence;
+        Volatile.Read(ref _states[GetStripe(keyHash) * Stride].Sequence) == sequence;
+
+    /// <summary>Returns the time of this thread's transaction on a key, or the current time if there is none.</summary>
+    public long GetTime(ulong keyHash) =>
+        IsInTransaction(keyHash) && GetLock(keyHash).IsHeldByCurrentThread ? GetStartTime(keyHash) : time.Now;
+
+    /// <summary>Returns whether a transaction holds a key's stripe, and began before the key's entry expired.</summary>
+    public bool IsLiveInTransaction(ulong keyHash, long expirationTime) =>
+        IsInTransaction(keyHash) && GetStartTime(keyHash) < expirationTime;
+
+    private bool IsInTransaction(ulong keyHash) => !TryBeginRead(keyHash, out _);
+
+    private long GetStartTime(ulong keyHash) => Volatile.Read(ref _states[GetStripe(keyHash) * Stride].StartTime);
 
     private static int GetStripe(ulong keyHash) => (int)keyHash & (StripeCount - 1);
 }

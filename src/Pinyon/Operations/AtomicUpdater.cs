@@ -18,7 +18,7 @@ internal sealed class AtomicUpdater(
     //   1  read the entry           version 7, "41"
     //   2  validate and compute     stop if the entry is missing, is not a number, would be too large, and so on
     //   3  assign a version         9, which is above 7; stop if it is past the write's deadline
-    //   4  write if still at 7      start again if the entry was evicted or invalidated in between
+    //   4  write if still at 7      start again if the entry expired, or was evicted or invalidated, in between
     //
     // A large previous value that the update returns is pinned in the store until it has been read, not copied. As in
     // every conditional write, an entry that is stale, invalidated or a cached "not found" counts as absent.

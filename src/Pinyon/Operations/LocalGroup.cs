@@ -93,6 +93,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             UsesHashTags = UsesHashTags,
             Origin = options.HasLoader ? new OriginHealth(node.Time) : null,
         };
+        _store.RetainsExpired = KeyLocks.IsLiveInTransaction;
         _oversizedSlots = new OversizedSlotDetector(options, _store, node);
         _largeValues = new LargeValueStore(
             new LargeValueReader(_reader, node.TimeProvider),
@@ -100,7 +101,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         _sweeper = new InvalidationSweeper(_store, _reader, _watermarks, node.EntryTime);
         _pruner = new WatermarkPruner(_watermarks, _sweeper, replication.Outages, views, node);
         _hotKeys = new HotKeyTracker(_store, options.NearCacheMinReadsPerSecond);
-        var writer = new EntryWriter(_store, node.EntryTime)
+        var writer = new EntryWriter(_store, KeyLocks)
         {
             MaxValueBytes = GroupStoreFactory.GetMaxValueBytes(memory.Bytes),
             MaxCollectionBytes = GroupStoreFactory.GetMaxCollectionBytes(memory.Bytes),

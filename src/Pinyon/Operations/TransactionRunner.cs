@@ -295,8 +295,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
     /// <returns>The version of the transaction's writes, or 0 if it is read-only.</returns>
     private ulong LockKeys(Transaction transaction)
     {
-        long now = node.EntryTime.Now;
-        group.KeyLocks.Enter(GetLockMask(transaction));
+        long now = group.KeyLocks.Enter(GetLockMask(transaction));
         ulong version = transaction.IsReadOnly ? 0 : node.Clock.Next();
         transaction.Open(now, version);
         return version;

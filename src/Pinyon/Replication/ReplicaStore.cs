@@ -109,6 +109,9 @@ internal sealed class ReplicaStore(
     /// </returns>
     public ulong Reissue(in ReplicaWrite write, ulong conflictingVersion, out ulong previousVersion)
     {
+        // A transaction patches the version that it has read, and would take a new version for an eviction.
+        using Lock.Scope scope = reader.Locks.GetLock(write.Key.Hash).EnterScope();
+
         // Issue the version before reading the entry, so that any clear from now on has a higher version.
         previousVersion = write.Version;
         clock.Observe(conflictingVersion);

@@ -18,8 +18,8 @@ namespace Pinyon.Transactions;
 internal sealed class Transaction : ITransactionView, IDisposable
 {
     // Writes go straight to the store. The key locks (see KeyLockTable) exclude other writers, and hide the
-    // intermediate states from readers. A write still checks the stored version, because eviction, expiration and the
-    // replicator can remove an entry or change its version without the lock.
+    // intermediate states from readers. A write still checks the stored version, because eviction can remove an entry
+    // without the lock.
     //
     // All writes get the version that was issued when the transaction began, or the next higher one that the key
     // allows. A process that freezes in the middle of a transaction therefore cannot overwrite the writes that a

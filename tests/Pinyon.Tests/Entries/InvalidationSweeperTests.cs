@@ -23,7 +23,7 @@ public sealed class InvalidationSweeperTests : IDisposable
         var time = new MonotonicTime(_time);
         _clock = new HybridClock(_time);
         _reader = new EntryReader(_store, _watermarks, time);
-        _writer = new EntryWriter(_store, time);
+        _writer = new EntryWriter(_store, _reader.Locks);
         _sweep = new InvalidationSweeper(_store, _reader, _watermarks, time);
     }
 

@@ -29,7 +29,7 @@ public sealed class LocalKeyScannerTests : IDisposable
 
         time.Advance(TimeSpan.FromSeconds(1));
         var reader = new EntryReader(_store, new InvalidationWatermarks(bytes: 1 << 16), monotonic);
-        var scan = new LocalKeyScanner(_store, reader, new EntryWriter(_store, monotonic), monotonic);
+        var scan = new LocalKeyScanner(_store, reader, new EntryWriter(_store, reader.Locks), monotonic);
 
         PeerScanPage page = scan.ScanNextPage(new PeerScan(0, Count, CountOnly: true));
 

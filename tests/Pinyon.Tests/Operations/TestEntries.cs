@@ -23,7 +23,7 @@ internal sealed class TestEntries
         var largeValues = new LargeValueStore(
             new LargeValueReader(_reader, TimeProvider.System),
             new LargeValueWriter(store, time, TimeProvider.System, new BackgroundTasks(NullLogger.Instance)));
-        var writer = new EntryWriter(store, time) { MaxValueBytes = maxValueBytes };
+        var writer = new EntryWriter(store, _reader.Locks) { MaxValueBytes = maxValueBytes };
         _entries = new EntryMutator(_reader, largeValues, writer, times, clock, time);
     }
 

@@ -26,8 +26,8 @@ public sealed class ReplicaStoreTests : IDisposable
         var watermarks = new InvalidationWatermarks(bytes: 1 << 16);
         _clock = new HybridClock(_time);
         _reader = new EntryReader(_store, watermarks, time);
-        _entries = new ReplicaStore(
-            _reader, new LargeValueReader(_reader, _time), new EntryWriter(_store, time), watermarks, _clock, time);
+        var writer = new EntryWriter(_store, _reader.Locks);
+        _entries = new ReplicaStore(_reader, new LargeValueReader(_reader, _time), writer, watermarks, _clock, time);
     }
 
     public void Dispose() => _store.Dispose();
@@ -115,6 +115,23 @@ public sealed class ReplicaStoreTests : IDisposable
         // An entry is accepted again if its sender still had it after the removal.
         var older = new PeerItem("k", "older"u8.ToArray()) { State = new PeerEntryState(6) { KnownUntil = 8 } };
         _entries.Apply(older, notAfter: ulong.MaxValue, received: null, out _).Status.ShouldBe(PeerStatus.Stored);
+    }
+
+    [Fact]
+    public void Reissue_DuringATransactionOnTheKey_ChangesTheVersionAfterwards()
+    {
+        Receive(7, "nut");
+        var replicator = new Thread(() => _entries.Reissue(new ReplicaWrite("k", 7), conflictingVersion: 9, out _));
+
+        _reader.Locks.Enter(KeyLockTable.MaskOf("k"));
+        replicator.Start();
+        SpinWait.SpinUntil(() => replicator.ThreadState is ThreadState.WaitSleepJoin or ThreadState.Stopped, 1000);
+        ulong versionInTransaction = _reader.Lookup("k").Version;
+        _reader.Locks.Exit(KeyLockTable.MaskOf("k"));
+        replicator.Join();
+
+        versionInTransaction.ShouldBe(7UL);
+        _reader.Lookup("k").Version.ShouldBeGreaterThan(9UL);
     }
 
     private ulong AfterDays(double days) => HybridClock.Add(_clock.Now, TimeSpan.FromDays(days));

@@ -1,0 +1,91 @@
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Time.Testing;
+using Pinyon.Operations;
+using Pinyon.Resp.Connections;
+using Pinyon.Transactions;
+
+namespace Pinyon.Resp.Tests.Keyspaces;
+
+/// <summary>Tests that no key expires in the middle of a command, transaction or script.</summary>
+public sealed class TransactionTimeTests : IAsyncDisposable
+{
+    private readonly FakeTimeProvider _time = new();
+    private readonly ServiceProvider _services;
+    private readonly RespServer _server;
+    private readonly TestClient _client;
+
+    public TransactionTimeTests()
+    {
+        _services = new ServiceCollection().AddSingleton<TimeProvider>(_time)
+            .AddPinyon(options => options.MemoryBytes = 16 << 20).Services.BuildServiceProvider();
+        _server = RespServerFactory.Create(Node, new RespOptions(), TimeProvider.System, new RecordingLogger());
+        _client = new TestClient(_server, TimeProvider.System);
+    }
+
+    private PinyonNode Node => _services.GetRequiredService<PinyonNode>();
+
+    public async ValueTask DisposeAsync()
+    {
+        _client.Dispose();
+        await _server.DisposeAsync();
+        await _services.DisposeAsync();
+    }
+
+    [Fact]
+    public async Task Exec_ThatOutlastsItsKey_KeepsTheKeyUntilItEnds()
+    {
+        _time.AutoAdvanceAmount = TimeSpan.FromMilliseconds(1);
+        await _client.PipelineAsync(["MULTI", "SET k 0 PX 1", .. Enumerable.Repeat("INCR k", 50), "PTTL k"]);
+
+        (await _client.RequestAsync("EXEC")).Raw.ShouldEndWith(":50\r\n:1\r\n");
+        (await _client.CallAsync("EXISTS", "k")).ShouldBe(":0");
+    }
+
+    // Each reading of the clock advances it, so the key expires at a different step of the command in each round.
+    [Theory]
+    [InlineData("SET k 1", "INCR k")]
+    [InlineData("SET k 1", "APPEND k 1")]
+    [InlineData("RPUSH k a", "RPUSH k b")]
+    [InlineData("SET k 1", "EVAL return(redis.call('exists',KEYS[1])+redis.call('incr',KEYS[1])*0+1) 1 k")]
+    [InlineData("SET k 1", null)]
+    public async Task Update_WhileItsKeyExpires_SeesTheKeyThroughoutOrNotAtAll(string create, string? update)
+    {
+        CacheGroup group = Node.GetGroup("default");
+        for (int timeToLive = 1; timeToLive < 20; timeToLive++)
+        {
+            await _client.PipelineAsync("DEL k", create, $"PEXPIRE k {timeToLive}");
+
+            _time.AutoAdvanceAmount = TimeSpan.FromMilliseconds(1);
+            string reply = update is null
+                ? $":{await group.AppendAsync("k", new("1"u8.ToArray()), TestContext.Current.CancellationToken)}"
+                : (await _client.PipelineAsync(update))[0];
+            _time.AutoAdvanceAmount = TimeSpan.Zero;
+
+            bool isNewKey = await _client.CallAsync("PTTL", "k") is ":-1";
+            reply.ShouldBe(isNewKey ? ":1" : ":2");
+        }
+    }
+
+    [Fact]
+    public async Task Key_ThatOtherThreadsFindExpired_RemainsForTheTransaction()
+    {
+        await _client.CallAsync("SET", "k", 1, "PX", 5);
+        LocalGroup group = Node.GetLocalGroup("default");
+        long lengthForOthers = -1;
+        var other = new Thread(() =>
+        {
+            group.Tick(maxWork: 1000);
+            lengthForOthers = group.Transactions.Entries.Reader.GetLength("k");
+        });
+
+        using Transaction transaction = Node.GetGroup("default").CreateTransaction(TransactionKind.Update);
+        transaction.Declare("k"u8);
+        transaction.TryBegin().ShouldBeTrue();
+        _time.Advance(TimeSpan.FromSeconds(1));
+        other.Start();
+        other.Join();
+
+        lengthForOthers.ShouldBe(0);
+        transaction.TryPeek("k"u8, out _).ShouldBeTrue();
+    }
+}
