@@ -12,6 +12,7 @@ internal sealed unsafe class LuaState : IDisposable
 {
     // Lua raises errors with longjmp, which must never cross a managed frame. A script therefore runs as a coroutine
     // that yields its commands, callbacks return their errors, and the allocator refuses only while Lua code runs.
+    // Likewise, an exception that reaches a native frame ends the process, so every callback catches all exceptions.
     //
     // The main stack holds the sandbox's runner, the table of compiled scripts, and the coroutine.
 
@@ -55,6 +56,7 @@ internal sealed unsafe class LuaState : IDisposable
     private readonly Action<string> _log;
     private readonly nint _main;
     private GCHandle _self;
+    private Exception? _callbackError;
     private long _usedBytes;
     private long _reservedBytes;
     private bool _isRunningLua;
@@ -76,11 +78,11 @@ internal sealed unsafe class LuaState : IDisposable
         _time = time;
         _log = log;
         _self = GCHandle.Alloc(this);
-        _main = lua_newstate(&Allocate, GCHandle.ToIntPtr(_self));
+        _main = lua_newstate(&OnAllocate, GCHandle.ToIntPtr(_self));
         LoadResource("sandbox.lua");
-        lua_pushcclosure(_main, (nint)(delegate* unmanaged<nint, int>)&Match, 0);
-        lua_pushcclosure(_main, (nint)(delegate* unmanaged<nint, int>)&Hash, 0);
-        lua_pushcclosure(_main, (nint)(delegate* unmanaged<nint, int>)&Log, 0);
+        lua_pushcclosure(_main, (nint)(delegate* unmanaged<nint, int>)&OnMatch, 0);
+        lua_pushcclosure(_main, (nint)(delegate* unmanaged<nint, int>)&OnHash, 0);
+        lua_pushcclosure(_main, (nint)(delegate* unmanaged<nint, int>)&OnLog, 0);
         lua_pushinteger(_main, BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))));
         lua_pushlightuserdata(_main, 0);
         foreach (string name in (string[])["base", "string", "table", "math", "debug", "coroutine"])
@@ -166,6 +168,7 @@ internal sealed unsafe class LuaState : IDisposable
         _isSuspended = status == Yielded;
         _hasFailed = status is not (0 or Yielded);
         ValueCount = results;
+        if (_callbackError is not null) throw ScriptException.CallbackFailed(_callbackError);
         if (_hasRefusedTable) throw ScriptException.TableTooLarge();
         if (_isInterrupted) throw new ScriptException("ERR Script killed: a metamethod ran for too long");
         if (_hasFailed) throw ScriptException.OutOfMemory();
@@ -188,36 +191,80 @@ internal sealed unsafe class LuaState : IDisposable
     }
 
     [UnmanagedCallersOnly]
-    private static void* Allocate(nint data, void* block, nuint oldSize, nuint newSize)
+    private static void* OnAllocate(nint data, void* block, nuint oldSize, nuint newSize)
     {
         var state = (LuaState)GCHandle.FromIntPtr(data).Target!;
-        if (block is null && state.RefusesTable(type: oldSize, newSize)) return null;
+        try
+        {
+            return state.Allocate(block, oldSize, newSize);
+        }
+        catch (Exception exception)
+        {
+            state.Fail(exception);
+            return null;
+        }
+    }
+
+    [UnmanagedCallersOnly]
+    private static void OnInstructions(nint thread, nint debug) =>
+        RunCallback(thread, static (state, caller) => state.CountInstructions(caller));
+
+    [UnmanagedCallersOnly]
+    private static int OnMatch(nint thread) => RunCallback(thread, static (state, caller) => state.Match(caller));
+
+    [UnmanagedCallersOnly]
+    private static int OnHash(nint thread) => RunCallback(thread, static (state, caller) => state.Hash(caller));
+
+    [UnmanagedCallersOnly]
+    private static int OnLog(nint thread) => RunCallback(thread, static (state, caller) => state.Log(caller));
+
+    // A callback returns the number of results that it has pushed.
+    private static int RunCallback(nint thread, Func<LuaState, nint, int> callback)
+    {
+        LuaState state = Of(thread);
+        try
+        {
+            return callback(state, thread);
+        }
+        catch (Exception exception)
+        {
+            state.Fail(exception);
+            return 0;
+        }
+    }
+
+    private void Fail(Exception exception)
+    {
+        _callbackError ??= exception;
+        Interrupt();
+    }
+
+    private void* Allocate(void* block, nuint oldSize, nuint newSize)
+    {
+        if (block is null && RefusesTable(type: oldSize, newSize)) return null;
         if (newSize > int.MaxValue) return null;
         long growth = (long)newSize - (block is null ? 0 : (long)oldSize);
-        if (growth > 0 && !state.TryReserve(growth) && state._isRunningLua) return null;
-        if (block is null && oldSize == StringType) state.OnStringAllocated((int)newSize);
-        state._usedBytes += growth;
+        if (growth > 0 && !TryReserve(growth) && _isRunningLua) return null;
+        if (block is null && oldSize == StringType) OnStringAllocated((int)newSize);
+        _usedBytes += growth;
         if (newSize > 0) return NativeMemory.Realloc(block, newSize);
         NativeMemory.Free(block);
         return null;
     }
 
     // Inside a hook, lua_yieldk returns normally.
-    [UnmanagedCallersOnly]
-    private static void OnInstructions(nint thread, nint debug)
+    private int CountInstructions(nint thread)
     {
-        LuaState state = Of(thread);
-        state._instructions += state._hookInterval;
-        if (!state.IsSliceOver) return;
+        _instructions += _hookInterval;
+        if (!IsSliceOver) return 0;
         if (lua_isyieldable(thread) != 0) _ = lua_yieldk(thread, 0, 0, 0);
-        else if (state._isBrief || state._instructions > 10 * SliceInstructions || state.HasOverrun) state.Interrupt();
+        else if (_isBrief || _instructions > 10 * SliceInstructions || HasOverrun) Interrupt();
+        return 0;
     }
 
-    [UnmanagedCallersOnly]
-    private static int Match(nint thread)
+    private int Match(nint thread)
     {
-        LuaState state = Of(thread);
-        int maxSteps = state._isBrief ? SliceInstructions : MaxPatternSteps;
+        int maxSteps = _isBrief ? SliceInstructions : MaxPatternSteps;
         ReadOnlySpan<byte> text = GetBytes(thread, 1);
         long position = lua_tointegerx(thread, 3, 0);
         int start = (int)Math.Clamp(position < 0 ? text.Length + position : position - 1, 0, text.Length);
@@ -225,16 +272,16 @@ internal sealed unsafe class LuaState : IDisposable
         var pattern = new LuaPattern(text, GetBytes(thread, 2), captures, maxSteps);
         int end = pattern.Find(ref start, isPlain: lua_toboolean(thread, 4) != 0);
 
-        state._instructions += pattern.Steps;
-        if (state._isBrief && pattern.Steps > maxSteps) state.Interrupt();
-        if (state._instructions > SliceInstructions) state.SetHook(interval: 1);
+        _instructions += pattern.Steps;
+        if (_isBrief && pattern.Steps > maxSteps) Interrupt();
+        if (_instructions > SliceInstructions) SetHook(interval: 1);
         captures = captures[..(end < 0 ? 0 : pattern.CaptureCount)];
         long capturedBytes = 0;
         foreach ((_, int length) in captures) capturedBytes += length;
-        string? error = pattern.Error ?? (state.TryReserve(capturedBytes) ? null : "not enough memory");
+        string? error = pattern.Error ?? (TryReserve(capturedBytes) ? null : "not enough memory");
 
         int top = lua_gettop(thread);
-        state._isRunningLua = false;
+        _isRunningLua = false;
         if (error is not null || lua_checkstack(thread, MaxCaptures + 2) == 0)
         {
             lua_pushboolean(thread, 0);
@@ -251,25 +298,22 @@ internal sealed unsafe class LuaState : IDisposable
             }
         }
 
-        state._isRunningLua = true;
+        _isRunningLua = true;
         return lua_gettop(thread) - top;
     }
 
-    [UnmanagedCallersOnly]
-    private static int Hash(nint thread)
+    private int Hash(nint thread)
     {
-        LuaState state = Of(thread);
-        state._isRunningLua = false;
+        _isRunningLua = false;
         PushBytes(thread, Encoding.ASCII.GetBytes(Script.ComputeSha(GetBytes(thread, 1))));
-        state._isRunningLua = true;
+        _isRunningLua = true;
         return 1;
     }
 
-    [UnmanagedCallersOnly]
-    private static int Log(nint thread)
+    private int Log(nint thread)
     {
         ReadOnlySpan<byte> message = GetBytes(thread, 2);
-        Of(thread)._log(Encoding.UTF8.GetString(message[..Math.Min(message.Length, MaxLogBytes)]));
+        _log(Encoding.UTF8.GetString(message[..Math.Min(message.Length, MaxLogBytes)]));
         return 0;
     }
 
@@ -343,7 +387,7 @@ internal sealed unsafe class LuaState : IDisposable
     private void Interrupt()
     {
         _isInterrupted = true;
-        lua_sethook(Thread, NativeLibrary.GetExport(Library, "lua_error"), CountHook, 1);
+        if (Thread != 0) lua_sethook(Thread, NativeLibrary.GetExport(Library, "lua_error"), CountHook, 1);
     }
 
     // Pushes the compiled script, or pushes nothing and returns an error.

@@ -5,6 +5,9 @@ internal sealed class ScriptException(string message) : Exception(message)
 {
     public static ScriptException OutOfMemory() => new("ERR Script killed: not enough memory");
 
+    public static ScriptException CallbackFailed(Exception cause) =>
+        new($"ERR Script killed by an error in the server: {cause.Message.ReplaceLineEndings(" ")}");
+
     public static ScriptException TableTooLarge() =>
         new($"ERR Script killed: a table can have at most {LuaState.MaxHashedKeys} keys besides 1, 2, 3 and so on");
 }

@@ -1,0 +1,34 @@
+using System.Text;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Scripting.Lua;
+
+namespace Pinyon.Resp.Tests.Scripting;
+
+/// <summary>Tests exceptions in the managed code that the native interpreter calls.</summary>
+public sealed class LuaCallbackTests
+{
+    [Theory]
+    [InlineData("pcall(redis.log, redis.LOG_WARNING, 'x') return 1", false)]
+    [InlineData("while true do end", true)]
+    public void Callback_ThatThrows_FailsOnlyTheScript(string source, bool breaksClock)
+    {
+        var clock = new BreakableClock();
+        using var state = new LuaState(new BufferBudget(1 << 20), clock, _ => throw new IOException("broken"));
+        state.Prepare(new Script(Encoding.UTF8.GetBytes(source)), isBrief: false).ShouldBeNull();
+        LuaApi.lua_createtable(state.Thread, 0, 0);
+        LuaApi.lua_createtable(state.Thread, 0, 0);
+        state.StartSlice();
+        clock.IsBroken = breaksClock;
+
+        Should.Throw<ScriptException>(() => state.Resume(valueCount: 3)).Message.ShouldContain("broken");
+
+        state.IsReusable.ShouldBeFalse();
+    }
+
+    private sealed class BreakableClock : TimeProvider
+    {
+        public bool IsBroken { get; set; }
+
+        public override long GetTimestamp() => IsBroken ? throw new IOException("broken") : 0;
+    }
+}
