@@ -41,10 +41,10 @@ internal sealed class PeerListener : IConnectionListener
     private static readonly TimeSpan PollInterval = TimeSpan.FromMilliseconds(100);
 
     /// <summary>
-    /// The longest wait for a connection while no handshake is unfinished. It limits the time to unbind on systems such
-    /// as macOS, where closing the listening socket does not end the wait.
+    /// The longest wait for a connection while no handshake is unfinished, and the interval between checks for blocked
+    /// reading threads. Two checks must fit well within the timeout of a ping.
     /// </summary>
-    private static readonly TimeSpan IdlePollInterval = TimeSpan.FromSeconds(2);
+    private static readonly TimeSpan IdlePollInterval = TimeSpan.FromMilliseconds(250);
 
     /// <summary>
     /// How long the listener pauses between polls of its sockets when many connections are in their handshake. Polling
@@ -71,6 +71,7 @@ internal sealed class PeerListener : IConnectionListener
     private readonly Channel<ConnectionContext> _http2Connections;
     private readonly TaskCompletionSource _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ManualResetEventSlim _closing = new();
+    private long _threadsCheckedAt;
 
     /// <summary>Starts listening and starts the thread that accepts connections.</summary>
     /// <param name="endpoint">The address to listen on.</param>
@@ -167,6 +168,7 @@ internal sealed class PeerListener : IConnectionListener
             try
             {
                 PollSockets();
+                ReplaceBlockedThreads();
                 if (_pending.Count > MaxAcceptBatch) _closing.Wait(OverloadPause);
             }
             catch (Exception exception)
@@ -184,6 +186,13 @@ internal sealed class PeerListener : IConnectionListener
         foreach (PendingConnection pending in _pending.Values) pending.Dispose();
         _http2Connections.Writer.TryComplete();
         _closed.TrySetResult();
+    }
+
+    private void ReplaceBlockedThreads()
+    {
+        if (_context.Time.GetElapsedTime(_threadsCheckedAt) < PollInterval) return;
+        _threadsCheckedAt = _context.Time.GetTimestamp();
+        foreach (ServerConnectionDriver connection in _peerConnections.ToArray()) connection.ReplaceThreadIfBlocked();
     }
 
     private void PollSockets()

@@ -13,7 +13,7 @@ namespace Pinyon.Peering.Connections.Serving;
 /// </summary>
 /// <remarks>
 /// Most requests complete synchronously on the reading thread. The others are answered when they complete, without
-/// delaying later requests. The reading thread never blocks: a request that exceeds a limit is rejected.
+/// delaying later requests. A request that exceeds a limit is rejected instead of waiting.
 /// </remarks>
 internal sealed class ServerConnection : IDisposable
 {
@@ -67,6 +67,7 @@ internal sealed class ServerConnection : IDisposable
     {
         _context = context;
         _stream = stream;
+        Runner = new InlineRequestRunner(context.Handler);
         _requestLimiter = new PeerRequestLimiter(context.MaxWaitingRequestBytes);
         _writer = new FrameWriter(OnWriteFailed, context.Time);
         _handshakeTimer = context.Time.CreateTimer(
@@ -77,6 +78,8 @@ internal sealed class ServerConnection : IDisposable
             HandshakeTimeout,
             Timeout.InfiniteTimeSpan);
     }
+
+    public InlineRequestRunner Runner { get; }
 
     /// <summary>The negotiated protocol version, or zero until the client's hello has arrived.</summary>
     public int Version { get; private set; }
@@ -94,18 +97,23 @@ internal sealed class ServerConnection : IDisposable
     /// Processes the <paramref name="count"/> bytes that have just been read from the socket into
     /// <see cref="ReceiveBuffer"/>, and handles each complete request.
     /// </summary>
-    /// <returns>False if the connection has closed.</returns>
+    /// <returns>False if the connection has closed, or another thread has taken over the reading.</returns>
     public bool Receive(int count)
     {
         _reader.Advance(count);
-        if (count == 0)
-        {
-            Dispose();
-        }
-        else if (Version > 0 || TryCompleteHandshake())
+        if (count > 0) return ProcessReceived();
+        Dispose();
+        return false;
+    }
+
+    /// <summary>Handles the complete frames that have been received but not yet handled.</summary>
+    /// <inheritdoc cref="Receive" path="/returns"/>
+    public bool ProcessReceived()
+    {
+        if (Version > 0 || TryCompleteHandshake())
         {
             FrameReadStatus read = ProcessFrames();
-            if (Volatile.Read(ref _isClosed) != 0) return false;
+            if (Volatile.Read(ref _isClosed) != 0 || Runner.IsThreadReplaced) return false;
             if (read is FrameReadStatus.Invalid) Close("The client sent a frame that exceeds the maximum size.");
             ReportMemoryUsage();
         }
@@ -172,6 +180,7 @@ internal sealed class ServerConnection : IDisposable
 
     private FrameReadStatus ProcessFrames()
     {
+        Runner.BeginBatch();
         _coalescer.Begin();
         try
         {
@@ -180,6 +189,7 @@ internal sealed class ServerConnection : IDisposable
                 FrameReadStatus read = _reader.Read(out FrameHeader frame, out ReadOnlyMemory<byte> message);
                 if (read is not FrameReadStatus.Complete || Volatile.Read(ref _isClosed) != 0) return read;
                 ProcessFrame(frame, message);
+                if (Runner.IsThreadReplaced) return read;
             }
         }
         finally
@@ -262,7 +272,7 @@ internal sealed class ServerConnection : IDisposable
             ? Deadline.GetQueueTimeout(TimeSpan.FromMilliseconds(Math.Min(wait, int.MaxValue)))
             : DefaultBudgetTimeout;
         CancellationTokenSource? loadCancellation = operation.WaitsForLoads() ? RentCancellationSource() : null;
-        ValueTask<PeerReply> replyTask = InvokeHandler(request, loadCancellation?.Token ?? _closing.Token);
+        ValueTask<PeerReply> replyTask = Runner.RunAsync(request, loadCancellation?.Token ?? _closing.Token);
         if (replyTask.IsCompletedSuccessfully)
         {
             SendReply(requestId, replyTask.Result);
@@ -279,22 +289,6 @@ internal sealed class ServerConnection : IDisposable
         }
 
         _ = ReplyWhenCompletedAsync(requestId, operation, message.Length, replyTask, loadCancellation);
-    }
-
-    /// <summary>
-    /// Invokes the request handler. A synchronous exception becomes a failed task, so that it fails only this request
-    /// and not the connection.
-    /// </summary>
-    private ValueTask<PeerReply> InvokeHandler(PeerRequest request, CancellationToken cancellationToken)
-    {
-        try
-        {
-            return _context.Handler.HandleAsync(request, cancellationToken);
-        }
-        catch (Exception error)
-        {
-            return ValueTask.FromException<PeerReply>(error);
-        }
     }
 
     /// <summary>

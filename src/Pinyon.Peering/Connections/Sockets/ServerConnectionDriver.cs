@@ -37,51 +37,69 @@ internal sealed class ServerConnectionDriver : IDisposable
     public bool IsAddressedByName => _connection.IsAddressedByName;
 
     /// <summary>
-    /// A task that completes when the connection has closed and its thread has finished. The task never faults.
+    /// A task that completes when the connection has closed and is no longer read. The task never faults.
     /// </summary>
     public Task Completion => _completion.Task;
 
     /// <summary>Starts the thread that reads and handles requests. Throws if no thread can be created.</summary>
-    public void Start() => StartThread(Serve, _ => Complete());
+    public void Start() => StartThread(Serve, _ => EndReading());
 
     /// <summary>Closes the connection. The reading thread exits shortly afterwards.</summary>
     public void Dispose() => _connection.Dispose();
+
+    /// <summary>Starts a new reading thread if requests have occupied the current one since the last call.</summary>
+    public void ReplaceThreadIfBlocked()
+    {
+        if (_connection.Runner.TryReplaceThread()) ContinueOnNewThread(TakeOver);
+    }
+
+    private void TakeOver()
+    {
+        if (_connection.ProcessReceived()) RunReadLoop();
+        else EndReading();
+    }
 
     private void Serve()
     {
         _initialBytes.CopyTo(_connection.ReceiveBuffer);
         bool isOpen = _initialBytes.IsEmpty || _connection.Receive(_initialBytes.Length);
         if (isOpen) RunReadLoop();
-        else Complete();
+        else EndReading();
     }
 
     private void RunReadLoop()
     {
-        Action resume = Resume;
+        Action resume = () => ContinueOnNewThread(RunReadLoop);
         while (_reader.TryRead(_connection.ReceiveBuffer, resume, out int count))
         {
             if (_connection.Receive(count)) continue;
-            Complete();
+            EndReading();
             return;
         }
     }
 
-    private void Resume()
+    private void ContinueOnNewThread(Action read)
     {
         try
         {
-            StartThread(RunReadLoop, _ => Complete());
+            StartThread(read, _ => EndReading());
         }
         catch (Exception exception)
         {
             // A member connects again, and the listener then frees a thread for it.
             _connection.Close($"No thread could be started for the connection: {exception.Message}");
-            Complete();
+            EndReading();
         }
     }
 
-    private void Complete()
+    private void EndReading()
     {
+        if (_connection.Runner.IsThreadReplaced)
+        {
+            _connection.Runner.RunQueued();
+            return;
+        }
+
         _connection.Dispose();
         _connection.ReleaseBuffer();
         _completion.TrySetResult();
