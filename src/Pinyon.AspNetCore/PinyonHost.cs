@@ -1,5 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hosting;
+using Pinyon.Blocking;
 
 namespace Pinyon;
 
@@ -40,6 +41,7 @@ public sealed class PinyonHost : IAsyncDisposable
     public static async Task<PinyonHost> StartAsync(
         Action<PinyonBuilder> configure, CancellationToken cancellationToken = default)
     {
+        CallerContext.LeaveInAsyncMethod();
         ArgumentNullException.ThrowIfNull(configure);
         IServiceCollection services = new ServiceCollection();
         configure(services.AddPinyon(static _ => { }));
@@ -62,6 +64,7 @@ public sealed class PinyonHost : IAsyncDisposable
     /// <summary>Migrates the node's entries to the remaining members, leaves the cluster, and stops the node.</summary>
     public async ValueTask DisposeAsync()
     {
+        CallerContext.LeaveInAsyncMethod();
         NodeHostedService? nodeService = Interlocked.Exchange(ref _nodeService, null);
         try
         {

@@ -4,6 +4,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.AspNetCore.Hosting;
+using Pinyon.Blocking;
 using Pinyon.Peering;
 
 namespace Pinyon;
@@ -101,33 +102,37 @@ public static class PinyonServiceCollectionExtensions
         services.AddLogging();
         services.TryAddEnumerable(
             ServiceDescriptor.Singleton<IValidateOptions<PinyonOptions>, PinyonOptionsValidator>());
-        services.TryAddKeyedSingleton(
-            KeyedService.AnyKey, static (provider, name) => ResolveGroup(provider, (string)name!));
+
+        // Groups are transient, because some hosts resolve each singleton by its key, which fails for AnyKey.
+        services.TryAddKeyedTransient(KeyedService.AnyKey, static (provider, name) => FindGroup(provider, name)!);
         services.AddSingleton(new NodeServiceKey(key));
         services.AddKeyedSingleton(key, static (provider, name) => new NodeSetup(provider, (string?)name));
-        AddService(NodeFactory.CreateServiceDiscovery);
-        AddService(NodeFactory.CreatePeeringOptions);
-        services.AddKeyedSingleton(key, static (provider, name) =>
+        AddService(key, NodeFactory.CreatePeeringOptions);
+        AddService(key, static (provider, name) =>
             new PeerTransport(provider.GetRequiredKeyedService<PeeringOptions>(name)));
-        AddService(NodeFactory.CreateGossip);
-        AddService(NodeFactory.CreateNode);
-        AddService(NodeFactory.CreatePeerPort);
+        AddService(new NodeServiceKey(key), NodeFactory.CreateBuiltInMembership);
+        AddService(key, NodeFactory.CreateNode);
+        AddService(key, NodeFactory.CreatePeerPort);
         services.AddSingleton<IHostedService>(provider => provider.GetRequiredKeyedService<NodeHostedService>(key));
         builder.Options.Configure<IServiceProviderIsKeyedService>((options, known) =>
             options.HasMembershipService = known.IsKeyedService(typeof(IMembershipProvider), key));
         return builder.Configure(static options => options.MachineAddresses = OwnAddress.GetMachineAddresses);
 
-        void AddService<T>(Func<IServiceProvider, string?, T> create)
+        void AddService<T>(object? serviceKey, Func<IServiceProvider, string?, T> create)
             where T : class =>
-            services.AddKeyedSingleton(
-                key, (provider, name) => NodeFactory.CreateWithoutContext(provider, name, create));
+            services.AddKeyedSingleton(serviceKey, (provider, _) =>
+            {
+                using var scope = CallerContext.Leave();
+                return create(provider, key);
+            });
     }
 
-    private static CacheGroup ResolveGroup(IServiceProvider provider, string name)
+    private static CacheGroup? FindGroup(IServiceProvider provider, object? serviceKey)
     {
+        if (serviceKey is not string name) return null;
         int slash = name.IndexOf('/', StringComparison.Ordinal);
         return slash > 0 && provider.GetKeyedService<PinyonNode>(name[..slash]) is { } node
-            ? node.GetGroup(name[(slash + 1)..])
-            : provider.GetRequiredService<PinyonNode>().GetGroup(name);
+            ? node.OpenGroup(name[(slash + 1)..])
+            : provider.GetService<PinyonNode>()?.OpenGroup(name);
     }
 }

@@ -114,6 +114,7 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
     /// <inheritdoc/>
     public async Task JoinAsync(CancellationToken cancellationToken = default)
     {
+        CallerContext.LeaveInAsyncMethod();
         try
         {
             await Task.WhenAll(_registered.Task, _listed.Task).WaitAsync(JoinTimeout, _time, cancellationToken);
@@ -131,6 +132,7 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
     /// <inheritdoc/>
     public async Task LeaveAsync()
     {
+        CallerContext.LeaveInAsyncMethod();
         if (_stopping.IsCancellationRequested) return;
         await _stopping.CancelAsync();
         await _running;
@@ -143,6 +145,7 @@ internal sealed class EtcdMembership : IJoinableMembershipProvider, IDiscoveryHe
     /// </summary>
     public async ValueTask DisposeAsync()
     {
+        CallerContext.LeaveInAsyncMethod();
         await LeaveAsync();
         _members.Dispose();
         _connectionFactory.Dispose();

@@ -26,6 +26,7 @@ internal sealed class ClusterBackplane(PubSubService channels, string prefix, Ti
 
     public ValueTask SubscribeAsync(BackplaneSubscriptionOptions options)
     {
+        using var scope = CallerContext.Leave();
         Listen(options);
         return options.ConnectHandlerAsync?.Invoke(new BackplaneConnectionInfo(isReconnection: false)) ?? default;
     }
@@ -39,8 +40,11 @@ internal sealed class ClusterBackplane(PubSubService channels, string prefix, Ti
     }
 
     public ValueTask PublishAsync(
-        BackplaneMessage message, FusionCacheEntryOptions options, CancellationToken token = default) =>
-        new(SendAsync(message, token));
+        BackplaneMessage message, FusionCacheEntryOptions options, CancellationToken token = default)
+    {
+        using var scope = CallerContext.Leave();
+        return new(SendAsync(message, token));
+    }
 
     public void Publish(BackplaneMessage message, FusionCacheEntryOptions options, CancellationToken token = default) =>
         BlockingCall.Run(linkedToken => SendAsync(message, linkedToken), timeout, token);

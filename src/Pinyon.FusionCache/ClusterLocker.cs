@@ -43,11 +43,15 @@ internal sealed class ClusterLocker(CacheGroup group, string prefix, TimeSpan ma
         object? lockObj, ILogger? logger, CancellationToken token) =>
         BlockingCall.Run(_ => ReleaseAsync(lockObj), maxLockTime, CancellationToken.None);
 
-    private static Task ReleaseAsync(object? acquired) =>
-        (acquired as ClusterLock)?.ReleaseAsync() ?? Task.CompletedTask;
+    private static Task ReleaseAsync(object? acquired)
+    {
+        using var scope = CallerContext.Leave();
+        return (acquired as ClusterLock)?.ReleaseAsync() ?? Task.CompletedTask;
+    }
 
     private async Task<object?> AcquireAsync(string name, TimeSpan timeout, CancellationToken token)
     {
+        CallerContext.LeaveInAsyncMethod();
         token.ThrowIfCancellationRequested();
         CacheKey key = KeyNormalizer.ToKey(prefix + name);
         long startTimestamp = time.GetTimestamp();

@@ -1,3 +1,5 @@
+using Pinyon.Blocking;
+
 namespace Pinyon;
 
 /// <summary>
@@ -65,6 +67,7 @@ public sealed class CacheEntryStream : Stream
     /// <inheritdoc/>
     public override async ValueTask<int> ReadAsync(Memory<byte> buffer, CancellationToken cancellationToken = default)
     {
+        CallerContext.LeaveInAsyncMethod();
         ObjectDisposedException.ThrowIf(_isDisposed, this);
         cancellationToken.ThrowIfCancellationRequested();
         int count = _entry.Stream is { } largeValue
@@ -103,6 +106,7 @@ public sealed class CacheEntryStream : Stream
     /// <inheritdoc/>
     protected override void Dispose(bool disposing)
     {
+        using var scope = CallerContext.Leave();
         if (disposing && !_isDisposed)
         {
             _isDisposed = true;

@@ -1,4 +1,5 @@
 using System.Buffers;
+using Pinyon.Blocking;
 using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Routing;
@@ -98,8 +99,11 @@ public sealed class CacheGroup
     /// has no loader.
     /// </returns>
     /// <exception cref="CacheException">The key's owner could not be reached, or the load failed.</exception>
-    public ValueTask<CacheEntry?> GetAsync(CacheKey key, CancellationToken cancellationToken = default) =>
-        _router.ReadAsync(key, load: true, streamLargeValue: false, cancellationToken);
+    public ValueTask<CacheEntry?> GetAsync(CacheKey key, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _router.ReadAsync(key, load: true, streamLargeValue: false, cancellationToken);
+    }
 
     /// <summary>
     /// Appends the value of <paramref name="key"/> to <paramref name="destination"/>. Loads a missing key in the same
@@ -121,6 +125,7 @@ public sealed class CacheGroup
     public ValueTask<bool> TryGetAsync(
         CacheKey key, IBufferWriter<byte> destination, CancellationToken cancellationToken = default)
     {
+        using var scope = CallerContext.Leave();
         ArgumentNullException.ThrowIfNull(destination);
         return _router.ReadAsync(key, destination, cancellationToken);
     }
@@ -142,8 +147,11 @@ public sealed class CacheGroup
     /// </code>
     /// </example>
     public async ValueTask<CacheEntryStream?> OpenReadAsync(
-        CacheKey key, CancellationToken cancellationToken = default) =>
-        await OpenAsync(key, cancellationToken) is { } entry ? new CacheEntryStream(entry) : null;
+        CacheKey key, CancellationToken cancellationToken = default)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        return await OpenAsync(key, cancellationToken) is { } entry ? new CacheEntryStream(entry) : null;
+    }
 
     /// <summary>
     /// Opens the value of a key as a stream that begins at <paramref name="start"/>, and loads a missing key. The key's
@@ -161,16 +169,22 @@ public sealed class CacheGroup
     /// </returns>
     /// <exception cref="CacheException">The owner is unreachable, or the load failed.</exception>
     public ValueTask<CacheEntryStream?> OpenReadAsync(
-        CacheKey key, Index start, CancellationToken cancellationToken = default) =>
-        OpenAtAsync(key, load: true, start, cancellationToken);
+        CacheKey key, Index start, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return OpenAtAsync(key, load: true, start, cancellationToken);
+    }
 
     /// <summary>Opens the value of a key as a stream if the key is cached. Never calls the loader.</summary>
     /// <inheritdoc cref="OpenReadAsync(CacheKey, Index, CancellationToken)" path="/param"/>
     /// <inheritdoc cref="OpenReadAsync(CacheKey, Index, CancellationToken)" path="/returns"/>
     /// <exception cref="CacheException">The request to the key's owner failed.</exception>
     public ValueTask<CacheEntryStream?> OpenReadIfPresentAsync(
-        CacheKey key, Index start = default, CancellationToken cancellationToken = default) =>
-        OpenAtAsync(key, load: false, start, cancellationToken);
+        CacheKey key, Index start = default, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return OpenAtAsync(key, load: false, start, cancellationToken);
+    }
 
     private async ValueTask<CacheEntryStream?> OpenAtAsync(
         CacheKey key, bool load, Index start, CancellationToken cancellationToken)
@@ -195,8 +209,11 @@ public sealed class CacheGroup
     /// <summary>Gets the entry for <paramref name="key"/> if it is cached. Never calls the loader.</summary>
     /// <returns>The entry, or null if the key is not cached.</returns>
     /// <exception cref="CacheException">The request to the key's owner failed.</exception>
-    public ValueTask<CacheEntry?> GetIfPresentAsync(CacheKey key, CancellationToken cancellationToken = default) =>
-        _router.ReadAsync(key, load: false, streamLargeValue: false, cancellationToken);
+    public ValueTask<CacheEntry?> GetIfPresentAsync(CacheKey key, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _router.ReadAsync(key, load: false, streamLargeValue: false, cancellationToken);
+    }
 
     /// <summary>
     /// Gets several entries, with one request to each owner, and a second request if the owner must load some keys.
@@ -207,8 +224,11 @@ public sealed class CacheGroup
     /// </remarks>
     /// <returns>One result for each element of <paramref name="keys"/>, in the same order.</returns>
     public ValueTask<IReadOnlyList<BatchGetResult>> GetManyAsync(
-        IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default) =>
-        _batches.ReadAsync(PeerOperation.Load, keys, maxBytes: long.MaxValue, cancellationToken);
+        IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _batches.ReadAsync(PeerOperation.Load, keys, maxBytes: long.MaxValue, cancellationToken);
+    }
 
     /// <summary>Gets several entries, up to a total size, and loads the missing keys.</summary>
     /// <remarks>
@@ -221,21 +241,30 @@ public sealed class CacheGroup
     /// <param name="cancellationToken">Cancels waiting for the results.</param>
     /// <returns>One result for each element of <paramref name="keys"/>, in the same order.</returns>
     public ValueTask<IReadOnlyList<BatchGetResult>> GetManyAsync(
-        IReadOnlyList<CacheKey> keys, long maxBytes, CancellationToken cancellationToken = default) =>
-        _batches.ReadAsync(PeerOperation.Load, keys, maxBytes, cancellationToken);
+        IReadOnlyList<CacheKey> keys, long maxBytes, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _batches.ReadAsync(PeerOperation.Load, keys, maxBytes, cancellationToken);
+    }
 
     /// <summary>Gets the cached entries of several keys, up to a total size. Never calls the loader.</summary>
     /// <inheritdoc cref="GetManyAsync(IReadOnlyList{CacheKey}, long, CancellationToken)"/>
     public ValueTask<IReadOnlyList<BatchGetResult>> GetManyIfPresentAsync(
-        IReadOnlyList<CacheKey> keys, long maxBytes, CancellationToken cancellationToken = default) =>
-        _batches.ReadAsync(PeerOperation.Get, keys, maxBytes, cancellationToken);
+        IReadOnlyList<CacheKey> keys, long maxBytes, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _batches.ReadAsync(PeerOperation.Get, keys, maxBytes, cancellationToken);
+    }
 
     /// <summary>Stores <paramref name="value"/> under <paramref name="key"/>, replacing any existing entry.</summary>
     /// <exception cref="CacheException">
     /// The write failed or its outcome is unknown; see <see cref="CacheException.Failure"/>.
     /// </exception>
-    public async ValueTask SetAsync(CacheKey key, CacheValue value, CancellationToken cancellationToken = default) =>
+    public async ValueTask SetAsync(CacheKey key, CacheValue value, CancellationToken cancellationToken = default)
+    {
+        CallerContext.LeaveInAsyncMethod();
         await _router.ExecuteAsync(PeerOperation.Set, ItemMapper.ToItem(key, value), cancellationToken);
+    }
 
     /// <summary>
     /// Stores <paramref name="value"/> only if <paramref name="condition"/> holds. The key's owner checks the condition
@@ -250,6 +279,7 @@ public sealed class CacheGroup
     public async ValueTask<SetResult> TrySetAsync(
         CacheKey key, CacheValue value, WriteCondition condition, CancellationToken cancellationToken = default)
     {
+        CallerContext.LeaveInAsyncMethod();
         PeerItem item = ItemMapper.WithCondition(ItemMapper.ToItem(key, value), condition);
         PeerResult result = await (condition.Lease is { } lease
             ? _leases.SetAsync(item, lease, cancellationToken)
@@ -275,6 +305,7 @@ public sealed class CacheGroup
     public async ValueTask<IReadOnlyList<BatchSetResult>> SetManyAsync(
         IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> values, CancellationToken cancellationToken = default)
     {
+        CallerContext.LeaveInAsyncMethod();
         PeerItem[] items = [.. values.Select(pair => ItemMapper.ToItem(pair.Key, pair.Value))];
         return await _batches.WriteAsync(items, cancellationToken);
     }
@@ -291,6 +322,7 @@ public sealed class CacheGroup
     public async ValueTask<IReadOnlyList<BatchSetResult>> TrySetManyAsync(
         IReadOnlyList<BatchWrite> writes, CancellationToken cancellationToken = default)
     {
+        CallerContext.LeaveInAsyncMethod();
         PeerItem[] items = [.. writes.Select(
             write => ItemMapper.WithCondition(ItemMapper.ToItem(write.Key, write.Value), write.Condition))];
         return await _batches.WriteAsync(items, cancellationToken);
@@ -301,6 +333,7 @@ public sealed class CacheGroup
     /// <exception cref="CacheException">The removal failed or its outcome is unknown.</exception>
     public async ValueTask<bool> RemoveAsync(CacheKey key, CancellationToken cancellationToken = default)
     {
+        CallerContext.LeaveInAsyncMethod();
         PeerResult result = await _router.ExecuteAsync(PeerOperation.Delete, ItemMapper.ToItem(key), cancellationToken);
         return result.Status is PeerStatus.Found;
     }
@@ -313,6 +346,7 @@ public sealed class CacheGroup
     public async ValueTask<bool> RemoveAsync(
         CacheKey key, ulong version, CancellationToken cancellationToken = default)
     {
+        CallerContext.LeaveInAsyncMethod();
         PeerItem item = ItemMapper.ToItem(key) with { When = Store.Condition.IfVersion, ExpectedVersion = version };
         PeerResult result = await _router.ExecuteAsync(PeerOperation.Delete, item, cancellationToken);
         return result.Status is PeerStatus.Found;
@@ -321,8 +355,11 @@ public sealed class CacheGroup
     /// <summary>Removes several entries, with one request to each owner. The batch is not atomic.</summary>
     /// <returns>One result for each element of <paramref name="keys"/>, in the same order.</returns>
     public ValueTask<IReadOnlyList<BatchRemoveResult>> RemoveManyAsync(
-        IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default) =>
-        _batches.RemoveAsync(keys, cancellationToken);
+        IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _batches.RemoveAsync(keys, cancellationToken);
+    }
 
     /// <summary>Creates an empty batch of mixed operations that reads no value above 64 KB.</summary>
     /// <param name="capacity">The expected number of operations.</param>
@@ -367,8 +404,11 @@ public sealed class CacheGroup
     /// </code>
     /// </example>
     public ValueTask<GetOrLeaseResult> GetOrLeaseAsync(
-        CacheKey key, TimeSpan leaseDuration, CancellationToken cancellationToken = default) =>
-        _leases.GetOrLeaseAsync(key, leaseDuration, load: true, streamLargeValue: false, cancellationToken);
+        CacheKey key, TimeSpan leaseDuration, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _leases.GetOrLeaseAsync(key, leaseDuration, load: true, streamLargeValue: false, cancellationToken);
+    }
 
     /// <summary>
     /// Works like <see cref="GetOrLeaseAsync"/>, but returns a value above 64 KB in <see cref="CacheEntry.Stream"/>,
@@ -385,8 +425,11 @@ public sealed class CacheGroup
     /// <returns>True if the lease was still valid.</returns>
     /// <exception cref="CacheException">The request to the key's owner failed.</exception>
     public ValueTask<bool> ReleaseLeaseAsync(
-        CacheKey key, LoadLeaseToken lease, CancellationToken cancellationToken = default) =>
-        _leases.ReleaseAsync(key, lease, cancellationToken);
+        CacheKey key, LoadLeaseToken lease, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _leases.ReleaseAsync(key, lease, cancellationToken);
+    }
 
     // The following methods are atomic updates: the key's owner reads, modifies and writes the entry in one step. An
     // existing entry retains its content type, flags, tags and expiration unless the method replaces them. Updates
@@ -413,8 +456,11 @@ public sealed class CacheGroup
         CacheKey key,
         long delta = 1,
         CacheValue initialValue = default,
-        CancellationToken cancellationToken = default) =>
-        _updater.IncrementAsync(key, delta, initialValue, cancellationToken);
+        CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _updater.IncrementAsync(key, delta, initialValue, cancellationToken);
+    }
 
     /// <summary>
     /// Atomically appends bytes to the value of <paramref name="key"/>, creating the entry if it does not exist.
@@ -430,8 +476,11 @@ public sealed class CacheGroup
     /// (<see cref="CacheFailure.OutcomeUnknown"/>).
     /// </exception>
     public ValueTask<long> AppendAsync(
-        CacheKey key, CacheValue value, CancellationToken cancellationToken = default) =>
-        _updater.AppendAsync(key, value, cancellationToken);
+        CacheKey key, CacheValue value, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _updater.AppendAsync(key, value, cancellationToken);
+    }
 
     /// <summary>
     /// Atomically overwrites part of a value, starting at <paramref name="offset"/>. A value that is shorter than the
@@ -450,8 +499,11 @@ public sealed class CacheGroup
     /// (<see cref="CacheFailure.OutcomeUnknown"/>).
     /// </exception>
     public ValueTask<long> SetRangeAsync(
-        CacheKey key, long offset, CacheValue value, CancellationToken cancellationToken = default) =>
-        _updater.SetRangeAsync(key, offset, value, cancellationToken);
+        CacheKey key, long offset, CacheValue value, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _updater.SetRangeAsync(key, offset, value, cancellationToken);
+    }
 
     /// <summary>Atomically stores <paramref name="value"/> and returns the entry that it replaces.</summary>
     /// <returns>The previous entry with its previous version, or null if the key had no entry.</returns>
@@ -460,16 +512,22 @@ public sealed class CacheGroup
     /// (<see cref="CacheFailure.OutcomeUnknown"/>).
     /// </exception>
     public ValueTask<CacheEntry?> GetAndSetAsync(
-        CacheKey key, CacheValue value, CancellationToken cancellationToken = default) =>
-        _updater.GetAndSetAsync(key, value, cancellationToken);
+        CacheKey key, CacheValue value, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _updater.GetAndSetAsync(key, value, cancellationToken);
+    }
 
     /// <summary>Atomically removes the entry for <paramref name="key"/> and returns it.</summary>
     /// <returns>The removed entry, or null if the key had no entry.</returns>
     /// <exception cref="CacheException">
     /// The removal failed or its outcome is unknown (<see cref="CacheFailure.OutcomeUnknown"/>).
     /// </exception>
-    public ValueTask<CacheEntry?> GetAndRemoveAsync(CacheKey key, CancellationToken cancellationToken = default) =>
-        _updater.GetAndRemoveAsync(key, cancellationToken);
+    public ValueTask<CacheEntry?> GetAndRemoveAsync(CacheKey key, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _updater.GetAndRemoveAsync(key, cancellationToken);
+    }
 
     /// <summary>Sets the entry's time to live, starting now. The time to idle is unchanged.</summary>
     /// <returns>True if the entry exists and was updated.</returns>
@@ -477,8 +535,11 @@ public sealed class CacheGroup
     /// The update failed or its outcome is unknown (<see cref="CacheFailure.OutcomeUnknown"/>).
     /// </exception>
     public ValueTask<bool> ExpireAsync(
-        CacheKey key, TimeSpan timeToLive, CancellationToken cancellationToken = default) =>
-        _updater.SetExpirationAsync(key, PeerUpdateKind.Expire, timeToLive, null, cancellationToken);
+        CacheKey key, TimeSpan timeToLive, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _updater.SetExpirationAsync(key, PeerUpdateKind.Expire, timeToLive, null, cancellationToken);
+    }
 
     /// <summary>
     /// Sets the entry's time to live, starting now, and its time to idle. Null removes the respective limit, even if
@@ -489,8 +550,11 @@ public sealed class CacheGroup
     /// The update failed or its outcome is unknown (<see cref="CacheFailure.OutcomeUnknown"/>).
     /// </exception>
     public ValueTask<bool> ExpireAsync(
-        CacheKey key, TimeSpan? timeToLive, TimeSpan? timeToIdle, CancellationToken cancellationToken = default) =>
-        _updater.SetExpirationAsync(key, PeerUpdateKind.ExpireAndIdle, timeToLive, timeToIdle, cancellationToken);
+        CacheKey key, TimeSpan? timeToLive, TimeSpan? timeToIdle, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _updater.SetExpirationAsync(key, PeerUpdateKind.ExpireAndIdle, timeToLive, timeToIdle, cancellationToken);
+    }
 
     /// <summary>
     /// Removes the entry's time to live. The entry then stays until it is removed, is evicted or exceeds its time to
@@ -500,8 +564,11 @@ public sealed class CacheGroup
     /// <exception cref="CacheException">
     /// The update failed or its outcome is unknown (<see cref="CacheFailure.OutcomeUnknown"/>).
     /// </exception>
-    public ValueTask<bool> PersistAsync(CacheKey key, CancellationToken cancellationToken = default) =>
-        _updater.SetExpirationAsync(key, PeerUpdateKind.Persist, null, null, cancellationToken);
+    public ValueTask<bool> PersistAsync(CacheKey key, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _updater.SetExpirationAsync(key, PeerUpdateKind.Persist, null, null, cancellationToken);
+    }
 
     /// <summary>
     /// Sets or removes the entry's time to live, its time to idle, or both, if <paramref name="condition"/> holds. The
@@ -525,16 +592,22 @@ public sealed class CacheGroup
         CacheKey key,
         ExpirationChange change,
         WriteCondition condition = default,
-        CancellationToken cancellationToken = default) =>
-        _updater.ChangeExpirationAsync(key, change, condition, cancellationToken);
+        CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _updater.ChangeExpirationAsync(key, change, condition, cancellationToken);
+    }
 
     /// <summary>
     /// Resets the entry's idle timer and returns its metadata without the value. Never calls the loader.
     /// </summary>
     /// <returns>The entry's metadata, or null if the key has no entry.</returns>
     /// <exception cref="CacheException">The request to the key's owner failed.</exception>
-    public ValueTask<CacheEntryInfo?> TouchAsync(CacheKey key, CancellationToken cancellationToken = default) =>
-        _updater.TouchAsync(key, cancellationToken);
+    public ValueTask<CacheEntryInfo?> TouchAsync(CacheKey key, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _updater.TouchAsync(key, cancellationToken);
+    }
 
     // The following methods span all keys of the group, on all members.
 
@@ -563,8 +636,11 @@ public sealed class CacheGroup
         ScanCursor cursor,
         int count,
         KeyPattern pattern = default,
-        CancellationToken cancellationToken = default) =>
-        _scanner.ListAsync(cursor, count, pattern, cancellationToken);
+        CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _scanner.ListAsync(cursor, count, pattern, cancellationToken);
+    }
 
     /// <summary>
     /// Returns one page of the group's entries, with their metadata and their values of up to 64 KB. The page ends
@@ -580,8 +656,11 @@ public sealed class CacheGroup
         ScanCursor cursor,
         int count,
         KeyPattern pattern = default,
-        CancellationToken cancellationToken = default) =>
-        _scanner.ExportAsync(cursor, count, pattern, includesCollections: false, cancellationToken);
+        CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _scanner.ExportAsync(cursor, count, pattern, includesCollections: false, cancellationToken);
+    }
 
     /// <summary>Works like <see cref="ScanEntriesAsync"/>, but also returns Redis collections.</summary>
     internal ValueTask<EntryScanPage> ScanAllTypesAsync(
@@ -610,8 +689,11 @@ public sealed class CacheGroup
     /// <exception cref="CacheException">
     /// A member is up but did not reply, or a key's owner and all its fallback nodes are down.
     /// </exception>
-    public ValueTask<long> CountAsync(CancellationToken cancellationToken = default) =>
-        _scanner.CountAsync(SlotSet.All, cancellationToken);
+    public ValueTask<long> CountAsync(CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _scanner.CountAsync(SlotSet.All, cancellationToken);
+    }
 
     /// <summary>Counts the keys in the given slots.</summary>
     internal ValueTask<long> CountInSlotsAsync(SlotSet slots, CancellationToken cancellationToken) =>
@@ -620,9 +702,12 @@ public sealed class CacheGroup
     /// <summary>Removes all entries that have <paramref name="tag"/>, on every member.</summary>
     /// <remarks>A member that is down does not fail the call. It applies the removal when it reconnects.</remarks>
     /// <exception cref="CacheException">The removal failed on some members, which the message lists.</exception>
-    public ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default) =>
-        _broadcaster.BroadcastAsync(
+    public ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _broadcaster.BroadcastAsync(
             PeerOperation.RemoveTag, ItemMapper.ToTagItem(tag), _router.CreateDeadline(), cancellationToken);
+    }
 
     /// <summary>Removes all entries whose keys start with <paramref name="prefix"/>, on every member.</summary>
     /// <remarks>
@@ -633,15 +718,21 @@ public sealed class CacheGroup
     /// <paramref name="prefix"/> is empty or longer than <see cref="MaxPrefixLength"/> bytes.
     /// </exception>
     /// <exception cref="CacheException">The removal failed on some members, which the message lists.</exception>
-    public ValueTask RemoveByPrefixAsync(CacheKey prefix, CancellationToken cancellationToken = default) =>
-        _broadcaster.BroadcastAsync(
+    public ValueTask RemoveByPrefixAsync(CacheKey prefix, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _broadcaster.BroadcastAsync(
             PeerOperation.RemovePrefix, ItemMapper.ToPrefixItem(prefix), _router.CreateDeadline(), cancellationToken);
+    }
 
     /// <summary>Removes all entries of the group, on every member.</summary>
     /// <remarks>A member that is down does not fail the call. It applies the clear when it reconnects.</remarks>
     /// <exception cref="CacheException">The clear failed on some members, which the message lists.</exception>
-    public ValueTask ClearAsync(CancellationToken cancellationToken = default) =>
-        _broadcaster.BroadcastAsync(PeerOperation.Clear, default, _router.CreateDeadline(), cancellationToken);
+    public ValueTask ClearAsync(CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _broadcaster.BroadcastAsync(PeerOperation.Clear, default, _router.CreateDeadline(), cancellationToken);
+    }
 
     /// <summary>Returns the member that owns <paramref name="key"/> according to this node's slot table.</summary>
     public Member GetOwner(CacheKey key) => _explainer.GetOwner(key);
@@ -651,8 +742,11 @@ public sealed class CacheGroup
     /// </summary>
     /// <remarks>The call counts as a read at the key's owner, so it resets the entry's idle timer.</remarks>
     /// <exception cref="CacheException">The request to the key's owner failed.</exception>
-    public ValueTask<KeyExplanation> ExplainAsync(CacheKey key, CancellationToken cancellationToken = default) =>
-        _explainer.ExplainAsync(key, cancellationToken);
+    public ValueTask<KeyExplanation> ExplainAsync(CacheKey key, CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _explainer.ExplainAsync(key, cancellationToken);
+    }
 
     /// <summary>Creates a transaction that runs synchronously if this node owns its keys.</summary>
     internal Transaction CreateTransaction(TransactionKind kind) =>

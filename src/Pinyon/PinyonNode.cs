@@ -80,6 +80,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// </example>
     public PinyonNode(PinyonNodeOptions options)
     {
+        using var scope = CallerContext.Leave();
         ArgumentNullException.ThrowIfNull(options);
         options = options.Clone();
         List<string> errors = Validate(options);
@@ -332,8 +333,13 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// fallback nodes if the member does not reply within a second. Concurrent calls share one ping.
     /// </summary>
     /// <returns>True if the member replied or is this node; false if the member is unreachable or unknown.</returns>
-    public async Task<bool> PingAsync(string member, CancellationToken cancellationToken = default) =>
-        View.FindLink(member) is { } link ? await link.ProbeAsync().WaitAsync(cancellationToken) : member == Self.Name;
+    public async Task<bool> PingAsync(string member, CancellationToken cancellationToken = default)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        return View.FindLink(member) is { } link
+            ? await link.ProbeAsync().WaitAsync(cancellationToken)
+            : member == Self.Name;
+    }
 
     /// <summary>
     /// Starts importing the slots that are assigned to this node. Call this method once other members can reach the
@@ -351,6 +357,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// </exception>
     public async Task JoinAsync(CancellationToken cancellationToken = default)
     {
+        CallerContext.LeaveInAsyncMethod();
         if (Membership is not IJoinableMembershipProvider) await ThrowIfNameIsTakenAsync(cancellationToken);
         await _views.RefreshAsync();
 
@@ -371,10 +378,18 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// <param name="cancellationToken">
     /// Stops waiting for the migration. Entries that have not been migrated are lost when the node stops.
     /// </param>
-    public Task LeaveAsync(CancellationToken cancellationToken = default) => _slots.LeaveAsync(cancellationToken);
+    public Task LeaveAsync(CancellationToken cancellationToken = default)
+    {
+        using var scope = CallerContext.Leave();
+        return _slots.LeaveAsync(cancellationToken);
+    }
 
     /// <summary>Stops the node and frees its memory. Stop all code that uses the node first.</summary>
-    public ValueTask DisposeAsync() => _components.DisposeAsync();
+    public ValueTask DisposeAsync()
+    {
+        using var scope = CallerContext.Leave();
+        return _components.DisposeAsync();
+    }
 
     /// <inheritdoc cref="DisposeAsync"/>
     public void Dispose() => BlockingCall.Dispose(this);
@@ -387,6 +402,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     internal CacheGroup? OpenGroup(string name)
     {
         if (_groups.TryGetValue(name, out CacheGroup? declared)) return declared;
+        using var scope = CallerContext.Leave();
         return _localGroups.OpenDatabase(name) is { } database
             ? _databaseGroups.GetValue(database, _createDatabaseGroup)
             : null;

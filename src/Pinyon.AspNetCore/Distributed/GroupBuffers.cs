@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.Runtime.InteropServices;
+using Pinyon.Blocking;
 
 namespace Pinyon.AspNetCore.Distributed;
 
@@ -39,6 +40,7 @@ internal static class GroupBuffers
         CacheValue value,
         CancellationToken cancellationToken)
     {
+        CallerContext.LeaveInAsyncMethod();
         cancellationToken.ThrowIfCancellationRequested();
         if (value.TimeToLive <= TimeSpan.Zero)
         {

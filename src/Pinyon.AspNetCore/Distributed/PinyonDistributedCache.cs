@@ -23,6 +23,7 @@ internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix,
 
     public async Task<byte[]?> GetAsync(string key, CancellationToken token = default)
     {
+        CallerContext.LeaveInAsyncMethod();
         token.ThrowIfCancellationRequested();
         return GroupBuffers.ToArray(await group.GetAsync(ToCacheKey(key), token));
     }
@@ -49,12 +50,14 @@ internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix,
 
     public async Task RefreshAsync(string key, CancellationToken token = default)
     {
+        CallerContext.LeaveInAsyncMethod();
         token.ThrowIfCancellationRequested();
         await group.TouchAsync(ToCacheKey(key), token);
     }
 
     public async Task RemoveAsync(string key, CancellationToken token = default)
     {
+        CallerContext.LeaveInAsyncMethod();
         token.ThrowIfCancellationRequested();
         await group.RemoveAsync(ToCacheKey(key), token);
     }

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.OutputCaching;
 using Pinyon.AspNetCore.Serialization;
+using Pinyon.Blocking;
 
 namespace Pinyon.AspNetCore.Distributed;
 
@@ -13,12 +14,14 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group) : IOutputCacheBuf
 {
     public async ValueTask<byte[]?> GetAsync(string key, CancellationToken cancellationToken)
     {
+        CallerContext.LeaveInAsyncMethod();
         ArgumentNullException.ThrowIfNull(key);
         return GroupBuffers.ToArray(await group.GetAsync(KeyNormalizer.ToKey(key), cancellationToken));
     }
 
     public async ValueTask<bool> TryGetAsync(string key, PipeWriter destination, CancellationToken cancellationToken)
     {
+        CallerContext.LeaveInAsyncMethod();
         ArgumentNullException.ThrowIfNull(key);
         ArgumentNullException.ThrowIfNull(destination);
         bool isFound = await GroupBuffers.ReadAsync(group, KeyNormalizer.ToKey(key), destination, cancellationToken);
@@ -45,6 +48,9 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group) : IOutputCacheBuf
         return GroupBuffers.WriteAsync(group, KeyNormalizer.ToKey(key), value, entry, cancellationToken);
     }
 
-    public ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken) =>
-        group.AsL2Cache().ClearAsync(KeyNormalizer.ToTag(tag), cancellationToken);
+    public ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)
+    {
+        using var scope = CallerContext.Leave();
+        return group.AsL2Cache().ClearAsync(KeyNormalizer.ToTag(tag), cancellationToken);
+    }
 }

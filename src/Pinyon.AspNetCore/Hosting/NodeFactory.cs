@@ -20,26 +20,6 @@ namespace Pinyon.AspNetCore.Hosting;
 /// </summary>
 internal static class NodeFactory
 {
-    /// <summary>
-    /// Calls <paramref name="create"/> without the caller's synchronization context. The background work of the created
-    /// service would otherwise continue on that context, and disposing the service there would deadlock. A simulation
-    /// retains its context, on which all nodes run.
-    /// </summary>
-    public static T CreateWithoutContext<T>(
-        IServiceProvider services, object? key, Func<IServiceProvider, string?, T> create)
-    {
-        SynchronizationContext? context = SynchronizationContext.Current;
-        if (services.GetTimeProvider() == TimeProvider.System) SynchronizationContext.SetSynchronizationContext(null);
-        try
-        {
-            return create(services, (string?)key);
-        }
-        finally
-        {
-            SynchronizationContext.SetSynchronizationContext(context);
-        }
-    }
-
     public static PinyonOptions GetOptions(IServiceProvider services, string? key) =>
         services.GetRequiredKeyedService<NodeSetup>(key).Options;
 
@@ -100,7 +80,16 @@ internal static class NodeFactory
         return created;
     }
 
-    public static GossipMembership CreateGossip(IServiceProvider services, string? key)
+    /// <summary>Creates the membership provider that a node uses unless the application supplies its own.</summary>
+    public static IMembershipProvider CreateBuiltInMembership(IServiceProvider services, string? key) =>
+        GetOptions(services, key) switch
+        {
+            { UsesDiscovery: false } options => options.CreateStaticMembership(),
+            { Dns: null, UsesEtcd: false } => CreateGossip(services, key),
+            _ => CreateServiceDiscovery(services, key),
+        };
+
+    private static GossipMembership CreateGossip(IServiceProvider services, string? key)
     {
         PinyonOptions options = GetOptions(services, key);
         return services.GetRequiredKeyedService<PeerTransport>(key).Join(
@@ -117,7 +106,7 @@ internal static class NodeFactory
     /// <summary>
     /// Creates the membership provider for service discovery: DNS if a DNS name is configured, otherwise etcd.
     /// </summary>
-    public static IJoinableMembershipProvider CreateServiceDiscovery(IServiceProvider services, string? key)
+    private static IJoinableMembershipProvider CreateServiceDiscovery(IServiceProvider services, string? key)
     {
         PinyonOptions options = GetOptions(services, key);
         var probe = services.GetRequiredKeyedService<PeerTransport>(key);
@@ -163,10 +152,7 @@ internal static class NodeFactory
     private static IMembershipProvider GetMembership(IServiceProvider services, PinyonOptions options, string? key) =>
         options.Membership
         ?? services.GetKeyedService<IMembershipProvider>(key)
-        ?? (!options.UsesDiscovery ? options.CreateStaticMembership()
-            : options.Dns is not null || options.UsesEtcd
-                ? services.GetRequiredKeyedService<IJoinableMembershipProvider>(key)
-            : services.GetRequiredKeyedService<GossipMembership>(key));
+        ?? services.GetRequiredKeyedService<IMembershipProvider>(new NodeServiceKey(key));
 
     private static Member CreateLocalMember(PinyonOptions options) =>
         new(options.Name, $"{OwnAddress.Resolve(options)}", options.Weight) { Zone = options.Zone };

@@ -90,6 +90,7 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
     /// </summary>
     public Task LeaveAsync(CancellationToken cancellationToken = default)
     {
+        using var scope = CallerContext.Leave();
         lock (_lock)
         {
             if (_startTask is null) return Task.CompletedTask;
@@ -99,11 +100,15 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
 
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    public Task StoppedAsync(CancellationToken cancellationToken) =>
-        server is null ? Task.CompletedTask : server.StopAsync(cancellationToken);
+    public Task StoppedAsync(CancellationToken cancellationToken)
+    {
+        using var scope = CallerContext.Leave();
+        return server is null ? Task.CompletedTask : server.StopAsync(cancellationToken);
+    }
 
     public async ValueTask DisposeAsync()
     {
+        CallerContext.LeaveInAsyncMethod();
         lock (_lock)
         {
             if (_isDisposed) return;

@@ -1,5 +1,6 @@
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.AspNetCore.Typed;
+using Pinyon.Blocking;
 
 namespace Pinyon;
 
@@ -34,16 +35,20 @@ public sealed class TypedGroup<T>
     /// <inheritdoc cref="CacheGroup.GetAsync"/>
     public async ValueTask<T?> GetAsync(string key, CancellationToken cancellationToken = default)
     {
+        CallerContext.LeaveInAsyncMethod();
         if (await Untyped.GetAsync(key, cancellationToken) is not { } entry) return null;
         if (CheckType(entry)) return _codec.Read(entry.Value);
         return _loader is null ? null : await ReloadAsync(key, entry.Version, _loader, cancellationToken);
     }
 
     /// <inheritdoc cref="CacheGroup.GetIfPresentAsync"/>
-    public async ValueTask<T?> GetIfPresentAsync(string key, CancellationToken cancellationToken = default) =>
-        await Untyped.GetIfPresentAsync(key, cancellationToken) is { } entry && CheckType(entry)
+    public async ValueTask<T?> GetIfPresentAsync(string key, CancellationToken cancellationToken = default)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        return await Untyped.GetIfPresentAsync(key, cancellationToken) is { } entry && CheckType(entry)
             ? _codec.Read(entry.Value)
             : null;
+    }
 
     /// <inheritdoc cref="CacheGroup.SetAsync"/>
     public ValueTask SetAsync(

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Pinyon.Blocking;
 
 namespace Pinyon.Testing.InProcess;
 
@@ -9,7 +10,7 @@ namespace Pinyon.Testing.InProcess;
 /// Ready continuations run in FIFO order. Only when none is ready does time advance to the next timer. The scheduler
 /// has no randomness, so code whose own randomness comes from one seed is exactly reproducible.
 /// </remarks>
-internal sealed class VirtualTimeContext : SynchronizationContext
+internal sealed class VirtualTimeContext : PinyonContext
 {
     private const string Advice = "Pass the cluster's TimeProvider to delays and timers. "
         + "Wrap code that needs real I/O or other threads in InRealTimeAsync.";

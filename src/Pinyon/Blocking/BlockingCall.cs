@@ -8,7 +8,7 @@ namespace Pinyon.Blocking;
 /// An instance is installed as the request's synchronization context, so every continuation runs on the blocked thread.
 /// See docs/decisions/0025-synchronous-callers.md.
 /// </remarks>
-internal sealed class BlockingCall : SynchronizationContext
+internal sealed class BlockingCall : PinyonContext
 {
     /// <summary>
     /// How long a synchronous cache call may block a thread-pool thread before the pool's minimum thread count is

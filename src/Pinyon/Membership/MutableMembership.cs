@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Pinyon.Blocking;
 
 namespace Pinyon;
 
@@ -62,6 +63,7 @@ public sealed class MutableMembership(IEnumerable<Member> members) : IMembership
                 continue;
             }
 
+            CallerContext.LeaveInAsyncMethod();
             await AwaitOnContextAsync(changed).WaitAsync(cancellationToken);
         }
     }

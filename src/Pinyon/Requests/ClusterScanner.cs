@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Pinyon.Blocking;
 using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.Operations;
@@ -87,6 +88,7 @@ internal sealed class ClusterScanner(RequestRouter router, ScanPassCache passes,
         ScanPage page = new([], default);
         do
         {
+            CallerContext.LeaveInAsyncMethod();
             page = await ListAsync(page.Next, EnumerationPageSize, pattern, cancellationToken);
             foreach (CacheKey key in page.Keys) yield return key;
         }

@@ -5,6 +5,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
+using Pinyon.Blocking;
 using Pinyon.Diagnostics;
 using Pinyon.Requests;
 using Pinyon.Timing;
@@ -111,6 +112,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default)
     {
+        using var scope = CallerContext.Leave();
         ArgumentNullException.ThrowIfNull(keys);
         ArgumentNullException.ThrowIfNull(factory);
         ThrowIfDisposedOrCancelled(cancellationToken);
@@ -215,6 +217,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 
     private static async ValueTask RemoveEachAsync(IEnumerable<string>? names, Func<string, ValueTask> remove)
     {
+        CallerContext.LeaveInAsyncMethod();
         foreach (string[] batch in (names ?? []).Chunk(MaxConcurrentRemovals))
         {
             await Task.WhenAll(batch.Select(async name => await remove(name)));
@@ -247,6 +250,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         IEnumerable<string>? tags,
         CancellationToken cancellationToken)
     {
+        using var scope = CallerContext.Leave();
         HybridCall? call = TryCreateCall(key, options, tags, cancellationToken);
         if (call is not null) return _reader.GetOrCreateAsync(call, factory, cancellationToken);
         options = _callFactory.ResolveOptions(key, options);

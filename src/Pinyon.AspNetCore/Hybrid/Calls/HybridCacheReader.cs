@@ -1,5 +1,6 @@
 using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Tiers;
+using Pinyon.Blocking;
 using Pinyon.Timing;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
@@ -16,6 +17,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
     /// <summary>Looks up a key in the L1 cache and the cluster, without loading it on a miss.</summary>
     public async ValueTask<(bool Found, T? Value)> TryGetAsync<T>(HybridCall call, CancellationToken cancellationToken)
     {
+        CallerContext.LeaveInAsyncMethod();
         TieredLookupResult<T> lookup = await _tiers.LookupAsync<T>(call, cancellationToken);
         Report(lookup.IsHit ? lookup.Kind : HybridCacheEventKind.Miss, call);
         bool canReturnValue =

@@ -1,5 +1,6 @@
 using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
+using Pinyon.Blocking;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Requests;
@@ -27,6 +28,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     /// </summary>
     public async ValueTask SetAsync<T>(HybridCall call, T value, CancellationToken cancellationToken)
     {
+        CallerContext.LeaveInAsyncMethod();
         var lifetime = EntryLifetime.Create(call.Options, call.Tags, context: null);
         (TypedL1Entry<T>? entry, PeerItem? item, _) = _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now);
         if (item is not null && !call.WritesCluster)
@@ -51,6 +53,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
 
     public async ValueTask RemoveAsync(HybridCall call, CancellationToken cancellationToken)
     {
+        CallerContext.LeaveInAsyncMethod();
         try
         {
             await RemoveFromClusterAsync(call, cancellationToken);
@@ -68,6 +71,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     /// </summary>
     public async ValueTask ExpireAsync(HybridCall call, CancellationToken cancellationToken)
     {
+        CallerContext.LeaveInAsyncMethod();
         if (!await TryShortenToFailSafePeriodAsync(call, cancellationToken))
         {
             await RemoveFromClusterAsync(call, cancellationToken);
@@ -85,12 +89,14 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     /// <param name="cancellationToken">Cancels waiting for the members to acknowledge.</param>
     public async ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken)
     {
+        CallerContext.LeaveInAsyncMethod();
         await _l2.ClearAsync(tag is WildcardTag ? null : KeyNormalizer.ToTag(tag), cancellationToken);
         components.Events.Report(HybridCacheEventKind.Cleared, tag, [tag]);
     }
 
     public async ValueTask ExpireAllAsync(CancellationToken cancellationToken)
     {
+        CallerContext.LeaveInAsyncMethod();
         await _l2.ClearAsync(TagList.Expired, cancellationToken);
         components.Events.Report(HybridCacheEventKind.Cleared, WildcardTag);
     }

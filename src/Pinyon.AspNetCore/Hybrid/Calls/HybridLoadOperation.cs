@@ -39,23 +39,9 @@ internal sealed class HybridLoadOperation<T>(
     /// Starts the load. The returned task never throws: the waiting callers always receive either a value or an
     /// exception through the <see cref="LocalFlight"/>.
     /// </summary>
-    /// <remarks>
-    /// If the first caller has a synchronization context or a custom task scheduler, such as a Blazor circuit, the load
-    /// moves to the thread pool so that other callers do not depend on that context. In tests with virtual time, the
-    /// load stays on the current context.
-    /// </remarks>
-    public Task StartAsync()
+    public async Task StartAsync()
     {
         _call.Batch?.Resume();
-        bool hasCallerContext =
-            SynchronizationContext.Current is not null || TaskScheduler.Current != TaskScheduler.Default;
-        return components.Time == TimeProvider.System && hasCallerContext
-            ? Task.Run(RunAsync, CancellationToken.None)
-            : RunAsync();
-    }
-
-    private async Task RunAsync()
-    {
         using ITimer timeoutTimer =
             components.Time.CreateTimer(OnTimeout, null, components.MaxFactoryTime, Timeout.InfiniteTimeSpan);
         using CancellationTokenRegistration disposal = components.Disposed.Register(flight.Cancel);

@@ -154,6 +154,7 @@ internal sealed class DnsMembership
     /// <inheritdoc/>
     public async Task JoinAsync(CancellationToken cancellationToken = default)
     {
+        CallerContext.LeaveInAsyncMethod();
         // Start polling only now that the peer port is open, because the members answer an introduction with a probe.
         _pollTask ??= RunAsync();
         try
@@ -173,6 +174,7 @@ internal sealed class DnsMembership
     /// <inheritdoc/>
     public Task LeaveAsync()
     {
+        using var scope = CallerContext.Leave();
         lock (_publishLock) _hasLeft = true;
         Publish();
         return Task.CompletedTask;
@@ -188,6 +190,7 @@ internal sealed class DnsMembership
     /// <summary>Stops the DNS lookups and the probing of members.</summary>
     public async ValueTask DisposeAsync()
     {
+        CallerContext.LeaveInAsyncMethod();
         await _disposed.CancelAsync();
         if (_pollTask is not null) await _pollTask;
     }

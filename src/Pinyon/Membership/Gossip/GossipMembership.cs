@@ -156,6 +156,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     /// <exception cref="NameConflictException">Another running node has this node's name.</exception>
     public async Task JoinAsync(CancellationToken cancellationToken = default)
     {
+        CallerContext.LeaveInAsyncMethod();
         if (!_hasStarted) Start();
         try
         {
@@ -178,6 +179,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     /// </summary>
     public async Task LeaveAsync()
     {
+        CallerContext.LeaveInAsyncMethod();
         lock (_lock)
         {
             if (_isLeaving) return;
@@ -195,6 +197,7 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     /// </summary>
     public async ValueTask DisposeAsync()
     {
+        CallerContext.LeaveInAsyncMethod();
         await _timer.DisposeAsync();
         _tasks.Dispose();
     }
