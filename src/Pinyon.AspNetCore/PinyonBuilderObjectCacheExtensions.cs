@@ -213,9 +213,10 @@ public static class PinyonBuilderObjectCacheExtensions
             CacheKey key, LoadContext context, CancellationToken cancellationToken)
         {
             ValueCodec<T> codec = codecs.GetCodec<T>();
-            return await loader.LoadAsync(key.ToString(), cancellationToken) is { } value
-                ? LoadResult.Found(codec.ToBytes(value)) with { Flags = codec.TypeId }
-                : LoadResult.NotFound;
+            if (await loader.LoadAsync(key.ToString(), cancellationToken) is not { } value) return LoadResult.NotFound;
+            ReadOnlyMemory<byte> bytes = codec.ToBytes(value);
+            uint typeId = codec.FindLoss(value, bytes) is null ? codec.TypeId : TypeIdentifier.Unreadable;
+            return LoadResult.Found(bytes) with { Flags = typeId };
         }
     }
 }

@@ -14,6 +14,12 @@ internal static class TypeIdentifier
     /// <summary>The lowest type ID. An entry with lower flags was stored without a type ID.</summary>
     public const uint MinId = 1 << HashBits;
 
+    /// <summary>
+    /// Replaces the type ID of a loaded value whose JSON is complete, but must not be deserialized because the object
+    /// would lose data. No type has this ID, because no hash is zero.
+    /// </summary>
+    public const uint Unreadable = MinId;
+
     private const int HashBits = 16;
 
     public static uint GetId(Type type) =>

@@ -35,6 +35,18 @@ internal sealed class ValueCodec<T>(
     /// </summary>
     public CloneStrategy CloneStrategy { get; } = CloneStrategySelector.Select<T>();
 
+    /// <summary>The detector of lost data, if the format is JSON and the type needs one.</summary>
+    public Lazy<JsonLossDetector?>? LossDetector { get; init; }
+
+    /// <summary>Returns the cause and the fix if reading a value's bytes loses data, and otherwise null.</summary>
+    public string? FindLoss(T value, ReadOnlyMemory<byte> bytes) => LossDetector?.Value?.FindLoss(value, read(bytes));
+
+    /// <exception cref="NotSupportedException">Reading the value's bytes loses data.</exception>
+    public void ThrowIfLossy(T value, ReadOnlyMemory<byte> bytes)
+    {
+        if (FindLoss(value, bytes) is { } loss) throw new NotSupportedException(loss);
+    }
+
     public void Write(T value, IBufferWriter<byte> target) => write(value, target);
 
     public ReadOnlyMemory<byte> ToBytes(T value)

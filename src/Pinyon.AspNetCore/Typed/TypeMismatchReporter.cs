@@ -12,12 +12,23 @@ internal sealed partial class TypeMismatchReporter(string group, IMeterFactory m
 
     private readonly ILogger _logger = new NonThrowingLogger(loggers.CreateLogger("Pinyon.TypedGroup"));
     private int _hasLogged;
+    private int _hasLoggedLoss;
 
     public void Report(Type requested)
     {
         _counter.Add(1, new KeyValuePair<string, object?>("pinyon.group", group));
         if (Interlocked.Exchange(ref _hasLogged, 1) == 0) LogMismatch(_logger, group, requested);
     }
+
+    /// <summary>Logs the first loaded object that serialization would have damaged.</summary>
+    public void ReportLoss(string loss)
+    {
+        if (Interlocked.Exchange(ref _hasLoggedLoss, 1) == 0) LogLoss(_logger, group, loss);
+    }
+
+    [LoggerMessage(EventId = 605, Level = LogLevel.Warning, Message =
+        "The group '{Group}' has to call its loader for every read. {Reason}")]
+    private static partial void LogLoss(ILogger logger, string group, string reason);
 
     [LoggerMessage(EventId = 601, Level = LogLevel.Warning, Message =
         "The group '{Group}' has a value of another type than {Type}, so the read was treated as a miss. Use a "

@@ -38,7 +38,7 @@ public sealed class TypedGroup<T>
         CallerContext.LeaveInAsyncMethod();
         if (await Untyped.GetAsync(key, cancellationToken) is not { } entry) return null;
         if (CheckType(entry)) return _codec.Read(entry.Value);
-        return _loader is null ? null : await ReloadAsync(key, entry.Version, _loader, cancellationToken);
+        return _loader is null ? null : await ReloadAsync(key, entry, _loader, cancellationToken);
     }
 
     /// <inheritdoc cref="CacheGroup.GetIfPresentAsync"/>
@@ -56,6 +56,7 @@ public sealed class TypedGroup<T>
     {
         ArgumentNullException.ThrowIfNull(value);
         var serialized = new CacheValue(_codec.ToBytes(value), _codec.TypeId, timeToLive);
+        _codec.ThrowIfLossy(value, serialized.Bytes);
         return Untyped.SetAsync(key, serialized, cancellationToken);
     }
 
@@ -63,26 +64,37 @@ public sealed class TypedGroup<T>
     public ValueTask<bool> RemoveAsync(string key, CancellationToken cancellationToken = default) =>
         Untyped.RemoveAsync(key, cancellationToken);
 
-    /// <summary>Returns true if the entry can be read as <typeparamref name="T"/>, and reports it otherwise.</summary>
+    /// <summary>Returns true if the entry can be read as <typeparamref name="T"/>, and reports other types.</summary>
     private bool CheckType(in CacheEntry entry)
     {
+        if (entry.Flags is TypeIdentifier.Unreadable) return false;
         if (entry.Flags < TypeIdentifier.MinId || _codec.IsSameType(entry.Flags, entry.Value)) return true;
         _mismatches.Report(typeof(T));
         return false;
     }
 
-    /// <summary>Replaces an entry of another type with a newly loaded object.</summary>
+    /// <summary>Replaces an entry that cannot be read with a newly loaded object.</summary>
     private async ValueTask<T?> ReloadAsync(
-        string key, ulong version, LocalLoader<T> loader, CancellationToken cancellationToken)
+        string key, CacheEntry entry, LocalLoader<T> loader, CancellationToken cancellationToken)
     {
-        // 1. Remove the entry, so that the key's owner loads the key once for all callers.
-        await Untyped.RemoveAsync(key, version, cancellationToken);
-        if (await Untyped.GetAsync(key, cancellationToken) is not { } entry) return null;
-        if (CheckType(entry)) return _codec.Read(entry.Value);
+        // 1. Remove an entry of another type, so that the key's owner loads the key once for all callers.
+        if (entry.Flags is not TypeIdentifier.Unreadable)
+        {
+            await Untyped.RemoveAsync(key, entry.Version, cancellationToken);
+            if (await Untyped.GetAsync(key, cancellationToken) is not { } reloaded) return null;
+            if (CheckType(reloaded)) return _codec.Read(reloaded.Value);
+            entry = reloaded;
+        }
 
-        // 2. The owner runs a version of the application that loads another type, so load the object on this node.
+        // 2. The owner loads another type, or objects that JSON cannot restore, so load the object on this node.
         if (await loader(key, cancellationToken) is not { } loaded) return null;
         var value = new CacheValue(_codec.ToBytes(loaded), _codec.TypeId);
+        if (_codec.FindLoss(loaded, value.Bytes) is { } loss)
+        {
+            _mismatches.ReportLoss(loss);
+            return loaded;
+        }
+
         await Untyped.TrySetAsync(key, value, WriteCondition.IfVersion(entry.Version), cancellationToken);
         return _codec.Read(value.Bytes);
     }

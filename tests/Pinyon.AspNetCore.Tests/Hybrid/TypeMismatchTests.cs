@@ -1,5 +1,4 @@
 using System.Buffers;
-using System.ComponentModel;
 using System.Text.Json;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
@@ -7,7 +6,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>Tests that a key is read only as the type that was cached, and that all callers get one result.</summary>
+/// <summary>Tests that a key is read only as the type that was cached.</summary>
 public sealed class TypeMismatchTests
 {
     private const string Key = Trio.Key;
@@ -93,14 +92,6 @@ public sealed class TypeMismatchTests
         log.Count(line => line.Contains("has a value of another type")).ShouldBe(2);
     }
 
-    [Fact]
-    public void Value_ThatLosesDataInSerialization_IsTheSameForAllCallers() => Trio.Run(async trio =>
-    {
-        await ShouldAllLoseAsync(trio, new Account(7), account => account.Balance);
-        await ShouldAllLoseAsync(trio, new FrozenAccount(7), account => account.Balance);
-        await ShouldAllLoseAsync(trio, new Amount(7), amount => amount.Cents);
-    });
-
     private static async Task ShouldMissAsync<TCached, TRequested>(Trio trio, TCached value)
     {
         await trio.A.SetAsync(Key, value);
@@ -110,14 +101,6 @@ public sealed class TypeMismatchTests
         foreach (PinyonHybridCache cache in trio.All) (await cache.TryGetAsync<TRequested>(Key)).Found.ShouldBeFalse();
 
         trio.Count(HybridCacheEventKind.TypeMismatch).ShouldBe(before + trio.All.Length);
-    }
-
-    private static async Task ShouldAllLoseAsync<T>(Trio trio, T value, Func<T, int> read)
-    {
-        foreach (PinyonHybridCache cache in trio.All.Concat(trio.All))
-        {
-            read(await cache.GetOrCreateAsync(typeof(T).Name, _ => ValueTask.FromResult(value))).ShouldBe(0);
-        }
     }
 
     private sealed record Customer(int Id, string Name);
@@ -132,30 +115,6 @@ public sealed class TypeMismatchTests
     private static class Unrelated
     {
         public sealed record Customer(int Id, decimal Debt);
-    }
-
-    private class Account(int balance)
-    {
-        public Account()
-            : this(0)
-        {
-        }
-
-        public int Balance { get; private set; } = balance;
-    }
-
-    [ImmutableObject(true)]
-    private sealed class FrozenAccount(int balance) : Account(balance)
-    {
-        public FrozenAccount()
-            : this(0)
-        {
-        }
-    }
-
-    private readonly struct Amount(int cents)
-    {
-        public int Cents { get; } = cents;
     }
 
     private sealed class OrderLoader : ITypedLoader<Order>

@@ -60,8 +60,7 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
     /// </summary>
     /// <returns>
     /// The L1 entry, which is null if serialization failed; the item to store in the cluster, which is null if the
-    /// value must not be cached; and the value as readers of the entry receive it, without any data that the serializer
-    /// loses.
+    /// value must not be cached; and the value as readers of the entry receive it, or the original if there is no entry.
     /// </returns>
     public (TypedL1Entry<T>? Entry, PeerItem? Item, T Value) Serialize<T>(
         HybridCall call, T value, in EntryLifetime lifetime, long now)
@@ -82,6 +81,7 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
                 .Write(buffer);
             int start = buffer.WrittenCount;
             if (needsSerialization) codec.Write(value, buffer);
+            if (!isShared) codec.ThrowIfLossy(value, buffer.WrittenMemory[start..]);
 
             long size = buffer.WrittenCount;
             foreach (ReadOnlyMemory<byte> tag in lifetime.Tags) size += tag.Length;
