@@ -553,7 +553,8 @@ public sealed class CacheGroup
         CacheKey key, TimeSpan? timeToLive, TimeSpan? timeToIdle, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
-        return _updater.SetExpirationAsync(key, PeerUpdateKind.ExpireAndIdle, timeToLive, timeToIdle, cancellationToken);
+        return _updater.SetExpirationAsync(
+            key, PeerUpdateKind.ExpireAndIdle, timeToLive, timeToIdle, cancellationToken);
     }
 
     /// <summary>

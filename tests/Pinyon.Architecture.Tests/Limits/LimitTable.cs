@@ -44,7 +44,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Peer connections. Each has a thread with a {ConnectionThread.StackBytes:bytes} stack until it "
-                + "has been idle for {ConnectionReader.IdleTimeout}",
+                + "has been idle for {ConnectionReader.IdleTimeout}, and a second while a request blocks the first",
             Bound = "{PeeringOptions.MaxConnections}, or 1/{FileDescriptorBudget.PeerDivisor} of the open file limit "
                 + "if that is lower; 1/8 of that for unauthenticated connections from unknown addresses",
             Time = "{ServerConnection.HandshakeTimeout} to send the hello message",

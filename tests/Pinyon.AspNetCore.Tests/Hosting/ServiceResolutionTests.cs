@@ -21,7 +21,7 @@ public sealed class ServiceResolutionTests
         string address = $"127.0.0.1:{Ports.Next()}";
         if (membership is "static") pinyon.UseStatic($"a={address}");
         if (membership is "gossip") pinyon.UseGossip(address);
-        if (membership is "dns") pinyon.UseDns("localhost");
+        if (membership is "dns") pinyon.UseDns("localhost:7946");
         if (membership is "gossip" or "dns")
         {
             pinyon.Configure(options => options.PeerEndpoint = System.Net.IPEndPoint.Parse(address));

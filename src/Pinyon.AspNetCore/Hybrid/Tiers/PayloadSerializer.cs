@@ -60,7 +60,7 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
     /// </summary>
     /// <returns>
     /// The L1 entry, which is null if serialization failed; the item to store in the cluster, which is null if the
-    /// value must not be cached; and the value as readers of the entry receive it, or the original if there is no entry.
+    /// value must not be cached; and the value as readers of the entry receive it, or else the original.
     /// </returns>
     public (TypedL1Entry<T>? Entry, PeerItem? Item, T Value) Serialize<T>(
         HybridCall call, T value, in EntryLifetime lifetime, long now)
