@@ -21,6 +21,8 @@ Builds pinyon-server and starts a cluster on 127.0.0.1.
 
 HTTP ports start at $HTTP_BASE, Redis ports at $RESP_BASE and peer ports at $PEER_BASE. The nodes
 find each other by gossip, unless you pass --etcd, --static or --members-file.
+Each entry has one replica (--replicas), and a starting node waits for a
+majority of the nodes (--min-members).
 
 --resp PORT moves the first Redis port, for example to 6379. --resp-cluster PORT
 adds Redis ports for cluster mode. Each further node uses the next port.
@@ -101,6 +103,8 @@ if [[ " $* " =~ \ (--help|--help-all)\  ]]; then
 fi
 
 # 4. Start the nodes. The first node is the seed that the others join.
+export PINYON__MIN_MEMBERS=${PINYON__MIN_MEMBERS:-$((count / 2 + 1))}
+[[ " $*" =~ \ --?address[\ =] ]] || export PINYON__REPLICAS=${PINYON__REPLICAS:-1} # ignored with --address
 
 width=$((${#count} + 4))
 
@@ -130,23 +134,23 @@ start() {
 
 scheme=http
 
-# Succeeds if /healthz reports that node $1 is ready and has $2 members. Checks the node's name too, because another
+# Succeeds if /healthz reports that node $1 has $2 members and the status $3. Checks its name too, because another
 # process may be using the port. With --tokens the response has only the status. With --http-cert the port needs TLS.
-is_ready() {
+has_status() {
     local response='' port=$((HTTP_BASE + $1 - 1))
     { exec 3<>"/dev/tcp/127.0.0.1/$port"; } 2>/dev/null || return 1
     printf 'GET /healthz HTTP/1.0\r\n\r\n' >&3
     IFS= read -r -d '' -t 1 response <&3 || true
     exec 3>&-
     if [[ -z $response ]] && response=$(curl -sk --max-time 1 "https://127.0.0.1:$port/healthz"); then scheme=https; fi
-    # shellcheck disable=SC2053 # $2 may be *
-    [[ $response == *'"status":"ready"}'* || $response == *'"status":"ready","name":"node'$1'","members":'$2,* ]]
+    # shellcheck disable=SC2053 # $2 and $3 may be patterns
+    [[ $response == *'"status":"'$3'"}'* || $response == *'"status":"'$3'","name":"node'$1'","members":'$2,* ]]
 }
 
 # Checks the processes of all nodes, because node $1 cannot reach $2 members after another node has exited.
-wait_until_ready() {
+wait_for() {
     local node
-    until is_ready "$1" "$2"; do
+    until has_status "$@"; do
         for ((node = 1; node <= ${#pids[@]}; node++)); do
             kill -0 "${pids[node - 1]}" 2>/dev/null && continue
             sleep 0.2
@@ -160,9 +164,9 @@ wait_until_ready() {
 # Start the first node alone, so that an invalid flag is reported only once.
 deadline=$((SECONDS + READY_SECONDS))
 start 1 "$@"
-wait_until_ready 1 "$initial_members"
+wait_for 1 "$initial_members" '+([a-z])'
 for ((i = 2; i <= count; i++)); do start "$i" "$@"; done
-for ((i = 1; i <= count; i++)); do wait_until_ready "$i" "$count"; done
+for ((i = 1; i <= count; i++)); do wait_for "$i" "$count" ready; done
 
 ready="$count nodes are ready. Any node serves any key."
 ((count > 1)) || ready="1 node is ready."
@@ -195,7 +199,8 @@ while ((${#pids[@]} > 0)); do
 
 node$((i + 1)) has exited. To restart it, run this command in another terminal:
 
-  PINYON__MEMORY_BYTES=$PINYON__MEMORY_BYTES ${program%.dll} \\
+  PINYON__MEMORY_BYTES=$PINYON__MEMORY_BYTES PINYON__REPLICAS=${PINYON__REPLICAS:-} \\
+    PINYON__MIN_MEMBERS=$PINYON__MIN_MEMBERS ${program%.dll} \\
     $(node_flags $((i + 1))) ${join[*]}$( (($# == 0)) || printf ' %q' "$@")
 
 EOF

@@ -1,12 +1,14 @@
 # An application with an embedded Pinyon cache. See docs/guide/hosting.md.
 ---
-# The headless Service through which the pods find each other. It lists only ready pods, which is the default.
+# The headless Service through which the pods find each other. It includes unready pods, because a pod is ready
+# only after it has reached Pinyon__MinMembers pods.
 apiVersion: v1
 kind: Service
 metadata:
   name: shop-cache
 spec:
   clusterIP: None
+  publishNotReadyAddresses: true
   selector: {app: shop}
   ports:
     - {name: peers, port: 7946, targetPort: peers}
@@ -76,7 +78,7 @@ spec:
           readinessProbe:
             httpGet: {path: /healthz/ready, port: http}
             periodSeconds: 2
-          # Kubernetes removes the pod from both Services during this hook. The node leaves the cluster on SIGTERM.
+          # Kubernetes removes the pod from the Service shop during this hook. The node leaves the cluster on SIGTERM.
           lifecycle:
             preStop:
               sleep: {seconds: 5}

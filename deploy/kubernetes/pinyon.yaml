@@ -81,6 +81,7 @@ spec:
             - {name: PINYON__PEER_SECRET_FILE, value: /etc/pinyon/cluster/secret}
             - {name: PINYON__MIGRATION_TIMEOUT, value: 30s}
             - {name: PINYON__DRAIN_TIMEOUT, value: 5s}
+            - {name: PINYON__MIN_MEMBERS, value: "2"}
             - {name: PINYON__ZONE, valueFrom: {fieldRef: {fieldPath: "spec.nodeName"}}}
             - {name: PINYON__GROUPS, value: "default;replicas=1"}
             - {name: PINYON__MEMORY_BYTES, value: "256MB"}

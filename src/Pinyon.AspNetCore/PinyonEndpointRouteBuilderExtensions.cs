@@ -30,7 +30,7 @@ public static class PinyonEndpointRouteBuilderExtensions
     /// <remarks>
     /// The check is unhealthy while the node is joining or draining, and while another node has taken its name. It is
     /// degraded while another member is unreachable or uses a different member list, while discovery fails, and while
-    /// the node reaches fewer than <see cref="PinyonOptions.MinMembers"/>.
+    /// a node that has joined reaches fewer than <see cref="PinyonOptions.MinMembers"/>.
     /// </remarks>
     public static PinyonBuilder AddHealthCheck(this PinyonBuilder builder)
     {

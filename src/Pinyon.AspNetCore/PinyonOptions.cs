@@ -80,10 +80,14 @@ public sealed class PinyonOptions
     public int Weight { get; set; } = 1;
 
     /// <summary>
-    /// The number of members, including this node, that this node should be able to reach. With fewer, the health check
-    /// is degraded and the node logs warnings. Lite members do not count. The default is 1.
+    /// The number of members, including this node, that a starting node must reach. Until then, the node is not ready,
+    /// its reads miss, its loaders and factories run uncached, and its writes and removals fail with
+    /// <see cref="CacheFailure.NotJoined"/>. Lite members do not count. The default is 1.
     /// </summary>
-    /// <remarks>The node stays ready and keeps serving, so that a cluster can start one node at a time.</remarks>
+    /// <remarks>
+    /// Discovery must list instances that are not ready. A node that loses members later stays ready and keeps serving,
+    /// but its health check is degraded.
+    /// </remarks>
     public int MinMembers { get; set; } = 1;
 
     /// <summary>

@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Security.Cryptography;
 using System.Text;
 using Aspire.Hosting;
@@ -72,7 +73,7 @@ public static class PinyonAspireExtensions
     /// The cache groups that the servers host, in the syntax of the <c>--groups</c> flag. They must match the groups of
     /// the projects that join.
     /// </param>
-    /// <param name="servers">The number of server processes.</param>
+    /// <param name="servers">The number of server processes. A server starts serving once a majority runs.</param>
     /// <param name="program">
     /// The path of the server executable, or null to find <c>pinyon-server</c> on the PATH.
     /// </param>
@@ -91,8 +92,16 @@ public static class PinyonAspireExtensions
         for (int number = 2; number <= servers; number++)
         {
             var next = builder.AddExecutable($"{name}-{number}", resource.Command, resource.WorkingDirectory);
-            next.WithParentRelationship(first).WaitFor(first).WithEnvironment("PINYON__SEEDS", GetSeedAddress(first));
+            next.WithParentRelationship(first)
+                .WaitForStart(first)
+                .WithEnvironment("PINYON__SEEDS", GetSeedAddress(first));
             AddServer(resource, next, groups);
+        }
+
+        string majority = ((servers / 2) + 1).ToString(CultureInfo.InvariantCulture);
+        foreach (IResourceBuilder<ExecutableResource> server in resource.Servers)
+        {
+            server.WithEnvironment("PINYON__MIN_MEMBERS", majority);
         }
 
         return first;
@@ -119,7 +128,7 @@ public static class PinyonAspireExtensions
             .WithArgs(groups is null ? [] : new[] { "--groups", groups })
             .WithHttpEndpoint(env: "PINYON__HTTP")
             .WithEndpoint(name: PeerEndpointName, env: "PINYON__PEER_ENDPOINT")
-            .WithHttpHealthCheck("/healthz")
+            .WithHttpHealthCheck("/healthz/ready")
             .ExcludeFromManifest());
     }
 

@@ -2,6 +2,7 @@ using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Messages;
 using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Connections;
+using Pinyon.Peering.Identity;
 using Pinyon.Timing;
 
 namespace Pinyon.Peering;
@@ -37,6 +38,7 @@ internal sealed class Peer : IPeer
     private readonly int _maxSmallRequestBytes;
     private readonly Lock _connectLock = new();
     private ClientConnection? _connection;
+    private volatile PeerCredentials? _credentials;
     private bool _isDisposed;
 
     /// <summary>Creates a client for one member without connecting to it.</summary>
@@ -68,8 +70,13 @@ internal sealed class Peer : IPeer
 
     public TimeSpan? TimeUntilUnresponsive => Volatile.Read(ref _connection)?.TimeUntilUnresponsive;
 
-    private ClientConnection Connection =>
-        Volatile.Read(ref _connection) is { IsClosed: false } open ? open : Connect();
+    private ClientConnection Connection => UsableConnection ?? Connect();
+
+    // A connection with earlier credentials only completes its running requests. ConnectionRevoker closes it.
+    private ClientConnection? UsableConnection =>
+        _credentials == _options.Identity?.Credentials && Volatile.Read(ref _connection) is { IsClosed: false } open
+            ? open
+            : null;
 
     public ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
         IsSmall(request.Items, _maxSmallRequestBytes)
@@ -105,8 +112,9 @@ internal sealed class Peer : IPeer
     {
         lock (_connectLock)
         {
-            if (_connection is { IsClosed: false } open) return open;
+            if (UsableConnection is { } open) return open;
             _connection = new ClientConnection(_member, _options, _observer, FetchAsync);
+            _credentials = _options.Identity?.Credentials;
             if (_isDisposed) Close(_connection);
             else _startConnection(_connection);
             return _connection;

@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -12,8 +13,8 @@ namespace Pinyon.Peering;
 /// 1.3.
 /// </summary>
 /// <remarks>
-/// The credential files are checked for changes every second. New connections use the latest credentials, and existing
-/// connections stay open.
+/// The credential files are checked for changes every second. New connections use the latest credentials, and
+/// <see cref="ConnectionRevoker"/> closes the connections that depend on a withdrawn credential.
 /// </remarks>
 internal sealed class PeerIdentity : IDisposable
 {
@@ -24,11 +25,21 @@ internal sealed class PeerIdentity : IDisposable
     private const int MaxFileBytes = 1 << 20;
 
     private readonly FileReloader<PeerCredentials> _credentials;
+    private readonly ConnectionRevoker _revoker;
 
     private PeerIdentity(
-        string[] files, Func<byte[][], PeerCredentials> read, ILoggerFactory? loggers, TimeProvider time) =>
+        string[] files, Func<byte[][], PeerCredentials> read, ILoggerFactory? loggers, TimeProvider time)
+    {
+        _revoker = new ConnectionRevoker(time);
         _credentials = new FileReloader<PeerCredentials>(
-            files, ReadFile, read, (loggers ?? NullLoggerFactory.Instance).CreateLogger<PeerIdentity>(), time);
+            files, ReadFile, read, (loggers ?? NullLoggerFactory.Instance).CreateLogger<PeerIdentity>(), time)
+        {
+            OnPolled = _revoker.Check,
+        };
+    }
+
+    /// <summary>The current credentials. When the instance changes, clients must open new connections.</summary>
+    public PeerCredentials Credentials => _credentials.Current;
 
     /// <summary>When the current certificate chain expires, or null if the identity is a shared secret.</summary>
     public DateTimeOffset? CertificateExpiry => (_credentials.Current as CaCredentials)?.Expiry;
@@ -98,7 +109,7 @@ internal sealed class PeerIdentity : IDisposable
     /// Creates the TLS options for accepting a peer connection or an HTTP/2 bulk connection. The client must present a
     /// member's certificate.
     /// </summary>
-    internal SslServerAuthenticationOptions CreateServerOptions()
+    internal SslServerAuthenticationOptions CreateServerOptions(Socket socket)
     {
         PeerCredentials credentials = _credentials.Current;
         return new SslServerAuthenticationOptions
@@ -110,7 +121,7 @@ internal sealed class PeerIdentity : IDisposable
             AllowTlsResume = false, // A resumed TLS session could outlive the certificate that authenticated it.
             CertificateChainPolicy = credentials.CreateChainPolicy(),
             RemoteCertificateValidationCallback = (_, presented, chain, _) =>
-                ValidateRemoteCertificate(credentials, presented, chain, name: null),
+                ValidateRemoteCertificate(credentials, presented, chain, name: null, socket, isInbound: true),
         };
     }
 
@@ -118,7 +129,8 @@ internal sealed class PeerIdentity : IDisposable
     /// Creates the TLS options for connecting to a member. The server's certificate must be issued for
     /// <paramref name="name"/>, or for any member if the name is null.
     /// </summary>
-    internal SslClientAuthenticationOptions CreateClientOptions(string? name, SslApplicationProtocol protocol)
+    internal SslClientAuthenticationOptions CreateClientOptions(
+        Socket socket, string? name, SslApplicationProtocol protocol)
     {
         PeerCredentials credentials = _credentials.Current;
         return new SslClientAuthenticationOptions
@@ -132,7 +144,7 @@ internal sealed class PeerIdentity : IDisposable
             AllowTlsResume = false,
             CertificateChainPolicy = credentials.CreateChainPolicy(),
             RemoteCertificateValidationCallback = (_, presented, chain, _) =>
-                ValidateRemoteCertificate(credentials, presented, chain, name),
+                ValidateRemoteCertificate(credentials, presented, chain, name, socket, isInbound: false),
         };
     }
 
@@ -140,8 +152,13 @@ internal sealed class PeerIdentity : IDisposable
     /// <exception cref="PeerCertificateException">
     /// The certificate does not belong to a member, or not to the member <paramref name="name"/>.
     /// </exception>
-    private static bool ValidateRemoteCertificate(
-        PeerCredentials credentials, X509Certificate? presented, X509Chain? chain, string? name)
+    private bool ValidateRemoteCertificate(
+        PeerCredentials credentials,
+        X509Certificate? presented,
+        X509Chain? chain,
+        string? name,
+        Socket socket,
+        bool isInbound)
     {
         if (presented is not X509Certificate2 certificate || chain is null)
         {
@@ -149,8 +166,12 @@ internal sealed class PeerIdentity : IDisposable
         }
 
         IReadOnlyList<string> names = credentials.GetVerifiedNames(certificate, chain);
-        return name is null || names.Contains(name, StringComparer.OrdinalIgnoreCase)
-            ? true
-            : throw new PeerCertificateException($"its certificate is for {string.Join(", ", names)}");
+        if (name is not null && !names.Contains(name, StringComparer.OrdinalIgnoreCase))
+        {
+            throw new PeerCertificateException($"its certificate is for {string.Join(", ", names)}");
+        }
+
+        _revoker.Add(socket, isInbound, chain, credentials);
+        return true;
     }
 }

@@ -34,7 +34,8 @@ internal static class PeerSocket
             var plain = new NetworkStream(socket, ownsSocket: true);
             if (identity is null) return plain;
             encrypted = new SslStream(plain);
-            await encrypted.AuthenticateAsClientAsync(identity.CreateClientOptions(name, protocol), cancellationToken);
+            await encrypted.AuthenticateAsClientAsync(
+                identity.CreateClientOptions(socket, name, protocol), cancellationToken);
             return encrypted;
         }
         catch

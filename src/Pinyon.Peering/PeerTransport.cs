@@ -23,7 +23,7 @@ namespace Pinyon.Peering;
 /// arrives for another second. Requests to a frozen or partitioned member therefore fail within 1.5 seconds, regardless
 /// of their own deadlines.
 /// </remarks>
-internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntroducer, IDisposable
+internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntroducer, ICredentialProbe, IDisposable
 {
     private static readonly TimeSpan KeepAlive = TimeSpan.FromSeconds(1);
 
@@ -109,6 +109,11 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
     public ValueTask<IntroductionReply?> IntroduceAsync(
         Member self, HostPort address, CancellationToken cancellationToken) =>
         new HelloProbe(_connectionOptions).IntroduceAsync(self, address, cancellationToken);
+
+    /// <inheritdoc/>
+    public Task<string?> FindRefusalAsync(
+        string ownName, IEnumerable<HostPort> addresses, CancellationToken cancellationToken) =>
+        new CredentialProbe(_connectionOptions).FindRefusalAsync(ownName, addresses, cancellationToken);
 
     /// <inheritdoc/>
     IPeer IPeerTransport.Connect(Member member, IPeerObserver? observer)

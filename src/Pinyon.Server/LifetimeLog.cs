@@ -26,13 +26,15 @@ internal sealed partial class LifetimeLog(
     public Task StopAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
     /// <summary>
-    /// Logs that the server is ready, once all of its endpoints are listening. Warns if bearer tokens would cross the
-    /// network unencrypted.
+    /// Logs the server's endpoints once all are listening, and whether the node is ready. Warns if bearer tokens would
+    /// cross the network unencrypted.
     /// </summary>
     public Task StartedAsync(CancellationToken cancellationToken)
     {
         bool isEncrypted = options.HttpSecurity.Certificate is not null;
-        LogReady(_logger, node.Self.Name, isEncrypted ? "https" : "http", options.Http, options.Peer);
+        string scheme = isEncrypted ? "https" : "http";
+        if (node.JoinObstacle is not null) LogWaiting(_logger, node.Self.Name);
+        node.WhenJoined(() => LogReady(_logger, node.Self.Name, scheme, options.Http, options.Peer));
         string transport = isEncrypted ? "TLS" : "plaintext";
         if (options.Grpc is { } grpc) LogGrpcPort(_logger, grpc, transport);
         if (options.Resp is { } resp) LogRespPort(_logger, resp, transport);
@@ -66,6 +68,9 @@ internal sealed partial class LifetimeLog(
     [LoggerMessage(1, LogLevel.Information, "{Name} is ready: {Scheme} {Http}, peers {Peer}")]
     private static partial void LogReady(
         ILogger logger, string name, string scheme, BindAddress http, BindAddress peer);
+
+    [LoggerMessage(23, LogLevel.Information, "{Name} is waiting to join its cluster.")]
+    private static partial void LogWaiting(ILogger logger, string name);
 
     [LoggerMessage(20, LogLevel.Information, "The REST API is under /v1, and the dashboard at /ui/.")]
     private static partial void LogPaths(ILogger logger);

@@ -34,7 +34,7 @@ HeapLimit.Apply(options.Node.MemoryPlan);
 try
 {
     await using WebApplication app = ServerHost.Build(options);
-    using var systemd = SystemdNotifier.Start(app.Lifetime, app.Logger);
+    using var systemd = SystemdNotifier.Start(app);
     return await ServerHost.RunAsync(app);
 }
 catch (Exception exception) when (StartupErrors.GetMessages(exception).Count > 0)

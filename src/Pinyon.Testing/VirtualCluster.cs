@@ -157,7 +157,7 @@ public sealed class VirtualCluster
         UpdateLinks();
         foreach ((VirtualNode from, VirtualNode to) in Nodes.SelectMany(_ => Nodes, ValueTuple.Create))
         {
-            while (!await from.Node.PingAsync(to.Name)) await StepAsync();
+            while (to.Node.JoinObstacle is null && !await from.Node.PingAsync(to.Name)) await StepAsync();
         }
 
         await AdvanceAsync(RecoveryTime);
@@ -229,6 +229,7 @@ public sealed class VirtualCluster
         UpdateLinks();
         PublishMembership();
         foreach (VirtualNode node in added) _network.Listen(node.Member, node.Node.Handler);
+        await Task.Yield(); // Lets the caller partition a new node before that node has reached any member.
         await Task.WhenAll(added.Select(node => node.Node.JoinAsync()));
         await WaitForMigrationsAsync();
         return added;

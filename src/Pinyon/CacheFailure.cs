@@ -78,4 +78,10 @@ public enum CacheFailure
     /// was not applied.
     /// </summary>
     OutOfMemory,
+
+    /// <summary>
+    /// This node has not joined its cluster yet: it has never reached its minimum of members, or the members refuse its
+    /// credentials. The operation had no effect, and can be repeated later or on another node.
+    /// </summary>
+    NotJoined,
 }

@@ -59,6 +59,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     private readonly ConditionalWeakTable<LocalGroup, CacheGroup>.CreateValueCallback _createDatabaseGroup;
     private readonly NodeHealthLogger _monitor;
     private readonly MembershipMonitor _membershipMonitor;
+    private readonly JoinCondition _joinCondition;
     private readonly ReplicaMonitor _replicaMonitor;
     private readonly IMemberProbe? _probe;
     private int _tickCount;
@@ -116,6 +117,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             var log = new ClusterEventLogger(_node);
             _views = _components.Add(new ViewPublisher(options, _node, log));
             _membershipMonitor = new MembershipMonitor(_views, options.MinMembers, _node);
+            _joinCondition = new(_views, options.MinMembers, options.Transport as ICredentialProbe, _node);
             _renewals = _components.Add(new ReadLeaseRenewer(_views, _node));
             _probe = options.Transport as IMemberProbe;
             Budgets = options.Transport.Budgets;
@@ -301,6 +303,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// <inheritdoc cref="MembershipMonitor.Problem"/>
     internal string? MembershipProblem => _membershipMonitor.Problem;
 
+    /// <inheritdoc cref="StartGate.Obstacle"/>
+    internal string? JoinObstacle => _node.StartGate.Obstacle;
+
     /// <inheritdoc cref="IDiscoveryHealth.IsSeparated"/>
     internal bool IsSeparated => Membership is IDiscoveryHealth { IsSeparated: true };
 
@@ -347,7 +352,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// </summary>
     /// <returns>
     /// A task that completes when the current owner of every slot is known. An unresponsive member delays the task by
-    /// at most 1.5 seconds.
+    /// a few seconds. The task also completes if the node reaches too few members, or if they refuse its credentials.
+    /// The node then joins as soon as it can, and until then fails writes with <see cref="CacheFailure.NotJoined"/>.
     /// </returns>
     /// <exception cref="NameConflictException">
     /// Another node with this node's name is already running at the address in the member list.
@@ -358,9 +364,22 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     public async Task JoinAsync(CancellationToken cancellationToken = default)
     {
         CallerContext.LeaveInAsyncMethod();
+        if (JoinObstacle is not null) return;
         if (Membership is not IJoinableMembershipProvider) await ThrowIfNameIsTakenAsync(cancellationToken);
         await _views.RefreshAsync();
+        bool mayJoin = _slots.HasStarted || await _joinCondition.CheckAsync(cancellationToken);
+        if (mayJoin) await JoinNowAsync(cancellationToken);
+        else _node.Tasks.Run(() => JoinLaterAsync(_node.Tasks.Stopping));
+    }
 
+    private async Task JoinLaterAsync(CancellationToken cancellationToken)
+    {
+        await _joinCondition.WaitAsync(cancellationToken);
+        if (!IsLeaving) await JoinNowAsync(cancellationToken);
+    }
+
+    private async Task JoinNowAsync(CancellationToken cancellationToken)
+    {
         // Groups are announced along with the slot status, which lite members neither send nor receive.
         Task groups =
             Self.Weight == 0 ? _localGroups.ExchangeWithAllAsync() : _localGroups.ExchangeWithLiteMembersAsync();
@@ -393,6 +412,18 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
 
     /// <inheritdoc cref="DisposeAsync"/>
     public void Dispose() => BlockingCall.Dispose(this);
+
+    /// <summary>Runs <paramref name="action"/> when this node has joined its cluster, or now if it has.</summary>
+    internal void WhenJoined(Action action)
+    {
+        _node.Tasks.Observe(RunAsync());
+
+        async Task RunAsync()
+        {
+            await _node.StartGate.Opened;
+            action();
+        }
+    }
 
     /// <summary>Returns the local storage and request handling of the group named <paramref name="group"/>.</summary>
     internal LocalGroup GetLocalGroup(string group) =>

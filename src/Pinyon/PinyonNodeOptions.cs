@@ -29,7 +29,7 @@ public sealed class PinyonNodeOptions
         set;
     }
 
-    /// <summary>The number of reachable slot owners below which the node reports a health problem.</summary>
+    /// <summary>The number of slot owners that the node must reach to join, and later to be healthy.</summary>
     internal int MinMembers { get; set; } = 1;
 
     /// <summary>The transport that connects to other members. A node that is the only member needs none.</summary>

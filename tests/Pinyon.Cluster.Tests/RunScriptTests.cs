@@ -84,7 +84,8 @@ public sealed class RunScriptTests
         string last = await script.Process.LineAsync("  --name node1 ", Cancellation);
 
         string[] lines = script.Process.Output.Split('\n');
-        string command = $"{lines[Array.IndexOf(lines, last) - 1]}\n{last}";
+        string command = string.Join('\n', lines, Array.IndexOf(lines, last) - 2, count: 3);
+        command.ShouldContain("PINYON__REPLICAS=1");
         await using var again = RunningProcess.Start("env", ["--chdir", RunScript.Root, "bash", "-c", command]);
         await again.LineAsync("node1 is ready", Cancellation);
         foreach (int port in new[] { 9527, 9528 })

@@ -27,13 +27,15 @@ public sealed class WithoutSecretTests : IDisposable
     {
         CancellationToken cancellation = TestContext.Current.CancellationToken;
         await File.WriteAllTextAsync(_secret, $"{Guid.NewGuid():N}{Guid.NewGuid():N}", cancellation);
-        await using var cluster = LocalCluster.WithFreePorts(2);
+        await using var cluster = LocalCluster.WithFreePorts(1);
         await cluster.Nodes[0].StartAsync("--memory", "64MB");
 
-        await cluster.Nodes[1].StartAsync(
+        await using var newcomer = ServerNode.Run(
+            "--http", $"{Ports.Next()}", "--peer-listen", $"{Ports.Next()}",
             "--memory", "64MB", "--peer-secret-file", _secret, "--join", cluster.Nodes[0].Peer);
 
-        (await cluster.Nodes[1].Process.LineAsync("No member replied", cancellation)).ShouldContain("the same secret");
+        (await newcomer.LineAsync("No member replied", cancellation)).ShouldContain("the same secret");
+        (await newcomer.LineAsync("is not ready", cancellation)).ShouldContain("it refused the TLS handshake");
     }
 
     public void Dispose() => File.Delete(_secret);

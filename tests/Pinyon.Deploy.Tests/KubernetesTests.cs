@@ -25,6 +25,8 @@ public sealed class KubernetesTests(Engine engine)
 
     [Theory]
     [InlineData("--set-json settings.max-connections=1000000", "PINYON__MAX_CONNECTIONS, value: \"1000000\"")]
+    [InlineData("--set nodes=1", "PINYON__MIN_MEMBERS, value: \"1\"")]
+    [InlineData("--set nodes=5", "PINYON__MIN_MEMBERS, value: \"3\"")]
     [InlineData("--set grpc=true", "PINYON__GRPC, value: \"0.0.0.0:8001\"")]
     [InlineData("--set resp=false", "PINYON__RESP, value: \"\"")]
     [InlineData("--set settings.demo=true", "PINYON__DEMO, value: \"on\"")]
@@ -56,7 +58,9 @@ public sealed class KubernetesTests(Engine engine)
         JsonNode set = JsonNode.Parse(await shell.RunAsync("kubectl get statefulset cache -o json"))!["spec"]!;
         string service = $"kubectl get service {set["serviceName"]} -o jsonpath={{.spec.clusterIP}}";
         (await shell.RunAsync(service)).ShouldBe("None");
-        for (int number = 0; number < 3; number++) await StartPodAsync(shell, set, number);
+        List<string> probes = [];
+        for (int number = 0; number < 3; number++) probes.Add(await StartPodAsync(shell, set, number));
+        foreach (string probe in probes) await shell.RunAsync(probe);
 
         // Two of three leave, so a replica alone would not save the entries.
         string found = await shell.RunAsync("""
@@ -69,7 +73,8 @@ public sealed class KubernetesTests(Engine engine)
     }
 
     /// <summary>Starts a pod from the template as a kubelet would, with its secret, environment and probes.</summary>
-    private static async Task StartPodAsync(Shell shell, JsonNode set, int number)
+    /// <returns>A command that waits for the pod's probes, which pass only after a majority has started.</returns>
+    private static async Task<string> StartPodAsync(Shell shell, JsonNode set, int number)
     {
         JsonNode pod = set["template"]!["spec"]!;
         JsonNode container = pod["containers"]![0]!;
@@ -92,7 +97,8 @@ public sealed class KubernetesTests(Engine engine)
                 --network pods --ip 10.77.0.1{{number}} --network-alias {{set["serviceName"]}} --dns-option timeout:1 \
                 --volume /run/$name:{{container["volumeMounts"]![0]!["mountPath"]}}:ro \
                 {{string.Join(' ', environment)}} built
-            until curl -fs --fail-early {{string.Join(' ', probes)}}; do podman logs $name; sleep 0.3; done
             """);
+        string urls = string.Join(' ', probes);
+        return $"until curl -fs --fail-early {urls}; do podman logs cache-{number}; sleep 0.3; done";
     }
 }

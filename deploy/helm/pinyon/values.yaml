@@ -2,6 +2,8 @@
 image: pinyon:0.1.0
 imagePullSecrets: []
 
+# A starting pod is ready only after it has reached a majority of the nodes. Scaling that changes the majority restarts
+# the pods one at a time. To avoid that, set settings.min-members to a fixed number.
 nodes: 3
 
 # Whether the nodes serve Redis clients, on port 6379 of the Service.

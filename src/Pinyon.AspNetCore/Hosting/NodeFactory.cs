@@ -61,6 +61,13 @@ internal static class NodeFactory
 
         if (options.HasCustomMembership) ThrowIfAdvertisedEndpointDiffers(options, membership, key);
         ThrowIfZoneIsIgnored(options, membership);
+        if (options.MinMembers > 1 && !NeedsPeerPort(options))
+        {
+            throw new StartupException(
+                $"{options.Describe(nameof(options.MinMembers))} is {options.MinMembers}, but this node has no way "
+                + "to find members and would never be ready; configure member discovery, or remove the minimum.");
+        }
+
         PinyonNodeOptions node = options.ToNodeOptions(membership, transport);
         node.WaitForJoin = options.MigratesSlots && NeedsPeerPort(options);
         if (node.WaitForJoin && options.Transport is null)

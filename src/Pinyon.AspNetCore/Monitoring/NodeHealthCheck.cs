@@ -11,9 +11,9 @@ namespace Pinyon.AspNetCore.Monitoring;
 /// changes from joining to ready to draining. It is separated while another node has taken this node's name.
 /// </summary>
 /// <remarks>
-/// A node serves every key in every state. It reports joining until it has imported its slots for the first time,
-/// which makes a rolling upgrade wait for the import. Problems with other members never make a node unready, because
-/// all nodes would then leave the load balancer at the same time.
+/// A node reports waiting while it cannot join its cluster, and serves every key in all other states. It reports
+/// joining until it has imported its slots for the first time, which makes a rolling upgrade wait for the import. Later
+/// problems with members never make a node unready, because all nodes would leave the load balancer at the same time.
 /// </remarks>
 internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime? lifetime) : IHealthCheck
 {
@@ -24,6 +24,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
             bool isHostStopping = lifetime is { ApplicationStopping.IsCancellationRequested: true };
             if (node.IsLeaving || isHostStopping) return Draining;
             if (node.IsSeparated) return Separated;
+            if (node.JoinObstacle is not null) return Waiting;
             return !IsHostStarting && node.HasImportedInitialSlots() ? Ready : Joining;
         }
     }
@@ -79,6 +80,7 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         return status switch
         {
             Ready => null,
+            Waiting => node.JoinObstacle,
             Separated => "Another node has taken this node's name, so this node has separated from the cluster.",
             Draining when migration.SlotsMigrating > 0 =>
                 $"The node is leaving the cluster, and is migrating {migration.SlotsMigrating:N0} slots to others.",
@@ -103,7 +105,8 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
         {
             (Ready, null) => HealthCheckResult.Healthy(),
             (Ready, var problem) => HealthCheckResult.Degraded(problem),
-            (Separated, var problem) => new HealthCheckResult(context.Registration.FailureStatus, problem),
+            (Separated or Waiting, var problem) =>
+                new HealthCheckResult(context.Registration.FailureStatus, problem),
             (var status, _) => new HealthCheckResult(context.Registration.FailureStatus, $"The node is {status}."),
         });
 

@@ -6,6 +6,7 @@ using Pinyon.Messages;
 using Pinyon.Messages.Budget;
 using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Connections;
+using Pinyon.Peering.Identity;
 using Pinyon.Peering.Wire;
 
 namespace Pinyon.Peering.Bulk;
@@ -51,8 +52,10 @@ internal sealed class BulkClient : IDisposable
     private readonly PeeringOptions _options;
     private readonly MessageBudgets _budgets;
     private readonly MessageBudget _unreadBudget;
-    private readonly GrpcChannel? _channel;
-    private readonly CallInvoker _invoker;
+    private readonly Lock _channelLock = new();
+    private GrpcChannel? _channel;
+    private CallInvoker _invoker;
+    private PeerCredentials? _credentials;
 
     // This token source is never disposed, because a call may register a callback on it at any time. It has neither a
     // timer nor a wait handle, so nothing leaks.
@@ -68,6 +71,7 @@ internal sealed class BulkClient : IDisposable
         _options = options;
         _budgets = budgets;
         _unreadBudget = new MessageBudget(MaxUnreadBytes, options.TimeProvider);
+        _credentials = options.Identity?.Credentials;
         _channel = invoker is null ? CreateChannel(member, options) : null;
         _invoker = invoker ?? _channel!.CreateCallInvoker();
     }
@@ -101,7 +105,21 @@ internal sealed class BulkClient : IDisposable
     {
         _isClosed = true;
         _ = CancelCallsAsync();
-        _channel?.Dispose();
+        lock (_channelLock) _channel?.Dispose();
+    }
+
+    // Opens a new channel if the credentials have changed. Disposing the previous channel would abort its running
+    // calls, so ConnectionRevoker closes its connections later.
+    private CallInvoker GetInvoker()
+    {
+        lock (_channelLock)
+        {
+            PeerCredentials? current = _options.Identity?.Credentials;
+            if (current == _credentials || _isClosed) return _invoker;
+            _credentials = current;
+            _channel = CreateChannel(_member, _options);
+            return _invoker = _channel.CreateCallInvoker();
+        }
     }
 
     private async Task CancelCallsAsync()
@@ -208,7 +226,7 @@ internal sealed class BulkClient : IDisposable
 
         // 2. Send the request.
         onSending?.Invoke();
-        var call = _invoker.AsyncDuplexStreamingCall(BulkMethods.Send, host: null, CreateCallOptions(timeouts));
+        var call = GetInvoker().AsyncDuplexStreamingCall(BulkMethods.Send, host: null, CreateCallOptions(timeouts));
         if (value is not null)
         {
             request = request with { Items = [request.Items[0] with { Value = default, Stream = value }] };
@@ -243,7 +261,7 @@ internal sealed class BulkClient : IDisposable
             // Set no gRPC deadline on this call. The member has already executed the request, so the request's timeout
             // must not cut off the transfer of the reply. The transfer has its own time limit.
             var options = new CallOptions(cancellationToken: timeouts.Token);
-            var call = _invoker.AsyncServerStreamingCall(
+            var call = GetInvoker().AsyncServerStreamingCall(
                 BulkMethods.Fetch, host: null, options, new FetchRequest { ReplyId = replyId });
             return await ReadAsync(call, call.ResponseStream, _budgets.RepliesReceived, timeouts, window);
         }

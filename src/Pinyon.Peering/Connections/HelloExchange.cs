@@ -1,4 +1,6 @@
+using System.Security.Authentication;
 using Pinyon.Messages;
+using Pinyon.Peering.Identity;
 
 namespace Pinyon.Peering.Connections;
 
@@ -13,6 +15,7 @@ internal static class HelloExchange
     /// </summary>
     /// <exception cref="Membership.ForeignNodeException">The server is not <paramref name="recipient"/>.</exception>
     /// <exception cref="IOException">The connection failed, or the server speaks another protocol.</exception>
+    /// <exception cref="AuthenticationException">The server requires credentials, and this node has none.</exception>
     public static ValueTask<HelloMessage> RunAsync(
         Stream stream, ClusterVerifier verifier, HelloRecipient recipient, CancellationToken cancellationToken) =>
         RunAsync(stream, verifier, recipient, introduced: null, cancellationToken);
@@ -32,7 +35,13 @@ internal static class HelloExchange
         HelloMessage client = verifier.CreateClientHello(self, recipient) with { SenderAddress = introduced?.Address };
         await stream.WriteAsync(client.ToBytes(), cancellationToken);
 
-        byte[] bytes = [];
+        byte[] bytes = new byte[PeerProtocols.HandshakeFailureAlert.Length];
+        await stream.ReadExactlyAsync(bytes, cancellationToken);
+        if (PeerProtocols.HandshakeFailureAlert.SequenceEqual(bytes))
+        {
+            throw new AuthenticationException("It requires a peer secret or a certificate.");
+        }
+
         HelloMessage? server;
         while (HelloMessage.Read(bytes, out server, out int length) is FrameReadStatus.NeedMoreData)
         {

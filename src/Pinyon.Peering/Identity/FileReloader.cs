@@ -57,6 +57,9 @@ internal sealed class FileReloader<T> : IDisposable
 
     public T Current => _current;
 
+    /// <summary>Receives the current value after every poll. The calls do not overlap, and must not throw.</summary>
+    public Action<T>? OnPolled { get; init; }
+
     /// <summary>Stops polling the files.</summary>
     public void Dispose() => _timer.Dispose();
 
@@ -106,6 +109,7 @@ internal sealed class FileReloader<T> : IDisposable
         }
         finally
         {
+            OnPolled?.Invoke(_current);
             _pollLock.Exit();
         }
     }

@@ -1,4 +1,5 @@
 using System.Net.Security;
+using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Pinyon.Membership;
 
@@ -30,6 +31,28 @@ internal abstract class PeerCredentials(
         };
         policy.CustomTrustStore.AddRange(authorities);
         return policy;
+    }
+
+    /// <summary>Returns whether a certificate belongs to a member.</summary>
+    /// <param name="encodedChain">The certificate and then its issuers, each in DER encoding.</param>
+    public bool Accepts(byte[][] encodedChain)
+    {
+        X509Certificate2[] certificates = Array.ConvertAll(encodedChain, X509CertificateLoader.LoadCertificate);
+        using var chain = new X509Chain { ChainPolicy = CreateChainPolicy() };
+        try
+        {
+            chain.ChainPolicy.ExtraStore.AddRange(certificates);
+            chain.Build(certificates[0]);
+            return GetVerifiedNames(certificates[0], chain).Count > 0;
+        }
+        catch (Exception exception) when (exception is PeerCertificateException or CryptographicException)
+        {
+            return false;
+        }
+        finally
+        {
+            Array.ForEach(certificates, static certificate => certificate.Dispose());
+        }
     }
 
     /// <summary>Validates a remote certificate and returns the member names that it authenticates.</summary>

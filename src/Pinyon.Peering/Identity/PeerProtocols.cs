@@ -16,4 +16,10 @@ internal static class PeerProtocols
     /// The ALPN protocol name of framed peer connections. Bulk connections use the standard name of HTTP/2.
     /// </summary>
     public static readonly SslApplicationProtocol PeerConnection = new("pinyon-peer");
+
+    /// <summary>The first byte that a TLS client sends (RFC 8446, section 5.1).</summary>
+    public const byte TlsHandshakeRecord = 22;
+
+    /// <summary>A TLS record with the fatal alert <c>handshake_failure</c> (RFC 8446, section 6).</summary>
+    public static ReadOnlySpan<byte> HandshakeFailureAlert => [21, 3, 3, 0, 2, 2, 40];
 }

@@ -89,6 +89,11 @@ internal sealed class PendingConnection : IDisposable
         if (_length == 0)
         {
             if (Socket.Receive(first, SocketFlags.Peek) == 0) return DetectedProtocol.Closed;
+            if (first[0] == PeerProtocols.TlsHandshakeRecord)
+            {
+                throw Refuse("The client uses TLS, but this node has no secret and no certificate.");
+            }
+
             if (first[0] != HelloMessage.Preface[0]) return DetectedProtocol.Http2;
             _hello = new byte[MaxHelloBytes];
         }
@@ -109,7 +114,7 @@ internal sealed class PendingConnection : IDisposable
             Span<byte> first = stackalloc byte[1];
             if (Socket.Receive(first, SocketFlags.Peek) > 0 && first[0] == HelloMessage.Preface[0])
             {
-                throw new IOException(
+                throw Refuse(
                     "The client has no secret and no certificate. If it is a member, configure the cluster's secret "
                     + "file or a certificate on it.");
             }
@@ -129,12 +134,21 @@ internal sealed class PendingConnection : IDisposable
             : DetectedProtocol.Http2;
     }
 
+    // Tells the client that only one of the two nodes has credentials. A silent close would look like a node that is
+    // down. The client's bytes are read first, because closing with unread bytes resets the connection.
+    private IOException Refuse(string reason)
+    {
+        Socket.Receive(stackalloc byte[MaxHelloBytes], SocketFlags.None, out _);
+        Socket.Send(PeerProtocols.HandshakeFailureAlert, SocketFlags.None, out _);
+        return new IOException(reason);
+    }
+
     private async Task<SslStream> AuthenticateAsync(PeerIdentity identity)
     {
         var stream = new SslStream(_stream);
         try
         {
-            await stream.AuthenticateAsServerAsync(identity.CreateServerOptions());
+            await stream.AuthenticateAsServerAsync(identity.CreateServerOptions(Socket));
             return stream;
         }
         catch

@@ -1,3 +1,5 @@
+using System.Diagnostics.CodeAnalysis;
+
 namespace Pinyon.Server.Access;
 
 /// <summary>
@@ -8,10 +10,12 @@ namespace Pinyon.Server.Access;
 /// A check for several permissions needs all of them. A check for <see cref="ClientPermissions.None"/> needs any one
 /// permission, so it still refuses a client without a valid token. No check depends on whether a group exists.
 /// </remarks>
+[SuppressMessage("Design", "CA1001", Justification = "Requests can register at any time, and the source has no timer.")]
 internal sealed class ClientGrant
 {
     private readonly ClientPermissions _nodePermissions;
     private readonly Dictionary<string, ClientPermissions> _groupPermissions = new(StringComparer.Ordinal);
+    private CancellationTokenSource _withdrawn = new();
 
     /// <summary>Creates the grant of a token, which is the sum of the token's lines in the token file.</summary>
     public ClientGrant(IEnumerable<TokenScope> scopes)
@@ -68,6 +72,22 @@ internal sealed class ClientGrant
 
         return Deny(required, "");
     }
+
+    /// <summary>Aborts a running request if its token loses a permission before the result is disposed.</summary>
+    public CancellationTokenRegistration AbortIfWithdrawn(HttpContext request) => this == Unlimited
+        ? default
+        : _withdrawn.Token.UnsafeRegister(static context => ((HttpContext)context!).Abort(), request);
+
+    /// <summary>Passes this grant's running requests to its successor, or aborts them if it allows less.</summary>
+    /// <param name="successor">The token's unused grant in a changed token file, or null if the token is gone.</param>
+    public void ReplaceWith(ClientGrant? successor)
+    {
+        if (successor?.Covers(this) is true) successor._withdrawn = _withdrawn;
+        else _withdrawn.Cancel();
+    }
+
+    private bool Covers(ClientGrant other) => _nodePermissions.HasFlag(other._nodePermissions)
+        && other._groupPermissions.All(group => AllowsGroup(group.Key, group.Value));
 
     private static bool Includes(ClientPermissions granted, ClientPermissions required) =>
         granted is not ClientPermissions.None && (granted & required) == required;

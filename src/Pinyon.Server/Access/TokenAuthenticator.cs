@@ -62,6 +62,7 @@ internal sealed partial class TokenAuthenticator : IDisposable
         // Log only after a reload. At startup, the warning is reported with those about the other settings.
         bool isReload = _tokens is not null;
         if (isReload && DescribeUnknownGroups(tokens) is { } warning) LogUnknownGroups(_logger, warning);
+        Tokens?.ReplaceWith(tokens);
         return tokens;
     }
 

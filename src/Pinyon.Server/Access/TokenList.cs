@@ -97,6 +97,15 @@ internal sealed class TokenList
         return result;
     }
 
+    /// <summary>Aborts the running requests of the tokens that <paramref name="next"/> removes or restricts.</summary>
+    public void ReplaceWith(TokenList next)
+    {
+        foreach ((byte[] hash, ClientGrant grant) in _tokens)
+        {
+            grant.ReplaceWith(Array.Find(next._tokens, token => token.Hash.AsSpan().SequenceEqual(hash)).Grant);
+        }
+    }
+
     private static (string Hash, TokenScope Scope) ParseLine(string[] fields, int lineNumber)
     {
         if (fields is not [_, { } scopeText, { } hash]) throw Malformed("a line has three fields, separated by spaces");

@@ -5,7 +5,7 @@ namespace Pinyon.Server.Admin;
 
 /// <summary>
 /// Handles <c>GET /healthz</c>, which reports the node's status, name and view of the cluster. The HTTP status code is
-/// 200 even if the node is not ready, because a node that is listening serves every key.
+/// 200 even if the node is not ready.
 /// If tokens are configured, only a client with the admin permission for the whole node receives more than the status.
 /// </summary>
 /// <param name="createReport">Creates a report of the node's current health.</param>

@@ -19,7 +19,8 @@ internal static class CommandLine
     /// The flags that the server accepts for compatibility with other cache servers. They may also be written with a
     /// single hyphen (<c>-port</c>), as is usual for Go programs.
     /// </summary>
-    private static readonly string[] GoFlags = [.. Settings.ImitatedFlags.Select(row => row.Flag), "--name", "--etcd"];
+    private static readonly string[] GoFlags =
+        [.. Settings.ImitatedFlags.Select(row => row.Flag), "--name", "--etcd", "--replicas"];
 
     /// <summary>The common flags of redis-server, each with the advice that its error message gives.</summary>
     private static readonly Dictionary<string, string> RedisServerFlags = new(StringComparer.Ordinal)

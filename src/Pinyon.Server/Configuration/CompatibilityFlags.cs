@@ -69,12 +69,6 @@ internal sealed class CompatibilityFlags(
         {
             warnings.Add($"--port does not open a port for Redis clients. To serve them, use --resp {given} instead.");
         }
-
-        if (!settings.TryRead("--replicas", WholeNumber, out _)) return;
-
-        // Without the Python cache's --address, the user probably meant the replicas of a group.
-        List<string> messages = settings.IsGiven("--address") ? warnings : errors;
-        messages.Add(ReplicasHasNoEffect);
     }
 
     private void TranslateLrucache(int port)
@@ -106,6 +100,7 @@ internal sealed class CompatibilityFlags(
     {
         SelectCache("the Python cache", "--ip", "--regport", "--api");
         ListenAt(settings.Read("--address", ParseIPAddress, IPAddress.Loopback), port);
+        if (settings.TryRead("--replicas", WholeNumber, out _)) warnings.Add(ReplicasHasNoEffect);
     }
 
     /// <summary>

@@ -33,7 +33,8 @@ internal static class GroupOptionTable
         ("EvictionScope", "all", "The entries that may be evicted. Overrides `--eviction-scope`."),
         ("MidpointOldPercent", "37", "Overrides `--midpoint-old-percent` for this group."),
         ("MidpointOldTime", "1s", "Overrides `--midpoint-old-time` for this group."),
-        ("ReplicaCount", "0", "The number of members that store each entry in addition to its owner: 0 to 3."),
+        ("ReplicaCount", "0", "The number of members that store each entry in addition to its owner: 0 to 3. "
+            + "Overrides `--replicas`."),
         ("WaitForReplicas", "on", "Whether a write waits for all reachable replicas. If off, an acknowledged write is "
             + "lost when its owner crashes immediately afterwards."),
         ("UseHashTags", "off", "Whether keys with the same text in their first braces, such as `{user:42}:cart`, have "

@@ -38,7 +38,7 @@ internal static class HelpText
           --help-all       Prints this text.
           --version        Prints the version.
           --health         Exits with code 0 if the node that runs with the same
-                           settings responds, and with 1 otherwise.
+                           settings is serving, and with 1 otherwise.
           --new-token NAME:PERMISSIONS[:GROUPS]
                            Creates a client token, and prints its line for the
                            --tokens file. The permissions are read, write and admin,

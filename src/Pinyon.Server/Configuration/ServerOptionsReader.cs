@@ -87,7 +87,7 @@ internal sealed class ServerOptionsReader
         ResolveKeyFiles(isCheckOnly);
         PinyonOptionsBinder.Bind(_settings.Reader, _node, (reader, group) =>
         {
-            ApplyEvictionDefaults(group);
+            ApplyGroupDefaults(group);
             group.UseHashTags = DatabaseNames.IsNumbered(group.Name);
             _groups.Add(new ConfiguredGroup(reader, group));
         });
@@ -248,7 +248,7 @@ internal sealed class ServerOptionsReader
         }
     }
 
-    private void ApplyEvictionDefaults(GroupOptions group)
+    private void ApplyGroupDefaults(GroupOptions group)
     {
         // If --eviction is invalid, continue with midpoint-lru. Its error has been reported, and with any other policy
         // the --midpoint-* flags would cause further, misleading errors.
@@ -256,6 +256,16 @@ internal sealed class ServerOptionsReader
         group.EvictionScope = _settings.Read("--eviction-scope", EnumName<EvictionScope>);
         group.MidpointOldPercent = _settings.Read("--midpoint-old-percent", Percent, group.MidpointOldPercent);
         group.MidpointOldTime = _settings.Read("--midpoint-old-time", Duration, group.MidpointOldTime);
+
+        // The Python cache, which --address selects, has a --replicas flag with another meaning.
+        if (!_settings.IsGiven("--address")) group.ReplicaCount = _settings.Read("--replicas", ParseReplicaCount);
+    }
+
+    private static Parsed<int> ParseReplicaCount(string text)
+    {
+        Parsed<int> count = WholeNumber(text);
+        bool isValid = count is { IsValid: true, Value: <= GroupOptions.MaxReplicaCount };
+        return Check(text, isValid, count.Value, $"a number from 0 to {GroupOptions.MaxReplicaCount}");
     }
 
     /// <summary>Adds the default group and the demo group, unless the configuration already defines them.</summary>
@@ -264,7 +274,7 @@ internal sealed class ServerOptionsReader
         if (!IsConfigured(PinyonNodeOptions.DefaultGroup))
         {
             _node.Groups.Insert(0, new GroupOptions { Name = PinyonNodeOptions.DefaultGroup });
-            ApplyEvictionDefaults(_node.Groups[0]);
+            ApplyGroupDefaults(_node.Groups[0]);
         }
 
         if (!_settings.Read("--demo", Switch)) return;
@@ -272,7 +282,7 @@ internal sealed class ServerOptionsReader
         demo.Loader ??= DemoScoresLoader.LoadAsync;
         if (IsConfigured(demo.Name)) return;
         demo.CapacityShare = DemoCapacityShare;
-        ApplyEvictionDefaults(demo);
+        ApplyGroupDefaults(demo);
 
         bool IsConfigured(string name) => _groups.Exists(group => group.Options.Name == name);
     }

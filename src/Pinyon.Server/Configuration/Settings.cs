@@ -50,9 +50,6 @@ internal static class Settings
             + "nodes on this machine that were started with --port 8001 to 8003."),
         new("--address ADDR", "For compatibility with the Python cache server that Pinyon replaces: the IP address on "
             + "which this node listens for clients and members.", ImpliesInsecure),
-        new("--replicas COUNT", "Accepted only so that command lines of the Python cache, a server that Pinyon "
-            + "replaces, still work. Pinyon ignores the value, and rejects the flag unless --address is given too. To "
-            + "keep copies of entries on other members, use --groups 'default;replicas=1'."),
         new("--peer NAME,...", "For compatibility with springcache, a cache server that Pinyon replaces: the names of "
             + "all members. Requires --name, and this node's address in the environment variable IP_ADDRESS. Implies "
             + "--etcd, --demo and HTTP on port 9999.", ImpliesInsecure),
@@ -131,7 +128,7 @@ internal static class Settings
     [
         new("--join HOST:PORT,...", "The addresses of existing members through which this node joins a cluster that "
             + "uses gossip. One reachable member is enough, and the list may include this node. A node that reaches no "
-            + "member within 5 s serves alone and keeps trying.",
+            + "member within 5 s keeps trying, and serves alone unless --min-members forbids that.",
             "Gossip needs no member list, and detects a failed member in 5 to 14 s. List several members, so that a "
             + "node can start while one of them is down.")
             { Key = nameof(PinyonOptions.Seeds), Summary = "Peer addresses of members to join" },
@@ -157,10 +154,11 @@ internal static class Settings
         new("--cluster NAME", "The name of the cluster. Nodes with different cluster names exchange no data, even at a "
             + "reused address, and can share an etcd. Give each cluster on a network its own name.")
             { Key = nameof(PinyonOptions.ClusterName), Default = "pinyon" },
-        new("--min-members COUNT", "The number of members, including this node, that this node should be able to "
-            + "reach. With fewer, /healthz and the log report a problem. Members with weight 0 do not count.",
-            "The node stays ready and keeps serving, so that a cluster can start one node at a time. Allow for the "
-            + "members that a rolling update stops.") { Default = "1", Min = "1" },
+        new("--min-members COUNT", "The number of members, including this node, that a starting node must reach. Until "
+            + "then, it is not ready, its reads miss, and it refuses writes. A node that loses members later stays "
+            + "ready, but /healthz and the log report a problem. Members with weight 0 do not count.",
+            "Use a majority of the nodes, so that a node that restarts without its network cannot overwrite the "
+            + "cluster's entries. Discovery must then list unready nodes too.") { Default = "1", Min = "1" },
         new("--weight COUNT", "This node's relative share of the keys, in a cluster that is formed with --join or "
             + "--etcd.",
             "Give a node with twice the memory twice the weight. A node with weight 0 owns no keys: it keeps local "
@@ -230,6 +228,10 @@ internal static class Settings
         new("--demo on|off", "Adds a sample cache group named scores, whose built-in loader has values for the keys "
             + "Tom, Jack and Sam.")
             { Summary = "Adds a sample group, scores" },
+        new("--replicas COUNT", "The number of members, 0 to 3, that store each entry in addition to its owner, in all "
+            + "groups that do not set replicas themselves. With the Python cache's --address, the flag is ignored.",
+            "With a replica, entries survive the crash of their owner, but use twice the memory, and writes wait for "
+            + "another member.") { DefaultText = "0" },
         new("--eviction NAME", $"The default eviction policy of groups: {string.Join(", ", EvictionPolicies.Names)}.",
             "w-tinylfu adapts to the workload. lru is the most predictable, but a scan of many keys evicts its popular "
             + "entries. midpoint-lru is the scan-resistant LRU of MySQL's buffer pool.")

@@ -79,6 +79,8 @@ internal sealed class GrpcFrontEnd(
             GrpcErrorMapper.ThrowIfDenied(call.Grant.CheckAnyGroup(required));
         }
 
+        using CancellationTokenRegistration withdrawal = call.Grant.AbortIfWithdrawn(context);
+
         // 2. Read the request. Reflection is a dialog of small messages, which the library reads one at a time.
         bool isReflection = method.Descriptor is { IsClientStreaming: true, IsServerStreaming: true };
         if (isReflection) call.SetTimeout(ReflectionTimeout);

@@ -42,7 +42,9 @@ internal sealed partial class HttpFrontEnd(
         if (context.Features.Get<IHttpRequestBodyDetectionFeature>()?.CanHaveBody is not true) permit?.MarkActive();
         try
         {
-            await RouteAsync(context);
+            ClientGrant grant = access.Authenticate(context.Request.Headers.Authorization);
+            using CancellationTokenRegistration withdrawal = grant.AbortIfWithdrawn(context);
+            await RouteAsync(context, grant);
         }
         catch (Exception exception)
         {
@@ -54,7 +56,7 @@ internal sealed partial class HttpFrontEnd(
         }
     }
 
-    private Task RouteAsync(HttpContext context)
+    private Task RouteAsync(HttpContext context, ClientGrant grant)
     {
         string target = context.Features.GetRequiredFeature<IHttpRequestFeature>().RawTarget;
         ReadOnlySpan<char> path = KeyPathParser.GetPath(target);
@@ -69,7 +71,6 @@ internal sealed partial class HttpFrontEnd(
             return HttpResponses.WriteErrorAsync(context, new RequestError(StatusCodes.Status403Forbidden, reason));
         }
 
-        ClientGrant grant = access.Authenticate(context.Request.Headers.Authorization);
         if (route.Authorize(grant, requiredPermissions) is { } denial)
         {
             return HttpResponses.WriteErrorAsync(context, RequestError.Denied(denial));

@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Pinyon.Reports;
 
 namespace Pinyon.Server.Supervision;
 
@@ -13,7 +14,7 @@ internal static class HealthProbe
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(3);
 
     /// <summary>Requests the health endpoint, and prints the response or the reason for the failure.</summary>
-    /// <returns>True if the node responds, even if it is not ready.</returns>
+    /// <returns>True if the node serves requests, even if it is still importing slots or is draining.</returns>
     [SuppressMessage("Security", "CA5359", Justification = "It sends nothing secret, and only to its own machine.")]
     [SuppressMessage("Security", "MA0039", Justification = "The certificate has the name that clients use.")]
     public static async Task<bool> CheckAsync(Uri healthUrl, TextWriter output)
@@ -25,8 +26,9 @@ internal static class HealthProbe
         try
         {
             using HttpResponseMessage response = await client.GetAsync(healthUrl);
-            await output.WriteLineAsync((await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync()).Trim());
-            return true;
+            string report = await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync();
+            await output.WriteLineAsync(report.Trim());
+            return !report.Contains($"\"status\":\"{MemberReport.Waiting}\"", StringComparison.Ordinal);
         }
         catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException)
         {

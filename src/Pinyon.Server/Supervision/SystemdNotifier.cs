@@ -22,12 +22,13 @@ internal sealed partial class SystemdNotifier : IDisposable
     private readonly ITimer? _watchdog;
     private bool _hasFailed;
 
-    private SystemdNotifier(string socket, IHostApplicationLifetime lifetime, ILogger logger)
+    private SystemdNotifier(string socket, WebApplication app)
     {
         _socketPath = socket;
-        _logger = logger;
-        lifetime.ApplicationStarted.Register(() => Send("READY=1"u8));
-        lifetime.ApplicationStopping.Register(() => Send("STOPPING=1"u8));
+        _logger = app.Logger;
+        app.Lifetime.ApplicationStarted.Register(
+            () => app.Services.GetRequiredService<PinyonNode>().WhenJoined(() => Send("READY=1"u8)));
+        app.Lifetime.ApplicationStopping.Register(() => Send("STOPPING=1"u8));
         if (GetWatchdogInterval() is { } interval)
         {
             _watchdog = TimeProvider.System.CreateTimer(_ => Send("WATCHDOG=1"u8), null, interval, interval);
@@ -38,9 +39,9 @@ internal sealed partial class SystemdNotifier : IDisposable
     /// Starts sending lifetime notifications to systemd. Returns null if <c>NOTIFY_SOCKET</c> is not set, which means
     /// that systemd does not expect any.
     /// </summary>
-    public static SystemdNotifier? Start(IHostApplicationLifetime lifetime, ILogger logger) =>
+    public static SystemdNotifier? Start(WebApplication app) =>
         Environment.GetEnvironmentVariable("NOTIFY_SOCKET") is { Length: > 0 } socket
-            ? new SystemdNotifier(socket, lifetime, logger)
+            ? new SystemdNotifier(socket, app)
             : null;
 
     public void Dispose() => _watchdog?.Dispose();

@@ -199,7 +199,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
             Volatile.Write(ref _lastRingChecksum, reply.RingChecksum);
         }
 
-        if (!reply.HasJoined) OnNotJoinedReply();
+        if (!reply.HasJoined) OnNotJoinedReply(reply);
         else if (State is not LinkState.Open) MarkOpen();
     }
 
@@ -259,17 +259,18 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
 
     /// <summary>
     /// Sends a best-effort request even if the member is marked as down, because its peer connection may have reopened.
-    /// Failures are ignored.
     /// </summary>
-    public async Task TrySendAsync(PeerRequest request, TimeSpan timeout)
+    /// <returns>True if the member replied, even if it has not joined the cluster yet.</returns>
+    public async Task<bool> TrySendAsync(PeerRequest request, TimeSpan timeout)
     {
         try
         {
             await _peer.SendAsync(request, timeout, CancellationToken.None);
+            return true;
         }
         catch (Exception exception) when (exception is PeerException or ObjectDisposedException)
         {
-            // Ignore the failure, because the request was only best-effort.
+            return false;
         }
     }
 
@@ -348,10 +349,12 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
 
     // Handles a reply from a process that has not joined the cluster yet. If the member was reachable before, it has
     // restarted and lost its data, so mark it as down. Do not mark a new member as down: it redirects requests to the
-    // previous owners, which still serve its slots.
-    private void OnNotJoinedReply()
+    // previous owners, which still serve its slots. A lite member does not learn those owners from slot statuses, so it
+    // turns to the fallback nodes instead of following the redirect.
+    private void OnNotJoinedReply(PeerReply reply)
     {
-        if (State is LinkState.Open) MarkDown(CreateNotJoinedException());
+        bool needsFallback = _node.Self is { Weight: 0 } && reply.Results is [{ Status: PeerStatus.Moved }, ..];
+        if (State is LinkState.Open || needsFallback) MarkDown(CreateNotJoinedException());
     }
 
     private PeerException CreateNotJoinedException() => new(

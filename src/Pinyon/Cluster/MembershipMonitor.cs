@@ -15,18 +15,24 @@ internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, Nod
     /// <summary>The number of checks for which a problem is not logged, because it is normal during a start.</summary>
     private const int ChecksBeforeFirstWarning = 15;
 
+    /// <summary>The number of checks for which a node waits for members before it logs that it is not ready.</summary>
+    private const int ChecksBeforeJoinWarning = 4;
+
     private const int ChecksPerWarning = 60;
 
     private const int ChecksPerProbe = 5;
 
     private long _checks;
     private long _failedChecks;
+    private long _checksBeforeJoin;
 
     /// <summary>A health message that describes the problem and what to check, or null if there is none.</summary>
     public string? Problem
     {
         get
         {
+            if (node.StartGate.Obstacle is { } obstacle) return obstacle;
+
             string? discoveryProblem = (views.Membership as IDiscoveryHealth)?.Problem;
             ClusterView view = views.Current;
             int reachable = view.Members.Count(member => view.FindLink(member.Name) is not { State: LinkState.Down });
@@ -46,6 +52,11 @@ internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, Nod
         if (node.IsLeaving || Problem is not { } problem)
         {
             _failedChecks = 0;
+        }
+        else if (node.StartGate.Obstacle is not null)
+        {
+            bool isDue = ++_checksBeforeJoin % ChecksPerWarning == ChecksBeforeJoinWarning;
+            if (isDue) NodeLog.NotJoined(node.Logger, problem);
         }
         else if (++_failedChecks % ChecksPerWarning == ChecksBeforeFirstWarning)
         {

@@ -1,27 +1,65 @@
 namespace Pinyon.Cluster;
 
 /// <summary>
-/// Makes the first requests of an embedded node start that node, and wait until it has joined its cluster. An
-/// application can therefore use the cache before its host has started, or without ever starting the host.
+/// Keeps this node's callers away from the cache until the node has joined its cluster. After the join, the gate stays
+/// open even if members are lost.
 /// </summary>
+/// <remarks>
+/// The first requests of an embedded node start that node and wait for the start, so an application can use the cache
+/// without starting its host. If the node cannot join during its start, requests do not wait any longer: reads miss,
+/// and all other requests are refused.
+/// </remarks>
 /// <param name="start">
-/// Starts the node, or returns the task of the start that has already begun. If null, the gate is always open.
+/// Starts the node, or returns the task of the start that has already begun. If null, no request waits for a start.
 /// </param>
 internal sealed class StartGate(Func<Task>? start)
 {
     /// <summary>An upper bound on the duration of a start, each of whose steps has its own timeout.</summary>
     private static readonly TimeSpan MaxStartDuration = TimeSpan.FromSeconds(30);
 
-    private volatile Func<Task>? _start = start;
+    private readonly TaskCompletionSource _opened = new(TaskCreationOptions.RunContinuationsAsynchronously);
+    private volatile bool _isOpen = start is null;
+    private volatile string? _obstacle;
 
     /// <summary>Whether requests may proceed without calling <see cref="WaitAsync"/>.</summary>
-    public bool IsOpen => _start is null;
+    public bool IsOpen => _isOpen;
 
-    public void Open() => _start = null;
+    /// <summary>A message that says why the started node cannot join its cluster and what to check, or null.</summary>
+    public string? Obstacle => _obstacle;
 
-    /// <summary>Starts the node if necessary, and waits until it has joined. Throws the start's error.</summary>
-    public Task WaitAsync(CancellationToken cancellationToken) =>
-        _start?.Invoke().WaitAsync(cancellationToken) ?? Task.CompletedTask;
+    /// <summary>A task that completes when the node has joined its cluster.</summary>
+    public Task Opened => IsOpen ? Task.CompletedTask : _opened.Task;
+
+    public void Open()
+    {
+        _isOpen = true;
+        _obstacle = null;
+        _opened.TrySetResult();
+    }
+
+    /// <summary>Refuses requests until <see cref="Open"/> is called. Only a node that never joined may do so.</summary>
+    public void Refuse(string obstacle)
+    {
+        _obstacle = obstacle;
+        _isOpen = false;
+    }
+
+    /// <summary>Starts the node if necessary, and waits for the start. Throws the start's error.</summary>
+    /// <returns>The error for requests that need the cluster, or null if the node has joined.</returns>
+    public async Task<CacheException?> FindRefusalAsync(CancellationToken cancellationToken)
+    {
+        if (!IsOpen && start is not null) await start().WaitAsync(cancellationToken);
+        return Obstacle is { } obstacle
+            ? new CacheException(CacheFailure.NotJoined, $"This node has not joined its cluster yet. {obstacle}")
+            : null;
+    }
+
+    /// <inheritdoc cref="FindRefusalAsync" path="/summary"/>
+    /// <exception cref="CacheException">The node has started, but has not joined its cluster.</exception>
+    public async Task WaitAsync(CancellationToken cancellationToken)
+    {
+        if (await FindRefusalAsync(cancellationToken) is { } refusal) throw refusal;
+    }
 
     /// <summary>
     /// Returns how long a synchronous caller must be prepared to wait for a request that takes at most

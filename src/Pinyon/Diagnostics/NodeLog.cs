@@ -24,6 +24,10 @@ internal static partial class NodeLog
     [LoggerMessage(36, LogLevel.Warning, "This node may be cut off from other members. {Problem}")]
     public static partial void MembersMissing(ILogger logger, string problem);
 
+    [LoggerMessage(38, LogLevel.Warning,
+        "This node is not ready and refuses writes, because it has not joined its cluster. {Obstacle}")]
+    public static partial void NotJoined(ILogger logger, string obstacle);
+
     [LoggerMessage(45, LogLevel.Warning,
         "{Count} writes to group {Group} failed, because the group is full of entries that may not be evicted. "
         + "Delete entries, add memory or nodes, or widen the group's eviction scope.")]

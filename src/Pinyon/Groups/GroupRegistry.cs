@@ -265,7 +265,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
     private static bool IsDatabase(LocalGroup group) => DatabaseNames.IsNumbered(group.Name);
 
-    private Task PingAsync(IEnumerable<MemberLink> links) => Task.WhenAll(
+    private Task<bool[]> PingAsync(IEnumerable<MemberLink> links) => Task.WhenAll(
         links.Select(link => link.TrySendAsync(PeerRequest.CreatePing(_node.Clock.Now), LinkProber.PingTimeout)));
 
     private LocalGroup? Create(string name)

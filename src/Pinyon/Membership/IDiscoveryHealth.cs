@@ -10,4 +10,7 @@ internal interface IDiscoveryHealth
 
     /// <summary>Whether this node continues without its cluster, because another node has its name.</summary>
     bool IsSeparated { get; }
+
+    /// <summary>The addresses at which the provider looks for members that it does not list yet.</summary>
+    IEnumerable<HostPort> ContactAddresses => [];
 }

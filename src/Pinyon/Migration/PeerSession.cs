@@ -161,6 +161,7 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
         while (TakeNextMessage() is { } message)
         {
             MemberLink? link = views.Current.FindLink(Member.Name);
+            if (link is not null) await RecheckBeforeJoinAsync(link);
             try
             {
                 long replacements = Volatile.Read(ref _replacements);
@@ -196,6 +197,14 @@ internal sealed class PeerSession(Member member, SlotCoordinator coordinator, Vi
                 }
             }
         }
+    }
+
+    // Pings a member that was found down before this node began to join, because the member may serve slots by now.
+    // The first probe can return the result of an earlier ping that is still in flight.
+    private async Task RecheckBeforeJoinAsync(MemberLink link)
+    {
+        bool isOutdated = link.State is LinkState.Down && DownSince is null && views.Current.States.IsJoining;
+        if (isOutdated && !await link.ProbeAsync()) await link.ProbeAsync();
     }
 
     // Returns whether a failed exchange shows that a process without a link is down. As with a link's pings, a broken

@@ -96,7 +96,10 @@ internal sealed class SlotCoordinator(
         lock (_lock)
         {
             SlotStateMachine machine = _machine ?? CreateMachine(node.RunId);
-            machine.OnRoundRequested();
+
+            // The pings before the join can already have revealed a conflict of groups (see GroupRegistry).
+            if (node.IsLeaving) machine.OnLeaving();
+            else machine.OnRoundRequested();
             _machine = machine;
             _hasChanged = true;
         }

@@ -74,6 +74,13 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
         }
     }
 
+    /// <summary>
+    /// Runs a read-only transaction on the empty store of a node that has not joined its cluster, so that the procedure
+    /// returns its result for missing keys.
+    /// </summary>
+    public PeerResult ReadBeforeJoin(in PeerItem item) =>
+        Run(new PeerRequest(PeerOperation.ReadTransaction, group.Name, Header: default, [item]), item, writes: []);
+
     /// <summary>Returns the length that a transaction's result would have if it contained all of its values.</summary>
     public long EstimateResultBytes(PeerTransaction transaction)
     {

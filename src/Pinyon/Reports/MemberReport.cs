@@ -9,6 +9,9 @@ namespace Pinyon.Reports;
 /// </remarks>
 internal sealed record MemberReport
 {
+    /// <summary>The <see cref="Status"/> of a node that cannot join its cluster yet, and refuses writes.</summary>
+    public const string Waiting = "waiting";
+
     /// <summary>The <see cref="Status"/> of a member that has not yet received its slots after its start.</summary>
     public const string Joining = "joining";
 

@@ -55,9 +55,12 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
         for (int attempt = 0; attempt < MaxAttempts; attempt++)
         {
             // 1. Acquire the load lease. The owner delays its reply while another caller is loading the key.
+            //    A node that has not joined its cluster loads without a lease, so that the result is not stored.
             var item = new PeerItem(key) { Detail = new LoadLeaseRequest { AcceptsNegativeEntry = true } };
             var acquire = new RoutedRequest(views.Current, PeerOperation.AcquireLoadLease, [item], call.Deadline);
-            PeerResult grant = await router.ExecuteAsync(acquire, cancellationToken);
+            PeerResult grant = node.StartGate.IsOpen
+                ? await router.ExecuteAsync(acquire, cancellationToken)
+                : new PeerResult(PeerStatus.LoadLeaseGranted) { Detail = LoadLeaseGrant.WithoutToken };
             if (grant.Status is PeerStatus.NotFound) break;
 
             // 2. Load the key. The load continues if this caller stops waiting, because others may be waiting for it.

@@ -213,7 +213,7 @@ internal sealed class RequestRouter(
     // Routes a batch: sends each item to its owner, then resolves redirects and failures.
     private async ValueTask<ItemOutcome[]> RouteBatchAsync(RoutedRequest call, CancellationToken cancellationToken)
     {
-        if (!node.StartGate.IsOpen) await WaitForStartAsync(call, cancellationToken);
+        if (!node.StartGate.IsOpen && !await PassStartGateAsync(call, cancellationToken)) return call.Outcomes;
         LocalGroup.ThrowIfDisabled();
 
         // 1. Serve the keys that are in the near cache, and send all other items to their owners in parallel.
@@ -233,7 +233,11 @@ internal sealed class RequestRouter(
     private async ValueTask<T> RouteSingleAsync<T>(
         RoutedRequest call, Func<PeerResult, T> convertResult, CancellationToken cancellationToken)
     {
-        if (!node.StartGate.IsOpen) await WaitForStartAsync(call, cancellationToken);
+        if (!node.StartGate.IsOpen && !await PassStartGateAsync(call, cancellationToken))
+        {
+            return call.Outcomes[0].Error is { } refusal ? throw refusal : convertResult(call.Outcomes[0].Result);
+        }
+
         LocalGroup.ThrowIfDisabled();
         RequestTarget target = call.GetTarget(0);
         if (target.Link is { } link)
@@ -269,11 +273,27 @@ internal sealed class RequestRouter(
         return outcome.Error is { } error ? throw error : convertResult(outcome.Result);
     }
 
-    private async Task WaitForStartAsync(RoutedRequest call, CancellationToken cancellationToken)
+    // Waits for the node's start. If the node has not joined its cluster, answers the request and returns false.
+    private async Task<bool> PassStartGateAsync(RoutedRequest call, CancellationToken cancellationToken)
     {
-        await node.StartGate.WaitAsync(cancellationToken);
+        CacheException? refusal = await node.StartGate.FindRefusalAsync(cancellationToken);
         call.View = views.Current;
         call.Deadline = CreateDeadline();
+        if (refusal is null) return true;
+
+        bool loads = call.Operation is PeerOperation.Load && LocalGroup.HasLoader;
+        for (int i = 0; i < call.Items.Length; i++)
+        {
+            call.Outcomes[i] = call.Operation switch
+            {
+                PeerOperation.ReadTransaction => new(LocalGroup.Transactions.ReadBeforeJoin(call.Items[i])),
+                _ when call.Operation.IsRead() => new(new PeerResult(PeerStatus.NotFound) { IsNotLoaded = loads }),
+                _ => new(default, refusal),
+            };
+        }
+
+        if (loads) await new LeasedLoader(this, views, node).LoadMissingAsync(call, cancellationToken);
+        return false;
     }
 
     private async ValueTask ResolveRemainingAsync(RoutedRequest call, CancellationToken cancellationToken)

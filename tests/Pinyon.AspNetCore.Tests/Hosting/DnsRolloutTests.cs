@@ -76,11 +76,11 @@ public sealed partial class DnsRolloutTests : IDisposable
     }
 
     [Fact]
-    public async Task ColdStart_WhileTheNameDoesNotResolve_IsDegradedUntilOnePodIsListed()
+    public async Task ColdStart_WhileTheNameDoesNotResolve_IsUnreadyUntilOnePodIsListed()
     {
         Application[] pods = [CreatePod(), CreatePod(), CreatePod()];
         await Task.WhenAll(pods.Select(pod => pod.StartAsync()));
-        await Wait.UntilAsync(async () => (await CheckAsync(pods[0])).Status is HealthStatus.Degraded);
+        await Wait.UntilAsync(async () => (await CheckAsync(pods[0])).Status is HealthStatus.Unhealthy);
         (await CheckAsync(pods[0])).Description.ShouldNotBeNull()
             .ShouldMatch("reaches 1 of the 2 members that MinMembers .* shop-cache cannot be resolved");
 
@@ -137,7 +137,7 @@ public sealed partial class DnsRolloutTests : IDisposable
 
     private async Task<Application> StartFirstPodAsync()
     {
-        Application pod = CreatePod();
+        Application pod = CreatePod("Pinyon:MinMembers=1");
         _listed[pod] = _pods[pod];
         await pod.StartAsync();
         return pod;

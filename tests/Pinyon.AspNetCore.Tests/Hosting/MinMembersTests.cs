@@ -62,6 +62,14 @@ public sealed class MinMembersTests
         app.Node.MembershipProblem.ShouldNotBeNull().ShouldContain("no member replies at its seeds");
     }
 
+    [Fact]
+    public async Task Minimum_WithoutAWayToFindMembers_IsRejected()
+    {
+        using var app = new Application(null, "Pinyon:MinMembers=2");
+
+        (await Assert.ThrowsAnyAsync<Exception>(app.StartAsync)).Message.ShouldContain("would never be ready");
+    }
+
     [Theory]
     [InlineData("0", "MinMembers must be 1 or more")]
     [InlineData("2", "MinMembers is 2, but Members lists only 1")]

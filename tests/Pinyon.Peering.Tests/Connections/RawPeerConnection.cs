@@ -114,7 +114,7 @@ internal sealed class RawPeerConnection(Socket socket) : IDisposable
         return message.WrittenMemory.ToArray();
     }
 
-    private async Task<byte[]> ReadAsync(int length)
+    public async Task<byte[]> ReadAsync(int length)
     {
         byte[] bytes = new byte[length];
         for (int at = 0; at < length;)

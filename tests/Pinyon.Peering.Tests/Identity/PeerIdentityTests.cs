@@ -99,6 +99,66 @@ public sealed class PeerIdentityTests : IAsyncLifetime
         _log.Lines.ShouldBeEmpty();
     }
 
+    [Theory]
+    [InlineData(true, 10)]
+    [InlineData(true, 100_000)]
+    [InlineData(false, 10)]
+    [InlineData(false, 100_000)]
+    public async Task Secret_ThatEitherSideWithdraws_EndsTheOpenConnections(bool isOwner, int length)
+    {
+        await StartAsync(BeginWithSecret(_owner, "node1"));
+        using PeerTransport transport = CreateTransport(BeginWithSecret(_caller, "node2"));
+        using IPeer peer = Connect(transport);
+        await SendAsync(peer, length);
+
+        WriteSecrets(isOwner ? _owner : _caller, "11");
+
+        await Should.ThrowAsync<PeerException>(SendAsync(peer, length));
+        _handler.Requests.Count.ShouldBe(1);
+    }
+
+    [Fact]
+    public async Task Authority_ThatIsWithdrawn_EndsTheOpenConnections()
+    {
+        using var next = new TestAuthority();
+        await StartAsync(Begin(_owner, "node1"));
+        using PeerTransport transport = CreateTransport(Begin(_caller, "node2"));
+        using IPeer peer = Connect(transport);
+        await SendAsync(peer, 10);
+
+        // The caller would refuse the new certificate, so this request proves that its connection has stayed open.
+        _owner.WriteCertificate(next.Issue("node1"));
+        _owner.WriteAuthorities(_authority, next);
+        _time.Advance(2 * Look);
+        await SendAsync(peer, 10);
+
+        _owner.WriteAuthorities(next);
+        _time.Advance(2 * Look);
+        await Should.ThrowAsync<PeerException>(SendAsync(peer, 10));
+    }
+
+    [Theory]
+    [InlineData(10)]
+    [InlineData(100_000)]
+    public async Task Secret_RotatedInThreeSteps_FailsNoRequest(int length)
+    {
+        await StartAsync(BeginWithSecret(_owner, "node1"));
+        using PeerTransport transport = CreateTransport(BeginWithSecret(_caller, "node2"));
+        using IPeer peer = Connect(transport);
+        await SendAsync(peer, length);
+
+        foreach (string step in (string[])["00 11", "11 00", "11"])
+        {
+            foreach (MemberFiles files in (MemberFiles[])[_caller, _owner])
+            {
+                Task running = SendAsync(peer, length);
+                WriteSecrets(files, step);
+                await running;
+                await SendAsync(peer, length);
+            }
+        }
+    }
+
     [Fact]
     public void Files_ThatBecomeUnusable_KeepTheOldIdentityAndLogOnce()
     {
@@ -130,7 +190,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
 
     private static string Thumbprint(PeerIdentity identity)
     {
-        X509Certificate2 own = identity.CreateServerOptions().ServerCertificateContext!.TargetCertificate;
+        X509Certificate2 own = identity.Credentials.LocalCertificate.TargetCertificate;
         return own.Thumbprint;
     }
 
@@ -145,16 +205,33 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     private async Task StartAsync(PeerIdentity identity) =>
         _host = await GrpcHost.StartAsync(_handler, new PeeringOptions { Identity = identity });
 
+    private PeerIdentity BeginWithSecret(MemberFiles files, string name)
+    {
+        WriteSecrets(files, "00");
+        return PeerIdentity.FromSecret(name, files.SecretFile, time: _time);
+    }
+
+    private void WriteSecrets(MemberFiles files, string ends)
+    {
+        File.WriteAllLines(files.SecretFile, Secrets(ends));
+        _time.Advance(2 * Look);
+    }
+
+    private static PeerTransport CreateTransport(PeerIdentity identity) =>
+        new(new() { Identity = identity, ConnectTimeout = LongTimeout, TimeProvider = new ManualTimeProvider() });
+
+    private IPeer Connect(PeerTransport transport) =>
+        ((IPeerTransport)transport).Connect(new Member("node1", _host!.Address.Authority));
+
     private async Task SendAsync(PeerIdentity identity, int length = 10)
     {
-        using var transport = new PeerTransport(
-            new PeeringOptions
-            {
-                Identity = identity,
-                ConnectTimeout = LongTimeout,
-                TimeProvider = new ManualTimeProvider()
-            });
-        using IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", _host!.Address.Authority));
+        using PeerTransport transport = CreateTransport(identity);
+        using IPeer peer = Connect(transport);
+        await SendAsync(peer, length);
+    }
+
+    private static async Task SendAsync(IPeer peer, int length)
+    {
         PeerReply reply = await peer.SendAsync(PeerRequests.Set("k"u8, new byte[length]), LongTimeout, Token)
             .AsTask().WaitAsync(LongTimeout, Token);
         reply.Results.Single().Status.ShouldBe(PeerStatus.Found);

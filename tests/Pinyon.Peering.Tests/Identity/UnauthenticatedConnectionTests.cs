@@ -61,6 +61,8 @@ public sealed class UnauthenticatedConnectionTests : IAsyncLifetime
 
         await connection.SendAsync(text == "a peer connection" ? Greeting : Encoding.ASCII.GetBytes(text));
 
+        byte[] alert = PeerProtocols.HandshakeFailureAlert.ToArray();
+        if (text == "a peer connection") (await connection.ReadAsync(alert.Length)).ShouldBe(alert);
         await connection.WaitForCloseAsync();
         _handler.Requests.ShouldBeEmpty();
     }

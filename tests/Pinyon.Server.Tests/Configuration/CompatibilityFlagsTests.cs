@@ -41,13 +41,21 @@ public sealed class CompatibilityFlagsTests : IDisposable
     [InlineData("-ip=pine", "--ip takes an IP address such as 127.0.0.1, not 'pine'.")]
     [InlineData("-ip=10.0.0.7 --insecure-peers off", "--peer-listen (from the flags of LRUcache) is 10.0.0.7:7980, ")]
     [InlineData("-ip=10.0.0.7 --peer-listen 10.0.0.7:1", "--peer-listen is 10.0.0.7:1, where non-members")]
-    [InlineData("--replicas 1", "--replicas has no effect: it is the Python cache's number of virtual nodes")]
+    [InlineData("--replicas 4", "--replicas takes a number from 0 to 3")]
     [InlineData("--api-port 8080", "--http (default) and --api-port both use port 8080;")]
     [InlineData("--api-group users", "--api-group is 'users', but the groups are default.")]
     [InlineData("--basepath /", "--basepath takes a path of letters")]
     public void Flags_ThatCannotWork_AreOneErrorMessage(string flags, string fault) =>
         _scene.WithVariable("IP_ADDRESS", "10.0.0.7").ErrorsOf(flags.Split(' ')).ShouldHaveSingleItem()
             .ShouldStartWith(fault);
+
+    [Theory]
+    [InlineData("--replicas 1 --demo --groups a,b;replicas=0", "default=1 a=1 b=0 scores=1")]
+    [InlineData("--replicas 1 --address 127.0.0.1", "default=0")]
+    [InlineData("--replicas 50 --address 127.0.0.1", "default=0")]
+    public void Replicas_UnlessThePythonCacheIsMeant_IsTheDefaultOfAllGroups(string flags, string expected) =>
+        _scene.OptionsOf(flags.Split(' ')).Node.Groups.Select(group => $"{group.Name}={group.ReplicaCount}")
+            .ShouldBe(expected.Split(' '));
 
     [Fact]
     public void Port_OfRedis_WarnsThatItDoesNotServeRedisClients()

@@ -58,6 +58,9 @@ spec:
             - {name: PINYON__PEER_SECRET_FILE, value: /etc/pinyon/cluster/secret}
             - {name: PINYON__MIGRATION_TIMEOUT, value: {{ .Values.migrationSeconds }}s}
             - {name: PINYON__DRAIN_TIMEOUT, value: {{ .Values.drainSeconds }}s}
+            {{- if not (hasKey .Values.settings "min-members") }}
+            - {name: PINYON__MIN_MEMBERS, value: "{{ add1 (div .Values.nodes 2) }}"}
+            {{- end }}
             {{- with .Values.zone.fieldPath }}
             - {name: PINYON__ZONE, valueFrom: {fieldRef: {fieldPath: {{ quote . }}}}}
             {{- end }}

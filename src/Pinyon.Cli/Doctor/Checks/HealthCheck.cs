@@ -14,10 +14,13 @@ internal static class HealthCheck
             yield return new Finding(
                 Severity.Warning,
                 $"{node.Name} is not ready. {node.NotReadyReason}",
-                node.Status is "separated"
-                    ? "Stop this node, and give each node a unique --name."
-                    : "Wait; 'pinyon members' shows the progress. The --migration-rate of the sending members "
-                        + "limits the speed.");
+                node.Status switch
+                {
+                    "separated" => "Stop this node, and give each node a unique --name.",
+                    "waiting" => "Start the missing members, or correct this node's peer secret or --min-members.",
+                    _ => "Wait; 'pinyon members' shows the progress. The --migration-rate of the sending members "
+                        + "limits the speed.",
+                });
         }
 
         string[] explainedCodes = [.. FindExplainedCodes(cluster)];

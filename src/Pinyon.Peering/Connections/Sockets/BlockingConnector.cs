@@ -47,7 +47,8 @@ internal static class BlockingConnector
     private static SslStream Encrypt(PollingSocketStream stream, Member member, PeerIdentity identity)
     {
         var encrypted = new SslStream(stream);
-        encrypted.AuthenticateAsClient(identity.CreateClientOptions(member.Name, PeerProtocols.PeerConnection));
+        encrypted.AuthenticateAsClient(
+            identity.CreateClientOptions(stream.Socket, member.Name, PeerProtocols.PeerConnection));
         return encrypted;
     }
 }

@@ -11,7 +11,7 @@ internal sealed record NodeInfo
     [Description("The version of Pinyon that the node runs.")]
     public required string Version { get; init; }
 
-    [Description("One of joining, ready, draining and separated, as in the readiness probe.")]
+    [Description("One of waiting, joining, ready, draining and separated, as in the readiness probe.")]
     public required string Status { get; init; }
 
     [Description("Why the node is not ready. Absent if it is ready.")]

@@ -128,6 +128,9 @@ internal sealed class DnsMembership
     public bool IsSeparated => _conflictingMember is not null;
 
     /// <inheritdoc/>
+    public IEnumerable<HostPort> ContactAddresses => _table.SilentAddresses;
+
+    /// <inheritdoc/>
     public string? Problem
     {
         get

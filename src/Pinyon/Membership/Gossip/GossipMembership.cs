@@ -117,6 +117,9 @@ internal sealed class GossipMembership : IJoinableMembershipProvider, IDiscovery
     public bool IsSeparated => _conflictingMember is not null;
 
     /// <inheritdoc/>
+    public IEnumerable<HostPort> ContactAddresses => _options.HasTemporarySeeds ? [] : _options.Seeds;
+
+    /// <inheritdoc/>
     public string? Problem
     {
         get

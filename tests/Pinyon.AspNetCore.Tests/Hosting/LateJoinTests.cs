@@ -1,0 +1,110 @@
+using Microsoft.Extensions.Caching.Hybrid;
+using Pinyon.AspNetCore.Monitoring;
+using Pinyon.Testing;
+
+namespace Pinyon.AspNetCore.Tests.Hosting;
+
+/// <summary>Tests a node that starts while it reaches fewer members than its minimum.</summary>
+public sealed class LateJoinTests
+{
+    private static readonly string[] Keys = [.. Enumerable.Range(0, 20).Select(number => $"key{number}")];
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public void Node_BelowItsMinimum_IsUnreadyAndRefusesChanges() => VirtualCluster.Run(1, Needs(2), async cluster =>
+    {
+        VirtualNode node = cluster.Nodes[0];
+        CacheGroup group = node.GetGroup();
+
+        GetStatus(node).ShouldBe("waiting");
+        node.Node.MembershipProblem.ShouldNotBeNull().ShouldMatch("1 of the 2 members.*publishNotReadyAddresses");
+        (await group.GetAsync("k", Token)).ShouldBeNull();
+        await ShouldBeRefusedAsync(group.SetAsync("k", new CacheValue(new byte[1]), Token).AsTask());
+        await ShouldBeRefusedAsync(group.IncrementAsync("k", 1, cancellationToken: Token).AsTask());
+        await ShouldBeRefusedAsync(node.Get<HybridCache>().RemoveAsync("k", Token).AsTask());
+        await ShouldBeRefusedAsync(node.Get<HybridCache>().RemoveByTagAsync("tag", Token).AsTask());
+    });
+
+    [Fact]
+    public void Factory_BeforeTheNodeHasJoined_RunsUncached() => VirtualCluster.Run(1, Needs(2), async cluster =>
+    {
+        int calls = 0;
+        (await GetAsync()).ShouldBe(1);
+        (await GetAsync()).ShouldBe(2);
+
+        await cluster.AddAsync();
+
+        (await GetAsync()).ShouldBe(3);
+        (await GetAsync()).ShouldBe(3);
+
+        ValueTask<int> GetAsync() => cluster.Nodes[0].Get<HybridCache>()
+            .GetOrCreateAsync("k", _ => ValueTask.FromResult(++calls), cancellationToken: Token);
+    });
+
+    [Fact]
+    public void Node_ThatLosesMembersLater_StaysReady() => VirtualCluster.Run(2, Needs(2), async cluster =>
+    {
+        cluster.Kill(cluster.Nodes[1]);
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
+
+        GetStatus(cluster.Nodes[0]).ShouldBe("ready");
+        await IncrementAllAsync(cluster.Nodes[0], expected: 1);
+    });
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    public void Members_WhileAnotherNodeWaits_ServeAllKeys(int weight) =>
+        VirtualCluster.Run(1, Needs(1), async cluster =>
+        {
+            await cluster.AddAsync(Needs(5));
+
+            VirtualNode caller = await cluster.AddAsync(
+                pinyon => Needs(1)(pinyon.Configure(options => options.Weight = weight)));
+
+            await IncrementAllAsync(caller, expected: 1);
+        });
+
+    [Theory]
+    [InlineData(7_000)]
+    [InlineData(7_400)]
+    [InlineData(7_800)]
+    public void Counters_WhenTheNetworkOfANewNodeComesUpLate_Continue(int delayMilliseconds) =>
+        VirtualCluster.Run(2, Needs(2), async cluster =>
+        {
+            long count = 0;
+            await IncrementAllAsync(cluster.Nodes[0], ++count);
+            Task adding = cluster.AddAsync();
+            VirtualNode late = cluster.Nodes[2];
+            cluster.Partition(late);
+            await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(delayMilliseconds));
+
+            Task healing = cluster.HealAsync();
+            while (!healing.IsCompleted)
+            {
+                if (GetStatus(late) is not "waiting") await IncrementAllAsync(late, ++count);
+                await IncrementAllAsync(cluster.Nodes[0], ++count);
+                await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(50));
+            }
+
+            await Task.WhenAll(adding, healing);
+            GetStatus(late).ShouldBe("ready");
+        });
+
+    private static Action<PinyonBuilder> Needs(int members) => pinyon =>
+        pinyon.AddGroup("default").AddHybridCache().Configure(options => options.MinMembers = members);
+
+    private static string GetStatus(VirtualNode node) => new NodeHealthCheck(node.Node, lifetime: null).Status;
+
+    private static async Task ShouldBeRefusedAsync(Task change) =>
+        (await Assert.ThrowsAsync<CacheException>(() => change)).Failure.ShouldBe(CacheFailure.NotJoined);
+
+    private static async Task IncrementAllAsync(VirtualNode node, long expected)
+    {
+        foreach (string key in Keys)
+        {
+            (await node.GetGroup().IncrementAsync(key, 1, cancellationToken: Token)).ShouldBe(expected);
+        }
+    }
+}
