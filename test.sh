@@ -28,8 +28,9 @@ build() {
     DOTNET_TieredPGO=0 dotnet build "$1" -c Release -v quiet
 }
 
+# Write protection of generated code makes every JIT compilation remap memory, and tests are mostly cold code.
 run_tests() {
-    dotnet test "$@" -c Release --no-build "${options[@]}" </dev/null
+    DOTNET_EnableWriteXorExecute=0 dotnet test "$@" -c Release --no-build "${options[@]}" </dev/null
 }
 
 # Repeats the client-facing tests with the native executable. Reuses the one from the container tests, if they ran.

@@ -192,7 +192,6 @@ internal sealed class GroupInvalidator(
             Locks.Exit(KeyLockTable.AllStripes);
         }
 
-        flights?.DetachAll();
         DetachLoads(key => raisedPrefixes.Covers(key.Bytes.Span, _createdAt));
         Observer?.OnInvalidated();
     }
