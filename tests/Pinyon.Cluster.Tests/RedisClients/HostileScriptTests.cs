@@ -41,6 +41,24 @@ public sealed class HostileScriptTests
     }
 
     [Fact]
+    public async Task LongScripts_BeyondTheProcessorsCapacity_CompleteOrAreRefused()
+    {
+        int port = Ports.Next();
+        await using var node = new ServerNode("node1", Ports.Next(), Ports.Next())
+        {
+            Variables = ["DOTNET_PROCESSOR_COUNT=2"],
+        };
+        await node.StartAsync([node], "--resp", $"{port}");
+        const string Script = "local x = 0 for i = 1, 4e7 do x = x + i end return redis.status_reply('OK')";
+
+        string[] replies =
+            await Task.WhenAll(Enumerable.Range(0, 16).Select(_ => CallAsync(port, "EVAL", Script, "0")));
+
+        replies.ShouldContain("OK");
+        replies.ShouldAllBe(reply => reply == "OK" || reply.StartsWith("-TRYAGAIN", StringComparison.Ordinal));
+    }
+
+    [Fact]
     public async Task Node_WithoutTheLuaLibrary_RefusesOnlyScripts()
     {
         // The copy has the files of the program's directory, except the library.
