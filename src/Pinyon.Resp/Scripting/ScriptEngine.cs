@@ -17,8 +17,10 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
 
     private static readonly TimeSpan LogInterval = TimeSpan.FromMilliseconds(100);
 
+    private static readonly int Processors = Math.Max(Environment.ProcessorCount / 2, 1);
+
     private readonly Stack<LuaState> _idle = [];
-    private readonly SemaphoreSlim _turns = new(Math.Max(Environment.ProcessorCount / 2, 1));
+    private readonly SemaphoreSlim _turns = new(Processors);
     private readonly Lock _lock = new();
     private readonly ILogger _logger = server.Logger;
     private long? _lastLogAt;
@@ -37,6 +39,12 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
     /// <summary>The permits of the scripts that <see cref="MaxRunning"/> counts.</summary>
     public FifoLimiter Permits { get; } = new(MaxRunning);
 
+    /// <summary>
+    /// The permits of the scripts that compute for a long time. If more of them shared the processors, all could reach
+    /// their time limit together.
+    /// </summary>
+    public FifoLimiter ComputePermits { get; } = new(Processors);
+
     /// <summary>The number of commands that scripts have sent separately, and therefore not atomically.</summary>
     public long RoutedCalls => Interlocked.Read(ref _routedCalls);
 
@@ -44,18 +52,6 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
     public bool AllowsRouting { get; set; } = true;
 
     public void CountRoutedCall() => Interlocked.Increment(ref _routedCalls);
-
-    /// <summary>Takes one of the <see cref="Permits"/>, in the order of the calls.</summary>
-    /// <exception cref="CacheException">No permit became free in time.</exception>
-    public async ValueTask TakePermitAsync(TimeSpan timeout)
-    {
-        var granted = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
-        var waiter = new LinkedListNode<Action>(granted.SetResult);
-        Permits.Acquire(waiter);
-        if (timeout > TimeSpan.Zero) await granted.Task.CompletesWithinAsync(timeout, server.Time, default);
-        if (!Permits.TryCancelWait(waiter)) return;
-        throw new CacheException(CacheFailure.Busy, "The node is busy with long scripts. Nothing was written.");
-    }
 
     /// <summary>
     /// Runs work that can take longer than a time slice. The work leaves the caller's thread, and all such work uses at

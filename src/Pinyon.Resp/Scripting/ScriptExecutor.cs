@@ -7,6 +7,7 @@ using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting.Lua;
 using Pinyon.Resp.Tracking;
 using Pinyon.Transactions;
+using Pinyon.Timing;
 
 namespace Pinyon.Resp.Scripting;
 
@@ -28,6 +29,9 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
     /// the instruction limit. The usual cause is that the operating system has preempted the script.
     /// </summary>
     private const int MaxOwnerRetries = 3;
+
+    /// <summary>The number of used-up time slices after which a script needs a permit to compute further.</summary>
+    private const int MaxSlicesWithoutPermit = 50;
 
     private const string SnapshotTooLarge =
         "ERR The script is too long or too large to run at its keys' owner, and its declared values are too large to "
@@ -57,6 +61,8 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
 
     private long _startedAt = session.Server.Time.GetTimestamp();
     private ScriptLockClient? _locks;
+    private List<FifoLimiter>? _permits;
+    private int _usedSlices;
     private TimeSpan _timeLimit = session.Server.Options.ScriptTimeout;
     private volatile Progress _progress;
 
@@ -95,17 +101,11 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
 
         // 2. Exclude other scripts from the keys, and run the script on a snapshot of them.
         _locks = new ScriptLockClient(_group, call.Keys, _server.Time, _server.Options.ScriptTimeout);
-        bool hasPermit = false;
         try
         {
             session.Features.Set(this);
             await _locks.AcquireAsync(_startedAt);
-            await _engine.TakePermitAsync(RemainingTime);
-            hasPermit = true;
-
-            // The waits do not count against the script's own time.
-            _startedAt = _server.Time.GetTimestamp();
-            await _locks.RenewAsync();
+            await TakePermitAsync(_engine.Permits);
             if (hasKeys && !needsRouting)
             {
                 reply = await RunOnSnapshotAsync();
@@ -117,10 +117,24 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         }
         finally
         {
-            if (hasPermit) _engine.Permits.Release();
+            _permits?.ForEach(static limiter => limiter.Release());
             session.Features.Remove<ScriptExecutor>();
             await _locks.ReleaseAsync();
         }
+    }
+
+    private async ValueTask TakePermitAsync(FifoLimiter limiter)
+    {
+        long waitStartedAt = _server.Time.GetTimestamp();
+        if (!await limiter.TryAcquireAsync(RemainingTime, _server.Time))
+        {
+            throw new CacheException(CacheFailure.Busy, "The node is busy with long scripts. Nothing was written.");
+        }
+
+        // Waits do not count against the script's own time, which starts with its first permit.
+        _startedAt = _server.Time.GetTimestamp() - (_permits is null ? 0 : waitStartedAt - _startedAt);
+        (_permits ??= []).Add(limiter);
+        await _locks!.RenewAsync();
     }
 
     // If a long script has locked the keys, retries without taking script locks. Otherwise each waiting script would
@@ -202,7 +216,12 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
             }
 
             if (step is LuaStep.Called) await RouteAsync(run.Pending.Row, run.Pending.Call, run.Reply);
-            if (step is LuaStep.Paused && slice % SlicesPerPause == 0)
+            if (step is not LuaStep.Paused) continue;
+
+            // A script that has written must not fail for lack of a permit.
+            bool needsPermit = ++_usedSlices == MaxSlicesWithoutPermit && _progress is Progress.Running;
+            if (needsPermit) await TakePermitAsync(_engine.ComputePermits);
+            if (slice % SlicesPerPause == 0)
             {
                 await Task.Delay(TimeSpan.FromMilliseconds(1), _server.Time, CancellationToken.None);
             }

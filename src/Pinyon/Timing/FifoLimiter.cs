@@ -31,6 +31,16 @@ internal sealed class FifoLimiter(int limit)
         waiter.Value();
     }
 
+    /// <summary>Waits for a permit, and returns false if none became free within the timeout.</summary>
+    public async ValueTask<bool> TryAcquireAsync(TimeSpan timeout, TimeProvider time)
+    {
+        var granted = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var waiter = new LinkedListNode<Action>(granted.SetResult);
+        Acquire(waiter);
+        if (timeout > TimeSpan.Zero) await granted.Task.CompletesWithinAsync(timeout, time, default);
+        return !TryCancelWait(waiter);
+    }
+
     /// <summary>Removes a waiter from the queue.</summary>
     /// <returns>False if the waiter has already been granted a permit.</returns>
     public bool TryCancelWait(LinkedListNode<Action> waiter)
