@@ -568,7 +568,8 @@ internal sealed class EntryStore : IDisposable
     /// The maximum number of timer wheel steps. Removing one entry takes between one and a few steps.
     /// </param>
     /// <returns>
-    /// The number of steps taken. A result below <paramref name="maxWork"/> means that no expired entries remain.
+    /// The number of steps taken. A result below <paramref name="maxWork"/> means that no expired entries remain,
+    /// unless <see cref="RetainsExpired"/> has retained one.
     /// </returns>
     public int RemoveExpired(long now, int maxWork)
     {

@@ -14,6 +14,7 @@ public sealed class PreciseInvalidationTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
+    [Trait("Tier", "integration")]
     public void ManyRemovals_DuringARollingRestart_LoseAndRestoreNoEntry(bool byTag) => Run(async cluster =>
     {
         await FillAsync(cluster);
@@ -37,6 +38,7 @@ public sealed class PreciseInvalidationTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
+    [Trait("Tier", "integration")]
     public void Removals_FasterThanMembersCanForgetThem_AreSlowedAndLoseNoEntry(bool byTag) => Run(async cluster =>
     {
         await FillAsync(cluster);
@@ -46,10 +48,68 @@ public sealed class PreciseInvalidationTests
         await ShouldHaveAsync(cluster, Retained, "old");
     });
 
+    [Fact]
+    public void Removals_ManyAtOnce_LoseNoEntry() => Run(async cluster =>
+    {
+        await FillAsync(cluster);
+        cluster.Transport.BeforeDelivery = (_, _) => new(cluster.PassAsync(1));
+
+        await Task.WhenAll(Enumerable.Range(0, 1300).Select(i => cluster.On('a').RemoveByTagAsync($"{i}").AsTask()));
+
+        await ShouldHaveAsync(cluster, Retained, "old");
+    });
+
+    [Fact]
+    [Trait("Tier", "integration")]
+    public void ManyRemovals_WhileAListedMemberHasNotJoined_LoseNoEntry() => Run(async cluster =>
+    {
+        await FillAsync(cluster);
+        cluster.Start("d", "abcd", isReady: false);
+        cluster.Set("abcd");
+
+        await RemoveOthersAsync(cluster, byTag: true, intervalMilliseconds: 10);
+
+        await ShouldHaveAsync(cluster, Retained, "old");
+    });
+
+    [Fact]
+    [Trait("Tier", "integration")]
+    public void ManyRemovals_WhileALeavingMemberIsCutOff_RestoreNoEntry() => Run(async cluster =>
+    {
+        await FillAsync(cluster);
+        cluster.Transport.BeforeDelivery = (_, request) =>
+            new(cluster.PassAsync(request.Operation is PeerOperation.Replicate ? 500 : 0));
+        Task leave = cluster['c'].LeaveAsync();
+        await cluster.PassAsync(100);
+        await cluster.CutOffAsync('c', "ab");
+        await RemoveAsync(cluster.On('a'), "gone:", byTag: true);
+        await RemoveOthersAsync(cluster, byTag: true, intervalMilliseconds: 5);
+
+        cluster.SetLinks("c", "ab", InProcessLinkState.Up);
+        await Task.WhenAll(leave, cluster.PassAsync(10_000));
+
+        await ShouldHaveAsync(cluster, Removed, null);
+    });
+
+    [Fact]
+    public void Removal_ThatIsCancelledAfterItsAnnouncement_Completes() => Run(async cluster =>
+    {
+        await FillAsync(cluster);
+        cluster.Transport.BeforeDelivery = (_, _) => new(cluster.PassAsync(10));
+        using var cancellation = new CancellationTokenSource(TimeSpan.FromMilliseconds(5), cluster.Time);
+
+        Task removal = cluster.On('a').RemoveByTagAsync("gone:", cancellation.Token).AsTask();
+        await cluster.PassAsync(100);
+
+        removal.IsCanceled.ShouldBeTrue();
+        await ShouldHaveAsync(cluster, Removed, null);
+    });
+
     [Theory]
     [InlineData(true, "abc")]
     [InlineData(true, "ab")]
     [InlineData(false, "ab")]
+    [Trait("Tier", "integration")]
     public void ManyRemovals_WhileAMemberIsCutOff_RestoreNoEntry(bool byTag, string listed) => Run(async cluster =>
     {
         await FillAsync(cluster);
@@ -69,7 +129,8 @@ public sealed class PreciseInvalidationTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
-    public void Load_ThatOutlastsTheRecordOfItsRemoval_IsNotStored(bool byTag) => Run(async cluster =>
+    [Trait("Tier", "integration")]
+    public void Load_ThatOutlastsManyRemovals_IsStoredUnlessRemoved(bool byTag) => Run(async cluster =>
     {
         CacheGroup group = cluster.On('a');
         GetOrLeaseResult removed = await group.GetOrLeaseAsync(Removed[0], TimeSpan.FromMinutes(1));
@@ -78,10 +139,10 @@ public sealed class PreciseInvalidationTests
         await RemoveOthersAsync(cluster, byTag, intervalMilliseconds: 0);
 
         await group.TrySetAsync(Removed[0], Tagged("gone:"), WriteCondition.IfLeased(removed.Lease!.Value));
-        await group.TrySetAsync(Retained[0], new("new"u8.ToArray()), WriteCondition.IfLeased(unrelated.Lease!.Value));
+        await group.TrySetAsync(Retained[0], Tagged("retained"), WriteCondition.IfLeased(unrelated.Lease!.Value));
 
         (await cluster.GetAsync('b', Removed[0])).ShouldBeNull();
-        (await cluster.GetAsync('b', Retained[0])).ShouldBe("new");
+        (await cluster.GetAsync('b', Retained[0])).ShouldBe("old");
     });
 
     [Theory]
@@ -139,6 +200,7 @@ public sealed class PreciseInvalidationTests
     [Theory]
     [InlineData(0, 0.02)]
     [InlineData(300, 0)]
+    [Trait("Tier", "integration")]
     public void RemovedEntries_InAFullCache_MakeRoomBeforeLiveOnes(int pauseMilliseconds, double maxLostShare) =>
         ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
         {

@@ -110,6 +110,10 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     public bool HasExited =>
         State is LinkState.Down && Volatile.Read(ref _lastFailure) is { IsConnectionRefused: true };
 
+    /// <summary>Whether the member is down only because it has not started or joined yet.</summary>
+    public bool IsStarting => State is LinkState.Down
+        && (Volatile.Read(ref _lastFailure) is { IsStarting: true } || (HasExited && _status is null));
+
     /// <summary>
     /// Whether the link has been retired or closed, typically because the member left the cluster. Calls already in
     /// flight may still succeed.

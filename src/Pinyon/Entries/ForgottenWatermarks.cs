@@ -5,12 +5,11 @@ namespace Pinyon.Entries;
 /// invalidate, but an old entry from elsewhere may be one.
 /// </summary>
 /// <param name="Version">No forgotten watermark is higher, so entries with a higher version are unaffected.</param>
-/// <param name="TagVersion">The highest forgotten watermark of a tag.</param>
 /// <param name="RaiseCount">The node's count of raised watermarks by which all forgotten ones had been raised.</param>
 /// <param name="AppliedAt">A reading of the hybrid logical clock by which all members had applied the removals.</param>
-internal sealed record ForgottenWatermarks(ulong Version, ulong TagVersion, long RaiseCount, ulong AppliedAt)
+internal sealed record ForgottenWatermarks(ulong Version, long RaiseCount, ulong AppliedAt)
 {
-    public static ForgottenWatermarks None { get; } = new(0, 0, 0, 0);
+    public static ForgottenWatermarks None { get; } = new(0, 0, 0);
 
     /// <summary>Returns whether a forgotten removal may apply to an entry that this node checked earlier.</summary>
     /// <param name="version">The entry's version.</param>

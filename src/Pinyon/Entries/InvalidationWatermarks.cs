@@ -34,6 +34,9 @@ internal sealed class InvalidationWatermarks
     /// </summary>
     private const int MergeDivisor = 4;
 
+    /// <summary><see cref="ForgottenTags"/> may use a further quarter of the table's memory budget.</summary>
+    private const int ForgottenTagsDivisor = 4;
+
     /// <summary>The upper limit for the table's size, because members send the whole table when they connect.</summary>
     private const long MaxBytesLimit = 64 << 20;
 
@@ -42,6 +45,7 @@ internal sealed class InvalidationWatermarks
     private SlotSet _slotsRaisedDuringSweep = SlotSet.Empty;
     private readonly ConcurrentDictionary<ulong, ulong> _tags = new();
     private readonly PrefixWatermarks _prefixes = new();
+    private readonly ForgottenTags _forgottenTags = new();
     private volatile ForgottenWatermarks _forgotten = ForgottenWatermarks.None;
     private long _maxBytes;
     private ulong _group;
@@ -305,7 +309,7 @@ internal sealed class InvalidationWatermarks
         lock (_lock)
         {
             _lowestRecent = ulong.MaxValue;
-            return new ForgottenWatermarks(version, TagVersion: 0, _raiseCount, clock.Next());
+            return new ForgottenWatermarks(version, _raiseCount, clock.Next());
         }
     }
 
@@ -323,11 +327,9 @@ internal sealed class InvalidationWatermarks
             ulong otherTags = _otherTags <= limit ? _otherTags : 0;
 
             // Publish the loss first, so that a reader that misses a watermark is certain to see the loss.
-            _forgotten = selected with
-            {
-                Version = Math.Max(_forgotten.Version, limit),
-                TagVersion = tags.Select(tag => tag.Value).Append(otherTags).Append(_forgotten.TagVersion).Max(),
-            };
+            _forgotten = selected with { Version = Math.Max(_forgotten.Version, limit) };
+            _forgottenTags.Add(tags, _maxBytes / ForgottenTagsDivisor);
+            _forgottenTags.AddUnknown(otherTags);
             if (otherTags != 0) Volatile.Write(ref _otherTags, 0);
             RemoveTagsLocked(tags);
             _prefixes.DropUpTo(limit);
@@ -360,13 +362,10 @@ internal sealed class InvalidationWatermarks
     /// clear, removal by tag or prefix, or expiration of all entries (<see cref="Expired"/>) applies to it.
     /// </summary>
     /// <remarks>
-    /// A tagged result also counts as out of date if a tag removal from the time of the load has been forgotten.
     /// Forgotten prefixes do not matter, because the removal of a prefix ends the loads of its keys at once.
     /// </remarks>
     public bool IsSuperseded(ulong version, in CacheKey key, ReadOnlySpan<byte> tags) =>
-        version <= Expired
-        || IsCleared(version, key.Bytes.Span, tags)
-        || (!tags.IsEmpty && version <= Forgotten.TagVersion);
+        version <= Expired || IsCleared(version, key.Bytes.Span, tags) || _forgottenTags.MayCover(version, tags);
 
     private bool IsInvalidatedByTag(ulong version, ReadOnlySpan<byte> tags)
     {

@@ -354,7 +354,7 @@ internal sealed class ReadThroughLoader(
         catch (TimeoutException)
         {
             bool hasStarted = flight.Call is { HasStarted: true };
-            if (hasStarted && !flight.IsCompleted) origin.RecordFailure(flight.Key.Hash, isSlow: true);
+            if (hasStarted && !flight.IsCompleted) origin.RecordFailure(flight.Key.Hash, IsSlow(flight));
             waiter.Outcome = entries.LookupStale(flight.Key) ?? (hasStarted ? LoadOutcome.TimedOut : LoadOutcome.Busy);
         }
         catch (OperationCanceledException) when (IsSlow(flight) && !flight.IsCompleted)

@@ -270,7 +270,8 @@ internal sealed class SlotCoordinator(
         if (peer.Status is { } status)
         {
             _lastLossAt = node.Time.Now;
-            replication.Outages.Begin(name, status.RunId, isLost: !status.IsLeaving);
+            bool hasLeft = status.IsLeaving && (hasExited || (status.Owned | status.Draining).IsEmpty);
+            replication.Outages.Begin(name, status.RunId, isLost: !hasLeft);
         }
 
         machine.OnPeerDown(name, isAbsent: hasExited);

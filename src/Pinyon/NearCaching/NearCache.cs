@@ -47,7 +47,6 @@ internal sealed class NearCache : IDisposable
     public NearCache(BudgetShare share, double fraction, RemovalFilter removals)
     {
         _removals = removals;
-        removals.Watermarks.Forgetting += (_, _) => InvalidateAll();
         long bytes = (long)(share.PlannedBytes * fraction);
         _maxEntryBytes = (int)Math.Min(bytes / MaxEntrySizeDivisor, StoreOptions.MaxValueBytesLimit);
         var options = new StoreOptions { BudgetBytes = bytes, MaxValueBytes = _maxEntryBytes };

@@ -6,6 +6,7 @@ using Pinyon.Loading.Leases;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.Routing;
+using Pinyon.Timing;
 
 namespace Pinyon.Operations;
 
@@ -36,7 +37,16 @@ internal sealed class GroupInvalidator(
     // steps, the raised watermark invalidates its entry. In the opposite order, a load that started between the steps
     // would not be detached. A tag removal detaches nothing: ReadThroughLoader checks the tags of each result.
 
+    /// <summary>
+    /// The number of clears and removals that this node's callers may have in progress. It bounds the watermarks that
+    /// are still added after a member has begun to delay removals.
+    /// </summary>
+    public const int MaxBroadcasts = 64;
+
     private readonly ulong _createdAt = node.Clock.Now;
+
+    /// <summary>The permits of the operations that <see cref="MaxBroadcasts"/> counts.</summary>
+    public FifoLimiter BroadcastPermits { get; } = new(MaxBroadcasts);
 
     /// <summary>The locks of the group's keys.</summary>
     public required KeyLockTable Locks { get; init; }
@@ -164,6 +174,7 @@ internal sealed class GroupInvalidator(
     // as in a write. Otherwise this node could reload a key while other members still serve the cleared value.
     private async Task RaiseAsync(GroupWatermarks missed)
     {
+        bool mustPassOn = Pruner.IsAnyMemberUnreachable;
         ulong all = CredibleOrZero(missed.All);
         ulong otherTags = IsNeeded(missed.OtherTags) ? missed.OtherTags : 0;
         KeyValuePair<ulong, ulong>[] tags = [.. missed.Tags.Where(watermark => IsNeeded(watermark.Value))];
@@ -194,12 +205,16 @@ internal sealed class GroupInvalidator(
 
         DetachLoads(key => raisedPrefixes.Covers(key.Bytes.Span, _createdAt));
         Observer?.OnInvalidated();
-    }
 
-    // Returns whether to store another member's watermark of a tag or prefix. This node has already applied those that
-    // it has forgotten. Those from before it had any entries are only worth passing on while there is space.
-    private bool IsNeeded(ulong version) =>
-        CredibleOrZero(version) > watermarks.Forgotten.Version && (version >= _createdAt || !watermarks.IsHalfFull);
+        bool IsNeeded(ulong version)
+        {
+            // This node has already applied the removals that it has forgotten.
+            if (CredibleOrZero(version) <= watermarks.Forgotten.Version) return false;
+
+            // A removal from before this node had entries matters only to a member that has missed it.
+            return version >= _createdAt || mustPassOn || !watermarks.IsHalfFull;
+        }
+    }
 
     // A load that began while another member owned the slot may have missed a write there. That does not apply to the
     // provisional loads of a fallback node, which lose against any write.

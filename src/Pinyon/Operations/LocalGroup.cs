@@ -99,7 +99,6 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             new LargeValueReader(_reader, node.TimeProvider),
             new LargeValueWriter(_store, node.EntryTime, node.TimeProvider, node.Tasks));
         _sweeper = new InvalidationSweeper(_store, _reader, _watermarks, node.EntryTime);
-        _pruner = new WatermarkPruner(_watermarks, _sweeper, replication.Outages, views, node);
         _hotKeys = new HotKeyTracker(_store, options.NearCacheMinReadsPerSecond);
         var writer = new EntryWriter(_store, KeyLocks)
         {
@@ -128,6 +127,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             ? new NearCacheCoordinator(options.Name, _share, _hotKeys, _watermarks, views, node)
             : null;
         LoadLeases = new LoadLeaseTable(_reader, options.LoadTimeout, node.MemoryPlan.QueueBytes, views, node);
+        _pruner = new WatermarkPruner(_watermarks, _sweeper, NearCache?.Cache, replication.Outages, views, node);
         _dropper = new SlotDropper(_watermarks, views, node);
         Invalidator = new GroupInvalidator(Name, _watermarks, flights, NearCache, node)
         {

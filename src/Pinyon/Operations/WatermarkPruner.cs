@@ -1,5 +1,7 @@
 using Pinyon.Cluster;
 using Pinyon.Entries;
+using Pinyon.Messages;
+using Pinyon.NearCaching;
 using Pinyon.Replication;
 using Pinyon.Timing;
 
@@ -12,6 +14,7 @@ namespace Pinyon.Operations;
 internal sealed class WatermarkPruner(
     InvalidationWatermarks watermarks,
     InvalidationSweeper sweeper,
+    NearCache? nearCache,
     OutageHistory outages,
     ViewPublisher views,
     NodeContext node)
@@ -22,9 +25,10 @@ internal sealed class WatermarkPruner(
     //   in this node's store       The pruner waits for a complete sweep.
     //   in another member's store  That member has the watermark too, unless it was unreachable. The pruner pings all
     //                              members, and waits while any is unreachable.
-    //   in a near cache or L1      These caches check their entries just before watermarks are forgotten.
-    //   in a message or a load     ForgottenWatermarks identifies the entries that can no longer be checked. A member
-    //                              sends such an entry again, and the result of such a load is not stored.
+    //   in a near cache or L1      L1 checks its entries just before watermarks are forgotten. The near cache is
+    //                              emptied, unless all of its entries are younger than the watermarks.
+    //   in a message or a load     ForgottenWatermarks identifies the entries that may be affected. A member sends such
+    //                              an entry again, and the result of such a load is not stored.
 
     /// <summary>
     /// The number of maintenance ticks (1.5 s) for which the store must be swept and no member known to be unreachable.
@@ -36,6 +40,10 @@ internal sealed class WatermarkPruner(
     private const int TicksPerAgeCheck = 100;
 
     private static readonly TimeSpan MaxAge = TimeSpan.FromMilliseconds(ExpirationPolicy.TombstoneLifetime);
+
+    /// <summary>How long after a removal the near cache can still have an entry that was read before it.</summary>
+    private static readonly TimeSpan MaxCopyAge =
+        RemovalAnnouncement.Lifetime + TimeSpan.FromMilliseconds(ExpirationPolicy.MaxNearCacheLifetime);
 
     private ForgottenWatermarks? _selected;
     private int _settledTicks;
@@ -49,9 +57,10 @@ internal sealed class WatermarkPruner(
     /// <summary>Whether the table is filling up, and the pruner is waiting for the sweep.</summary>
     public bool NeedsSweep => watermarks.IsHalfFull && sweeper.SweptRaiseCount < _selected?.RaiseCount;
 
-    // A member that has left gracefully does not count, because it returns without entries.
-    private bool IsAnyMemberUnreachable => outages.HasRecentLoss || views.Current.Links.Any(
-        link => link is { State: LinkState.Down, IsLeaving: false } && !outages.HasLeft(link.Member.Name));
+    /// <summary>Whether a member is missing removals, and may return with the removed entries.</summary>
+    public bool IsAnyMemberUnreachable => outages.HasRecentLoss || views.Current.Links.Any(link =>
+        link is { State: LinkState.Down, IsStarting: false, HasHandedOverSlots: false }
+        && !outages.HasLeft(link.Member.Name));
 
     /// <summary>Runs the periodic work. Calls must not run concurrently.</summary>
     public void Tick()
@@ -70,6 +79,7 @@ internal sealed class WatermarkPruner(
         }
 
         if (++_settledTicks < SettleTicks) return;
+        if (HybridClock.Between(_selected.Version, node.Clock.Now) <= MaxCopyAge) nearCache?.InvalidateAll();
         watermarks.Forget(_selected);
         _selected = null;
         _settledTicks = 0;

@@ -56,7 +56,7 @@ internal sealed class OutageHistory(NodeContext node)
     /// <summary>Records that a member's process is missing writes from now on.</summary>
     /// <param name="member">The member's name.</param>
     /// <param name="runId">The run ID of the member's process.</param>
-    /// <param name="isLost">Whether the process has become unreachable without announcing that it is leaving.</param>
+    /// <param name="isLost">Whether the process has become unreachable without completing a graceful leave.</param>
     public void Begin(string member, ulong runId, bool isLost)
     {
         ulong start = HybridClock.Subtract(node.Clock.Now, MaxDetectionDelay);

@@ -40,6 +40,9 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     /// </summary>
     private static readonly TimeSpan MinReplyTimeout = 2 * LinkProber.PingTimeout;
 
+    /// <summary>The longest wait for earlier broadcasts, which take some seconds if a member has just frozen.</summary>
+    private static readonly TimeSpan PermitTimeout = TimeSpan.FromSeconds(10);
+
     /// <summary>Executes a clear, or a removal by tag or prefix, on this node and every member that is up.</summary>
     /// <exception cref="CacheException">
     /// The operation failed on the members that the message lists. It succeeded on all other members that are up.
@@ -47,17 +50,44 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     public async ValueTask BroadcastAsync(
         PeerOperation operation, PeerItem item, Deadline deadline, CancellationToken cancellationToken)
     {
-        if (!node.StartGate.IsOpen)
+        TimeSpan timeout = deadline.Remaining;
+        if (!node.StartGate.IsOpen) await node.StartGate.WaitAsync(cancellationToken);
+
+        // Only the wait is cancelled. A broadcast that stopped between its steps would leave the members in different
+        // states.
+        Task broadcast = RunWithPermitAsync(operation, item, timeout, cancellationToken);
+        await broadcast.CompletesWithinAsync(Timeout.InfiniteTimeSpan, node.TimeProvider, cancellationToken);
+        await broadcast;
+    }
+
+    private async Task RunWithPermitAsync(
+        PeerOperation operation, PeerItem item, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        FifoLimiter permits = localGroup.Invalidator.BroadcastPermits;
+        if (!await permits.TryAcquireAsync(PermitTimeout, node.TimeProvider))
         {
-            TimeSpan timeout = deadline.Remaining;
-            await node.StartGate.WaitAsync(cancellationToken);
-            deadline = Deadline.After(timeout, node.TimeProvider);
+            throw new CacheException(
+                CacheFailure.Busy, "Too many removals are in progress. Nothing was removed; retry later.");
         }
 
-        // 1. Tell the members which cached copies to stop serving. The time that this takes is not deducted from the
-        //    deadline, because a removal that times out in a later step is applied only in part.
+        try
+        {
+            cancellationToken.ThrowIfCancellationRequested();
+            await RunAsync(operation, item, timeout, node.Tasks.Stopping);
+        }
+        finally
+        {
+            permits.Release();
+        }
+    }
+
+    private async ValueTask RunAsync(
+        PeerOperation operation, PeerItem item, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        // 1. Tell the members which cached copies to stop serving. The next step gets the whole timeout again, because
+        //    a removal that times out there is applied only in part.
         using RequestMeasurement? watch = node.Meter.StartRequest(operation, localGroup.Name);
-        TimeSpan remaining = deadline.Remaining;
+        var deadline = Deadline.After(timeout, node.TimeProvider);
         var announcer = new RemovalAnnouncer(localGroup, views, node);
         var detail = new InvalidationRound
         {
@@ -68,7 +98,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
         var request = new PeerRequest(operation, localGroup.Name, header, [item with { Detail = detail }]);
         var first = new BroadcastRound();
-        await RunRoundAsync(request, first, Deadline.After(remaining, node.TimeProvider), cancellationToken);
+        await RunRoundAsync(request, first, Deadline.After(timeout, node.TimeProvider), cancellationToken);
 
         // 3. Send that watermark to all members on which the first round has not failed. Use a new deadline, because an
         //    unresponsive member may have used up the first one.

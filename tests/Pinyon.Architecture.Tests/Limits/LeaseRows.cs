@@ -43,6 +43,22 @@ internal static class LeaseRows
         },
         new()
         {
+            Resource = "Hashes of removed tags whose watermarks were forgotten, at four bytes each",
+            Bound = "1/{InvalidationWatermarks.ForgottenTagsDivisor} of the memory for watermarks",
+            Time = "Until the space is needed",
+            WhenFull = "A tagged result is not stored if its load began before the oldest of these removals",
+            Test = "InvalidationWatermarksTests.ForgottenTags_BeyondTheLimit_CoverAllOlderLoads",
+        },
+        new()
+        {
+            Resource = "Clears and removals by tag or prefix that one node runs, in every group",
+            Bound = "{GroupInvalidator.MaxBroadcasts}",
+            Time = "A further call waits for up to 10 s",
+            WhenFull = "The call fails as busy",
+            Test = "PreciseInvalidationTests.Removals_ManyAtOnce_LoseNoEntry",
+        },
+        new()
+        {
             Resource = "Removals by tag or prefix that are announced but not complete, in every group",
             Bound = "{RemovalFilter.MaxAnnounced}",
             Time = "30 s",

@@ -81,6 +81,19 @@ public sealed class InvalidationWatermarksTests
     }
 
     [Fact]
+    public void ForgottenTags_BeyondTheLimit_CoverAllOlderLoads()
+    {
+        var tags = new ForgottenTags();
+        tags.Add([new(1, 10)], maxBytes: 4);
+        tags.MayCover(10, TagOf(-1)).ShouldBeFalse();
+
+        tags.Add([new(2, 20)], maxBytes: 4);
+
+        tags.MayCover(10, TagOf(-1)).ShouldBeTrue();
+        tags.MayCover(11, TagOf(-1)).ShouldBeFalse();
+    }
+
+    [Fact]
     public void Prefixes_ThatAreLongAndUnrelated_StayWithinTheLimit()
     {
         const int MaxBytes = 768 << 10;

@@ -221,7 +221,8 @@ internal sealed class HybridLoadOperation<T>(
             isOmitted ? (null, null, value) : _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now);
         long lastSequence = components.Flights.LastSequence;
         ulong version = _lease.Token == 0 ? _startVersion : _lease.Token;
-        bool isCurrent = !_call.WritesCluster;
+        // Without a lease, nothing has told this load of a removed prefix that the node has forgotten since.
+        bool isCurrent = !_call.WritesCluster && version > _tiers.L2.Watermarks.Forgotten.Version;
         if (_lease.Token != 0)
         {
             var write = new LoadLeaseWrite(_lease.Token);
