@@ -126,6 +126,9 @@ internal sealed class EntryStore : IDisposable
     }
 
     // The shards, which are created now if the store has none yet.
+    /// <summary>The used fraction of the limit on unevictable entries in the store's share of the budget.</summary>
+    public double UnevictableUsage => _share?.UnevictableQuota.Usage ?? 0;
+
     private Shard[] Shards => _shards ?? CreateShards();
 
     private Shard[] ExistingShards => IsUnused ? [] : Shards;
@@ -576,10 +579,10 @@ internal sealed class EntryStore : IDisposable
         ArgumentOutOfRangeException.ThrowIfNegative(now);
         ArgumentOutOfRangeException.ThrowIfNegative(maxWork);
         Shard[] shards = ExistingShards;
-        // Start at a different shard on each call, so that no shard is starved.
+        // Start at a different shard on each call, so that no shard is starved. Every shard learns the time.
         int first = Interlocked.Increment(ref _expirationRound);
         int work = 0;
-        for (int i = 0; i < shards.Length && work < maxWork; i++)
+        for (int i = 0; i < shards.Length; i++)
         {
             work += shards[(first + i) & (shards.Length - 1)].RemoveExpired(now, maxWork - work);
         }

@@ -108,13 +108,9 @@ internal sealed class SharedBudget
     /// Finds the memory that stores no longer use, so that other stores can borrow it. Call this method a few times per
     /// second. The budget and the guarantees hold without it.
     /// </summary>
-    /// <param name="now">
-    /// The current time on the stores' clock, in milliseconds. It is passed to a store that must evict entries for
-    /// another store. A store with a different clock, such as a near cache, may miscount those entries as expired.
-    /// </param>
-    public void Tick(long now)
+    public void Tick()
     {
-        foreach (PagePool pool in _pools) pool.Tick(now);
+        foreach (PagePool pool in _pools) pool.Tick();
     }
 
     /// <summary>Verifies that the stores hold no more pages than the budget has. Intended for tests.</summary>

@@ -531,7 +531,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             _renewals.Tick();
             KeyEvents.Tick();
             foreach (LocalGroup localGroup in _localGroups.All) localGroup.Tick(MaxWorkPerTick);
-            _memory.Tick(_node.EntryTime.Now);
+            _memory.Tick();
             if (Interlocked.Increment(ref _tickCount) % TicksPerHealthCheck == 0) CheckHealth();
             _isMaintenanceFailing = false;
         }

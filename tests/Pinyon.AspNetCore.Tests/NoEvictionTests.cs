@@ -45,6 +45,18 @@ public sealed class NoEvictionTests
     });
 
     [Fact]
+    public void Set_RightAfterAFullGroupHasExpired_Succeeds() => Run(nodes: 1, async cluster =>
+    {
+        CacheGroup group = cluster.Nodes[0].GetGroup();
+        var value = new CacheValue(new byte[1_000]) { TimeToLive = TimeSpan.FromMilliseconds(1) };
+        for (int i = 0; i < 2_500; i++) await group.SetAsync($"expiring{i}", value);
+
+        await cluster.AdvanceAsync(TimeSpan.FromMilliseconds(2));
+
+        (await FillAsync(group, length: 1_000)).ShouldBeGreaterThan(2_500);
+    });
+
+    [Fact]
     public void Health_AfterARejectedWrite_IsDegradedForAMinute() => Run(nodes: 1, async cluster =>
     {
         var health = new NodeHealthCheck(cluster.Nodes[0].Node, lifetime: null);

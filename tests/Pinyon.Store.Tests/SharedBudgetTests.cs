@@ -80,8 +80,8 @@ public sealed class SharedBudgetTests : IDisposable
         for (int i = 0; i < 200_000; i++) first.Put($"key{i}", "", new WriteOptions(1, ExpiresAt: i < 100 ? 0 : 10));
 
         first.RemoveExpired(now: 100_000, int.MaxValue);
-        _budget.Tick(100_000);
-        _budget.Tick(100_100);
+        _budget.Tick();
+        _budget.Tick();
         FillUntilEviction(second, 1000);
 
         second.Statistics.Bytes.ShouldBeGreaterThan(Percent(91));
@@ -153,7 +153,7 @@ public sealed class SharedBudgetTests : IDisposable
         using (uncommitted)
         {
             uncommitted!.Append(new byte[Percent(40)]);
-            _budget.Tick(0);
+            _budget.Tick();
             for (int i = 0; i < 20_000; i++) sibling.Put($"again{i}", new string('v', 100));
             owner.Write(new EntryKey("b"u8), new byte[100], default, 0).Status.ShouldBe(WriteStatus.Stored);
 
@@ -193,8 +193,8 @@ public sealed class SharedBudgetTests : IDisposable
     {
         EntryStore squeezed = AddStore(1);
         if (wasUsed) squeezed.Put("key", "value");
-        _budget.Tick(0);
-        _budget.Tick(100);
+        _budget.Tick();
+        _budget.Tick();
         FillUntilEviction(AddStore(1e6), 1000);
 
         for (int i = 0; i < 20; i++)
@@ -233,7 +233,7 @@ public sealed class SharedBudgetTests : IDisposable
         other.Statistics.Bytes.ShouldBeLessThan(Percent(75));
         Should.Throw<ObjectDisposedException>(() => dropped.Get("pinned"));
         pin.Dispose();
-        _budget.Tick(0);
+        _budget.Tick();
         for (int i = 0; i < 20_000; i++) other.Put($"again{i}", new string('v', 1000));
 
         other.Statistics.Bytes.ShouldBeGreaterThan(Percent(90));
@@ -264,7 +264,7 @@ public sealed class SharedBudgetTests : IDisposable
             using BudgetShare share = _budget.AddShare(1);
             using var added = new EntryStore(new StoreOptions { BudgetBytes = share.PlannedBytes }, share, 1);
             Churn(added, seed, writes: 500);
-            _budget.Tick(0);
+            _budget.Tick();
         }
 
         await Task.WhenAll(writers);

@@ -61,6 +61,8 @@ internal sealed unsafe class FakeEntries : IEntryPropertySource, IDisposable
 
     public ulong ComputeHash(uint entry) => _hashes[Number(entry)];
 
+    public long GetExpirationTime(uint entry) => long.MaxValue;
+
     public void Dispose() => NativeMemory.Free(_origin);
 
     private byte* At(uint entry) => _origin + ((nuint)entry << EntryLayout.UnitBits);

@@ -36,6 +36,8 @@ internal sealed class ChargeCalculator(EntryMemory entries, bool countsEntries) 
 
     int IEntryPropertySource.GetCharge(uint entry) => countsEntries ? 1 : GetBytes(entry);
 
+    long IEntryPropertySource.GetExpirationTime(uint entry) => entries.GetExpirationOrNever(entry);
+
     /// <summary>Computes the hash of an entry's key, and caches it for <see cref="GetVictimHash"/>.</summary>
     public ulong ComputeHash(uint entry)
     {

@@ -39,7 +39,6 @@ internal sealed class PagePool
     private readonly HashSet<short> _ownerIds = [];
     private PoolAccount[] _accounts = [];
     private int _freePages;
-    private long _lastTickTime;
 
     /// <summary>Reserves the address space for a pool.</summary>
     /// <param name="bytes">The memory for the pages and their bookkeeping, in bytes.</param>
@@ -170,11 +169,10 @@ internal sealed class PagePool
     }
 
     /// <inheritdoc cref="SharedBudget.Tick"/>
-    public void Tick(long now)
+    public void Tick()
     {
         lock (_lock)
         {
-            _lastTickTime = now;
             if (_leavingMembers.Count > 0) _leavingMembers.RemoveAll(TryFreeAllPages);
             foreach (PoolMember member in _members)
             {
@@ -301,7 +299,7 @@ internal sealed class PagePool
     }
 
     private bool TryEvictFrom(PoolMember member, int pages) =>
-        pages > 0 && TryTakeBack(member, member.EvictPages(pages, _lastTickTime));
+        pages > 0 && TryTakeBack(member, member.EvictPages(pages));
 
     private bool TryTakeBack(PoolMember member, int releasedPages)
     {

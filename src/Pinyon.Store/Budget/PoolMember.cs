@@ -42,7 +42,7 @@ internal abstract class PoolMember(PoolAccount account, short ownerId) : PageHol
 
     /// <summary>Gives up at most <paramref name="pages"/> pages, and evicts entries to free them.</summary>
     /// <returns>The number of pages by which the shard's page limit was lowered.</returns>
-    public abstract int EvictPages(int pages, long now);
+    public abstract int EvictPages(int pages);
 
     /// <summary>Gives up all pages of a closed shard, unless it still has pinned or uncommitted values.</summary>
     public abstract bool TryReleaseAllPages();

@@ -23,6 +23,9 @@ internal sealed class UnevictableQuota(UnevictableQuota? parent = null)
 
     public long MaxBytes => BudgetBytes / 4 * 3;
 
+    /// <summary>The fraction of <see cref="MaxBytes"/> that is in use.</summary>
+    public double Usage => (double)Volatile.Read(ref _acquiredBytes) / Math.Max(MaxBytes, 1);
+
     /// <summary>Charges <paramref name="bytes"/> to the quota, unless that would exceed the limit.</summary>
     /// <param name="bytes">The number of bytes, above 0.</param>
     /// <param name="mayOverdraw">Whether the bytes are for a new expiration of an unevictable entry.</param>

@@ -1,8 +1,8 @@
 namespace Pinyon.Store.Eviction;
 
 /// <summary>
-/// Computes an entry's charge (the amount that it counts against the capacity) and key hash for an eviction policy,
-/// because neither is stored in the entry. Implemented by the shard and by test fixtures.
+/// Provides an eviction policy with the properties that are not stored at a fixed offset in an entry. Implemented by
+/// the shard and by test fixtures.
 /// </summary>
 internal interface IEntryPropertySource
 {
@@ -14,4 +14,7 @@ internal interface IEntryPropertySource
 
     /// <summary>Recomputes the hash of the entry's key. This is expensive, so call it only when evicting.</summary>
     ulong ComputeHash(uint entry);
+
+    /// <summary>Returns when the entry expires, in milliseconds, or <see cref="long.MaxValue"/> for never.</summary>
+    long GetExpirationTime(uint entry);
 }

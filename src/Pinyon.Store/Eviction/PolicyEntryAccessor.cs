@@ -72,6 +72,8 @@ internal readonly unsafe struct PolicyEntryAccessor(byte* origin, IEntryProperty
 
     public ulong ComputeHash(uint entry) => _properties.ComputeHash(entry);
 
+    public long GetExpirationTime(uint entry) => _properties.GetExpirationTime(entry);
+
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private ref uint GetField(uint entry, int offset) =>
         ref *(uint*)(_origin + ((nuint)entry << EntryLayout.UnitBits) + offset);

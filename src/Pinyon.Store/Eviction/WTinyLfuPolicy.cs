@@ -42,7 +42,12 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     // that risk before a scan comes, and it favors a large window after a shift. The window is therefore minimal while
     // StabilityDetector finds that no new keys need it, which moves the working set to the protected queue.
     //
-    // Cost: 1.5 bytes of sketch per entry, plus at most 126 KB per shard for the shadow caches and the detector.
+    // A small window would evict a new session or lock within milliseconds. The new entries that GracePolicy selects
+    // therefore first wait in a FIFO queue, the grace queue. That queue takes its space from the window, and from the
+    // main region only if the window is too small.
+    //
+    // Cost: 1.5 bytes of sketch per entry, 2 bytes per expected entry for GracePolicy, and at most 128 KB per shard for
+    // the shadow caches and the detector.
     //
     // Source: Einziger, Eytan, Friedman & Manes, "Adaptive Software Cache Management", Middleware 2018. For the
     // differences from Caffeine's W-TinyLFU and their reasons, see docs/decisions/0005-default-eviction-policy.md.
@@ -61,9 +66,11 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     private const int WindowQueue = 0;
     private const int ProbationQueue = 1;
     private const int ProtectedQueue = 2;
+    private const int GraceQueue = 3;
     private const int MaxMovesPerRequest = 4;
     private const int MinEntriesForAverage = 64;
     private const double MinWindowFraction = 0.005;
+    private const double SmallWindowFraction = 0.09;
 
     // The LRU window counts as full when its size is within (cache capacity / SlackDivisor) of its target size. Only
     // when the window is full does its oldest entry compete for admission to the main region. The margin is needed
@@ -76,12 +83,15 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     private readonly LinkedQueue _window;
     private readonly LinkedQueue _probation;
     private readonly LinkedQueue _protected;
+    private readonly LinkedQueue _grace;
+    private readonly GracePolicy _gracePolicy;
     private readonly FrequencySketch _sketch;
     private readonly WTinyLfuTuner _tuner;
     private readonly StaleEntryDetector _staleDetector;
     private readonly long _expectedEntries;
     private long _capacity;
     private long _windowCapacity;
+    private long _mainCapacity;
     private long _slack;
     private long _protectedCapacity;
     private long _requestsUntilTuning = 1;
@@ -100,11 +110,13 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         _window = new LinkedQueue(entries, "window");
         _probation = new LinkedQueue(entries, "probation");
         _protected = new LinkedQueue(entries, "protected");
-        _queues = [_window, _probation, _protected];
+        _grace = new LinkedQueue(entries, "grace");
+        _queues = [_window, _probation, _protected, _grace];
         _expectedEntries = Math.Max(expectedEntries, 1);
         _sketch = new FrequencySketch(_expectedEntries, EntriesPerBlock);
         _tuner = new WTinyLfuTuner(_expectedEntries, capacity);
         _staleDetector = new StaleEntryDetector([_probation, _window, _protected], _expectedEntries);
+        _gracePolicy = new GracePolicy(entries, _grace, _expectedEntries);
         Capacity = capacity;
     }
 
@@ -114,15 +126,14 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         set
         {
             _capacity = value;
-            _windowCapacity = Math.Max((long)Math.Round(WindowFraction * value), 1);
             _slack = value / SlackDivisor;
-            _protectedCapacity = (long)(ProtectedFraction * (value - _windowCapacity));
+            DivideCapacity();
         }
     }
 
-    public long TotalCharge => _window.TotalCharge + MainCharge;
+    public long TotalCharge => _grace.TotalCharge + _window.TotalCharge + MainCharge;
 
-    public long OverheadBytes => _sketch.Bytes + _tuner.Bytes + _staleDetector.Bytes;
+    public long OverheadBytes => _sketch.Bytes + _tuner.Bytes + _staleDetector.Bytes + _gracePolicy.Bytes;
 
     /// <summary>The fraction of the capacity that is currently assigned to the LRU window, from 0 to 1.</summary>
     public double WindowFraction =>
@@ -136,9 +147,11 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
 
     private long MainCharge => _probation.TotalCharge + _protected.TotalCharge;
 
+    private bool IsMostlyEmpty => TotalCharge < _capacity / 2;
+
     private LinkedQueue VictimQueue => _probation.Back != 0 ? _probation : _protected;
 
-    private int Count => _window.Count + _probation.Count + _protected.Count;
+    private int Count => _grace.Count + _window.Count + _probation.Count + _protected.Count;
 
     public void Add(uint entry, ulong hash, long now)
     {
@@ -148,9 +161,12 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         _tuner.OnAdded(fingerprint);
         if (_staleDetector.OnAdding(hash, charge, _capacity)) RecordRefault();
         _sketch.EnsureCapacity(Count + 1);
-        _entries.SetBits(
-            entry, EncodeBits(WindowQueue, Math.Min(_sketch.Estimate(fingerprint) + 1, FrequencySketch.MaxFrequency)));
-        _window.PushFront(entry, charge);
+        int frequency = Math.Min(_sketch.Estimate(fingerprint) + 1, FrequencySketch.MaxFrequency);
+        bool getsGrace = _gracePolicy.OnAdding(entry, hash, charge, _capacity, now) && !IsMostlyEmpty;
+        int queue = getsGrace ? GraceQueue : WindowQueue;
+        _entries.SetBits(entry, EncodeBits(queue, frequency));
+        _queues[queue].PushFront(entry, charge);
+        ReleaseGraceEntries(now);
         Rebalance();
     }
 
@@ -168,7 +184,7 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
             _stability.OnPopularEntryHit();
         }
 
-        if (TotalCharge < _capacity / 2) return;
+        if (IsMostlyEmpty) return;
         switch (bits >> QueueShift)
         {
             case WindowQueue:
@@ -177,7 +193,7 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
             case ProbationQueue:
                 MoveToQueue(entry, _probation, ProtectedQueue);
                 break;
-            default:
+            case ProtectedQueue:
                 _protected.MoveToFront(entry);
                 break;
         }
@@ -196,11 +212,13 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
 
     public void Promote(uint entry, AccessFrequency frequency)
     {
-        // An entry that was accessed repeatedly in another store skips the window and the admission check.
-        int target = frequency is AccessFrequency.Repeatedly ? ProtectedQueue : _entries.GetBits(entry) >> QueueShift;
         int requests = Math.Max(GetFrequency(entry), HitCounts.FromFrequency(frequency) + 1);
-        MoveToQueue(entry, GetQueue(entry), target);
-        _entries.SetBits(entry, EncodeBits(target, requests));
+        int queue = _entries.GetBits(entry) >> QueueShift;
+        _entries.SetBits(entry, EncodeBits(queue, requests));
+        if (queue == GraceQueue) return;
+
+        // An entry that was accessed repeatedly in another store skips the window and the admission check.
+        MoveToQueue(entry, _queues[queue], frequency is AccessFrequency.Repeatedly ? ProtectedQueue : queue);
         Rebalance();
     }
 
@@ -232,9 +250,12 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
 
     public uint Evict(long now)
     {
+        ReleaseGraceEntries(now);
         uint victim = SelectVictim();
         if (victim == 0) return 0;
-        uint fingerprint = FrequencySketch.GetFingerprint(_entries.ComputeHash(victim));
+        ulong hash = _entries.ComputeHash(victim);
+        uint fingerprint = FrequencySketch.GetFingerprint(hash);
+        _gracePolicy.OnEvicted(hash);
         _sketch.RaiseTo(fingerprint, GetFrequency(victim));
         _tuner.OnRemoved(fingerprint);
         GetQueue(victim).Remove(victim);
@@ -265,7 +286,7 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         if (stale != 0) return stale;
         uint victim = VictimQueue.Back;
         uint candidate = _window.Back;
-        if (victim == 0) return candidate;
+        if (victim == 0) return candidate != 0 ? candidate : _grace.Back;
         if (candidate == 0 || _window.TotalCharge <= _windowCapacity - _slack) return victim;
         switch (_admission.Decide(GetFrequency(candidate), GetFrequency(victim)))
         {
@@ -335,7 +356,7 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     {
         // Estimate how many entries the cache can hold, by dividing its capacity by the average size of the current
         // entries. Use the initial estimate while a mostly empty cache has too few entries for an average.
-        long entryCapacity = Count < MinEntriesForAverage && TotalCharge < _capacity / 2
+        long entryCapacity = Count < MinEntriesForAverage && IsMostlyEmpty
             ? _expectedEntries
             : (long)((double)_capacity * Count / Math.Max(TotalCharge, 1));
         _requestsUntilTuning = Math.Max(Math.Min(entryCapacity, Count) / 4, 16);
@@ -348,7 +369,32 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     private void ApplyParameters()
     {
         _admission.IsStrict = _tuner.Parameters.IsStrict || _staleDetector.IsOverloaded;
-        Capacity = _capacity;
+        _gracePolicy.IsWindowSmall = WindowFraction < SmallWindowFraction;
+        DivideCapacity();
+    }
+
+    private void DivideCapacity()
+    {
+        double window = Math.Max(WindowFraction * _capacity - _grace.TotalCharge, MinWindowFraction * _capacity);
+        _windowCapacity = Math.Max((long)Math.Round(window), 1);
+        _mainCapacity = Math.Max(_capacity - _windowCapacity - _grace.TotalCharge, 0);
+        _protectedCapacity = (long)(ProtectedFraction * _mainCapacity);
+    }
+
+    /// <summary>
+    /// Moves a few entries whose grace has ended to the window. Entries that are in use skip the admission check, which
+    /// they could not win in strict mode.
+    /// </summary>
+    private void ReleaseGraceEntries(long now)
+    {
+        if (_grace.Count == 0) return;
+        for (int i = 0; i < MaxMovesPerRequest && _gracePolicy.MustReleaseOldest(_capacity, now); i++)
+        {
+            bool isInUse = GetFrequency(_grace.Back) == FrequencySketch.MaxFrequency;
+            MoveToQueue(_grace.Back, _grace, isInUse ? ProbationQueue : WindowQueue);
+        }
+
+        DivideCapacity();
     }
 
     /// <summary>
@@ -361,17 +407,16 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         // shortly (by _slack) before the main region is full, because further entries would displace existing ones
         // without passing the admission check. Test the main region's free space rather than the whole cache's, because
         // most hits are reported during a write, when the cache is one entry over capacity.
-        long mainCapacity = _capacity - _windowCapacity;
         for (int i = 0; i < MaxMovesPerRequest && _window.TotalCharge > _windowCapacity; i++)
         {
             // Keep the last entry, however large. With an empty window, the next eviction has no admission check.
-            if (_window.Count == 1 || MainCharge >= mainCapacity - _slack) break;
+            if (_window.Count == 1 || MainCharge >= _mainCapacity - _slack) break;
             MoveBackEntry(_window, ProbationQueue);
         }
 
         for (int i = 0; i < MaxMovesPerRequest && _window.TotalCharge < _windowCapacity; i++)
         {
-            if (MainCharge <= mainCapacity) break;
+            if (MainCharge <= _mainCapacity) break;
             MoveBackEntry(VictimQueue, WindowQueue);
         }
 

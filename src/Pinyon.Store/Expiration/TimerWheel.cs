@@ -93,6 +93,9 @@ internal sealed class TimerWheel(EntryMemory entries)
         else _buckets[previous - 1] = to;
     }
 
+    /// <summary>Returns whether <see cref="Advance"/> has a step to take at <paramref name="now"/>.</summary>
+    public bool IsDue(long now) => Count > 0 && FindEarliestBucket().Start <= (ulong)now;
+
     /// <summary>
     /// Advances the timer wheel one step toward <paramref name="now"/>. A step either removes one due entry or cascades
     /// one entry to a lower level.
@@ -120,7 +123,7 @@ internal sealed class TimerWheel(EntryMemory entries)
         _time = Math.Max(_time, start);
         uint entry = _buckets[level * BucketsPerLevel + BitOperations.TrailingZeroCount(_occupied[level])];
         Unschedule(entry);
-        if (level == 0) fired = entry;
+        if (level == 0 || entries.ExpirationTime(entry) <= now) fired = entry;
         else Schedule(entry);
         return true;
     }

@@ -21,6 +21,10 @@ internal sealed unsafe class EntryRegistry : IDisposable
     // change blocks only in Replace and Move, and are deleted only by Remove and TryEvict. These methods also update
     // the counters. Every change that lock-free readers can observe happens between the sequence lock's BeginWrite and
     // EndWrite.
+
+    // Bounds the time that a write spends on timers that turn out not to have expired.
+    private const int MaxStepsToFindExpired = 1_024;
+
     private readonly SequenceLock _sequence;
     private readonly SharedShardState _shared;
     private readonly ChargeCalculator _charge;
@@ -119,6 +123,15 @@ internal sealed unsafe class EntryRegistry : IDisposable
     /// The number of bytes by which the eviction policy's tables have grown since the policy was created.
     /// </summary>
     public long PolicyGrowthBytes => Policy.OverheadBytes - _initialPolicyBytes;
+
+    /// <summary>
+    /// The time of the last call to <see cref="RemoveExpired"/>. It stands in for the current time when the shard frees
+    /// pages for another store, whose clock may differ.
+    /// </summary>
+    public long MaintenanceTime { get; private set; }
+
+    /// <summary>Whether <see cref="RemoveExpired"/> reached its work limit, so expired entries may remain.</summary>
+    public bool HasExpirationBacklog => Wheel.IsDue(MaintenanceTime);
 
     /// <summary>
     /// Whether the shard was closed because the store is being disposed. A closed shard rejects further operations.
@@ -374,21 +387,41 @@ internal sealed unsafe class EntryRegistry : IDisposable
     {
         ThrowIfClosed();
         HotKeys.Decay(now);
+        MaintenanceTime = now;
         int work = 0;
         for (; work < maxWork && Wheel.Advance(now, out uint fired); work++)
         {
-            if (fired == 0) continue;
-            bool isExpired = Memory.ExpirationTime(fired) <= now;
-            if (isExpired && TryRemoveExpired(fired, Memory.ComputeHash(fired))) continue;
-
-            // An access has restarted the entry's time to idle, or the entry is retained. A retained entry is due again
-            // at once, so the remaining entries are left for the next call.
-            Wheel.Schedule(fired);
-            if (isExpired) break;
+            if (fired != 0 && !RemoveOrReschedule(fired, now) && IsRetained(fired, now)) break;
         }
 
         return work;
     }
+
+    /// <summary>Removes one expired entry or tombstone. Returns false if the timer wheel yields none.</summary>
+    public bool TryRemoveExpired(long now)
+    {
+        if (Wheel.Count == 0) return false;
+        for (int step = 0; step < MaxStepsToFindExpired && Wheel.Advance(now, out uint fired); step++)
+        {
+            if (fired == 0) continue;
+            if (RemoveOrReschedule(fired, now)) return true;
+            if (IsRetained(fired, now)) break;
+        }
+
+        return false;
+    }
+
+    // Handles an entry whose timer has fired, and returns whether it was removed. The entry has not expired if an
+    // access restarted its time to idle after it was scheduled.
+    private bool RemoveOrReschedule(uint entry, long now)
+    {
+        if (Memory.ExpirationTime(entry) <= now && TryRemoveExpired(entry, Memory.ComputeHash(entry))) return true;
+        Wheel.Schedule(entry);
+        return false;
+    }
+
+    // An expired entry that could not be removed is due again at once, so the timer wheel cannot advance past it.
+    private bool IsRetained(uint rescheduled, long now) => Memory.ExpirationTime(rescheduled) <= now;
 
     /// <summary>
     /// Releases the physical memory of the shard's page region and index directory. The addresses stay mapped, because

@@ -135,7 +135,7 @@ internal sealed class ShardQuota : PoolMember
         }
     }
 
-    public override int EvictPages(int pages, long now)
+    public override int EvictPages(int pages)
     {
         lock (_shardLock)
         {
@@ -143,7 +143,7 @@ internal sealed class ShardQuota : PoolMember
             pages = Math.Min(pages, _registry.PageLimit - _registry.Allocator.PinnedPages - MinEntryPages);
             if (_registry.IsClosed || pages <= 0) return 0;
             LimitPolicyCapacity(_registry.PageLimit - pages);
-            _reclaimer.EvictUntilUnused(pages, now);
+            _reclaimer.EvictUntilUnused(pages);
             return Release(Math.Min(pages, _reclaimer.UnusedPages));
         }
     }
@@ -171,7 +171,9 @@ internal sealed class ShardQuota : PoolMember
     }
 
     private bool HasUnusedPages() =>
-        _reclaimer.UnusedPages > HeadroomPages || _registry.Allocator.FindMostFragmentedClass() >= 0;
+        _reclaimer.UnusedPages > HeadroomPages
+        || _registry.Allocator.FindMostFragmentedClass() >= 0
+        || _registry.HasExpirationBacklog;
 
     private long GetMissingBytes(long bytes) => bytes + (long)HeadroomPages * _pageBytes - _reclaimer.UnusedBytes;
 
@@ -180,6 +182,15 @@ internal sealed class ShardQuota : PoolMember
     private void GrowIfShort(long bytes)
     {
         long missingBytes = GetMissingBytes(bytes);
+        if (missingBytes > 0 && _registry.HasExpirationBacklog)
+        {
+            _registry.ThrowIfClosed();
+
+            // Use the space of expired entries first, because the pool may make another shard evict live ones.
+            _reclaimer.CompactUntilUnused(ToPages(bytes) + HeadroomPages);
+            missingBytes = GetMissingBytes(bytes);
+        }
+
         if (missingBytes <= 0)
         {
             _reclaimer.KnownUnusedBytes = bytes - missingBytes;

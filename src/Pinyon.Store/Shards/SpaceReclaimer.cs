@@ -19,8 +19,8 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
     // value can always be read immediately.
     //
     // To free a page, compaction is tried first: if the free blocks of one size add up to a whole page, the entries in
-    // the least used page of that size are moved into them. Otherwise an entry is evicted. If no entries remain, the
-    // oldest tombstone is dropped.
+    // the least used page of that size are moved into them. Otherwise an expired entry is removed, or else a live one
+    // is evicted. If no entries remain, the oldest tombstone is dropped.
     private const int CapacityStepDivisor = 512;
 
     // The pages that the index and the eviction policy's tables may need while an entry is removed and added again.
@@ -91,21 +91,27 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
         }
     }
 
-    /// <summary>Compacts pages until <paramref name="pages"/> pages are unused, or no page can be freed.</summary>
+    /// <summary>
+    /// Compacts pages and removes expired entries until <paramref name="pages"/> pages are unused, or no page can be
+    /// freed without evicting.
+    /// </summary>
     public void CompactUntilUnused(int pages)
     {
-        while (UnusedPages < pages && TryCompact()) continue;
+        while (UnusedPages < pages)
+        {
+            if (!TryCompact() && !registry.TryRemoveExpired(registry.MaintenanceTime)) return;
+        }
     }
 
     /// <summary>
     /// Compacts pages and evicts entries until <paramref name="pages"/> pages are unused, or nothing is left to evict.
     /// </summary>
-    public void EvictUntilUnused(int pages, long now)
+    public void EvictUntilUnused(int pages)
     {
         TrimPolicy();
         while (UnusedPages < pages)
         {
-            if (TryCompact() || TryEvict(now)) continue;
+            if (TryCompact() || TryEvict(registry.MaintenanceTime)) continue;
             if (!registry.TryDropTombstone() && !TryShrinkIndex()) return;
         }
     }
@@ -190,6 +196,7 @@ internal sealed class SpaceReclaimer(EntryRegistry registry, SequenceLock sequen
 
     private bool TryEvict(long now)
     {
+        if (registry.TryRemoveExpired(now)) return true;
         readBuffer.DrainAll(registry.Policy, registry.HotKeys, registry.Index, now);
         return registry.TryEvict(now);
     }

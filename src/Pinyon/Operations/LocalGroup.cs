@@ -475,12 +475,13 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     public void ApplyChangedOptions() => Expiration.SetDefaults(Options);
 
     /// <summary>
-    /// Frees the memory of some unevictable entries that a clear or another bulk removal has invalidated, without
+    /// Frees the memory of some unevictable entries that have expired or that a bulk removal has invalidated, without
     /// waiting for the periodic maintenance. Returns whether any entry was removed.
     /// </summary>
     public bool RemoveInvalidatedEntries()
     {
         if (Options.EvictionScope is EvictionScope.All) return false;
+        if (_store.RemoveExpired(_node.EntryTime.Now, InvalidationSweeper.EntriesPerStep) > 0) return true;
 
         // Try twice, because the first step may only complete a sweep that began before the latest invalidation.
         return _sweeper.Step(InvalidationSweeper.EntriesPerStep) || _sweeper.Step(InvalidationSweeper.EntriesPerStep);

@@ -142,12 +142,12 @@ public sealed class WTinyLfuPolicyTests
     }
 
     [Fact]
-    public void OverheadBytes_ManyEntries_IsLessThanTwoForEach()
+    public void OverheadBytes_ManyEntries_IsLessThanFourForEach()
     {
         using var entries = new FakeEntries(1);
         var policy = new WTinyLfuPolicy(entries.Entries, 1_000_000, 1_000_000);
 
-        ((double)policy.OverheadBytes / 1_000_000).ShouldBeInRange(1.5, 1.7);
+        ((double)policy.OverheadBytes / 1_000_000).ShouldBeInRange(3.5, 3.7);
     }
 
     private static PolicyCache Make() =>
