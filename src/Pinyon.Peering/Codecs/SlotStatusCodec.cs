@@ -35,6 +35,8 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
         WriteSlots(status.Owned, ref message);
         WriteSlots(status.Draining, ref message);
         WriteSlots(status.Complete, ref message);
+        message.Write((byte)status.Capacity.ReplicaCount);
+        message.Write((ushort)status.Capacity.MaxSlots);
         message.Write(status.Round);
         for (int count = 0; count <= GroupOptions.MaxReplicaCount; count++)
         {
@@ -98,6 +100,7 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
             Owned = ReadSlots(ref message),
             Draining = ReadSlots(ref message),
             Complete = ReadSlots(ref message),
+            Capacity = new SlotCapacity(message.ReadByte(), message.ReadUInt16()),
             Round = message.ReadInt64(),
             Replicated = ReadReplicaSlots(ref message),
             Synced = ReadSlots(ref message),

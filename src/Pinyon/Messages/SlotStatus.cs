@@ -34,6 +34,9 @@ internal sealed record SlotStatus(ulong RunId)
     /// <summary>The slots of which the sender has a complete copy.</summary>
     public SlotSet Complete { get; init; } = SlotSet.Empty;
 
+    /// <summary>How many slots fit on the sender. It gets no further replicas while it is assigned more.</summary>
+    public SlotCapacity Capacity { get; init; }
+
     /// <summary>The number of the sender's latest request for a fresh status from every member.</summary>
     public long Round { get; init; }
 

@@ -18,6 +18,7 @@ internal sealed class Placement
     private readonly SlotTable _table;
     private readonly Presence[] _presences;
     private readonly Dictionary<string, SlotSet> _preferred;
+    private readonly Dictionary<int, Dictionary<string, SlotSet>> _allCopies = [];
     private (SlotSet Slots, Dictionary<string, SlotSet>?[] ByReplicaCount) _copies = (SlotSet.Empty, []);
 
     /// <summary>Computes the preferred owners.</summary>
@@ -55,9 +56,20 @@ internal sealed class Placement
             _copies = (slots, new Dictionary<string, SlotSet>?[GroupOptions.MaxReplicaCount + 1]);
         }
 
-        Dictionary<string, SlotSet> copies = _copies.ByReplicaCount[replicaCount] ??=
-            SelectFirst(slots, replicaCount + 1, WithPresence(each => each is not Presence.Absent));
+        Dictionary<string, SlotSet> copies = _copies.ByReplicaCount[replicaCount] ??= SelectCopies(slots, replicaCount);
         return copies.GetValueOrDefault(member, SlotSet.Empty) | (GetPreferred(member) & slots);
+    }
+
+    /// <summary>Returns how many of all slots a member should store in a group with the given replica count.</summary>
+    public int CountCopies(string member, int replicaCount)
+    {
+        if (!_allCopies.TryGetValue(replicaCount, out Dictionary<string, SlotSet>? copies))
+        {
+            copies = SelectCopies(SlotSet.All, replicaCount);
+            _allCopies[replicaCount] = copies;
+        }
+
+        return copies.GetValueOrDefault(member, SlotSet.Empty).Count;
     }
 
     /// <summary>Assigns each slot to the first member in its preference list that has a complete copy of it.</summary>
@@ -70,6 +82,9 @@ internal sealed class Placement
         SlotSet copied = complete.Aggregate(SlotSet.Empty, (all, each) => all | (each & slots));
         return SelectFirst(copied, count: 1, complete);
     }
+
+    private Dictionary<string, SlotSet> SelectCopies(SlotSet slots, int replicaCount) =>
+        SelectFirst(slots, replicaCount + 1, WithPresence(each => each is not Presence.Absent));
 
     private SlotSet[] WithPresence(Func<Presence, bool> isEligible) =>
         Array.ConvertAll(_presences, presence => isEligible(presence) ? SlotSet.All : SlotSet.Empty);

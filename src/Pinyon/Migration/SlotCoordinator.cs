@@ -165,6 +165,9 @@ internal sealed class SlotCoordinator(
             {
                 if (_sessions.TryGetValue(peer.Name, out PeerSession? session)) CheckPeerLocked(peer, session, now);
             }
+
+            // Publishing any event announces the new capacity.
+            if (EstimateCapacityLocked(machine) != machine.Capacity) Apply(static _ => { });
         }
 
         if (replication.Outages.Count == 0) return;
@@ -379,10 +382,24 @@ internal sealed class SlotCoordinator(
         return (counts.Min(each => each.Lowest), counts.Max(each => each.Highest));
     }
 
+    // Returns the capacity for the replicated group that is closest to its limit on unevictable entries.
+    private SlotCapacity EstimateCapacityLocked(SlotStateMachine machine)
+    {
+        string self = views.Current.Self.Name;
+        (double usage, int replicaCount) = scanners
+            .Select(scanner => (Usage: scanner.UnevictableUsage, ReplicaCount: scanner.Counts.GetCount(self)))
+            .Where(group => group is { Usage: > 0, ReplicaCount: > 0 })
+            .DefaultIfEmpty()
+            .MaxBy(group => group.Usage);
+        if (replicaCount == 0) return default;
+        return SlotCapacity.Estimate(replicaCount, usage, (machine.Stored[replicaCount] & machine.Complete).Count);
+    }
+
     private Decisions TakeDecisionsLocked(SlotStateMachine machine)
     {
         _hasChanged = false;
         _sequence++;
+        machine.Capacity = EstimateCapacityLocked(machine);
         ClusterView view = views.Current;
         foreach (PeerState peer in machine.Peers)
         {

@@ -60,7 +60,11 @@ internal sealed class SlotStateMachine
     // lost while members joined or left. Both then have writes, so the one that is not preferred drains to the other,
     // and the higher version of a key wins.
     //
-    // All rules are written as operations on sets of slots, but treat each slot on its own.
+    // All rules are written as operations on sets of slots, but treat each slot on its own. Only a member's capacity
+    // applies to all of its slots together.
+
+    /// <summary>The factor by which the slot counts of equal members usually differ at most.</summary>
+    private const double MaxSlotImbalance = 1.125;
 
     private readonly string _name;
     private readonly ulong _runId;
@@ -129,6 +133,9 @@ internal sealed class SlotStateMachine
     public bool IsJoining { get; private set; } = true;
 
     public bool IsLeaving { get; private set; }
+
+    /// <summary>How many slots fit on this node. The driver sets it before it reads a status.</summary>
+    public SlotCapacity Capacity { get; set; }
 
     /// <summary>
     /// The other members, and the processes that are not in the member list but may still have slots.
@@ -346,6 +353,7 @@ internal sealed class SlotStateMachine
             Owned = claimed,
             Draining = Draining,
             Complete = Complete,
+            Capacity = Capacity,
             Round = Round,
             Replicated = peer.Replicated & claimed,
             Synced = peer.Synced & claimed,
@@ -501,7 +509,7 @@ internal sealed class SlotStateMachine
     private void ChooseReplicas(SlotSet claimed)
     {
         // A former replica remains a spare replica until the members that replace it have been synced.
-        var desired = Peers.ToDictionary(peer => peer, peer => GetCopies(peer.Name, claimed));
+        var desired = Peers.ToDictionary(peer => peer, peer => GetAffordableCopies(peer, claimed));
         var incomplete = new SlotSet[_replicaCounts.Max + 1];
         for (int count = 0; count < incomplete.Length; count++)
         {
@@ -526,6 +534,31 @@ internal sealed class SlotStateMachine
 
             ClearSynced(peer, (before.Any - peer.Replicated.Any) | peer.Replicated.GetSlotsMissingFrom(before));
         }
+    }
+
+    // A member that cannot store all slots that it is assigned gets no further replicas, because they would take the
+    // space for clients' writes. It keeps the replicas that it has, and receives the slots that it is to own.
+    private ReplicaSlots GetAffordableCopies(PeerState peer, SlotSet claimed)
+    {
+        ReplicaSlots copies = GetCopies(peer.Name, claimed);
+        if (GetCapacity(peer) is not { IsLimited: true } capacity) return copies;
+        int limitedCount = Math.Min(capacity.ReplicaCount, _replicaCounts.Max);
+        if (_placement!.CountCopies(peer.Name, limitedCount) <= capacity.MaxSlots) return copies;
+
+        // A complete copy proves only that the member has the slot in the groups with the most replicas.
+        SlotSet allowed = _placement.GetPreferred(peer.Name) | peer.Replicated[limitedCount];
+        if (limitedCount == _replicaCounts.Max) allowed |= peer.Status!.Complete;
+        return Create(count => count <= limitedCount ? copies[count] & allowed : copies[count]);
+    }
+
+    // A member without any complete copy cannot know the size of a slot, so it is assumed to be like this node. It may
+    // always get about as many slots as this node has, so that a restart restores the replicas of a full cluster.
+    private SlotCapacity GetCapacity(PeerState peer)
+    {
+        if (peer.Status is not { } status) return default;
+        if (!status.Complete.IsEmpty || !Capacity.IsLimited) return status.Capacity;
+        int comparableSlots = (int)(Stored[Capacity.ReplicaCount].Count * MaxSlotImbalance);
+        return Capacity with { MaxSlots = Math.Max(Capacity.MaxSlots, comparableSlots) };
     }
 
     private void RequestScanAndFlush(PeerState peer)

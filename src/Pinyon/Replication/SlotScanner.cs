@@ -30,6 +30,9 @@ internal sealed class SlotScanner(
     /// <inheritdoc cref="ReplicationSender.Counts"/>
     public ReplicaCounts Counts => sender.Counts;
 
+    /// <inheritdoc cref="EntryStore.UnevictableUsage"/>
+    public double UnevictableUsage => store.UnevictableUsage;
+
     /// <summary>Returns the number of entries in some slots whose versions are at most the given one.</summary>
     public long CountEntries(SlotSet slots, ulong maxVersion = ulong.MaxValue)
     {

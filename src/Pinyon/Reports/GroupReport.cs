@@ -18,6 +18,9 @@ internal sealed record GroupReport(
     /// <summary>The maximum number of hot keys that are reported for one group.</summary>
     public const int MaxHotKeys = 10;
 
+    /// <summary>The used fraction of the group's limit on entries that may not be evicted.</summary>
+    public double UnevictableUsage { get; init; }
+
     /// <summary>Returns the formatted values of the options that members exchange, by configuration key.</summary>
     public static IReadOnlyDictionary<string, string> DescribeSettings(GroupOptions options) =>
         GroupSettings.All.ToDictionary(

@@ -137,7 +137,10 @@ internal sealed class MemberReporter(
             groups.IsDeclared(group.Name),
             GroupTotals.From(group.Statistics),
             [.. hotKeys[group]],
-            diagnose ? GroupReport.DescribeSettings(group.Options) : null));
+            diagnose ? GroupReport.DescribeSettings(group.Options) : null)
+        {
+            UnevictableUsage = group.SlotScanner.UnevictableUsage,
+        });
     }
 
     private static IEnumerable<HotKeyReport> GetHotKeys(LocalGroup group) => HotKeyReport.Merge(group

@@ -50,6 +50,8 @@ public sealed class DoctorCommandTests
             Healthy().WithReport(2, node => node with { Memory = node.Memory with { ProcessBytes = 1000 << 20 } }),
         ["warning memory: node2 has 256MB for the weight 3"] =
             Healthy().WithMember(2, member => member with { Weight = 3 }),
+        ["warning memory: The cluster cannot absorb the loss of one member: the group 'default' would need 120%"] =
+            Healthy().WithGroup(0, group => group with { UnevictableUsage = 0.8 }),
         ["warning replicas: The group 'default' needs 2 members"] = Healthy(members: 1),
         ["warning replicas: All members are in the zone east"] =
             Healthy().WithMember(0, member => member with { Zone = "east" }),
@@ -84,6 +86,7 @@ public sealed class DoctorCommandTests
             .WithMember(2, member => member with { ClockOffsetMs = 1_400, RoundTripMs = 1_000 })
             .WithReport(3, node => node with { Settings = Setting("Future", "on"), OpenFileLimit = null })
             .WithGroup(3, group => group with { Declared = false, Settings = Setting("ReplicaCount", "0") })
+            .WithGroup(0, group => group with { UnevictableUsage = 0.5 })
             .WithMember(4, member => member with { Weight = 0 })
             .WithReport(4, node => node with { Settings = Setting("RequestTimeout", "1s") });
 

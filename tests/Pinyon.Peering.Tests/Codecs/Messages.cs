@@ -213,6 +213,7 @@ internal static class Messages
             Owned = AnySlots(random),
             Draining = AnySlots(random),
             Complete = AnySlots(random),
+            Capacity = new SlotCapacity(random.Next(GroupOptions.MaxReplicaCount + 1), random.Next(KeySlot.Count)),
             Round = AnyTime(random),
             Replicated = ReplicaSlots.Create(random.Next(GroupOptions.MaxReplicaCount + 1), _ => AnySlots(random)),
             Synced = AnySlots(random),

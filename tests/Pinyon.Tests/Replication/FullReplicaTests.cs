@@ -72,11 +72,50 @@ public sealed class FullReplicaTests
             small.GetGroup().Statistics.UnstoredCopies.ShouldBe(moved);
         });
 
-    private static void Configure(PinyonBuilder pinyon, long memoryBytes) => pinyon
+    [Theory]
+    [InlineData(3, 1, 30, true)]
+    [InlineData(3, 1, 50, false)]
+    [InlineData(3, 1, 58, false)]
+    [InlineData(4, 2, 58, false)]
+    public void Writes_WhileEachMemberIsReplaced_ComeBeforeFurtherReplicas(
+        int members, int replicas, int usedPercent, bool restoresReplicas) => VirtualCluster.Run(
+        members,
+        pinyon => Configure(pinyon, memoryBytes: 4 << 20, replicas),
+        async cluster =>
+        {
+            var value = new CacheValue(new byte[1_000]);
+            int count = 0;
+            while (cluster.Nodes[0].GetGroup().Statistics.UnevictableBytes < (4 << 20) / 100 * usedPercent)
+            {
+                await WriteAsync();
+            }
+
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(2));
+            foreach (VirtualNode node in cluster.Nodes)
+            {
+                await cluster.StopAsync(node);
+                await WriteAsync();
+                cluster.Nodes.All(each => each.Node.Statistics.UnderReplicatedSlots == 0).ShouldBe(restoresReplicas);
+                await cluster.AddAsync();
+                await WriteAsync();
+                if (restoresReplicas) await cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
+            }
+
+            await cluster.AdvanceAsync(TimeSpan.FromSeconds(15));
+            (await cluster.Nodes[0].GetGroup().CountAsync()).ShouldBe(count);
+            cluster.Nodes.Sum(node => node.GetGroup().Statistics.Entries).ShouldBe(count * (replicas + 1));
+
+            async Task WriteAsync()
+            {
+                for (int i = 0; i < 20; i++) await cluster.Nodes[0].GetGroup().SetAsync($"key{count++}", value);
+            }
+        });
+
+    private static void Configure(PinyonBuilder pinyon, long memoryBytes, int replicas = 1) => pinyon
         .Configure(options => options.MemoryBytes = memoryBytes)
         .AddGroup(PinyonNodeOptions.DefaultGroup, group =>
         {
-            group.ReplicaCount = 1;
+            group.ReplicaCount = replicas;
             group.EvictionScope = EvictionScope.None;
         });
 }

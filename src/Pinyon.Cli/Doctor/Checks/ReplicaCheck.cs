@@ -11,9 +11,10 @@ internal static class ReplicaCheck
         MemberInfo[] owners = [.. cluster.Members.Where(member => member.Weight > 0)];
         var replicaCounts = cluster.GetOwnerReports()
             .SelectMany(node => node.Groups)
-            .Where(group => GetReplicaCount(group) > 0)
+            .Where(group => group.GetReplicaCount() > 0)
             .GroupBy(group => group.Name, StringComparer.Ordinal)
-            .ToDictionary(parts => parts.Key, parts => parts.Max(GetReplicaCount), StringComparer.Ordinal);
+            .ToDictionary(
+                parts => parts.Key, parts => parts.Max(group => group.GetReplicaCount()), StringComparer.Ordinal);
         foreach ((string group, int replicas) in replicaCounts.Where(pair => pair.Value >= owners.Length))
         {
             yield return new Finding(
@@ -50,9 +51,6 @@ internal static class ReplicaCheck
                 + $"an entry of {names}.",
             "In production, set --zone on each member to the name of its host or availability zone.");
     }
-
-    private static int GetReplicaCount(NodeGroupInfo group) =>
-        int.TryParse(group.Settings?.GetValueOrDefault("ReplicaCount"), provider: null, out int count) ? count : 0;
 
     private static string GetHost(MemberInfo member) => member.Address[..Math.Max(member.Address.LastIndexOf(':'), 0)];
 }

@@ -84,6 +84,7 @@ internal static class ReportMapper
         Name = group.Name,
         Declared = group.IsDeclared,
         Statistics = ToCounts(group.Totals),
+        UnevictableUsage = group.UnevictableUsage > 0 ? Math.Round(group.UnevictableUsage, 3) : null,
         HotKeys = [.. group.HotKeys.Select(ToInfo)],
         Settings = group.Settings,
     };

@@ -14,6 +14,9 @@ internal sealed record NodeGroupInfo
     [Description("The group's statistics on the node.")]
     public required GroupCounts Statistics { get; init; }
 
+    [Description("The used fraction of the node's limit on entries that may not be evicted. Absent if there are none.")]
+    public double? UnevictableUsage { get; init; }
+
     [Description("The keys that the node serves most often, from its store or its near cache.")]
     public required IReadOnlyList<HotKeyInfo> HotKeys { get; init; }
 

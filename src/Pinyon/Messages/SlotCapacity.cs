@@ -1,0 +1,33 @@
+using System.Runtime.InteropServices;
+using Pinyon.Routing;
+
+namespace Pinyon.Messages;
+
+/// <summary>
+/// The number of slots that a member can store of a replicated group whose entries may not be evicted, while it still
+/// has space for clients' writes.
+/// </summary>
+/// <param name="ReplicaCount">The group's replica count, or 0 if the member can store all slots.</param>
+/// <param name="MaxSlots">The number of slots, as owner or as replica.</param>
+[StructLayout(LayoutKind.Auto)]
+internal readonly record struct SlotCapacity(int ReplicaCount, int MaxSlots)
+{
+    /// <summary>The fraction of the limit on unevictable entries up to which a member takes more replicas.</summary>
+    public const double MaxUsage = 7.0 / 8;
+
+    // The usage is rounded up to such steps, because each change of the capacity is sent to all members.
+    private const double UsageSteps = 128;
+
+    public bool IsLimited => ReplicaCount > 0;
+
+    /// <summary>Estimates the capacity, assuming that other slots are as large as the stored ones.</summary>
+    /// <param name="replicaCount">The group's replica count.</param>
+    /// <param name="usage">The used fraction of the group's limit on unevictable entries, above 0.</param>
+    /// <param name="completeSlots">The number of slots of which the member has all of the group's entries.</param>
+    public static SlotCapacity Estimate(int replicaCount, double usage, int completeSlots)
+    {
+        double roundedUsage = Math.Ceiling(usage * UsageSteps) / UsageSteps;
+        int maxSlots = (int)(completeSlots * MaxUsage / roundedUsage);
+        return completeSlots > 0 && maxSlots < KeySlot.Count ? new(replicaCount, maxSlots) : default;
+    }
+}

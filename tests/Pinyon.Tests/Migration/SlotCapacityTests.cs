@@ -1,0 +1,32 @@
+using Pinyon.Messages;
+using Pinyon.Migration;
+using Pinyon.Routing;
+using Pinyon.Tests.Operations;
+
+namespace Pinyon.Tests.Migration;
+
+/// <summary>Tests which replicas a restarted member gets before it can estimate its own capacity.</summary>
+public sealed class SlotCapacityTests
+{
+    [Theory]
+    [InlineData(0.4, true)]
+    [InlineData(0.8, false)]
+    [InlineData(0.98, false)]
+    public void EmptyMember_WhenAnotherLeaves_GetsItsReplicasOnlyIfTheyWouldFitHere(double usage, bool getsMore)
+    {
+        Member[] members = [.. "abc".Select(name => TestCluster.MemberNamed($"{name}"))];
+        var table = new SlotTable(new MembershipSnapshot(members));
+        var machine = new SlotStateMachine("a", runId: 0, table, (1, 1), SlotSet.All);
+        machine.OnFounding();
+        machine.Capacity = SlotCapacity.Estimate(replicaCount: 1, usage, machine.Complete.Count);
+        SlotSet owned = machine.Owned;
+        int usualCount = CountReplicasOnB();
+
+        machine.OnStatus("b", new SlotStatus(RunId: 1) { RingChecksum = table.RingChecksum }, isReachable: true, []);
+        machine.OnStatus("c", machine.FindPeer("c")!.Status! with { IsLeaving = true }, isReachable: true, []);
+
+        CountReplicasOnB().ShouldBe(getsMore ? owned.Count : usualCount);
+
+        int CountReplicasOnB() => (machine.FindPeer("b")!.Replicated.Any & owned).Count;
+    }
+}
