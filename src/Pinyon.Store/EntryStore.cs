@@ -125,10 +125,10 @@ internal sealed class EntryStore : IDisposable
         set => _shared.RetainsExpired = value;
     }
 
-    // The shards, which are created now if the store has none yet.
     /// <summary>The used fraction of the limit on unevictable entries in the store's share of the budget.</summary>
     public double UnevictableUsage => _share?.UnevictableQuota.Usage ?? 0;
 
+    // The shards, which are created now if the store has none yet.
     private Shard[] Shards => _shards ?? CreateShards();
 
     private Shard[] ExistingShards => IsUnused ? [] : Shards;

@@ -34,10 +34,13 @@ internal sealed class FifoLimiter(int limit)
     /// <summary>Waits for a permit, and returns false if none became free within the timeout.</summary>
     public async ValueTask<bool> TryAcquireAsync(TimeSpan timeout, TimeProvider time)
     {
-        var granted = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
+        var granted = new TaskCompletionSource();
         var waiter = new LinkedListNode<Action>(granted.SetResult);
         Acquire(waiter);
+        if (granted.Task.IsCompleted) return true;
+
         if (timeout > TimeSpan.Zero) await granted.Task.CompletesWithinAsync(timeout, time, default);
+        await Task.Yield(); // Leave the stack of the operation that has released the permit.
         return !TryCancelWait(waiter);
     }
 

@@ -89,7 +89,11 @@ public sealed class HttpOriginTests(HttpOriginTests.Deployment web) : IClassFixt
         };
         (await GetAsync(0)).Headers.Contains("Cache-Status").ShouldBeFalse();
         await PassAsync(150);
-        web.Respond = context => Task.FromResult(context.Response.StatusCode = 500);
+        web.Respond = context =>
+        {
+            context.Response.StatusCode = 500;
+            return Task.CompletedTask;
+        };
 
         for (int node = 0; node < 3; node++)
         {
@@ -117,7 +121,8 @@ public sealed class HttpOriginTests(HttpOriginTests.Deployment web) : IClassFixt
             if (context.Request.Headers[condition] == value)
             {
                 confirmations++;
-                return Task.FromResult(context.Response.StatusCode = 304);
+                context.Response.StatusCode = 304;
+                return Task.CompletedTask;
             }
 
             context.Response.Headers[header] = value;
