@@ -80,6 +80,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Set_WithAReplica_IsNeverWholeInMemoryBesideTheStores()
     {
         (PinyonNode replicaNode, Member replica) = await StartAsync("b", A);

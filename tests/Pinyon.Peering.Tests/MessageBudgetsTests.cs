@@ -86,6 +86,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task ManyAtOnce_SetAndGet_AllSucceedWithinTheBudgets()
     {
         IPeer peer = Connect(_host, _transport);

@@ -150,6 +150,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Send_ListenerNeverSpeaks_IsUnreachableLongBeforeTheTimeout()
     {
         using var frozen = new TcpListener(IPAddress.Loopback, 0);

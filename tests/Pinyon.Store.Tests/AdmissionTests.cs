@@ -56,6 +56,7 @@ public sealed class AdmissionTests
     /// <summary>Regression test: the default policy retained only two of six large values.</summary>
     [Theory]
     [MemberData(nameof(Policies))]
+    [Trait("Tier", "integration")]
     public void Write_LargeValuesAfterALoopOfSmallOnes_AreAllReadable(EvictionPolicyKind policy)
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 16 << 20, Eviction = policy }, shardCount: 1);
@@ -79,6 +80,7 @@ public sealed class AdmissionTests
 
     [Theory]
     [MemberData(nameof(Policies))]
+    [Trait("Tier", "integration")]
     public void Write_ValueOfMostOfTheStore_IsStoredEvenIfEverythingElseIsEvicted(EvictionPolicyKind policy)
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 4 << 20, Eviction = policy }, shardCount: 1);

@@ -99,6 +99,7 @@ public sealed class EvictionScopeTests : IDisposable
 
     [Theory]
     [MemberData(nameof(Policies))]
+    [Trait("Tier", "integration")]
     public void RandomOperations_InAFullStore_LoseNoEntryWithoutExpiration(EvictionPolicyKind policy)
     {
         EntryStore store = AddStore(EvictionScope.Volatile, policy);

@@ -12,6 +12,7 @@ public sealed class PatchTests() : StoreKit(new StoreSetup(ShardCount: 1))
     [InlineData(70_003, 1 << 20)]
     [InlineData(65_537, 64 << 20)]
     [InlineData(1_234_567, 64 << 20)]
+    [Trait("Tier", "integration")]
     public void Patch_OfRandomRanges_MatchesAValueThatIsWrittenWhole(int length, int budget)
     {
         EntryStore store = Create(budget);

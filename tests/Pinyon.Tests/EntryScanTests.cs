@@ -13,6 +13,7 @@ public sealed class EntryScanTests
     [InlineData(64 << 10, true)]
     [InlineData((64 << 10) + 1, false)]
     [InlineData(1 << 20, false)]
+    [Trait("Tier", "integration")]
     public void Scan_ThroughAnyNode_ReturnsAllMetadata(int length, bool hasValue) => Run(
         options => options.ReplicaCount = 1,
         async cluster =>

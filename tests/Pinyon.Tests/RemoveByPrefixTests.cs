@@ -68,6 +68,7 @@ public sealed class RemoveByPrefixTests
     [Theory]
     [InlineData('a')]
     [InlineData('b')]
+    [Trait("Tier", "integration")]
     public void OwnerOrReplica_UnreachableDuringARemoval_AppliesItOnReconnecting(char missing) =>
         Run(replicas: 1, async cluster =>
         {
@@ -110,6 +111,7 @@ public sealed class RemoveByPrefixTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Prefixes_TenThousandInAnHour_AreNeverMerged() =>
         ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
         {

@@ -1,8 +1,10 @@
+using System.Diagnostics.CodeAnalysis;
 using Pinyon.Store.Pages;
 
 namespace Pinyon.Store.Eviction;
 
 /// <summary>Remembers the most recently evicted keys, in two bytes each.</summary>
+[SuppressMessage("Design", "CA1001", Justification = "As for the frequency sketch, the finalizer unmaps the range.")]
 internal sealed unsafe class EvictedKeyTable
 {
     // A key's hash selects a bucket and a 16-bit tag. A bucket lists its tags from the newest to the oldest, and 0 is a

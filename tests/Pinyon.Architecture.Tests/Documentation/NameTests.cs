@@ -48,6 +48,7 @@ public sealed partial class NameTests
         && !file.IsUnder("docs/decisions") && file.Name != "CHANGELOG.md");
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Pages_EveryQuotedName_Exists() =>
         Pages.Where(page => page.Path != "docs/operations/configuration.md")   // its keys are generated from the code
             .SelectMany(page => FindViolations(page, Ours.Value))

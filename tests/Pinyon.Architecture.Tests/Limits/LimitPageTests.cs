@@ -20,6 +20,7 @@ public sealed class LimitPageTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Limits_EachTest_Exists()
     {
         HashSet<string> tests = [.. SourceTree.Current.CSharp.Where(file => file.IsUnder("tests")).SelectMany(TestsOf)];

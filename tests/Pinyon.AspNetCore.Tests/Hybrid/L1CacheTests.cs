@@ -265,6 +265,7 @@ public sealed class L1CacheTests
 
     [Theory]
     [MemberData(nameof(Trio.Invalidations), MemberType = typeof(Trio))]
+    [Trait("Tier", "integration")]
     public void PrivateEntry_IsInvalidatedByItsOwnInstanceAndByTagsOfAll(string how) => Trio.Run(async trio =>
     {
         await trio.GetAsync(trio.A, "old", options: Private);

@@ -182,6 +182,7 @@ public sealed class LoadLeaseTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Origin_ThatRecoversAfterTwoFailures_IsCached() => Trio.Run(async trio =>
     {
         _ = trio.GetAsync(trio.A, null, 0.2);

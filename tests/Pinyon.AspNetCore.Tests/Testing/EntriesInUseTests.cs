@@ -67,6 +67,7 @@ public sealed class EntriesInUseTests
     [InlineData(EvictionPolicyKind.WTinyLfu, 0)]
     [InlineData(EvictionPolicyKind.Lru, 0)]
     [InlineData(EvictionPolicyKind.Lru, 2)]
+    [Trait("Tier", "integration")]
     public void HotKeys_ServedByL1_SurviveAKill(EvictionPolicyKind policy, int reader)
     {
         var workload = new Workload(policy, Medium, Replicas: 1) { Group = "hybrid", HasNearCache = true };

@@ -96,6 +96,7 @@ public sealed class DoctorCommandTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Doctor_AgainstARealServer_DiagnosesIt()
     {
         await using TestServer server = await TestServer.StartAsync("--groups", "users;replicas=1");

@@ -118,6 +118,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Load_OfAFileWithAnyByteChangedRemovedOrAdded_LoadsNothing()
     {
         await _cli.RunAsync("set", "a", "1", "--tag", "t", "--ttl", "1h");

@@ -51,6 +51,7 @@ public sealed class DamagedMessageTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Read_Damaged_NeverThrowsNorTakesMuchMemory()
     {
         var random = new Random(Seed);

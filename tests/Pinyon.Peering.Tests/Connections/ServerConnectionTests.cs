@@ -56,6 +56,7 @@ public sealed class ServerConnectionTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Hello_OfAnOlderVersionAlone_IsClosedWithAMessage()
     {
         await _client.SendAsync(new HelloMessage(PeerHello.Unknown with { MinVersion = 0, MaxVersion = 0 }).ToBytes());

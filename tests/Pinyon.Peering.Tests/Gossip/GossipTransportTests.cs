@@ -21,6 +21,7 @@ public sealed class GossipTransportTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Tier", "integration")]
     public async Task Join_ThroughOneMember_MakesAllKnowAll(bool isProven)
     {
         string[] secrets = isProven ? [MemberFiles.Secret] : [];

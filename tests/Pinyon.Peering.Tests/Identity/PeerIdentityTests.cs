@@ -76,6 +76,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Certificates_ChangedUnderLoad_FailNoRequest()
     {
         using var next = new TestAuthority();

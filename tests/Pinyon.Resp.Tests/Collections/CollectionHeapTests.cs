@@ -21,6 +21,7 @@ public sealed class CollectionHeapTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void SortedSet_WithFewLargeMembers_IsNotScannedForAMember() => Run(async client =>
     {
         for (int i = 0; i < 100; i++) (await client.CallAsync("ZADD", "z", i, Pad(i, 50_000))).ShouldBe(":1");
@@ -56,6 +57,7 @@ public sealed class CollectionHeapTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Removal_OfManyEqualElements_NeedsNoListOfTheirIndexes() => Run(async client =>
     {
         await AddAsync(client, "RPUSH", "list", 300_000, _ => ["x"]);
@@ -66,6 +68,7 @@ public sealed class CollectionHeapTests
     [Theory]
     [InlineData("ZUNIONSTORE result 1 a")]
     [InlineData("ZINTER 2 a a")]
+    [Trait("Tier", "integration")]
     public void Combination_WhoseWorkingCopyExceedsTheLimit_IsRefused(string command) => Run(async client =>
     {
         await AddAsync(client, "SADD", "a", 10_000, i => [Pad(i, 500)]);

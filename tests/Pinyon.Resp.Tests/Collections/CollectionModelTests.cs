@@ -21,6 +21,7 @@ public sealed class CollectionModelTests
 
     [Theory]
     [MemberData(nameof(MaxItemLengths))]
+    [Trait("Tier", "integration")]
     public void Hash_GrowingAndShrinking_MatchesADictionary(int maxLength) => Run(transact =>
     {
         var random = new Random(maxLength);
@@ -177,6 +178,7 @@ public sealed class CollectionModelTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Collection_WithRandomlyDamagedBytes_FailsOnlyWithACacheException() => Run(transact =>
     {
         var random = new Random(1);

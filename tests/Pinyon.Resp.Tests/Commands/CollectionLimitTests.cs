@@ -13,6 +13,7 @@ public sealed class CollectionLimitTests
     [InlineData("SUNIONSTORE result a b c d")]
     [InlineData("ZUNIONSTORE result 4 a b c d")]
     [InlineData("ZUNION 4 a b c d")]
+    [Trait("Tier", "integration")]
     public void Union_AboveTheLimitForCopies_IsRefused(string command) => Run(async client =>
     {
         const int MemberLength = 20_000;

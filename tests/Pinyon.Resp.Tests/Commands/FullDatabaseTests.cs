@@ -25,6 +25,7 @@ public sealed class FullDatabaseTests
 
     [Theory]
     [MemberData(nameof(OwnersAndScopes))]
+    [Trait("Tier", "integration")]
     public void Commands_InAFullDatabase_FailOnlyIfTheyNeedMemory(Owner owner, EvictionScope scope) =>
         Run(owner, scope, async (client, tag) =>
         {

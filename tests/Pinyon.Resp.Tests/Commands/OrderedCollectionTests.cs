@@ -11,6 +11,7 @@ public sealed class OrderedCollectionTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
+    [Trait("Tier", "integration")]
     public void PointCommands_OnLargeValues_CopyLittle(int owner) => ExecutionCluster.Run(_ => { }, async cluster =>
     {
         TestClient client = cluster.Connect();

@@ -76,6 +76,7 @@ public sealed class SetCommandTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
+    [Trait("Tier", "integration")]
     public void Pop_OfLargeMembers_ReturnsEachMemberOnce(int owner) => RespCluster.Run(3, async cluster =>
     {
         string key = cluster.KeyOwnedBy(owner);

@@ -8,6 +8,7 @@ public sealed class ReadThroughCommandTests
     private readonly List<string> _loads = [];
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Reads_OfMissingKeysOnAllNodes_LoadEachKeyOnce() => Run(UseLoader, async cluster =>
     {
         string[][] replies = await Task.WhenAll(Enumerable.Range(0, 3).Select(

@@ -53,6 +53,7 @@ public sealed class ScriptCommandTests
     [InlineData("")]
     [InlineData(Delay)]
     [InlineData("redis.call('get', 'undeclared') " + Delay)]
+    [Trait("Tier", "integration")]
     public void Scripts_WithOverlappingKeysOfSeveralOwners_ExcludeEachOther(string middle) =>
         RespCluster.Run(3, async cluster =>
         {
@@ -85,6 +86,7 @@ public sealed class ScriptCommandTests
     [Theory]
     [InlineData(0)]
     [InlineData(1)]
+    [Trait("Tier", "integration")]
     public void Script_OnSeveralOwners_LosesNoWriteToACommand(int owner) => RespCluster.Run(2, async cluster =>
     {
         const string Script = "redis.call('incr', KEYS[1]) redis.call('incr', KEYS[2]) for i = 1, 4e7 do end return 1";
@@ -228,6 +230,7 @@ public sealed class ScriptCommandTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void ManyEndlessScripts_AllEnd_AndDelayNoShortScript() => RespCluster.Run(
         1,
         async cluster =>
@@ -279,6 +282,7 @@ public sealed class ScriptCommandTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Eval_OnCollections_SeesItsOwnPatches() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();
@@ -312,6 +316,7 @@ public sealed class ScriptCommandTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void ForbiddingUndeclaredKeys_DoesNotStopARunningScript() => RespCluster.Run(1, async cluster =>
     {
         const string Script = "redis.call('incr', 'a') for i = 1, 4e7 do end return redis.call('incr', 'a')";

@@ -96,6 +96,7 @@ public sealed class GroupTokenTests : IAsyncLifetime
 
     // Also proves that the requests of the previous test are valid ones, which only the token can have stopped.
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task EveryRoute_ThatAnUnlimitedTokenCanUse_RefusesATokenForAnotherGroup()
     {
         List<string> refused = [];
@@ -147,6 +148,7 @@ public sealed class GroupTokenTests : IAsyncLifetime
     [InlineData("reader", "GET", "cache/absent/pine", 404)]
     [InlineData("reader", "GET", "explainz/carts/pine", 403)]
     [InlineData("reader", "GET", "ui/api/state", 403)]
+    [Trait("Tier", "integration")]
     public async Task Request_ForTheTokensOwnGroup_FollowsItsPermissions(
         string token, string method, string path, int status) =>
         (await SendAsync(method, $"{_port}/{path}", token)).Status.ShouldBe(status);

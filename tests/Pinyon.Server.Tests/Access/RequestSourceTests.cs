@@ -40,6 +40,7 @@ public sealed class RequestSourceTests
     [InlineData("GET /ui/api/state", "Origin: http://proxy.example|Pinyon-Dashboard: 1", 200)]
     [InlineData("GET /ui/api/state", "Origin: http://proxy.example|X-Forwarded-Host: proxy.example", 200)]
     [InlineData("GET /ui/api/state", $"Referer: http://proxy.example/ui/|{Browser}", 200)]
+    [Trait("Tier", "integration")]
     public async Task Request_ThatAnotherSiteMayHaveCaused_IsRefused(string request, string headers, int status) =>
         (await SendAsync("", request, headers)).Status.ShouldBe(status);
 
@@ -63,6 +64,7 @@ public sealed class RequestSourceTests
     [InlineData("--http 0.0.0.0:8080 --allowed-hosts a.example", "10.1.2.3", 200)]
     [InlineData("--http 0.0.0.0:8080 --allowed-hosts a.example", "cache.example", 403)]
     [InlineData("--tokens tokens --allowed-hosts a.example", "cache.example", 403)]
+    [Trait("Tier", "integration")]
     public async Task Host_OfEachListener_IsCheckedAsConfigured(string flags, string host, int status) =>
         (await SendAsync(flags, "GET /healthz", $"Host: {host}")).Status.ShouldBe(status);
 

@@ -29,6 +29,7 @@ public sealed class CredentialsTests
 
     [Theory]
     [MemberData(nameof(Values))]
+    [Trait("Tier", "integration")]
     public void Errors_OfAUrlInAnyFlag_HaveNoCredentials(string value)
     {
         IEnumerable<string[]> commands = Settings.All.Select(setting => setting.Flag)

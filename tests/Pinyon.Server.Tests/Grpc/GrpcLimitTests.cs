@@ -114,6 +114,7 @@ public sealed class GrpcLimitTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Upload_ThatStallsWithAReservation_GivesItsMemoryToAWaitingCall()
     {
         using AsyncClientStreamingCall<UploadRequest, SetResponse> stalled = _server.Client.Upload(Options);

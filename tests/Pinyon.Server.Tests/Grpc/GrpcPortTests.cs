@@ -32,6 +32,7 @@ public sealed class GrpcPortTests
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Methods_WithEachKindOfToken_AllowOnlyTheDocumentedCalls()
     {
         string[] scopes = ["read:other", "write:other", "admin:other", "read,write,admin:default", "admin"];

@@ -33,6 +33,7 @@ public sealed class RestClusterTests : IAsyncDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Group_InAClusterOfTwo_HasItsSettingsAndTheSumOfBothMembers()
     {
         (RestClient a, RestClient b) = await StartBothAsync("--groups", "users;ttl=5m");

@@ -32,6 +32,7 @@ public sealed class NewEntryTests(ITestOutputHelper output) : IDisposable
     [InlineData("random", 5_000, SessionTtl, 1_000, SessionTtl, 0.45)]
     [InlineData("long tail", 5_000, 600_000, 1_000, SessionTtl, 0.55)]
     [InlineData("long tail", 5_000, SessionTtl, 200, SessionTtl, 0.55)]
+    [Trait("Tier", "integration")]
     public void SessionsAndLocks_AmongPages_Survive(
         string pattern, int pagesPerSecond, int pageTtl, int sessionBytes, int sessionTtl, double maxMissRatio)
     {

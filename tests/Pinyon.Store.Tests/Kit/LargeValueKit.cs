@@ -12,6 +12,7 @@ public abstract class LargeValueKit(StoreSetup setup) : StoreKit(setup)
     [InlineData(16_300)]
     [InlineData(100_000)]
     [InlineData(1 << 20)]
+    [Trait("Tier", "integration")]
     public void BeginWrite_FilledInSegments_IsReadBackAndPinned(int length)
     {
         EntryStore store = Create();

@@ -7,6 +7,7 @@ public abstract class ModelKit(StoreSetup setup) : StoreKit(setup)
 
     [Theory]
     [MemberData(nameof(Seeds))]
+    [Trait("Tier", "integration")]
     public void Operations_LittleCapacity_KeepTheBudgetAndLoseNothingUncounted(int seed)
     {
         const long Budget = 512 << 10;

@@ -18,6 +18,7 @@ public sealed class StallingMemberTests
     [InlineData(1_600, 400, 0)]
     [InlineData(1_600, 1_000, 1)]
     [InlineData(2_000, 100, 1)]
+    [Trait("Tier", "integration")]
     public void PlainRequests_ThroughTheOtherMembers_NeverFail(int stallMs, int gapMs, int replicas)
     {
         List<string> failures = [];

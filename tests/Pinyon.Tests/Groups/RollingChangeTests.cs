@@ -52,6 +52,7 @@ public sealed class RollingChangeTests
     [InlineData("two replicas", "one replica", 'a')]
     [InlineData("two replicas", "none", 'a')]
     [InlineData("none", "one replica", 'b')]
+    [Trait("Tier", "integration")]
     public void Kill_WhileOneNodeHasOtherSettings_ReturnsNoOldValue(string others, string onlyA, char killed) =>
         Run(Versions[others], async (cluster, client) =>
         {

@@ -202,6 +202,7 @@ public sealed class GetOrLeaseTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Waiters_BeyondTheLimit_FailAsBusyWhileOtherKeysAreLeased() => Run(async cluster =>
     {
         int limit = MemoryPlan.Embedded.LeaseWaiters;

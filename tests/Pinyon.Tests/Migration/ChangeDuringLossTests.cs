@@ -68,6 +68,7 @@ public sealed class ChangeDuringLossTests
         });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Write_OfAFallback_ThatTheNewOwnerHasRemoved_StaysRemovedWhenTheOwnerReturns() =>
         ChangingCluster.Run("ac", ChangingCluster.Group(), async cluster =>
         {
@@ -269,6 +270,7 @@ public sealed class ChangeDuringLossTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
+    [Trait("Tier", "integration")]
     public void Replica_ThatWasCutOffForLong_ResurrectsNoKeyAfterALeave(bool missesTheStart) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(replicas: 1), async cluster =>
         {

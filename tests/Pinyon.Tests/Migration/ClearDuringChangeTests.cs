@@ -10,6 +10,7 @@ public sealed class ClearDuringChangeTests
     [Theory]
     [InlineData(true)]
     [InlineData(false)]
+    [Trait("Tier", "integration")]
     public void Clear_WhileAMemberJoins_ReachesThatMemberToo(bool isByTag) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {

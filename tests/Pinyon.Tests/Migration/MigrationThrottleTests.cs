@@ -88,6 +88,7 @@ public sealed class MigrationThrottleTests
         });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Slots_OfAMemberThatMissedManyRemovals_ReturnAtFullSpeed() =>
         ChangingCluster.Run("abc", ChangingCluster.Group(hashTags: true), async cluster =>
         {
@@ -110,6 +111,7 @@ public sealed class MigrationThrottleTests
     [Theory]
     [InlineData(0)]
     [InlineData(100)]
+    [Trait("Tier", "integration")]
     public void Join_ReplacingADeadMember_DoesNotDelayTheResync(int millisecondsLater) =>
         ChangingCluster.Run("ab", ChangingCluster.Group(replicas: 1), async cluster =>
         {
@@ -154,6 +156,7 @@ public sealed class MigrationThrottleTests
     [Theory]
     [InlineData(false)]
     [InlineData(true)]
+    [Trait("Tier", "integration")]
     public void Slots_OfAMemberThatHasStayedOnTheList_ReturnAtFullSpeed(bool hasNewRunId) =>
         ChangingCluster.Run("ac", ChangingCluster.Group(replicas: 1), async cluster =>
         {

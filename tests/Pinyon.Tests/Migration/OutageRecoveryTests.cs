@@ -16,6 +16,7 @@ public sealed class OutageRecoveryTests
     [InlineData(10)]
     [InlineData(30)]
     [InlineData(100)]
+    [Trait("Tier", "integration")]
     public void Leave_WhileAnotherNodeIsKilled_LosesNothing(int killAfterMilliseconds) =>
         ChangingCluster.Run("abcd", ChangingCluster.Group(replicas: 1), async cluster =>
         {
@@ -85,6 +86,7 @@ public sealed class OutageRecoveryTests
     [Theory]
     [InlineData("abc")]
     [InlineData("ab")]
+    [Trait("Tier", "integration")]
     public void Freeze_WhileMoreKeysAreRemovedThanTombstonesFit_LosesNoOtherKey(string listOfOthers) =>
         ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
@@ -95,6 +97,7 @@ public sealed class OutageRecoveryTests
         });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Freeze_WhileMoreKeysAreRemovedThanTheStreamHolds_ReportsTheLostEntries() =>
         ChangingCluster.Run("ac", ChangingCluster.Group(), async cluster =>
         {

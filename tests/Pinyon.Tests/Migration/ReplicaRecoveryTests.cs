@@ -88,6 +88,7 @@ public sealed class ReplicaRecoveryTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Nodes_KilledOneAfterTheOther_LoseNothing() => Run("abc", async cluster =>
     {
         Dictionary<CacheKey, string> written = await FillAsync(cluster);
@@ -139,6 +140,7 @@ public sealed class ReplicaRecoveryTests
     [InlineData(10)]
     [InlineData(100)]
     [InlineData(3_000)]
+    [Trait("Tier", "integration")]
     public void Node_ThatJoinsWhileAKilledOneIsStillAMember_GetsWhatItHad(int unknown) => Run("abc", async cluster =>
     {
         cluster.Transport.Latency = () => TimeSpan.FromMilliseconds(1);

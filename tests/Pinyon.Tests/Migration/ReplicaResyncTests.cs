@@ -41,6 +41,7 @@ public sealed class ReplicaResyncTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Replica_ThatMissedMoreThanTheHintQueueHolds_GetsEverything() => Run("ab", async cluster =>
     {
         foreach (char name in "ab") await cluster[name].JoinAsync(TestContext.Current.CancellationToken);

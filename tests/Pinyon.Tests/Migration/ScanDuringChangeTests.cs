@@ -11,6 +11,7 @@ public sealed class ScanDuringChangeTests
 
     [Theory]
     [MemberData(nameof(Seeds))]
+    [Trait("Tier", "integration")]
     public void ScansAndCounts_DuringRandomChanges_FindEveryKey(int seed) =>
         ChangingCluster.Run("Lacd", ChangingCluster.Group(replicas: seed % 2), async cluster =>
         {

@@ -95,6 +95,7 @@ public sealed class SlotMigrationTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Node_RestartedInPlace_RecoversEverything() => Run("abc", async cluster =>
     {
         await FillAsync(cluster);

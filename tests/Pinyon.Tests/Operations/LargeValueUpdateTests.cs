@@ -76,6 +76,7 @@ public sealed class LargeValueUpdateTests : IDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Append_WithoutSpaceForTheOldAndTheNewValue_StillSucceeds()
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 4 << 20 });

@@ -77,6 +77,7 @@ public sealed class FullReplicaTests
     [InlineData(3, 1, 50, false)]
     [InlineData(3, 1, 58, false)]
     [InlineData(4, 2, 58, false)]
+    [Trait("Tier", "integration")]
     public void Writes_WhileEachMemberIsReplaced_ComeBeforeFurtherReplicas(
         int members, int replicas, int usedPercent, bool restoresReplicas) => VirtualCluster.Run(
         members,

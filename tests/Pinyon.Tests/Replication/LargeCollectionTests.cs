@@ -72,6 +72,7 @@ public sealed class LargeCollectionTests
     });
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Collection_LargerThanAnyString_GrowsOnTheReplicaAndSurvivesAFailover() => Run(waits: true, async () =>
     {
         OnTransfer(() => Task.CompletedTask);

@@ -43,6 +43,7 @@ public sealed class PatchReplicationTests
     [InlineData(1_300_000, false)]
     [InlineData(PeerPatchChain.MaxBytes - 100, false)]
     [InlineData(PeerPatchChain.MaxBytes, true)]
+    [Trait("Tier", "integration")]
     public void Change_OfMegabytes_IsSentAsAPatchIfItFitsInAMessage(int length, bool sendsValue) => Run(
         ReplicaCluster.Group,
         length: 10_000_000,

@@ -16,6 +16,7 @@ public sealed class CappedRingTests
     [InlineData(40, 4, 110)]
     [InlineData(40, 100, 101)]
     [InlineData(40, 4, CappedRing.Uncapped)]
+    [Trait("Tier", "integration")]
     public void Assignment_WithAnyMembersExcluded_MatchesSlotBySlotAssignment(int count, int maxWeight, int cap)
     {
         MembershipSnapshot members = Clusters.Weighted(count, i => 1 + (i * 7 % maxWeight));

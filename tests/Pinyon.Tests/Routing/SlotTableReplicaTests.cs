@@ -19,6 +19,7 @@ public sealed class SlotTableReplicaTests
     [InlineData(3)]
     [InlineData(17)]
     [InlineData(50)]
+    [Trait("Tier", "integration")]
     public void FallbackOf_EverySlot_IsItsOwnerInTheTableWithoutItsOwner(int count)
     {
         var table = new SlotTable(Clusters.Weighted(count, i => 1 + (i % 3)));

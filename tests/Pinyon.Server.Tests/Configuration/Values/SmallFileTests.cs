@@ -19,6 +19,7 @@ public sealed class SmallFileTests : IDisposable
     [InlineData(0)]
     [InlineData(100_000)]
     [InlineData(1 << 20)]
+    [Trait("Tier", "integration")]
     public async Task Read_File_IsItsContent(int length)
     {
         byte[] content = new byte[length];

@@ -14,6 +14,7 @@ public sealed class GossipFaultsTests
     private const long Healing = 60_000;
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Members_UnderRandomFaults_KeepTheInvariantsAndConverge()
     {
         for (int seed = 0; seed < Tier.Size(usual: Seeds / 5, full: Seeds); seed++)

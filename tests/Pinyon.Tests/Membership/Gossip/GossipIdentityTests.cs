@@ -36,6 +36,7 @@ public sealed class GossipIdentityTests
 
     [Theory]
     [MemberData(nameof(Reuses))]
+    [Trait("Tier", "integration")]
     public void Address_ThatANodeOfAnotherClusterReuses_MergesNothing(SeedStyle style, string prefix, int pause) =>
         ForEachSeed(world =>
         {
@@ -147,6 +148,7 @@ public sealed class GossipIdentityTests
     [InlineData(3, 0)]
     [InlineData(2, 300)]
     [InlineData(3, 700)]
+    [Trait("Tier", "integration")]
     public void Clusters_ThatStartTogetherWithEqualNamesAndAForeignSeed_StayApart(int size, int pause) =>
         ForEachSeed(world =>
         {
@@ -218,6 +220,7 @@ public sealed class GossipIdentityTests
 
     [Theory]
     [MemberData(nameof(Styles))]
+    [Trait("Tier", "integration")]
     public void Partition_FromTheStart_Heals(SeedStyle style) => ForEachSeed(world =>
     {
         var cluster = new TestCluster(world, style, "n", size: 4);

@@ -15,6 +15,7 @@ public sealed class GossipLimitsTests
     private readonly GossipNode _node = new(new Member("self", "10.0.0.1:1") { RunId = 1 }, 1, [], new Random(1), 0);
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Receive_MoreThanTheMaxMembers_RetainsTheFirst()
     {
         for (int i = 0; i < 110; i++)

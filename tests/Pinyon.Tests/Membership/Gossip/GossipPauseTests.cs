@@ -10,6 +10,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
     [InlineData(2)]
     [InlineData(3)]
     [InlineData(10)]
+    [Trait("Tier", "integration")]
     public void Partition_OfNinetySeconds_HealsInTwelve(int count)
     {
         List<long> times = [];
@@ -92,6 +93,7 @@ public sealed class GossipPauseTests(ITestOutputHelper output)
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public void Pauses_OfSixteenSecondsOfManyMembers_MakeNoHealthyOneDie()
     {
         var world = new GossipWorld(4);
