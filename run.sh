@@ -104,7 +104,7 @@ fi
 
 # 4. Start the nodes. The first node is the seed that the others join.
 export PINYON__MIN_MEMBERS=${PINYON__MIN_MEMBERS:-$((count / 2 + 1))}
-[[ " $*" =~ \ --?address[\ =] ]] || export PINYON__REPLICAS=${PINYON__REPLICAS:-1} # ignored with --address
+[[ " $*" =~ \ --?address[\ =] ]] || export PINYON__REPLICAS=${PINYON__REPLICAS:-$((count > 1))} # ignored with --address
 
 width=$((${#count} + 4))
 

@@ -39,7 +39,7 @@ public sealed class WaitingNodeTests : IAsyncLifetime
         string[] refused =
         [
             "SET a 1", "INCR a", "SADD a b", "DEL a b", "MSET a 1 b 2", "RENAME a b", "EXPIRE a 1", "FLUSHALL",
-            "SCAN 0", "EVAL return(redis.call('incr',KEYS[1])) 1 a",
+            "SCAN 0", "PUBLISH c m", "EVAL return(redis.call('incr',KEYS[1])) 1 a",
         ];
 
         foreach (string command in refused)

@@ -39,4 +39,8 @@ internal static class MemberText
     /// <summary>Formats memory use and its budget: <c>1.5MB/256MB</c>.</summary>
     public static string FormatMemory(long usedBytes, long budgetBytes) =>
         $"{Quantity.FormatSize(usedBytes)}/{Quantity.FormatSize(budgetBytes)}";
+
+    /// <summary>Returns a node's problems, except one that is already given as the reason for being unready.</summary>
+    public static IEnumerable<NodeProblem> GetFurtherProblems(NodeInfo? node) =>
+        node?.Problems.Where(problem => problem.Message != node.NotReadyReason) ?? [];
 }

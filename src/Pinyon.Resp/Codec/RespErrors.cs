@@ -3,6 +3,9 @@ namespace Pinyon.Resp.Codec;
 /// <summary>The error replies that several command families share. Clients match on these texts.</summary>
 internal static class RespErrors
 {
+    public const string NotJoined =
+        "TRYAGAIN This node has not joined its cluster yet. Use another node, or see this node's log.";
+
     public const string Syntax = "ERR syntax error";
     public const string NotInteger = "ERR value is not an integer or out of range";
     public const string WrongType = "WRONGTYPE Operation against a key holding the wrong kind of value";

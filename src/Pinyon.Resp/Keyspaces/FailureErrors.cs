@@ -18,8 +18,7 @@ internal static class FailureErrors
                 + "If this persists, check the connections between the nodes.",
         CacheFailure.OwnershipConflict =>
             "TRYAGAIN The nodes do not agree on who owns the key. If this persists, compare their member lists.",
-        CacheFailure.NotJoined =>
-            "TRYAGAIN This node has not joined its cluster yet. Use another node, or see this node's log.",
+        CacheFailure.NotJoined => RespErrors.NotJoined,
         CacheFailure.Busy or CacheFailure.DeadlineExceeded => $"TRYAGAIN {exception.Message}",
         CacheFailure.TimedOut => $"ERR The command timed out. {exception.Message}",
         CacheFailure.OutcomeUnknown => $"ERR Read the key before you repeat the command. {exception.Message}",

@@ -15,6 +15,7 @@ internal sealed class PublishCommand(string name, SubscriptionKind kind, string 
     /// <summary>Returns the error reply if the message may not be published.</summary>
     public static string? FindError(RespSession session, CommandArguments arguments)
     {
+        if (session.Server.Node.JoinObstacle is not null) return RespErrors.NotJoined;
         if (arguments[1].Length > PubSubService.MaxChannelLength)
         {
             return $"ERR a channel's name must not be longer than {PubSubService.MaxChannelLength} bytes";

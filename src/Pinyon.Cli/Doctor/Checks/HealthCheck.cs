@@ -25,7 +25,7 @@ internal static class HealthCheck
 
         string[] explainedCodes = [.. FindExplainedCodes(cluster)];
         var problems = cluster.GetReports()
-            .SelectMany(node => node.Problems, (node, problem) => (node.Name, Problem: problem))
+            .SelectMany(MemberText.GetFurtherProblems, (node, problem) => (node.Name, Problem: problem))
             .Where(each => !explainedCodes.Contains(each.Problem.Code))
             .GroupBy(each => each.Problem, each => each.Name);
         foreach (IGrouping<NodeProblem, string> members in problems)
