@@ -24,6 +24,10 @@ internal sealed class OriginHealth(MonotonicTime time)
     /// <summary>How long a failure counts if no other load follows it.</summary>
     public static readonly TimeSpan FailureLifetime = TimeSpan.FromMinutes(1);
 
+    /// <summary>How long a caller with a stale value waits for a load while <see cref="MayHang"/> is true.</summary>
+    public static readonly TimeSpan BriefWait = TimeSpan.FromMilliseconds(250);
+
+    private static readonly TimeSpan HangLifetime = TimeSpan.FromSeconds(15);
     private static readonly TimeSpan MinRetryDelay = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromSeconds(10);
 
@@ -33,6 +37,16 @@ internal sealed class OriginHealth(MonotonicTime time)
     // The failures of all keys since the last successful load, or null if there are none.
     private Backoff? _origin;
     private bool _isDown;
+    private TimeSpan _mayHangUntil;
+
+    /// <summary>Whether a further key has just begun to hang, even if the loads of other keys succeed.</summary>
+    public bool MayHang
+    {
+        get
+        {
+            lock (_lock) return time.PreciseNow < _mayHangUntil;
+        }
+    }
 
     public bool HasLastLoadFailed
     {
@@ -66,6 +80,7 @@ internal sealed class OriginHealth(MonotonicTime time)
             TimeSpan now = time.PreciseNow;
             bool isKnown = _keys.TryGetValue(key, out Backoff previous);
             if (!isKnown && (isSlow || _origin is not null)) _isDown = true;
+            if (!isKnown && isSlow) _mayHangUntil = now + HangLifetime;
             if (isKnown || _keys.Count < MaxFailingKeys) _keys[key] = new Backoff(isKnown ? previous.Since : now, now);
             _origin = new Backoff(_origin?.Since ?? now, now);
         }

@@ -347,6 +347,14 @@ internal sealed class ReadThroughLoader(
         Flight flight = waiter.Flight!;
         try
         {
+            bool waitsBriefly = origin.MayHang && deadline - clock.PreciseNow > OriginHealth.BriefWait;
+            if (waitsBriefly
+                && !await flight.Completion.CompletesWithinAsync(OriginHealth.BriefWait, time, cancellationToken))
+            {
+                waiter.Outcome = entries.LookupStale(flight.Key);
+                if (waiter.Outcome is not null) return;
+            }
+
             var timeout = TimeSpan.FromTicks(Math.Max(0, (deadline - clock.PreciseNow).Ticks));
             LoadOutcome? outcome = await flight.Completion.WaitAsync(timeout, time, cancellationToken);
             if (waiter.MayUseOutcome) waiter.Outcome = outcome;

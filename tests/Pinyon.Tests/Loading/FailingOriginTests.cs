@@ -59,6 +59,17 @@ public sealed class FailingOriginTests
     });
 
     [Fact]
+    public void PartlyHangingOrigin_AfterTheFirstTimeout_DelaysStaleKeysOnlyBriefly() => Run(async origin =>
+    {
+        origin.Latency = key => key == Keys[2] ? 200 : Hangs;
+        await origin.GetAsync(Keys[0]);
+        await origin.GetAsync(Keys[2]);
+        await origin.PassAsync(300);
+
+        (await origin.GetAsync(Keys[1])).ShouldBe(new Reply("nut", 250));
+    });
+
+    [Fact]
     public void BatchReads_AfterAFailure_StartTheReload() => Run(async origin =>
     {
         origin.Respond = (_, _) => LoadResult.Failed("down");
