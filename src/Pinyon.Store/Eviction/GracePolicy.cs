@@ -1,5 +1,4 @@
 using System.Numerics;
-using Pinyon.Store.Expiration;
 
 namespace Pinyon.Store.Eviction;
 
@@ -82,7 +81,7 @@ internal sealed class GracePolicy(PolicyEntryAccessor entries, LinkedQueue queue
         // 3. Leave the bulk of the workload to the window, unless it may consist of sessions. Those usually expire,
         //    and are rarely added again after an eviction.
         bool isRefilled = returningCharge > newCharge / MinorityDivisor;
-        if (entries.GetExpirationTime(entry) != Expiry.Never) return IsWindowSmall || !isRefilled;
+        if (entries.GetExpirationTime(entry) != long.MaxValue) return IsWindowSmall || !isRefilled;
         return IsWindowSmall && !isRefilled && newCharge <= capacity / SlowDivisor;
     }
 

@@ -1,6 +1,3 @@
-using System.Text;
-using Pinyon.Routing;
-
 namespace Pinyon.Messages;
 
 /// <summary>
@@ -9,13 +6,11 @@ namespace Pinyon.Messages;
 /// </summary>
 /// <param name="Id">The <see cref="UpcomingRemoval.Id"/> of the removal.</param>
 /// <param name="ValidUntil">The reading of the hybrid logical clock until which an owner may rely on the list.</param>
-/// <param name="Members">The results of <see cref="HashName"/> for the members' names.</param>
+/// <param name="Members">The hashes of the members' names.</param>
 internal sealed record RemovalAnnouncement(ulong Id, ulong ValidUntil, ulong[] Members)
 {
     /// <summary>The time from the first request of an announcement to <see cref="ValidUntil"/>.</summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(10);
 
-    public static ulong HashName(string member) => MemberHash.Of(Encoding.UTF8.GetBytes(member));
-
-    public bool Includes(string member) => Members.AsSpan().Contains(HashName(member));
+    public bool Includes(ulong nameHash) => Members.AsSpan().Contains(nameHash);
 }

@@ -28,6 +28,6 @@ internal readonly record struct SlotCapacity(int ReplicaCount, int MaxSlots)
     {
         double roundedUsage = Math.Ceiling(usage * UsageSteps) / UsageSteps;
         int maxSlots = (int)(completeSlots * MaxUsage / roundedUsage);
-        return completeSlots > 0 && maxSlots < KeySlot.Count ? new(replicaCount, maxSlots) : default;
+        return completeSlots > 0 && maxSlots < SlotSet.All.Count ? new(replicaCount, maxSlots) : default;
     }
 }

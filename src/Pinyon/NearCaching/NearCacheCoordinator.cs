@@ -3,6 +3,7 @@ using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
+using Pinyon.Routing;
 using Pinyon.Store;
 
 namespace Pinyon.NearCaching;
@@ -193,7 +194,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     {
         if (items is [{ Detail: InvalidationRound { Announcement: { } announcement } }]
             && _node.Clock.Now <= announcement.ValidUntil
-            && announcement.Includes(_views.Current.Self.Name))
+            && announcement.Includes(MemberHash.OfName(_views.Current.Self.Name)))
         {
             return Invalidator.BeginWriteAllAsync(_views.ReadLeases.GetHoldersExcept(announcement));
         }

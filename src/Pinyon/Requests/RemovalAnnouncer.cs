@@ -29,7 +29,7 @@ internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher view
 
         ClusterView view = views.Current;
         ulong now = node.Clock.Next();
-        ulong id = now ^ RemovalAnnouncement.HashName(view.Self.Name);
+        ulong id = now ^ MemberHash.OfName(view.Self.Name);
         var item = new PeerItem(name) { Detail = new UpcomingRemoval(id, operation is PeerOperation.RemovePrefix) };
         var header = new PeerHeader(view.RingChecksum, now, IsRedirected: false, NotAfter: 0);
         var request = new PeerRequest(PeerOperation.AnnounceRemoval, localGroup.Name, header, [item]);
@@ -37,7 +37,7 @@ internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher view
         // Begin with this node, so that a removal that has to wait here costs no requests.
         string?[] confirmed =
             [await AnnounceToAsync(link: null), .. await Task.WhenAll(view.Links.Select(AnnounceToAsync))];
-        ulong[] members = [.. confirmed.OfType<string>().Select(RemovalAnnouncement.HashName)];
+        ulong[] members = [.. confirmed.OfType<string>().Select(MemberHash.OfName)];
         return new RemovalAnnouncement(id, HybridClock.Add(now, RemovalAnnouncement.Lifetime), members);
 
         // Returns the member's name if it has confirmed.

@@ -46,6 +46,8 @@ internal static class MemberHash
         return hash ^ (hash >> 31);
     }
 
+    public static ulong OfName(string member) => Of(Encoding.UTF8.GetBytes(member));
+
     public static uint PointOf(string member, int point)
     {
         Span<byte> buffer = stackalloc byte[Encoding.UTF8.GetMaxByteCount(member.Length) + sizeof(int)];

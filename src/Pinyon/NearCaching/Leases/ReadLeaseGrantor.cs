@@ -1,4 +1,5 @@
 using Pinyon.Messages;
+using Pinyon.Routing;
 using Pinyon.Timing;
 
 namespace Pinyon.NearCaching.Leases;
@@ -58,7 +59,9 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
         {
             // The holder behind a closed link may be an earlier process with the name of a member that has confirmed.
             bool isUnaware =
-                lease.Link is { IsClosed: true } ? lease.IsActive(time.Now) : !announcement.Includes(lease.HolderName);
+                lease.Link is { IsClosed: true }
+                    ? lease.IsActive(time.Now)
+                    : !announcement.Includes(MemberHash.OfName(lease.HolderName));
             if (isUnaware) mask |= lease.HolderBit;
         }
 
