@@ -34,12 +34,14 @@ public sealed class FullCacheSessionTests(ITestOutputHelper output)
         using var cache = new RedisCache(new RedisCacheOptions { ConfigurationOptions = options });
         IDatabase database = connection.GetDatabase();
         for (int pass = 0; pass < 5; pass++) await RequestPagesAsync(database);
-        await Task.Delay(TimeSpan.FromSeconds(3), Cancellation); // The first pass was a flood of new keys.
+
+        // The first pass was a flood of new keys.
+        await Task.Delay(TimeSpan.FromSeconds(3), TimeProvider.System, TestContext.Current.CancellationToken);
 
         Task<string> php = Tool.RunAsync(
             "php", Path.Combine(ClientScriptTests.Scripts, "sessions.php"),
             $"{cluster.GetPort(0)}", $"{RedisCluster.ReplicatedDatabase}", $"{Count}");
-        Task writers = Task.WhenAll(php, WriteEntriesAsync(database, cache));
+        var writers = Task.WhenAll(php, WriteEntriesAsync(database, cache));
         List<double> missRatios = [];
         while (!writers.IsCompleted) missRatios.Add(await RequestPagesAsync(database));
         await writers;
@@ -67,10 +69,10 @@ public sealed class FullCacheSessionTests(ITestOutputHelper output)
                 database.StringSetAsync($"plain:{i}", Value),
                 database.LockTakeAsync($"lock:{i}", "owner", TimeSpan.FromMinutes(2)),
                 database.StringIncrementAsync($"counter:{i}"),
-                Task.Delay(25, Cancellation));
+                Task.Delay(TimeSpan.FromMilliseconds(25), TimeProvider.System, Cancellation));
         }
 
-        await Task.Delay(TimeSpan.FromSeconds(3), Cancellation);
+        await Task.Delay(TimeSpan.FromSeconds(3), TimeProvider.System, Cancellation);
     }
 
     private static async Task StartSessionAsync(RedisCache cache, string key)

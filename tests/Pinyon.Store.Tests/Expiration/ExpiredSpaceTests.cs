@@ -1,4 +1,3 @@
-using Pinyon.Store.Eviction;
 using Pinyon.Store.Tests.Kit;
 
 namespace Pinyon.Store.Tests.Expiration;
