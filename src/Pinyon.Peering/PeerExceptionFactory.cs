@@ -8,11 +8,6 @@ namespace Pinyon.Peering;
 /// </summary>
 internal static class PeerExceptionFactory
 {
-    /// <summary>The likely cause and the fix for a large transfer that the member stopped answering.</summary>
-    public const string StalledTransferReason =
-        "a large transfer stalled, probably because the member's thread pool is starved or its process is paused; "
-        + "look for code on that member that blocks threads, such as waiting for a task, and make it asynchronous";
-
     /// <summary>Creates the exception for a failed request to a member.</summary>
     /// <param name="failure">The category of the failure.</param>
     /// <param name="member">The member that the request was addressed to.</param>
@@ -45,9 +40,6 @@ internal static class PeerExceptionFactory
             IsReplyFailure = isReplyFailure,
         };
     }
-
-    public static PeerException WrongResultCount(Member member, int results, int items) =>
-        Create(PeerFailure.InvalidMessage, member, $"it sent {results} results for {items} items");
 
     /// <summary>Describes a connection error as a lowercase phrase that can be appended to an error message.</summary>
     public static string Describe(Exception exception)

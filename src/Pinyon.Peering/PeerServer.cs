@@ -9,7 +9,6 @@ using Pinyon.Diagnostics;
 using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
-using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Identity;
 using Pinyon.Peering.Port;
@@ -75,16 +74,16 @@ internal sealed class PeerServer : IAsyncDisposable
         GossipMembership? gossip = null)
     {
         ArgumentNullException.ThrowIfNull(endpoint);
-        DeferredReplies = new DeferredReplyStore(options.TimeProvider);
         // Wrap the logger so that it never throws. An exception from the logger would terminate the thread that accepts
         // connections.
         var logger = new NonThrowingLogger(loggers.CreateLogger<PeerListener>());
-        _context = new PeerPortContext(handler, DeferredReplies, logger, options.TimeProvider)
+        _context = new PeerPortContext(handler, logger, options.TimeProvider)
         {
             Memory = new ConnectionMemoryLimiter(options.MemoryPlan.PeerBufferBytes),
             MaxWaitingRequestBytes = options.MemoryPlan.WaitingRequestBytes,
             Gossip = gossip is null ? null : message => gossip.Receive(message.Span),
             Verifier = options.Verifier,
+            Limits = options.CreateLimits(budgets),
         };
         _options = options;
         _memberAddresses = new MemberAddressCache(() => Members(), options.TimeProvider, _context.Tasks);
@@ -92,9 +91,7 @@ internal sealed class PeerServer : IAsyncDisposable
             options.MaxConnections,
             connection => IsMember(connection.Context.RemoteEndPoint),
             static connection => connection.HasHello);
-        _application = new PeerApplication(
-            new BulkService(handler, DeferredReplies, budgets, options, loggers.CreateLogger<BulkService>()),
-            loggers);
+        _application = new PeerApplication(loggers);
         _kestrel =
             new KestrelServer(Options.Create(CreateKestrelOptions(endpoint)), new ListenerFactory(this), loggers);
         EndPoint = endpoint;
@@ -118,14 +115,8 @@ internal sealed class PeerServer : IAsyncDisposable
         Closed = _context.Closed.Value,
         Rejected = _context.Rejected.Value,
         ForeignContacts = _options.Verifier.ForeignNodes.Count,
-        DeferredReplies = DeferredReplies.Count,
         BufferedBytes = _context.Memory.Bytes,
     };
-
-    /// <summary>
-    /// The replies that were too large for a peer connection and are waiting to be fetched over a bulk connection.
-    /// </summary>
-    internal DeferredReplyStore DeferredReplies { get; }
 
     /// <summary>
     /// A function that returns the cluster's current members. Without TLS, the server recognizes members by their
@@ -176,7 +167,6 @@ internal sealed class PeerServer : IAsyncDisposable
         await StopAsync(new CancellationToken(canceled: true));
         _kestrel.Dispose();
         await _application.DisposeAsync();
-        DeferredReplies.Dispose();
     }
 
     private static IPeerHandler GetHandler(PinyonNode node)
@@ -196,9 +186,6 @@ internal sealed class PeerServer : IAsyncDisposable
             ApplicationServices = _application.Services,
         };
         options.Limits.Http2.MaxStreamsPerConnection = BulkCallLimiter.MaxCallsPerConnection;
-        options.Limits.Http2.InitialConnectionWindowSize = BulkClient.ConnectionWindow;
-        options.Limits.Http2.InitialStreamWindowSize =
-            Math.Min(BulkClient.StreamWindow, _options.MemoryPlan.BulkWindowBytes);
         options.Listen(endpoint, listen =>
         {
             listen.Protocols = HttpProtocols.Http2;

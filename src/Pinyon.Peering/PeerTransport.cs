@@ -7,7 +7,6 @@ using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
-using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Sockets;
 using Pinyon.Peering.Gossip;
@@ -54,7 +53,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
         _connectionOptions = new PeerConnectionOptions
         {
             ConnectTimeout = options.ConnectTimeout,
-            MaxMessageBytes = options.MaxMessageBytes,
+            Limits = options.CreateLimits(Budgets),
             KeepAliveTimeout = KeepAlive,
             Identity = options.Identity,
             Verifier = options.Verifier,
@@ -124,7 +123,6 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
             member,
             _connectionOptions,
             startConnection,
-            new BulkClient(member, _options, Budgets),
             observer,
             RemovePeer);
         _peers[peer] = true;

@@ -1,4 +1,6 @@
+using Pinyon.Messages.Budget;
 using Pinyon.Peering.Connections;
+using Pinyon.Peering.Transfers;
 
 namespace Pinyon.Peering;
 
@@ -21,17 +23,11 @@ internal sealed record PeeringOptions
     public int MaxMessageBytes { get; init; } = 520 << 20;
 
     /// <summary>
-    /// The maximum size of a message that is held in memory instead of being streamed, in bytes. It fits the largest
-    /// string (64 MB) and its metadata.
-    /// </summary>
-    public int MaxBufferedMessageBytes => Math.Min(MaxMessageBytes, 72 << 20);
-
-    /// <summary>
     /// The message budget: the maximum total size, in bytes, of the messages larger than 64 KB that this process holds
     /// in memory. The default is 128 MB.
     /// </summary>
     /// <remarks>
-    /// Sent requests, received requests, sent replies and received replies each get a quarter of the budget. A message
+    /// Ordinary requests, urgent requests, sent replies and received replies each get a quarter. A message
     /// waits until its quarter has enough free bytes; if the request's deadline passes first, the request fails as
     /// busy. A message that is larger than a whole quarter waits until that quarter is unused. A higher value allows
     /// more concurrent large transfers, but uses more memory in addition to the memory for cache entries. A message
@@ -41,7 +37,7 @@ internal sealed record PeeringOptions
 
     /// <summary>
     /// The division of the process's memory limit. The peer port takes three limits from it: the buffers of all peer
-    /// connections, the size of one connection's waiting requests, and the flow-control window of a bulk call.
+    /// connections, the size of one connection's waiting requests, and the flow-control window of a connection.
     /// </summary>
     public MemoryPlan MemoryPlan { get; init; } = MemoryPlan.Largest;
 
@@ -78,8 +74,7 @@ internal sealed record PeeringOptions
     /// <summary>The clock for request deadlines and timeouts. Defaults to the system clock.</summary>
     public TimeProvider TimeProvider { get; init; } = TimeProvider.System;
 
-    /// <summary>
-    /// The clock that gRPC uses for absolute deadlines. This is the system clock except in simulation tests.
-    /// </summary>
-    internal TimeProvider GrpcTime { get; init; } = TimeProvider.System;
+    /// <summary>Returns the limits on the large messages of a node that has <paramref name="budgets"/>.</summary>
+    public TransferLimits CreateLimits(MessageBudgets budgets) =>
+        new(budgets, MaxMessageBytes, MemoryPlan.PeerWindowBytes);
 }

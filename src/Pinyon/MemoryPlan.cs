@@ -139,8 +139,8 @@ internal sealed record MemoryPlan
     /// <summary>The message budget, for large messages between members.</summary>
     public long MessageBytes => Math.Min(WorkingBytes / 8, 128 * Megabyte);
 
-    /// <summary>The bytes of one large message that a member may send before this node has read them.</summary>
-    public int BulkWindowBytes => (int)Math.Min(WorkingBytes / 128, Megabyte);
+    /// <summary>The bytes of large messages that a member may send before this node has reserved memory.</summary>
+    public int PeerWindowBytes => (int)Math.Clamp(WorkingBytes / 128, 256 * Kilobyte, 2 * Megabyte);
 
     /// <summary>The memory for partial frames and unread replies on all incoming peer connections.</summary>
     public long PeerBufferBytes => Math.Clamp(WorkingBytes / 8, 8 * Megabyte, MaxPeerBufferBytes);

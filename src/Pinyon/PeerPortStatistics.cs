@@ -36,12 +36,6 @@ internal readonly record struct PeerPortStatistics
     public long ForeignContacts { get; init; }
 
     /// <summary>
-    /// The number of replies that were too large for a peer connection and are waiting to be fetched over a bulk
-    /// connection.
-    /// </summary>
-    public long DeferredReplies { get; init; }
-
-    /// <summary>
     /// The bytes buffered for partly received frames and unread replies on all peer connections. Connections that
     /// buffer less than 64 KB are not counted.
     /// </summary>

@@ -25,6 +25,9 @@ internal abstract class ValueStream(long length) : Stream
         set => throw new NotSupportedException("A value stream does not support seeking.");
     }
 
+    /// <summary>The time from the start of a received value until this node last allowed more of it.</summary>
+    public TimeSpan FlowControlDelay { get; protected set; }
+
     /// <summary>
     /// Converts <paramref name="start"/> to an offset in a value of <paramref name="valueLength"/> bytes. A position
     /// outside the value becomes the value's start or end.

@@ -53,23 +53,6 @@ internal ref struct MessageReader
         _position = start;
     }
 
-    /// <summary>
-    /// Returns the number of bytes that precede a message's payload: the header, the metadata and their length
-    /// prefixes.
-    /// </summary>
-    /// <param name="start">The first bytes of the message.</param>
-    /// <returns>
-    /// The length, or zero if <paramref name="start"/> is too short to determine it or the length is invalid.
-    /// </returns>
-    public static int GetPayloadOffset(ReadOnlySpan<byte> start)
-    {
-        if (start.Length < sizeof(ushort)) return 0;
-        int header = sizeof(ushort) + BinaryPrimitives.ReadUInt16LittleEndian(start);
-        if (start.Length < header + sizeof(uint)) return 0;
-        long length = header + sizeof(uint) + (long)BinaryPrimitives.ReadUInt32LittleEndian(start[header..]);
-        return length > int.MaxValue ? 0 : (int)length;
-    }
-
     /// <summary>Whether the reader has encountered a truncated field or an invalid string.</summary>
     public bool IsMalformed { get; private set; }
 

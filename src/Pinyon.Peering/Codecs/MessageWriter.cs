@@ -1,6 +1,5 @@
 using System.Buffers;
 using System.Buffers.Binary;
-using System.Runtime.InteropServices;
 using System.Text;
 using Pinyon.Routing;
 
@@ -38,22 +37,6 @@ internal ref struct MessageWriter
     /// <summary>Returns the encoded size of a string in bytes, including its length prefix.</summary>
     public static int SizeOf(string text) =>
         sizeof(ushort) + (text.Length == 0 ? 0 : Encoding.UTF8.GetByteCount(text));
-
-    /// <summary>
-    /// Returns a list's elements as a span, so that large structs can be read by reference instead of being copied on
-    /// each access.
-    /// </summary>
-    /// <param name="list">The list, which is usually an array or has a single element.</param>
-    /// <param name="single">Storage for the element of a single-element list.</param>
-    public static ReadOnlySpan<T> AsSpan<T>(IReadOnlyList<T> list, ref T single)
-    {
-        if (list is T[] array) return array;
-        if (list is List<T> concreteList) return CollectionsMarshal.AsSpan(concreteList);
-        if (list.Count != 1) return list.ToArray();
-
-        single = list[0];
-        return new ReadOnlySpan<T>(ref single);
-    }
 
     public void Write(bool value) => Write(value ? (byte)1 : (byte)0);
 

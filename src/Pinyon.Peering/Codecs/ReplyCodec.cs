@@ -17,20 +17,20 @@ internal static class ReplyCodec
     private const int LeaseDurationOffset = LeaseIdOffset + sizeof(ulong);
     private const int HeaderLength = LeaseDurationOffset + sizeof(uint);
 
-    /// <summary>
-    /// Encodes a reply into <paramref name="writer"/>. The bytes of a <see cref="PeerResult.Stream"/> are omitted; the
-    /// caller sends them afterwards.
-    /// </summary>
-    public static void Write(PeerReply reply, IBufferWriter<byte> writer)
+    /// <summary>Encodes a reply that has no streamed value into <paramref name="writer"/>.</summary>
+    public static void Write(PeerReply reply, IBufferWriter<byte> writer) =>
+        Write(reply, writer, includesValues: true);
+
+    /// <summary>Encodes a reply, or only its header and metadata if the caller sends the values.</summary>
+    public static void Write(PeerReply reply, IBufferWriter<byte> writer, bool includesValues)
     {
-        PeerResult single = default;
-        ReadOnlySpan<PeerResult> results = MessageWriter.AsSpan(reply.Results, ref single);
+        ReadOnlySpan<PeerResult> results = reply.Results;
         long metadataLength = sizeof(uint);
         long payloadLength = 0;
         foreach (ref readonly PeerResult result in results)
         {
             metadataLength += ResultCodec.SizeOf(result);
-            payloadLength += result.Value.Length;
+            if (includesValues) payloadLength += result.Value.Length;
         }
 
         var message = new MessageWriter(writer, HeaderLength, metadataLength, payloadLength);

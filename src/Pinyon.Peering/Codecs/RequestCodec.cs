@@ -44,23 +44,23 @@ internal static class RequestCodec
         All = Redirected | RequestsLease | UsesNearCache,
     }
 
-    /// <summary>
-    /// Encodes a request into <paramref name="writer"/>. The bytes of a <see cref="PeerItem.Stream"/> are omitted; the
-    /// caller sends them afterwards.
-    /// </summary>
-    public static void Write(PeerRequest request, IBufferWriter<byte> writer)
+    /// <summary>Encodes a request that has no streamed value into <paramref name="writer"/>.</summary>
+    public static void Write(PeerRequest request, IBufferWriter<byte> writer) =>
+        Write(request, writer, includesValues: true);
+
+    /// <summary>Encodes a request, or only its header and metadata if the caller sends the values.</summary>
+    public static void Write(PeerRequest request, IBufferWriter<byte> writer, bool includesValues)
     {
         PeerHeader header = request.Header;
         string trace = header.TraceParent ?? "";
-        PeerItem single = default;
-        ReadOnlySpan<PeerItem> items = MessageWriter.AsSpan(request.Items, ref single);
+        ReadOnlySpan<PeerItem> items = request.Items;
         long metadataLength = MessageWriter.SizeOf(request.Group) + MessageWriter.SizeOf(header.Sender)
             + MessageWriter.SizeOf(trace) + sizeof(uint);
         long payloadLength = 0;
         foreach (ref readonly PeerItem item in items)
         {
             metadataLength += ItemCodec.SizeOf(item);
-            payloadLength += item.Value.Length;
+            if (includesValues) payloadLength += item.Value.Length;
         }
 
         var message = new MessageWriter(writer, HeaderLength, metadataLength, payloadLength);
@@ -85,15 +85,16 @@ internal static class RequestCodec
         message.Commit();
     }
 
-    /// <summary>
-    /// Returns whether an encoded request is urgent, given only its first bytes. Urgent requests, such as invalidation
-    /// and replication, do not wait for memory behind ordinary requests.
-    /// </summary>
-    public static bool IsUrgent(ReadOnlySpan<byte> start)
+    /// <summary>Decodes the operation and the fixed header fields from the first bytes of a request.</summary>
+    /// <returns>False if the bytes are too few, or the operation is unknown.</returns>
+    public static bool TryReadHeader(ReadOnlySpan<byte> start, out PeerOperation operation, out PeerHeader header)
     {
-        if (start.Length <= sizeof(ushort)) return false;
-        var operation = (PeerOperation)start[sizeof(ushort)];
-        return Enum.IsDefined(operation) && operation.IsUrgent();
+        operation = default;
+        header = default;
+        if (start.Length < sizeof(ushort) + HeaderLength) return false;
+        operation = (PeerOperation)start[sizeof(ushort)];
+        header = ReadHeader(start[sizeof(ushort)..]);
+        return Enum.IsDefined(operation);
     }
 
     /// <summary>

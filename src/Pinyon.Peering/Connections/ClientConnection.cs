@@ -1,15 +1,12 @@
 using System.Buffers;
-using System.Buffers.Binary;
-using System.Text;
-using Pinyon.Blocking;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 
 namespace Pinyon.Peering.Connections;
 
 /// <summary>
-/// The client side of the protocol on one peer connection: performs the handshake, sends requests and matches replies
-/// to them.
+/// The opening side of a peer connection: performs the handshake, detects an unresponsive member, and passes the frames
+/// to the <see cref="Multiplexer"/>.
 /// </summary>
 /// <remarks>
 /// This class writes to a stream but never reads from it. A driver receives bytes into <see cref="ReceiveBuffer"/> and
@@ -19,72 +16,40 @@ namespace Pinyon.Peering.Connections;
 /// </remarks>
 internal sealed class ClientConnection
 {
-    // Requests from many callers are multiplexed on the connection. A request is sent immediately, or with the next
-    // write if a write is in progress. Replies carry the request ID and may arrive in any order, so a slow or cancelled
-    // request does not affect the others:
-    //
-    //   k1 ──► [k1] ───────────────────►        callers      any thread
-    //   k2 k3 k4  queue during the write        writing      the thread that found the writer idle
-    //         [k2 k3 k4] ──────────────►
-    //         ◄──────── [k1] [k3 k2 k4]         reading      one thread, which completes the requests
-    //
     // Requests are queued until the member's hello arrives. If the connection fails before that, no request has been
     // sent.
-
-    /// <summary>
-    /// The maximum number of bytes that may be queued for sending. Beyond this limit, new requests fail as busy.
-    /// </summary>
-    private const int MaxQueuedBytes = 16 << 20;
 
     private readonly Member _member;
     private readonly PeerConnectionOptions _options;
     private readonly IPeerObserver? _observer;
     private readonly IGroupExchange? _groups;
-    private readonly DeferredReplyFetcher _fetchDeferredReply;
-    private readonly PendingRequests _pendingRequests;
+    private readonly RequestClient _client;
     private readonly FrameReader _reader = new();
     private readonly KeepAliveMonitor _keepAlive;
     private Stream? _stream;
     private HelloMessage? _localHello;
     private PeerException? _closeException;
     private volatile GroupAnnouncement? _sentAnnouncement;
-    private TaskCompletionSource<PeerException?>? _poolCheck;
     private volatile int _version;
 
     /// <summary>Creates the protocol state for a connection that is not open yet.</summary>
     /// <param name="member">The member to send requests to.</param>
     /// <param name="options">The connection's limits, timeouts and clock.</param>
     /// <param name="observer">Notified when the connection opens and when requests complete.</param>
-    /// <param name="fetchDeferredReply">Fetches replies that are too large for the peer connection.</param>
-    public ClientConnection(
-        Member member, PeerConnectionOptions options, IPeerObserver? observer, DeferredReplyFetcher fetchDeferredReply)
+    public ClientConnection(Member member, PeerConnectionOptions options, IPeerObserver? observer)
     {
         _member = member;
         _options = options;
         _observer = observer;
         _groups = observer?.Groups;
-        _fetchDeferredReply = fetchDeferredReply;
         Writer = new FrameWriter(Close, options.Time)
         {
             TryQueueFlush = options.CoalescesRequests ? FrameWriter.TryQueueBehindPendingWork : null,
         };
-        _pendingRequests = new PendingRequests(CreateTimeoutException, observer, options.Time)
-        {
-            OnLoadCancelled = requestId => Writer.Add(requestId, FrameType.Cancel),
-        };
+        Multiplexer = new Multiplexer(Writer, options.Limits.WindowBytes, options.Time);
+        Multiplexer.Client = _client = new RequestClient(Multiplexer, member, options, observer, hasAccepted: false);
         _keepAlive = new KeepAliveMonitor(this, options);
     }
-
-    /// <summary>Fetches a reply that the member deferred because it was too large for the peer connection.</summary>
-    /// <param name="replyId">The ID under which the member stores the reply.</param>
-    /// <param name="request">The request that the reply belongs to.</param>
-    /// <param name="timeout">The time left until the request's deadline.</param>
-    /// <param name="cancellationToken">The caller's cancellation token.</param>
-    /// <exception cref="PeerException">
-    /// The reply could not be fetched. The member may have executed the request.
-    /// </exception>
-    public delegate ValueTask<PeerReply> DeferredReplyFetcher(
-        ulong replyId, PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken);
 
     public bool IsClosed => Volatile.Read(ref _closeException) is not null;
 
@@ -94,8 +59,10 @@ internal sealed class ClientConnection
     /// <inheritdoc cref="IPeer.TimeUntilUnresponsive"/>
     public TimeSpan? TimeUntilUnresponsive => _keepAlive.TimeUntilUnresponsive;
 
-    /// <summary>Whether any request or thread pool check is waiting for a response.</summary>
-    public bool HasPendingRequests => !_pendingRequests.IsEmpty || Volatile.Read(ref _poolCheck) is not null;
+    /// <summary>Whether any request is waiting for its reply, or for the rest of a large reply.</summary>
+    public bool HasPendingRequests => _client.HasPendingRequests || Multiplexer.IsReceiving;
+
+    public Multiplexer Multiplexer { get; }
 
     public FrameWriter Writer { get; }
 
@@ -105,64 +72,14 @@ internal sealed class ClientConnection
     /// </summary>
     public Memory<byte> ReceiveBuffer => _reader.ReceiveBuffer;
 
-    /// <summary>Sends a request on this connection and waits up to <paramref name="timeout"/> for the reply.</summary>
-    /// <exception cref="PeerException">
-    /// No valid reply arrived, or too many requests are queued for this member.
-    /// </exception>
-    /// <exception cref="OperationCanceledException">The caller cancelled the request.</exception>
+    /// <inheritdoc cref="IPeer.SendAsync"/>
     public ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        if (cancellationToken.IsCancellationRequested)
-        {
-            return ValueTask.FromCanceled<PeerReply>(cancellationToken);
-        }
-
-        if (timeout <= TimeSpan.Zero) return FailImmediately(CreateTimeoutException());
-        if (Writer.QueuedBytes > MaxQueuedBytes
-            || !_pendingRequests.TryAdd(request, timeout, out PendingRequest? pending))
-        {
-            return FailImmediately(_closeException ?? CreateException(
-                PeerFailure.Busy,
-                $"{PendingRequests.MaxCount} requests, or {MaxQueuedBytes >> 20} MB, are already queued"));
-        }
-
-        _keepAlive.OnRequestAdded();
-        pending.CallerToken = cancellationToken;
-        bool isBlocking = pending.IsBlocking = SynchronizationContext.Current is BlockingCall;
-        ValueTask<PeerReply> replyTask = pending.ReplyTask;
         AnnounceGroups();
         if (request.NeedsWatermarks) Writer.Add(_observer?.Watermarks ?? []);
-        if (!Writer.TryAdd(pending.Id, FrameType.Request, request, RequestCodec.Write))
-        {
-            string reason = $"the request is longer than the frame limit of {FrameHeader.MaxMessageLength} bytes";
-            _pendingRequests.TryFail(pending, CreateException(PeerFailure.TooLarge, reason));
-            return replyTask;
-        }
-
-        // If the caller is synchronous, send the queued frames now. The writer may have delayed them to batch them with
-        // this thread's later frames, but this thread is about to block until the reply arrives. Also send pings and
-        // lease renewals now, because a delay could make a healthy member appear to be down.
-        if (isBlocking || request.Operation is PeerOperation.RenewReadLease) Writer.Flush();
-        pending.RegisterCancellation();
-        return replyTask;
-    }
-
-    /// <summary>
-    /// Asks the member whether its thread pool runs. Concurrent calls share one response. Call this method again while
-    /// the response is missing, because the member notices that its pool is blocked only when it is asked.
-    /// </summary>
-    /// <returns>
-    /// Null if the pool runs; otherwise the reason why a large message must not be sent. Continuations run on the
-    /// connection's reading thread.
-    /// </returns>
-    public Task<PeerException?> CheckThreadPoolAsync()
-    {
-        var created = new TaskCompletionSource<PeerException?>();
-        var check = Interlocked.CompareExchange(ref _poolCheck, created, null) ?? created;
+        ValueTask<PeerReply> reply = _client.SendAsync(request, timeout, cancellationToken);
         _keepAlive.OnRequestAdded();
-        if (Volatile.Read(ref _closeException) is { } closed) CompletePoolCheck(closed);
-        else Writer.Add(0, FrameType.PoolCheck);
-        return check.Task;
+        return reply;
     }
 
     /// <summary>
@@ -171,7 +88,7 @@ internal sealed class ClientConnection
     /// </summary>
     public void SendGossip(ReadOnlyMemory<byte> message)
     {
-        if (Writer.QueuedBytes > MaxQueuedBytes) return;
+        if (Writer.QueuedBytes > RequestClient.MaxQueuedBytes) return;
         Writer.TryAdd(0, FrameType.Gossip, message, static (bytes, writer) => writer.Write(bytes.Span));
     }
 
@@ -192,10 +109,8 @@ internal sealed class ClientConnection
     /// Processes the bytes that have just been read from the socket into <see cref="ReceiveBuffer"/>.
     /// </summary>
     /// <param name="count">The number of bytes. Zero means that the member has closed the connection.</param>
-    /// <param name="onReply">
-    /// Called for each request whose reply has arrived. The callback is responsible for completing the request.
-    /// </param>
-    public void Receive(int count, Action<PendingRequest> onReply)
+    /// <param name="complete">Runs or queues the code of each caller whose reply has arrived.</param>
+    public void Receive(int count, Action<ICompletion> complete)
     {
         if (count == 0)
         {
@@ -219,17 +134,14 @@ internal sealed class ClientConnection
             {
                 ReceiveGroups(message);
             }
-            else if (frame.Type is FrameType.PoolStatus)
+            else if (!Multiplexer.Dispatch(frame, message, complete))
             {
-                CompletePoolCheck(message.Span is [1] ? null : CreatePoolBlockedException());
-            }
-            else if (_pendingRequests.Remove(frame.RequestId) is { } pending
-                && ProcessResponse(pending, frame, message))
-            {
-                onReply(pending);
+                Close(PeerFailure.InvalidMessage, "it has violated flow control");
             }
         }
 
+        // Requests stop at half of this size, so the rest are answers to the member's own frames.
+        if (Writer.QueuedBytes > 2 * RequestClient.MaxQueuedBytes) Close(PeerFailure.Unreachable, "it does not read");
         if (read is FrameReadStatus.Invalid)
         {
             Close(PeerFailure.InvalidMessage, "it sent a frame that exceeds the maximum size");
@@ -252,18 +164,8 @@ internal sealed class ClientConnection
         {
             _keepAlive.Stop();
             Volatile.Read(ref _stream)?.Dispose();
-            _pendingRequests.Close(exception);
-            CompletePoolCheck(exception);
+            Multiplexer.Close(exception);
         }
-    }
-
-    private void CompletePoolCheck(PeerException? failure) =>
-        Interlocked.Exchange(ref _poolCheck, null)?.TrySetResult(failure);
-
-    private ValueTask<PeerReply> FailImmediately(PeerException error)
-    {
-        _observer?.OnFailure(error);
-        return ValueTask.FromException<PeerReply>(error);
     }
 
     private async Task SendHelloAsync(Stream stream)
@@ -344,96 +246,4 @@ internal sealed class ClientConnection
                 $"its invalidation watermarks cannot be read: {ProtocolErrorMessages.Describe(error)}");
         }
     }
-
-    /// <summary>
-    /// Decodes the member's response to a request, and stores the reply or the error in <paramref name="pending"/>. If
-    /// the response says that the reply is too large for this connection, starts fetching the reply over the bulk
-    /// connection instead.
-    /// </summary>
-    /// <returns>True if the request can be completed now; false if its reply is still being fetched.</returns>
-    private bool ProcessResponse(PendingRequest pending, FrameHeader frame, ReadOnlyMemory<byte> message)
-    {
-        switch (frame.Type)
-        {
-            case FrameType.Reply when message.Length <= _options.MaxMessageBytes:
-                ProcessReply(pending, message);
-                return true;
-            case FrameType.Rejection when message.Length > 0:
-                pending.SetOutcome(
-                    null,
-                    CreateRejectionException(
-                        (RejectionCode)message.Span[0], Encoding.UTF8.GetString(message.Span[1..])));
-                return true;
-            case FrameType.DeferredReply when message.Length >= 2 * sizeof(ulong):
-                ulong length = BinaryPrimitives.ReadUInt64LittleEndian(message.Span[sizeof(ulong)..]);
-                if (length > (ulong)_options.MaxMessageBytes) goto case FrameType.Reply;
-                _ = FetchAsync(pending, BinaryPrimitives.ReadUInt64LittleEndian(message.Span));
-                return false;
-            case FrameType.Reply:
-                string reason = $"its reply is longer than this node's limit of {_options.MaxMessageBytes} bytes";
-                pending.SetOutcome(null, CreateException(PeerFailure.InvalidMessage, reason, isReplyFailure: true));
-                return true;
-            default:
-                pending.SetOutcome(
-                    null,
-                    CreateException(PeerFailure.InvalidMessage, $"it replied with a frame of type {(byte)frame.Type}"));
-                return true;
-        }
-    }
-
-    private void ProcessReply(PendingRequest pending, ReadOnlyMemory<byte> message)
-    {
-        // Copy the message, because the decoded results are slices of it and the receive buffer is reused.
-        ProtocolError error = ReplyCodec.Read(message.ToArray(), out PeerReply? reply);
-        int items = pending.Request!.Items.Length;
-        PeerException? exception = null;
-        if (error is not ProtocolError.None)
-        {
-            exception = CreateException(
-                PeerFailure.InvalidMessage, $"its reply cannot be read: {ProtocolErrorMessages.Describe(error)}");
-        }
-        else if (reply!.Results.Length != items)
-        {
-            exception = PeerExceptionFactory.WrongResultCount(_member, reply.Results.Length, items);
-        }
-
-        pending.SetOutcome(reply, exception);
-    }
-
-    /// <summary>
-    /// Fetches a reply that was too large for the peer connection, and then completes the request. The fetch is limited
-    /// to the time left until the request's deadline.
-    /// </summary>
-    private async Task FetchAsync(PendingRequest pending, ulong replyId)
-    {
-        try
-        {
-            PeerReply reply = await _fetchDeferredReply(
-                replyId, pending.Request!, _pendingRequests.GetRemainingTime(pending), pending.CallerToken);
-            pending.SetOutcome(reply, null);
-        }
-        catch (Exception error)
-        {
-            pending.SetOutcome(null, error);
-        }
-
-        pending.CompleteOnThreadPool();
-    }
-
-    private PeerException CreateRejectionException(RejectionCode rejection, string reason) => rejection switch
-    {
-        RejectionCode.Busy => CreateException(PeerFailure.Busy, reason),
-        RejectionCode.ReplyLost => CreateException(PeerFailure.Busy, reason, isReplyFailure: true),
-        RejectionCode.PoolBlocked => CreatePoolBlockedException(),
-        _ => CreateException(PeerFailure.InvalidMessage, reason),
-    };
-
-    // The inner exception makes the member count as unresponsive, so that its link is marked as down at once.
-    private PeerException CreatePoolBlockedException() => PeerExceptionFactory.Create(
-        PeerFailure.Unreachable, _member, "its thread pool is blocked", new TimeoutException(), wasNeverSent: true);
-
-    private PeerException CreateTimeoutException() => CreateException(PeerFailure.TimedOut, "");
-
-    private PeerException CreateException(PeerFailure failure, string reason, bool isReplyFailure = false) =>
-        PeerExceptionFactory.Create(failure, _member, reason, isReplyFailure: isReplyFailure);
 }

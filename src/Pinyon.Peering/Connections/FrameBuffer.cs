@@ -9,8 +9,8 @@ internal sealed class FrameBuffer : IBufferWriter<byte>
     // resize would leave the old array as garbage, which doubles the memory used when the other side reads slowly. The
     // first block is permanent, and the others are rented from the array pool.
 
-    private const int FirstBlockSize = 16 << 10;
-    private const int BlockSize = 64 << 10;
+    public const int FirstBlockSize = 16 << 10;
+    public const int BlockSize = 128 << 10;
 
     private readonly byte[] _firstBlock = new byte[FirstBlockSize];
     private readonly List<ArraySegment<byte>> _fullBlocks = [];
@@ -93,19 +93,20 @@ internal sealed class FrameBuffer : IBufferWriter<byte>
     }
 
     // Ensures that the current block has space for the given number of additional bytes. If it does not, moves the
-    // partly written frame to a new block.
+    // partly written frame to a new block. The small first block is moved as a whole, which saves a socket write.
     private void EnsureCapacity(int count)
     {
         if (_currentBlock.Length - _end >= count) return;
-        int partialLength = _end - _frameStart;
-        long needed = Math.Max(BlockSize, Math.Max(2L * partialLength, (long)partialLength + count));
+        int keptLength = _currentBlock == _firstBlock ? 0 : _frameStart;
+        int movedLength = _end - keptLength;
+        long needed = Math.Max(BlockSize, Math.Max(2L * movedLength, (long)movedLength + count));
         byte[] next = ArrayPool<byte>.Shared.Rent((int)Math.Min(needed, Array.MaxLength));
-        _currentBlock.AsSpan(_frameStart, partialLength).CopyTo(next);
-        if (_frameStart > 0) _fullBlocks.Add(new ArraySegment<byte>(_currentBlock, 0, _frameStart));
+        _currentBlock.AsSpan(keptLength, movedLength).CopyTo(next);
+        if (keptLength > 0) _fullBlocks.Add(new ArraySegment<byte>(_currentBlock, 0, keptLength));
         else Return(_currentBlock);
         _currentBlock = next;
-        _frameStart = 0;
-        _end = partialLength;
+        _frameStart -= keptLength;
+        _end = movedLength;
     }
 
     private void Return(byte[] block)

@@ -5,7 +5,7 @@ namespace Pinyon.Peering.Connections;
 
 /// <summary>The header that precedes every message on a peer connection.</summary>
 /// <param name="Length">The length of the message that follows, in bytes.</param>
-/// <param name="RequestId">The request ID, which the client chooses and the server repeats in its reply.</param>
+/// <param name="RequestId">The request ID, which the request's sender chooses and all related frames repeat.</param>
 /// <param name="Type">The frame's type.</param>
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct FrameHeader(uint Length, uint RequestId, FrameType Type)
@@ -20,8 +20,7 @@ internal readonly record struct FrameHeader(uint Length, uint RequestId, FrameTy
     public const int HeaderLength = 9;
 
     /// <summary>
-    /// The maximum size of a frame in bytes, including its header. Requests that are routed to a peer connection are
-    /// much smaller.
+    /// The maximum size of a frame in bytes, including its header. Only watermarks and group definitions need it.
     /// </summary>
     public const int MaxFrameSize = 1 << 20;
 
@@ -29,10 +28,13 @@ internal readonly record struct FrameHeader(uint Length, uint RequestId, FrameTy
     public const int MaxMessageLength = MaxFrameSize - HeaderLength;
 
     /// <summary>
-    /// The maximum length in bytes of a reply on a peer connection: a 64 KB value plus metadata. A larger reply would
-    /// delay the replies behind it, so the client fetches it over the separate HTTP/2 bulk connection instead.
+    /// The maximum length in bytes of a request or reply that is sent in one frame: a 64 KB value plus metadata. A
+    /// longer message would delay the messages behind it, and is sent as a transfer.
     /// </summary>
-    public const int MaxReplyLength = 65 << 10;
+    public const int MaxSmallLength = 65 << 10;
+
+    /// <summary>Set in the request IDs of the accepting side, so that the two sides never use the same ID.</summary>
+    public const uint AcceptorIdBit = 1u << 31;
 
     public static FrameHeader Read(ReadOnlySpan<byte> bytes) => new(
         BinaryPrimitives.ReadUInt32LittleEndian(bytes),

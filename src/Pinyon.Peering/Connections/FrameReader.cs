@@ -8,18 +8,22 @@ namespace Pinyon.Peering.Connections;
 /// </summary>
 internal sealed class FrameReader
 {
-    // The buffer has three sizes: 16 KB is enough for most connections, 64 KB for most values, and 1 MB for any frame.
-    // The 1 MB buffers are pooled, because allocating a few of them triggers a full garbage collection.
+    // The buffer has three sizes: 16 KB is enough for most connections, 128 KB for any request, reply or burst of data,
+    // and 1 MB for any frame. The larger buffers are pooled, and are held only while more bytes are expected.
 
     private const int SmallBufferSize = 16 << 10;
-    private const int MediumBufferSize = 64 << 10;
+    private const int MediumBufferSize = 128 << 10;
 
     private static readonly ArrayPool<byte> LargeBufferPool =
         ArrayPool<byte>.Create(FrameHeader.MaxFrameSize, maxArraysPerBucket: 8);
 
-    private byte[] _bytes = new byte[SmallBufferSize];
+    private readonly byte[] _smallBuffer = new byte[SmallBufferSize];
+    private byte[] _bytes;
     private int _start;
     private int _end;
+    private bool _wasFull;
+
+    public FrameReader() => _bytes = _smallBuffer;
 
     /// <summary>
     /// Returns the buffer space into which the next bytes must be received, which is never empty. Compacts or resizes
@@ -32,15 +36,17 @@ internal sealed class FrameReader
             _bytes.AsSpan(_start, _end - _start).CopyTo(_bytes);
             _end -= _start;
             _start = 0;
-            if (_end == _bytes.Length)
+            if (_end == 0)
             {
-                ReplaceBuffer(_end < MediumBufferSize
-                    ? new byte[MediumBufferSize]
-                    : LargeBufferPool.Rent(FrameHeader.MaxFrameSize));
+                ReplaceBuffer(_smallBuffer);
             }
-            else if (_end == 0 && _bytes.Length > SmallBufferSize)
+            else if (_wasFull && _bytes == _smallBuffer)
             {
-                ReplaceBuffer(new byte[SmallBufferSize]);
+                ReplaceBuffer(ArrayPool<byte>.Shared.Rent(MediumBufferSize));
+            }
+            else if (_end == _bytes.Length)
+            {
+                ReplaceBuffer(LargeBufferPool.Rent(FrameHeader.MaxFrameSize));
             }
 
             return _bytes.AsMemory(_end);
@@ -53,7 +59,11 @@ internal sealed class FrameReader
     /// <summary>
     /// Records that <paramref name="count"/> bytes have been received into <see cref="ReceiveBuffer"/>.
     /// </summary>
-    public void Advance(int count) => _end += count;
+    public void Advance(int count)
+    {
+        _end += count;
+        _wasFull = _end == _bytes.Length;
+    }
 
     /// <summary>Reads the other side's hello message, which precedes all frames.</summary>
     public FrameReadStatus ReadHello(out HelloMessage? hello)
@@ -65,7 +75,7 @@ internal sealed class FrameReader
 
     /// <summary>
     /// Reads the next frame if it has been received completely. Returns <see cref="FrameReadStatus.Invalid"/> if its
-    /// length exceeds the maximum frame size.
+    /// length exceeds the maximum frame size. A data frame is returned in parts, which saves moving its bytes.
     /// </summary>
     public FrameReadStatus Read(out FrameHeader frame, out ReadOnlyMemory<byte> message)
     {
@@ -73,6 +83,16 @@ internal sealed class FrameReader
         int available = _end - _start - FrameHeader.HeaderLength;
         frame = available < 0 ? default : FrameHeader.Read(_bytes.AsSpan(_start));
         if (frame.Length > FrameHeader.MaxMessageLength) return FrameReadStatus.Invalid;
+        bool isPartialData = frame.Type is FrameType.Data && available < frame.Length;
+        if (isPartialData && available > 0)
+        {
+            // Return the received bytes, and leave only the header of a frame with the missing bytes in the buffer.
+            message = _bytes.AsMemory(_start + FrameHeader.HeaderLength, available);
+            (frame with { Length = frame.Length - (uint)available }).Write(_bytes.AsSpan(_start));
+            _end -= available;
+            return FrameReadStatus.Complete;
+        }
+
         if (available < 0 || available < frame.Length) return FrameReadStatus.NeedMoreData;
 
         message = _bytes.AsMemory(_start + FrameHeader.HeaderLength, (int)frame.Length);
@@ -89,5 +109,6 @@ internal sealed class FrameReader
         if (next.Length > 0) previous.AsSpan(0, _end).CopyTo(next);
         _bytes = next;
         if (previous.Length > MediumBufferSize) LargeBufferPool.Return(previous);
+        else if (previous.Length > SmallBufferSize) ArrayPool<byte>.Shared.Return(previous);
     }
 }

@@ -1,18 +1,18 @@
 namespace Pinyon.Peering.Connections;
 
 /// <summary>
-/// The type of a frame on a peer connection. Types with the highest bit set are the server's responses. The others are
-/// sent by the client, except that both sides send <see cref="Watermarks"/> and <see cref="Groups"/>.
+/// The type of a frame on a peer connection. Types with the highest bit set are responses. Both sides can send all
+/// types, except that only the opening side sends <see cref="Gossip"/>.
 /// </summary>
 internal enum FrameType : byte
 {
-    /// <summary>A keep-alive ping, which the server answers immediately, ahead of any waiting requests.</summary>
+    /// <summary>A ping, which the other side answers immediately, ahead of any waiting requests.</summary>
     Ping = 1,
 
     /// <summary>An encoded <see cref="Messages.PeerRequest"/>.</summary>
     Request = 2,
 
-    /// <summary>Tells the server that the caller has cancelled the request with this ID and needs no reply.</summary>
+    /// <summary>Abandons the request with this ID, and ends the transfers of the request and of its reply.</summary>
     Cancel = 3,
 
     /// <summary>
@@ -30,11 +30,14 @@ internal enum FrameType : byte
     /// </summary>
     Groups = 6,
 
-    /// <summary>
-    /// Asks whether the server's thread pool runs, which a bulk connection needs. The client repeats the frame until it
-    /// gets a <see cref="PoolStatus"/>.
-    /// </summary>
-    PoolCheck = 7,
+    /// <summary>The <see cref="Transfers.TransferStart"/> of a request that does not fit in one frame.</summary>
+    LargeRequest = 7,
+
+    /// <summary>The next bytes of the body of a large request or reply.</summary>
+    Data = 8,
+
+    /// <summary>Allows the other side to send more bytes (u32); see <see cref="Transfers.SendFlowControl"/>.</summary>
+    Credit = 9,
 
     /// <summary>The response to a <see cref="Ping"/>.</summary>
     Pong = 0x81,
@@ -47,12 +50,6 @@ internal enum FrameType : byte
     /// </summary>
     Rejection = 0x83,
 
-    /// <summary>
-    /// Tells the client that the reply is too large for this connection and must be fetched over the bulk connection.
-    /// Contains the reply's ID and length.
-    /// </summary>
-    DeferredReply = 0x84,
-
-    /// <summary>The response to a <see cref="PoolCheck"/>: the byte 1 if the pool runs, and otherwise 0.</summary>
-    PoolStatus = 0x85,
+    /// <summary>The <see cref="Transfers.TransferStart"/> of a reply that does not fit in one frame.</summary>
+    LargeReply = 0x84,
 }

@@ -1,6 +1,7 @@
 using System.Buffers;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
+using Pinyon.Peering.Transfers;
 
 namespace Pinyon.Peering.Connections;
 
@@ -12,7 +13,8 @@ namespace Pinyon.Peering.Connections;
 /// A thread that finds the writer idle sends its frame immediately. Frames that are added during a write are sent
 /// together in the next write. A thread that is about to add several frames can batch them with a
 /// <see cref="WriteCoalescer"/>. Requests from separate thread-pool work items can be batched with
-/// <see cref="TryQueueFlush"/>.
+/// <see cref="TryQueueFlush"/>. Each write has all queued frames and then at most one data frame of a large message, so
+/// a ping or an invalidation never waits for more than that one data frame.
 /// </remarks>
 /// <param name="onError">
 /// Called once if a write fails. The exception is a <see cref="TimeoutException"/> if the other side has stopped
@@ -31,7 +33,13 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     /// The maximum number of bytes in one socket write. Each write has its own timeout, so a large backlog does not
     /// time out as long as the other side keeps reading.
     /// </summary>
-    private const int MaxWriteBytes = 64 << 10;
+    private const int MaxWriteBytes = FrameBuffer.BlockSize;
+
+    /// <summary>The length of a data frame. It shares one socket write with the small frames before it.</summary>
+    public const int MaxDataBytes = MaxWriteBytes - FrameBuffer.FirstBlockSize;
+
+    /// <summary>The number of writes after which a caller leaves the transfers to <see cref="StartThread"/>.</summary>
+    private const int MaxWritesPerCaller = 32;
 
     /// <summary>
     /// The maximum number of frames that the writer delays in order to combine them into one socket write. Larger
@@ -40,6 +48,9 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     private const int MaxCoalescedFrames = 12;
 
     private readonly Lock _lock = new();
+    private readonly SendFlowControl _flow = new();
+    private readonly Dictionary<uint, OutgoingTransfer> _transfers = [];
+    private bool _isClosed;
     private FrameBuffer _queued = new();
     private FrameBuffer _sending = new();
     private Stream? _stream;
@@ -56,6 +67,14 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     /// work item runs, requests are delayed so that they share one socket write. Null disables this delay.
     /// </summary>
     public Func<IThreadPoolWorkItem, bool>? TryQueueFlush { get; init; }
+
+    /// <summary>
+    /// Runs its first argument on another thread, and its second if that throws. Null if there are no threads.
+    /// </summary>
+    public Action<Action, Action<Exception>>? StartThread { get; set; }
+
+    /// <summary>Called when <see cref="BufferedBytes"/> has decreased.</summary>
+    public Action? OnSent { get; init; }
 
     /// <summary>The number of bytes that are queued behind the write in progress.</summary>
     public int QueuedBytes => Volatile.Read(ref _queued).Length;
@@ -119,16 +138,71 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
                 return false;
             }
 
-            if (_isSending || ShouldCoalesceLocked(type))
-            {
-                return true;
-            }
-
-            _isSending = true;
+            if (!TryBeginSendingLocked(type)) return true;
         }
 
-        _ = SendAsync(SwapBuffers());
+        _ = SendAsync();
         return true;
+    }
+
+    /// <summary>Starts sending a large message. It ends at once if the writer is closed or the ID is taken.</summary>
+    public void StartTransfer(uint requestId, FrameType type, OutgoingTransfer transfer)
+    {
+        bool isStarted;
+        lock (_lock)
+        {
+            bool mayStart = !_isClosed && requestId != SendFlowControl.ConnectionId;
+            isStarted = mayStart && _transfers.TryAdd(requestId, transfer);
+            if (isStarted)
+            {
+                int length = (int)transfer.UnsentBytes;
+                var start = new TransferStart(transfer.Head, length, _flow.Open(requestId, length));
+                _queued.TryAdd(requestId, type, start, TransferStart.Write, FrameHeader.MaxMessageLength);
+                if (!TryBeginSendingLocked(type)) return;
+            }
+        }
+
+        if (isStarted) _ = SendAsync();
+        else transfer.End();
+    }
+
+    /// <summary>Handles a credit frame from the other side.</summary>
+    public void AddCredit(uint id, uint bytes)
+    {
+        lock (_lock)
+        {
+            _flow.AddCredit(id, bytes);
+            if (!_flow.CanSend || !TryBeginSendingLocked(FrameType.Data)) return;
+        }
+
+        _ = SendAsync();
+    }
+
+    /// <summary>Stops sending a request's large message, if any. Its values are not read after this call.</summary>
+    public void EndTransfer(uint requestId)
+    {
+        OutgoingTransfer? transfer;
+        lock (_lock) transfer = RemoveTransferLocked(requestId);
+        transfer?.End();
+    }
+
+    /// <summary>Returns the large messages that are being sent.</summary>
+    public OutgoingTransfer[] GetTransfers()
+    {
+        lock (_lock) return [.. _transfers.Values];
+    }
+
+    /// <summary>Ends all present and later transfers.</summary>
+    public void Close()
+    {
+        uint[] ids;
+        lock (_lock)
+        {
+            _isClosed = true;
+            ids = [.. _transfers.Keys];
+        }
+
+        Array.ForEach(ids, EndTransfer);
     }
 
     /// <summary>
@@ -140,15 +214,11 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
         lock (_lock)
         {
             _coalescingThreadId = 0;
-            if (_isSending || _queued.Length == 0)
-            {
-                return;
-            }
-
+            if (_isSending) return;
             _isSending = true;
         }
 
-        _ = SendAsync(SwapBuffers());
+        _ = SendAsync();
     }
 
     /// <summary>
@@ -179,6 +249,13 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
         Flush();
     }
 
+    // Returns whether the caller, which has just added a frame, must start sending.
+    private bool TryBeginSendingLocked(FrameType type)
+    {
+        if (_isSending || ShouldCoalesceLocked(type)) return false;
+        return _isSending = true;
+    }
+
     // Returns whether to delay the frame that was just added, in order to send it in one socket write with the next
     // frames. Only a few frames are delayed, so that the other side can start processing them while more are added.
     private bool ShouldCoalesceLocked(FrameType type)
@@ -192,11 +269,12 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
         return _isFlushQueued;
     }
 
-    private async Task SendAsync(FrameBuffer? buffer)
+    private async Task SendAsync(FrameBuffer? first = null)
     {
         try
         {
-            for (; buffer is not null; buffer = SwapBuffers())
+            int writes = 0;
+            for (FrameBuffer? buffer = first ?? SwapBuffers(); buffer is not null; buffer = SwapBuffers())
             {
                 for (int i = 0; i < buffer.BlockCount; i++)
                 {
@@ -208,6 +286,13 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
                 }
 
                 buffer.Clear();
+                OnSent?.Invoke();
+
+                // Credit can keep arriving for seconds, and the caller has work of its own.
+                bool isLongTransfer = ++writes >= MaxWritesPerCaller && _flow.CanSend;
+                if (!isLongTransfer || StartThread is null) continue;
+                StartThread(() => _ = SendAsync(), onError);
+                return;
             }
         }
         catch (Exception exception)
@@ -228,19 +313,46 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
         return write.IsCompleted ? write : new ValueTask(write.AsTask().WaitAsync(WriteTimeout, time));
     }
 
+    // Returns the frames for the next write, or ends the sending if there are none.
     private FrameBuffer? SwapBuffers()
     {
+        OutgoingTransfer? ended;
         lock (_lock)
         {
             _coalescedFrames = 0;
-            _isSending = _queued.Length > 0;
-            if (!_isSending)
-            {
-                return null;
-            }
+            _isSending = _queued.Length > 0 || _flow.CanSend;
+            if (!_isSending) return null;
 
             (_queued, _sending) = (_sending, _queued);
-            return _sending;
+            ended = AddDataFrameLocked();
         }
+
+        ended?.End();
+        return _sending;
+    }
+
+    // Returns the data frame's transfer if that has now been sent or has failed.
+    private OutgoingTransfer? AddDataFrameLocked()
+    {
+        if (!_flow.TryTake(MaxDataBytes, out uint id, out int count)) return null;
+        OutgoingTransfer transfer = _transfers[id];
+        try
+        {
+            _sending.TryAdd(id, FrameType.Data, (transfer, count), CopyData, MaxDataBytes);
+            return transfer.UnsentBytes == 0 ? RemoveTransferLocked(id) : null;
+        }
+        catch (Exception error) when (error is IOException or ObjectDisposedException)
+        {
+            return RemoveTransferLocked(id);
+        }
+
+        static void CopyData((OutgoingTransfer Transfer, int Count) data, IBufferWriter<byte> frame) =>
+            data.Transfer.CopyTo(frame, data.Count);
+    }
+
+    private OutgoingTransfer? RemoveTransferLocked(uint id)
+    {
+        _flow.Close(id);
+        return _transfers.Remove(id, out OutgoingTransfer? transfer) ? transfer : null;
     }
 }

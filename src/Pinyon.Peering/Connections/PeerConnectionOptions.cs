@@ -1,3 +1,5 @@
+using Pinyon.Peering.Transfers;
+
 namespace Pinyon.Peering.Connections;
 
 /// <summary>The timeouts, limits and credentials of a node's outgoing peer connections.</summary>
@@ -12,8 +14,8 @@ internal sealed record PeerConnectionOptions
     /// </summary>
     public TimeSpan KeepAliveTimeout { get; init; } = TimeSpan.FromSeconds(1);
 
-    /// <summary>The maximum size of an accepted reply, in bytes.</summary>
-    public int MaxMessageBytes { get; init; } = int.MaxValue;
+    /// <summary>The limits on large messages.</summary>
+    public TransferLimits Limits { get; init; } = TransferLimits.Largest;
 
     /// <summary>The credentials for mutual TLS, or null for unauthenticated, unencrypted connections.</summary>
     public PeerIdentity? Identity { get; init; }

@@ -7,7 +7,7 @@ namespace Pinyon.Peering.Connections;
 /// The awaitable state of a request that is waiting for its reply on a peer connection. Instances are pooled, and are
 /// reused after the caller has retrieved the result.
 /// </summary>
-internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<PeerReply>
+internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<PeerReply>, ICompletion
 {
     private ManualResetValueTaskSourceCore<PeerReply> _core;
     private CancellationTokenRegistration _cancellationRegistration;
@@ -25,26 +25,13 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
 
     public ValueTask<PeerReply> ReplyTask => new(this, _core.Version);
 
-    /// <summary>The caller's cancellation token. Set before the request is sent.</summary>
-    public CancellationToken CallerToken { get; set; }
-
-    /// <summary>
-    /// Whether the caller is synchronous and blocks its thread until the reply arrives. Completing such a request only
-    /// wakes that thread, so the completing thread never runs the caller's code.
-    /// </summary>
+    /// <inheritdoc/>
     public bool IsBlocking { get; set; }
 
-    /// <summary>
-    /// Registers a callback that cancels the request when the caller's cancellation token is cancelled.
-    /// </summary>
-    public void RegisterCancellation()
-    {
-        if (CallerToken.CanBeCanceled)
-        {
-            _cancellationRegistration = CallerToken.UnsafeRegister(
-                static (request, token) => ((PendingRequest)request!).OnCancelled(token), this);
-        }
-    }
+    /// <summary>Cancels the request when <paramref name="cancellationToken"/> is cancelled.</summary>
+    public void RegisterCancellation(CancellationToken cancellationToken) =>
+        _cancellationRegistration = cancellationToken.UnsafeRegister(
+            static (request, token) => ((PendingRequest)request!).OnCancelled(token), this);
 
     /// <summary>
     /// Stores the reply or the exception without resuming the caller. <see cref="Complete"/> delivers it later.
@@ -71,18 +58,11 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
         }
     }
 
-    /// <summary>
-    /// Completes the request with the stored outcome, and queues the caller's continuation to the thread pool.
-    /// </summary>
-    public void CompleteOnThreadPool()
-    {
-        _core.RunContinuationsAsynchronously = true;
-        Complete();
-    }
-
     /// <summary>Fails the request with an exception, and queues the caller's continuation to the thread pool.</summary>
     public void FailOnThreadPool(Exception exception)
     {
+        bool isCancelledLoad = exception is OperationCanceledException && Request!.Operation.WaitsForLoads();
+        owner.OnAbandoned?.Invoke(Id, isCancelledLoad);
         _core.RunContinuationsAsynchronously = true;
         Fail(exception);
     }
@@ -102,7 +82,6 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
             _reply = null;
             _exception = null;
             Request = null;
-            CallerToken = default;
             _core.Reset();
             _core.RunContinuationsAsynchronously = false;
             owner.ReturnToPool(this);
@@ -121,14 +100,6 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
         _core.SetException(exception);
     }
 
-    private void OnCancelled(CancellationToken cancellationToken)
-    {
-        // If the request waits for a load, save its ID in order to tell the server about the cancellation. Read the ID
-        // before failing the request, because this instance may be reused for another request afterwards.
-        uint? loadId = Request?.Operation.WaitsForLoads() == true ? Id : null;
-        if (owner.TryFail(this, new OperationCanceledException(cancellationToken)) && loadId is { } id)
-        {
-            owner.OnLoadCancelled?.Invoke(id);
-        }
-    }
+    private void OnCancelled(CancellationToken cancellationToken) =>
+        owner.TryFail(Id, new OperationCanceledException(cancellationToken));
 }

@@ -41,10 +41,13 @@ internal sealed class PendingRequests(
     public IPeerObserver? Observer { get; } = observer;
 
     /// <summary>
-    /// Called with the request ID when a caller cancels a request that is waiting for the server to load a key. The
-    /// callback tells the server to stop waiting too.
+    /// Called when a request fails without a response. The arguments are the request's ID, and whether its caller has
+    /// cancelled it while it waited for a load.
     /// </summary>
-    public Action<uint>? OnLoadCancelled { get; init; }
+    public Action<uint, bool>? OnAbandoned { get; init; }
+
+    /// <summary>The highest bit of all request IDs: zero or <see cref="FrameHeader.AcceptorIdBit"/>.</summary>
+    public uint IdPrefix { get; init; }
 
     public bool IsEmpty
     {
@@ -74,10 +77,12 @@ internal sealed class PendingRequests(
             pending.Request = request;
             pending.DueTimestamp = now + ToTimestampTicks(timeout);
 
-            // Find an unused request ID. Zero is reserved for pings, and IDs wrap around after 2^32 requests.
-            while (++_lastId == 0 || !_pending.TryAdd(_lastId, pending))
+            // Find an unused request ID. Zero is reserved, and IDs wrap around after 2^31 requests.
+            do
             {
+                _lastId = IdPrefix | ((_lastId + 1) & ~FrameHeader.AcceptorIdBit);
             }
+            while (_lastId == 0 || !_pending.TryAdd(_lastId, pending));
 
             pending.Id = _lastId;
             ScheduleSweepLocked(pending.DueTimestamp, now);
@@ -85,11 +90,15 @@ internal sealed class PendingRequests(
         }
     }
 
-    /// <summary>Returns the time left until a request's deadline, or zero if the deadline has passed.</summary>
-    public TimeSpan GetRemainingTime(PendingRequest pending)
+    /// <summary>Describes the pending request with the given ID, or returns null if it has completed.</summary>
+    public (PeerRequest Request, TimeSpan Remaining, bool IsBlocking)? Find(uint id)
     {
-        TimeSpan remaining = time.GetElapsedTime(time.GetTimestamp(), pending.DueTimestamp);
-        return remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero;
+        lock (_lock)
+        {
+            if (!_pending.TryGetValue(id, out PendingRequest? pending)) return null;
+            TimeSpan remaining = time.GetElapsedTime(time.GetTimestamp(), pending.DueTimestamp);
+            return (pending.Request!, remaining > TimeSpan.Zero ? remaining : TimeSpan.Zero, pending.IsBlocking);
+        }
     }
 
     /// <summary>
@@ -104,21 +113,8 @@ internal sealed class PendingRequests(
         }
     }
 
-    /// <summary>Removes a pending request and fails it with the given exception.</summary>
-    /// <returns>False if the request has already completed.</returns>
-    public bool TryFail(PendingRequest pending, Exception exception)
-    {
-        lock (_lock)
-        {
-            if (!_pending.Remove(pending.Id))
-            {
-                return false;
-            }
-        }
-
-        pending.FailOnThreadPool(exception);
-        return true;
-    }
+    /// <summary>Removes and fails the request with the given ID, unless it has already completed.</summary>
+    public void TryFail(uint id, Exception exception) => Remove(id)?.FailOnThreadPool(exception);
 
     /// <summary>Fails all pending requests with the given exception, and rejects further requests.</summary>
     public void Close(Exception exception)

@@ -12,13 +12,10 @@ internal enum RejectionCode : byte
     /// <summary>The request could not be decoded or failed validation. Nothing was changed.</summary>
     Invalid = 2,
 
-    /// <summary>Too many requests are already waiting at the server. Nothing was changed.</summary>
+    /// <summary>The server is overloaded, or did not receive the whole request. Nothing was changed.</summary>
     Busy = 3,
 
-    /// <summary>
-    /// The request was executed, but its reply was dropped. The reply had to be stored until the client fetched it over
-    /// the bulk connection, and the server's store for such replies was full.
-    /// </summary>
+    /// <summary>The request was executed, but its reply, or the rest of a large reply, was dropped.</summary>
     ReplyLost = 4,
 
     /// <summary>
@@ -26,6 +23,6 @@ internal enum RejectionCode : byte
     /// </summary>
     Failed = 5,
 
-    /// <summary>The server's thread pool is blocked. The request was not executed, and must fail over.</summary>
-    PoolBlocked = 6,
+    /// <summary>The request is longer than the server's limit. Nothing was changed.</summary>
+    TooLarge = 6,
 }

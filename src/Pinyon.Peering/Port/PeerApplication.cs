@@ -9,7 +9,6 @@ using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Diagnostics.HealthChecks;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
-using Pinyon.Peering.Bulk;
 
 namespace Pinyon.Peering.Port;
 
@@ -25,14 +24,13 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
     private readonly ServiceProvider _services;
     private readonly RequestDelegate _pipeline;
 
-    public PeerApplication(BulkService bulk, ILoggerFactory loggers)
+    public PeerApplication(ILoggerFactory loggers)
     {
-        _services = BuildServices(bulk, loggers);
+        _services = BuildServices(loggers);
         var builder = new ApplicationBuilder(_services);
         builder.UseRouting();
         builder.UseEndpoints(endpoints =>
         {
-            endpoints.MapGrpcService<BulkService>();
             endpoints.MapGrpcHealthChecksService();
             PeerReflection.Map(endpoints);
         });
@@ -86,7 +84,7 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
     /// <inheritdoc/>
     public ValueTask DisposeAsync() => _services.DisposeAsync();
 
-    private ServiceProvider BuildServices(BulkService bulk, ILoggerFactory loggers)
+    private ServiceProvider BuildServices(ILoggerFactory loggers)
     {
         var services = new ServiceCollection();
         services.AddLogging();
@@ -94,17 +92,15 @@ internal sealed class PeerApplication : IHttpApplication<DefaultHttpContext>, IH
         services.AddSingleton<ILoggerFactory>(provider => provider.GetRequiredService<NonDisposingLoggerFactory>());
         services.AddSingleton(new DiagnosticListener("Pinyon.Peering"));
         services.AddSingleton<IHostApplicationLifetime>(this);
-        services.AddGrpc(static options => options.MaxReceiveMessageSize = Chunk.MaxLength);
+        services.AddGrpc(static options => options.MaxReceiveMessageSize = 64 << 10);
 
         // Disable gRPC compression. The message size limit applies only to the compressed bytes, so a message of 64 KB
         // could expand to 64 MB in memory.
         services.PostConfigure<GrpcServiceOptions>(static options => options.CompressionProviders.Clear());
-        services.AddSingleton(bulk);
-        services.AddSingleton<IServiceMethodProvider<BulkService>, BulkMethods>();
 
         // Register a gRPC health check that always reports healthy, so it shows only that the peer port responds.
         // Whether the node is ready to serve is reported by its admin endpoints instead.
-        services.AddGrpcHealthChecks(static options => options.Services.Map(BulkMethods.Service, static _ => true))
+        services.AddGrpcHealthChecks(static options => options.Services.Map("", static _ => true))
             .AddCheck("port", static () => HealthCheckResult.Healthy());
         PeerReflection.AddTo(services);
         return services.BuildServiceProvider();

@@ -3,7 +3,6 @@ using System.Net.Sockets;
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
 using Pinyon.Peering;
-using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Codecs;
 
 namespace Pinyon.Testing.InProcess;

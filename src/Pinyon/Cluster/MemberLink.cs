@@ -6,7 +6,7 @@ namespace Pinyon.Cluster;
 
 /// <summary>Holds this node's connections to one other member and all state about that member.</summary>
 /// <remarks>
-/// A link owns the peer and bulk connections, the read leases in both directions and the member's reachability. It is
+/// A link owns the peer connection, the read leases in both directions and the member's reachability. It is
 /// closed when the member leaves the cluster. A member that restarts with a new run ID gets a new link.
 /// </remarks>
 internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver

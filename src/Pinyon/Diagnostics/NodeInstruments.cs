@@ -191,9 +191,6 @@ internal sealed class NodeInstruments : IDisposable
         AddCounter("pinyon.peer_port.foreign_contacts", "{contact}",
             "Contacts, in either direction, that were refused because the other node is not a member of this cluster.",
             node => node.PeerPort.ForeignContacts);
-        AddUpDownCounter("pinyon.peer_port.deferred_replies", "{reply}",
-            "Replies that are too large for a peer connection and are waiting to be fetched.",
-            node => node.PeerPort.DeferredReplies);
         AddUpDownCounter("pinyon.peer_port.buffered_bytes", "By",
             "Bytes of partial frames and unread replies, on peer connections that buffer 64 KB or more.",
             node => node.PeerPort.BufferedBytes);

@@ -6,7 +6,7 @@ namespace Pinyon.Messages;
 internal interface IPeer : IDisposable
 {
     /// <summary>
-    /// How long the member may stay silent from now on before a small request fails as unresponsive, or null if that is
+    /// How long the member may stay silent from now on before a request fails as unresponsive, or null if that is
     /// not known. It is shorter for a member that is silent already.
     /// </summary>
     TimeSpan? TimeUntilUnresponsive => null;

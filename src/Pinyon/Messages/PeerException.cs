@@ -29,10 +29,12 @@ internal sealed class PeerException(PeerFailure failure, string message, Excepti
     public bool IsBrokenConnection => Failure is PeerFailure.Unreachable && !IsUnresponsive && !IsConnectionRefused;
 
     /// <summary>
-    /// Whether the failure occurred before a connection was established, so that the peer has certainly not received
-    /// the request.
+    /// Whether the peer has certainly not received the whole request, for example because no connection was open.
     /// </summary>
     public bool WasNeverSent { get; init; }
+
+    /// <summary>How long sending a large request took. The peer postpones a write's deadline by less.</summary>
+    public TimeSpan UploadTime { get; init; }
 
     /// <summary>Whether the peer has replied, but is still starting and has not joined the cluster.</summary>
     public bool IsStarting { get; init; }

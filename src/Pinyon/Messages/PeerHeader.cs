@@ -15,7 +15,7 @@ namespace Pinyon.Messages;
 /// </param>
 /// <param name="WaitMilliseconds">
 /// How many milliseconds the receiver may wait for loads before it replies with the results that it has. This also
-/// bounds the wait for memory for a large reply. Zero for operations that wait for neither.
+/// bounds the wait for memory for a large message. Zero for operations that wait for neither.
 /// </param>
 internal readonly record struct PeerHeader(
     ulong RingChecksum, ulong Clock, bool IsRedirected, ulong NotAfter, long WaitMilliseconds = 0)

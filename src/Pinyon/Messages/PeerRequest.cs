@@ -1,3 +1,5 @@
+using Pinyon.Timing;
+
 namespace Pinyon.Messages;
 
 /// <summary>A request to one member to run one operation on any number of keys of one group.</summary>
@@ -37,6 +39,18 @@ internal sealed record PeerRequest(
     public bool NeedsWatermarks => Operation is PeerOperation.ExchangeSlotStatus
         && Items is [{ Detail: SlotStatusMessage { Status: var status } }]
         && (status.Transfer is not null || !status.Draining.IsEmpty);
+
+    /// <summary>
+    /// Returns a copy of a large write whose deadline does not count the time for which flow control has held back its
+    /// sender. The deadline stays within the caller's timeout. See <see cref="PeerException.UploadTime"/>.
+    /// </summary>
+    public PeerRequest PostponeDeadline(TimeSpan flowControlDelay)
+    {
+        ulong latest = HybridClock.Add(Header.Clock, TimeSpan.FromMilliseconds(Header.WaitMilliseconds));
+        ulong notAfter = Math.Min(HybridClock.Add(Header.NotAfter, flowControlDelay), latest);
+        bool isPostponed = Operation.IsWrite() && notAfter > Header.NotAfter;
+        return isPostponed ? this with { Header = Header with { NotAfter = notAfter } } : this;
+    }
 
     /// <summary>Creates a ping: a request to renew a read lease that asks for no lease.</summary>
     /// <param name="clock">The sender's hybrid logical clock.</param>

@@ -40,6 +40,7 @@ internal sealed class WriteValueReceiver(
             item.Key, CreatePrefixBytes(request.Operation, item), item.Stream!, timeout, cancellationToken);
         if (uncommitted is not null)
         {
+            request = request.PostponeDeadline(item.Stream!.FlowControlDelay);
             return new ReceivedValue(request) { Uncommitted = uncommitted, Release = largeValueWriter.Release };
         }
 

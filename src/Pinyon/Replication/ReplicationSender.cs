@@ -330,8 +330,6 @@ internal sealed class ReplicationSender(
                 result = reply.Results[0];
             }
 
-            // A replica that did not know the group has been sent its definition by now, but needs the value again.
-            if (result.Status is PeerStatus.NoSuchGroup && attempt == 1) continue;
             if (result.Status is not PeerStatus.Busy || deadline.Remaining == TimeSpan.Zero) return result;
             await Task.Delay(GetRetryDelay(attempt), node.TimeProvider, cancellationToken);
         }

@@ -198,7 +198,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         PeerRequest request, BroadcastRound round, CancellationToken cancellationToken)
     {
         // As in SendAsync, the first round is valid only while this node waits for the reply.
-        TimeSpan timeout = FailoverPolicy.SmallWriteAttemptTimeout;
+        TimeSpan timeout = FailoverPolicy.WriteAttemptTimeout;
         ulong now = node.Clock.Now;
         ulong notAfter = IsSecondRound(request) ? ulong.MaxValue : HybridClock.Add(now, timeout);
         PeerHeader header = request.Header with { Clock = now, NotAfter = notAfter };
@@ -263,9 +263,9 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             // after the broadcast has returned, or it would invalidate later writes. So the first attempt is valid only
             // briefly, and is waited out if the member turns out to be unresponsive.
             TimeSpan validity = deadline.Remaining;
-            if (attempt == 1 && validity > FailoverPolicy.SmallWriteAttemptTimeout)
+            if (attempt == 1 && validity > FailoverPolicy.WriteAttemptTimeout)
             {
-                validity = FailoverPolicy.SmallWriteAttemptTimeout;
+                validity = FailoverPolicy.WriteAttemptTimeout;
             }
 
             var expiration = Deadline.After(validity, node.TimeProvider);

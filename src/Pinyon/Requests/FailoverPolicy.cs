@@ -21,9 +21,10 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     //                                              the write, and a retry would undo other callers' later writes
     //   a conditional write or an update           never once it has been sent, because the outcome is unknown
     //
-    // A small write expires no later than the moment at which its member would count as unresponsive, so it can then be
+    // A write expires no later than the moment at which its member would count as unresponsive, so it can then be
     // retried at once. If it had to wait, the member could resume and stall again meanwhile. The retry would go to that
-    // member, and the request has no time to detect a second stall.
+    // member, and the request has no time to detect a second stall. The time for uploading a large write is added to
+    // both moments, because the credit that paces the upload also shows that the member responds.
     //
     // A fallback node refuses a write while it can reach the owner or an earlier fallback node. After a refusal, this
     // node pings those members, because one may have just recovered. If they are still down, the write is retried at
@@ -35,17 +36,14 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     /// </summary>
     public const int MaxRetries = 6;
 
-    /// <summary>The transfer rate for which the first attempt of a large write allows time.</summary>
-    private const double MinBytesPerSecond = 1 << 20;
-
     /// <summary>
     /// The delay before a write is sent to a fallback node again after a refusal, for example because that node could
     /// still reach the key's owner. A retry at an owner that has recovered is not delayed.
     /// </summary>
     private static readonly TimeSpan RefusalRetryDelay = TimeSpan.FromMilliseconds(100);
 
-    /// <summary>The longest time for which one attempt of a write of up to 64 KB stays valid.</summary>
-    public static readonly TimeSpan SmallWriteAttemptTimeout = TimeSpan.FromSeconds(1.5);
+    /// <summary>The longest time for which one attempt of a write stays valid after its upload.</summary>
+    public static readonly TimeSpan WriteAttemptTimeout = TimeSpan.FromSeconds(1.5);
 
     /// <summary>
     /// Returns how long a write attempt stays valid after it is sent. The receiving member rejects the attempt after
@@ -57,15 +55,14 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     public static TimeSpan GetWriteAttemptTimeout(RoutedRequest call, MemberLink? link, int attempts)
     {
         TimeSpan remaining = call.Deadline.Remaining;
-        long largeBytes = Math.Max(call.ValueBytes - PeerResult.MaxInlineValueLength, 0);
 
         // Allow all the remaining time for a large write that this member has already received too late, because the
         // next transfer may be just as slow.
-        bool isSlowTransfer = largeBytes > 0 && attempts > 1;
+        bool isSlowTransfer = attempts > 1 && call.ValueBytes > PeerResult.MaxInlineValueLength;
         if (isSlowTransfer) return remaining;
 
-        TimeSpan timeout = SmallWriteAttemptTimeout + TimeSpan.FromSeconds(largeBytes / MinBytesPerSecond);
-        if (largeBytes == 0 && link?.TimeUntilUnresponsive is { } limit && limit < timeout) timeout = limit;
+        TimeSpan timeout = WriteAttemptTimeout;
+        if (link?.TimeUntilUnresponsive is { } limit && limit < timeout) timeout = limit;
         return timeout < remaining ? timeout : remaining;
     }
 

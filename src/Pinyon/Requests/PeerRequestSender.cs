@@ -77,10 +77,11 @@ internal sealed class PeerRequestSender(
     public async ValueTask<PeerReply> ReadToEndAsync(
         RoutedRequest call, PeerReply reply, CancellationToken cancellationToken)
     {
+        using PeerReply streamed = reply;
+
         // Only a collection can be this large, and a caller that does not stream needs only its type.
         if (reply.Results[0] is { Length: > StoreOptions.MaxValueBytesLimit } collection)
         {
-            collection.Stream!.Dispose();
             return reply with { Results = [collection with { Stream = null }, .. reply.Results.Skip(1)] };
         }
 
@@ -91,7 +92,6 @@ internal sealed class PeerRequestSender(
         using BudgetReservation? share = await reassemblyBudget.ReserveAsync(length, wait, cancellationToken);
         if (share is null)
         {
-            reply.Dispose();
             throw new PeerException(PeerFailure.Busy, "The message budget has no space for the value.")
             {
                 IsReplyFailure = true,
@@ -121,7 +121,7 @@ internal sealed class PeerRequestSender(
         ulong notAfter = call.Operation.IsWrite()
             ? HybridClock.Add(baseClock, StartWriteAttempt(call, target.Link, attempts))
             : 0;
-        bool mayWait = call.Operation.WaitsForLoads() || call.Operation.HasLargeReplies();
+        bool mayWait = call.Operation.WaitsForLoads() || call.Operation.HasLargeReplies() || call.Operation.IsWrite();
         long wait = mayWait ? (long)call.Deadline.WaitTimeout.TotalMilliseconds : 0;
         var header = new PeerHeader(call.View.RingChecksum, now, target.IsRedirected, notAfter, wait)
         {

@@ -218,6 +218,7 @@ internal sealed record RoutedRequest(
             ImmutableInterlocked.Update(ref _unreachableMembers, members => members.Add(unknownMember));
         }
 
+        RecordWriteAttempt(WritesExpireAt + (long)Math.Ceiling(exception.UploadTime.TotalMilliseconds));
         foreach (int index in indexes)
         {
             CacheException error = FailureMapper.ToException(exception, Operation, Items[index]);

@@ -3,32 +3,23 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
 using Pinyon.Peering;
-using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Connections.Serving;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.TestKit.Network;
 
 /// <summary>
-/// An in-memory network in virtual time, over which nodes use the real protocols: peer connections for small messages
-/// and bulk calls for large ones.
+/// An in-memory network in virtual time, over which nodes use the real peer protocol.
 /// </summary>
 /// <remarks>
 /// Each direction of a connection delivers in order, like TCP, but different connections may overtake each other. A cut
-/// link delays messages until it is restored, unless the connection times out first. Each bulk call has its own
-/// connection instead of an HTTP/2 stream.
+/// link delays messages until it is restored, unless the connection times out first.
 /// </remarks>
 /// <param name="time">The clock of the simulation.</param>
 /// <param name="latency">Returns the latency of the next message part.</param>
 internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency) : ISimulatedNetwork
 {
-    /// <summary>
-    /// The silence after which a bulk connection is closed. HTTP/2 pings after one second and closes the connection
-    /// after another.
-    /// </summary>
-    private static readonly TimeSpan KeepAliveTimeout = TimeSpan.FromSeconds(2);
-
-    private readonly Dictionary<HostPort, Port> _ports = [];
+    private readonly Dictionary<HostPort, PeerPortContext> _ports = [];
     private readonly Dictionary<HostPort, (PeeringOptions Options, MessageBudgets Budgets)> _processes = [];
     private readonly Dictionary<(HostPort From, HostPort To), InProcessLinkState> _links = [];
     private readonly List<(HostPort From, HostPort To, ISimulatedChannel Way)> _channels = [];
@@ -40,11 +31,7 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     {
         StopMember(member);
         // the budget fits all messages, because a wait for it would resume on the thread pool
-        var options = new PeeringOptions
-        {
-            TimeProvider = processTime,
-            GrpcTime = time,
-        };
+        var options = new PeeringOptions { TimeProvider = processTime };
         var budgets = new MessageBudgets(options.MaxInFlightBytes, processTime);
         _processes[member.Address] = (options, budgets);
         return new SimulatedTransport(this, member, options, budgets);
@@ -59,10 +46,10 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     public void Listen(Member member, IPeerHandler handler)
     {
         (PeeringOptions options, MessageBudgets budgets) = _processes[member.Address];
-        var deferredReplies = new DeferredReplyStore(options.TimeProvider);
-        _ports[member.Address] = new Port(
-            new PeerPortContext(handler, deferredReplies, NullLogger.Instance, options.TimeProvider),
-            new BulkService(handler, deferredReplies, budgets, options, NullLogger.Instance));
+        _ports[member.Address] = new PeerPortContext(handler, NullLogger.Instance, options.TimeProvider)
+        {
+            Limits = options.CreateLimits(budgets),
+        };
     }
 
     public void SetLink(Member from, Member to, InProcessLinkState link)
@@ -82,39 +69,13 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     /// <exception cref="TimeoutException">The member did not respond in time.</exception>
     public async Task<Stream> ConnectAsync(Member from, Member to, PeeringOptions options)
     {
-        Port port = await ReachAsync(from, to, options);
+        PeerPortContext port = await ReachAsync(from, to, options);
         (SimulatedChannel<byte[]> there, SimulatedChannel<byte[]> back) = Open<byte[]>(from, to);
-        _ = InMemoryConnectionDriver.ServeAsync(port.PeerPort, new InMemoryConnection(there, back));
+        _ = InMemoryConnectionDriver.ServeAsync(port, new InMemoryConnection(there, back));
         return new InMemoryConnection(back, there);
     }
 
-    /// <summary>Starts a bulk call, which the member serves once it is reached.</summary>
-    /// <returns>The channels for requests and replies.</returns>
-    public (SimulatedChannel<BulkPart> There, SimulatedChannel<BulkPart> Back) Call(
-        Member from, Member to, PeeringOptions options, Func<BulkService, SimulatedChannel<BulkPart>,
-        SimulatedChannel<BulkPart>, Task> serve)
-    {
-        (SimulatedChannel<BulkPart> there, SimulatedChannel<BulkPart> back) = Open<BulkPart>(from, to);
-        _ = ServeAsync();
-        return (there, back);
-
-        async Task ServeAsync()
-        {
-            try
-            {
-                Port port = await ReachAsync(from, to, options);
-                _ = WatchAsync(there, back);
-                await serve(port.Bulk, there, back);
-            }
-            catch (Exception fault) when (fault is SocketException or TimeoutException)
-            {
-                there.Break();
-                back.Break(fault);
-            }
-        }
-    }
-
-    private async Task<Port> ReachAsync(Member from, Member to, PeeringOptions options)
+    private async Task<PeerPortContext> ReachAsync(Member from, Member to, PeeringOptions options)
     {
         await Task.Delay(latency() + latency(), time);
         if (LinkBetween(from, to) is InProcessLinkState.Silent || LinkBetween(to, from) is InProcessLinkState.Silent)
@@ -123,7 +84,7 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
             throw new TimeoutException($"no connection within {options.ConnectTimeout.TotalSeconds:0.###} s");
         }
 
-        return LinkBetween(from, to) is not InProcessLinkState.Refused && _ports.TryGetValue(to.Address, out Port? port)
+        return LinkBetween(from, to) is not InProcessLinkState.Refused && _ports.TryGetValue(to.Address, out var port)
             ? port
             : throw new SocketException((int)SocketError.ConnectionRefused);
     }
@@ -152,20 +113,6 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
         return latency();
     }
 
-    /// <summary>Breaks a call's connection when its link stays cut for too long.</summary>
-    private async Task WatchAsync(SimulatedChannel<BulkPart> there, SimulatedChannel<BulkPart> back)
-    {
-        for (TimeSpan silent = default; !back.IsOver && silent < KeepAliveTimeout;)
-        {
-            await Task.Delay(KeepAliveTimeout / 4, time);
-            silent = there.IsOpen && back.IsOpen ? default : silent + (KeepAliveTimeout / 4);
-        }
-
-        if (back.IsOver) return;
-        there.Break();
-        back.Break();
-    }
-
     private void BreakAll(Func<HostPort, HostPort, bool> isBroken)
     {
         foreach ((HostPort from, HostPort to, ISimulatedChannel channel) in _channels.ToArray())
@@ -173,7 +120,4 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
             if (isBroken(from, to)) channel.Break();
         }
     }
-
-    /// <summary>The peer port of a process.</summary>
-    private sealed record Port(PeerPortContext PeerPort, BulkService Bulk);
 }

@@ -1,7 +1,6 @@
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
 using Pinyon.Peering;
-using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Connections;
 
 namespace Pinyon.TestKit.Network;
@@ -16,23 +15,14 @@ internal sealed class SimulatedTransport(
     private readonly PeerConnectionOptions _connectionOptions = new()
     {
         ConnectTimeout = options.ConnectTimeout,
-        MaxMessageBytes = options.MaxMessageBytes,
+        Limits = options.CreateLimits(budgets),
         Time = options.TimeProvider,
     };
 
     public MessageBudgets Budgets => budgets;
 
-    public IPeer Connect(Member member, IPeerObserver? observer = null)
-    {
-        var calls = new SimulatedCalls(network, self, member, options);
-        return new Peer(
-            member,
-            _connectionOptions,
-            connection => _ = CarryAsync(connection, member),
-            new BulkClient(member, options, budgets, calls),
-            observer,
-            static _ => { });
-    }
+    public IPeer Connect(Member member, IPeerObserver? observer = null) =>
+        new Peer(member, _connectionOptions, connection => _ = CarryAsync(connection, member), observer, _ => { });
 
     private async Task CarryAsync(ClientConnection connection, Member member)
     {

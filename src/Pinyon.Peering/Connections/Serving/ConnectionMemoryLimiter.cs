@@ -29,6 +29,9 @@ internal sealed class ConnectionMemoryLimiter(long maxBytes)
         }
     }
 
+    /// <summary>Whether more than half of the limit is used.</summary>
+    public bool IsScarce => Bytes > maxBytes / 2;
+
     /// <summary>Records how many bytes a connection currently buffers.</summary>
     /// <returns>
     /// The connection with the largest usage, which the caller must close, if the total exceeds the limit; otherwise

@@ -45,6 +45,17 @@ internal sealed class InlineRequestRunner(IPeerHandler handler)
         return reply;
     }
 
+    /// <summary>Resumes or queues a request that has waited for a frame. Only the reading thread may call it.</summary>
+    public void Complete(ICompletion completion)
+    {
+        if (_isQueuing && TryQueue(new Task(completion.Complete))) return;
+
+        long batch = _batch;
+        Volatile.Write(ref _runningBatch, batch);
+        completion.Complete();
+        if (!TryEndRunning(batch)) _replacedThread = Thread.CurrentThread;
+    }
+
     /// <summary>Replaces the reading thread if it is running the same batch as at the previous call.</summary>
     /// <returns>True if the caller must start a new reading thread.</returns>
     public bool TryReplaceThread()
@@ -82,6 +93,11 @@ internal sealed class InlineRequestRunner(IPeerHandler handler)
             ? Task.FromCanceled<PeerReply>(cancellationToken)
             : InvokeAsync(request, cancellationToken).AsTask());
         reply = new ValueTask<PeerReply>(start.Unwrap());
+        return TryQueue(start);
+    }
+
+    private bool TryQueue(Task start)
+    {
         lock (_lock)
         {
             if (_isQueuing) _queue.Enqueue(start);

@@ -1,18 +1,15 @@
 using Microsoft.Extensions.Logging;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
+using Pinyon.Peering.Transfers;
 
 namespace Pinyon.Peering.Connections.Serving;
 
 /// <summary>The services and counters that all incoming connections of one peer port share.</summary>
 /// <param name="Handler">Executes the requests.</param>
-/// <param name="DeferredReplies">
-/// Stores replies that are too large for a peer connection until they are fetched.
-/// </param>
 /// <param name="Logger">Receives log messages about closed connections and failed requests.</param>
 /// <param name="Time">The clock for all timeouts.</param>
-internal sealed record PeerPortContext(
-    IPeerHandler Handler, DeferredReplyStore DeferredReplies, ILogger Logger, TimeProvider Time)
+internal sealed record PeerPortContext(IPeerHandler Handler, ILogger Logger, TimeProvider Time)
 {
     /// <summary>
     /// Handles incoming gossip messages, or null if the node does not use gossip. The message's memory is valid only
@@ -32,8 +29,8 @@ internal sealed record PeerPortContext(
     /// <summary>Logs the failures of the tasks that no caller awaits.</summary>
     public BackgroundTasks Tasks { get; } = new(Logger);
 
-    /// <summary>Detects that the thread pool is blocked, in which case all requests are rejected.</summary>
-    public ThreadPoolMonitor ThreadPool { get; } = new(Time, Logger);
+    /// <summary>The limits on large messages.</summary>
+    public TransferLimits Limits { get; init; } = TransferLimits.Largest;
 
     /// <inheritdoc cref="PeerPortStatistics.Closed"/>
     public StripedCounter Closed { get; } = new();

@@ -39,6 +39,7 @@ internal sealed class ClientConnectionDriver(
     private void Connect()
     {
         _reader = BlockingConnector.Connect(member, options);
+        connection.Writer.StartThread = StartThread;
         connection.Open(_reader.Stream);
         RunReadLoop();
     }
@@ -53,7 +54,7 @@ internal sealed class ClientConnectionDriver(
         watchdog.Add(loop);
         try
         {
-            Action<PendingRequest> onReply = loop.Add;
+            Action<ICompletion> onReply = loop.Add;
             Action resume = () => RunOnNewThread(RunReadLoop);
             bool isCurrentReader = true;
             while (isCurrentReader && !connection.IsClosed)

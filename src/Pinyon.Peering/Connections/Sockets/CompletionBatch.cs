@@ -6,13 +6,13 @@ namespace Pinyon.Peering.Connections.Sockets;
 /// </summary>
 internal sealed class CompletionBatch : IThreadPoolWorkItem
 {
-    private readonly List<PendingRequest> _requests = [];
+    private readonly List<ICompletion> _requests = [];
     private int _nextIndex;
 
     public bool HasMore => Volatile.Read(ref _nextIndex) < _requests.Count;
 
     /// <summary>Adds a request to the batch. Must not be called once the completion of the batch has started.</summary>
-    public void Add(PendingRequest request) => _requests.Add(request);
+    public void Add(ICompletion request) => _requests.Add(request);
 
     /// <summary>Completes the next request on the current thread. Returns false if none is left. Thread-safe.</summary>
     public bool CompleteNext()

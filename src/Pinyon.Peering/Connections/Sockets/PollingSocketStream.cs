@@ -26,6 +26,9 @@ internal sealed class PollingSocketStream : Stream
 {
     private const int NoData = -1;
 
+    /// <summary>The number of bytes that the kernel may queue in addition to those in flight.</summary>
+    private const int MaxUnsentBytes = 256 << 10;
+
     /// <summary>
     /// How long a thread polls the socket before it sleeps, in timestamp ticks (100 µs). That is enough for the round
     /// trip of an encrypted request.
@@ -62,6 +65,7 @@ internal sealed class PollingSocketStream : Stream
         _socket = socket;
         _socket.NoDelay = true;
         _socket.Blocking = false;
+        LimitUnsentBytes(socket);
     }
 
     /// <summary>
@@ -124,16 +128,17 @@ internal sealed class PollingSocketStream : Stream
     /// <summary>
     /// Sends all bytes of <paramref name="buffer"/>. Completes synchronously unless the socket's send buffer is full.
     /// </summary>
-    public override async ValueTask WriteAsync(
-        ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
+    public override ValueTask WriteAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken = default)
     {
         while (!buffer.IsEmpty)
         {
             int sent = _socket.Send(buffer.Span, SocketFlags.None, out SocketError error);
-            if (error is SocketError.WouldBlock) sent = await _socket.SendAsync(buffer, cancellationToken);
-            else if (error is not SocketError.Success) throw new SocketException((int)error);
+            if (error is SocketError.WouldBlock) return new ValueTask(WriteRestAsync(buffer, cancellationToken));
+            if (error is not SocketError.Success) return ValueTask.FromException(new SocketException((int)error));
             buffer = buffer[sent..];
         }
+
+        return default;
     }
 
     public override void Write(ReadOnlySpan<byte> buffer)
@@ -173,6 +178,38 @@ internal sealed class PollingSocketStream : Stream
         IdleSocketPoller.Shared.OnDisposing(this);
         _socket.Dispose();
         base.Dispose(disposing);
+    }
+
+    // Keeps the data frames of large messages from piling up in the kernel, where later pings would wait behind them.
+    // Windows has no such option, but sizes its send buffer to the connection's speed.
+    private static void LimitUnsentBytes(Socket socket)
+    {
+        if (!OperatingSystem.IsLinux() && !OperatingSystem.IsMacOS()) return;
+        int notSentLowWater = OperatingSystem.IsLinux() ? 25 : 0x201; // TCP_NOTSENT_LOWAT
+        try
+        {
+            socket.SetRawSocketOption((int)ProtocolType.Tcp, notSentLowWater, BitConverter.GetBytes(MaxUnsentBytes));
+        }
+        catch (SocketException)
+        {
+            // Some sandboxes lack the option, and the connection works without it.
+        }
+    }
+
+    // A peer connection waits for its socket on a thread of its own, because the thread pool may be blocked.
+    private Task WriteRestAsync(ReadOnlyMemory<byte> buffer, CancellationToken cancellationToken)
+    {
+        if (!UsesExternalSignal) return _socket.SendAsync(buffer, cancellationToken).AsTask();
+
+        var written = new TaskCompletionSource();
+        ConnectionThread.Start(
+            () =>
+            {
+                Write(buffer.Span);
+                written.SetResult();
+            },
+            written.SetException);
+        return written.Task;
     }
 
     /// <summary>Returns the number of bytes received, or <see cref="NoData"/> if the timeout has expired.</summary>

@@ -34,7 +34,7 @@ internal sealed class ReadLoop(ReadLoopWatchdog watchdog, Action startReplacemen
     /// synchronous, completes the request immediately instead. The batch may be moved to the thread pool, which may
     /// have no free thread to wake the blocked caller.
     /// </summary>
-    public void Add(PendingRequest request)
+    public void Add(ICompletion request)
     {
         if (request.IsBlocking) request.Complete();
         else _batch.Add(request);

@@ -23,6 +23,7 @@ internal sealed class ServerConnectionDriver : IDisposable
         _reader = reader;
         _initialBytes = initialBytes;
         _connection = new ServerConnection(context, reader.Stream);
+        _connection.Multiplexer.Writer.StartThread = ConnectionThread.Start;
     }
 
     /// <summary>The client's address.</summary>

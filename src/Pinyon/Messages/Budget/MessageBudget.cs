@@ -37,6 +37,9 @@ internal sealed class MessageBudget(long capacity, TimeProvider time)
     private long _rejected;
     private ITimer? _stallTimer; // Runs only while messages are waiting.
 
+    /// <summary>The number of bytes that are not reserved, which is negative after an oversized message.</summary>
+    public long FreeBytes => capacity - _queue.ReservedBytes;
+
     public BudgetStatistics Statistics
     {
         get

@@ -1,21 +1,21 @@
 namespace Pinyon.Messages.Budget;
 
 /// <summary>
-/// The message budgets of a process, which limit the memory used by large messages between members. Sent and received
-/// requests and replies each have a separate budget, to prevent deadlocks.
+/// The message budgets of a process, which limit the memory used by large messages between members. Each stage of a
+/// request has a separate budget, to prevent deadlocks.
 /// </summary>
 internal sealed class MessageBudgets
 {
     // A message can wait for budget on one node while it holds budget on another. With a single budget, two nodes could
     // therefore deadlock. Instead there are four, and a request acquires them in a fixed order:
     //
-    //   calling node                      owner                     calling node
-    //   requests sent ──► requests received ──► replies sent ──► replies received
+    //   owner                 replica             owner            calling node
+    //   requests received ──► urgent requests ──► replies sent ──► replies received
     //
     // A request acquires each budget at most once, from left to right. A holder of the last budget never waits for
     // another member: it releases its bytes when the reply has been passed to the caller, or when a client of this node
-    // has read it. So the waits cannot form a cycle. Requests that an owner sends while it handles a request
-    // (invalidations and lease renewals) use no budget.
+    // has read it. So the waits cannot form a cycle. Sending a request needs no budget, because its values
+    // stay in the caller's memory.
     //
     // A large value arrives in chunks, and only its unread part counts against the budget for received replies. If the
     // caller needs the whole value in memory, the value's length is reserved in the reassembly budget, which comes last
@@ -32,7 +32,7 @@ internal sealed class MessageBudgets
     public MessageBudgets(long bytes, TimeProvider time)
     {
         long bytesPerBudget = bytes / Count;
-        RequestsSent = new MessageBudget(bytesPerBudget, time);
+        UrgentRequests = new MessageBudget(bytesPerBudget, time);
         RequestsReceived = new MessageBudget(bytesPerBudget, time);
         RepliesSent = new MessageBudget(bytesPerBudget, time);
         RepliesReceived = new MessageBudget(bytesPerBudget, time);
@@ -45,10 +45,9 @@ internal sealed class MessageBudgets
     public static MessageBudgets Unbounded { get; } = new(long.MaxValue, TimeProvider.System);
 
     /// <summary>
-    /// The memory budget for this node's large outgoing requests. A request reserves its bytes before it is encoded,
-    /// and releases them when it has been sent.
+    /// The memory budget for the large requests of other members for which ordinary requests wait, such as replication.
     /// </summary>
-    public MessageBudget RequestsSent { get; }
+    public MessageBudget UrgentRequests { get; }
 
     /// <summary>
     /// The memory budget for large requests from other members. A request reserves its bytes as soon as its length is
@@ -76,7 +75,7 @@ internal sealed class MessageBudgets
 
     public MessageStatistics Statistics => new()
     {
-        RequestsSent = RequestsSent.Statistics,
+        UrgentRequests = UrgentRequests.Statistics,
         RequestsReceived = RequestsReceived.Statistics,
         RepliesSent = RepliesSent.Statistics,
         RepliesReceived = RepliesReceived.Statistics,

@@ -9,8 +9,8 @@ namespace Pinyon.Messages.Budget;
 [StructLayout(LayoutKind.Auto)]
 internal readonly record struct MessageStatistics
 {
-    /// <summary>The memory used by large requests that this node is sending.</summary>
-    public BudgetStatistics RequestsSent { get; init; }
+    /// <summary>The memory used by large replication and invalidation requests of other members.</summary>
+    public BudgetStatistics UrgentRequests { get; init; }
 
     /// <summary>The memory used by large requests that this node is receiving or executing for other members.</summary>
     public BudgetStatistics RequestsReceived { get; init; }
@@ -25,5 +25,5 @@ internal readonly record struct MessageStatistics
 
     /// <summary>The total number of messages of all four kinds that timed out waiting for the message budget.</summary>
     public long Rejected =>
-        RequestsSent.Rejected + RequestsReceived.Rejected + RepliesSent.Rejected + RepliesReceived.Rejected;
+        UrgentRequests.Rejected + RequestsReceived.Rejected + RepliesSent.Rejected + RepliesReceived.Rejected;
 }

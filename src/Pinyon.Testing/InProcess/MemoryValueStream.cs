@@ -1,9 +1,6 @@
-namespace Pinyon.Peering.Bulk;
+namespace Pinyon.Testing.InProcess;
 
-/// <summary>
-/// Exposes a large value in the caller's memory as a stream, so that it can be sent in chunks without first copying all
-/// of it.
-/// </summary>
+/// <summary>Exposes a large value as a stream, which is how a real connection passes it to the receiver.</summary>
 internal sealed class MemoryValueStream(ReadOnlyMemory<byte> value) : ValueStream(value.Length)
 {
     protected override ValueTask<int> ReadNextAsync(Memory<byte> destination, CancellationToken cancellationToken)

@@ -1,0 +1,95 @@
+using System.Buffers;
+using Pinyon.Messages;
+using Pinyon.Peering.Codecs;
+
+namespace Pinyon.Peering.Transfers;
+
+/// <summary>
+/// A large message that is being sent. Its values stay in the caller's memory or in the store, and are copied only
+/// into each data frame. Not thread-safe.
+/// </summary>
+internal sealed class OutgoingTransfer
+{
+    private readonly Queue<ReadOnlyMemory<byte>> _values = [];
+    private readonly ValueStream? _stream;
+    private readonly TaskCompletionSource _ended = new();
+    private ReadOnlyMemory<byte> _current;
+
+    private OutgoingTransfer(
+        ReadOnlyMemory<byte> metadata, IEnumerable<ReadOnlyMemory<byte>> values, ValueStream? stream)
+    {
+        Head = metadata[..Math.Min(metadata.Length, TransferStart.MaxHeadLength)];
+        _current = metadata[Head.Length..];
+        _stream = stream;
+        MemoryBytes = metadata.Length;
+        foreach (ReadOnlyMemory<byte> value in values.Where(static value => !value.IsEmpty))
+        {
+            _values.Enqueue(value);
+            MemoryBytes += value.Length;
+        }
+
+        MessageLength = MemoryBytes + (stream?.Length ?? 0);
+        UnsentBytes = MessageLength - Head.Length;
+    }
+
+    /// <inheritdoc cref="TransferStart.Head"/>
+    public ReadOnlyMemory<byte> Head { get; }
+
+    /// <summary>The length of the whole message, in bytes.</summary>
+    public long MessageLength { get; }
+
+    /// <summary>The length of the message without a value that is streamed from the store, in bytes.</summary>
+    public long MemoryBytes { get; }
+
+    /// <summary>The number of bytes of the body that are in no data frame yet.</summary>
+    public long UnsentBytes { get; private set; }
+
+    /// <summary>Called after each data frame, under the lock of the connection's writer.</summary>
+    public Action? OnProgress { get; set; }
+
+    /// <summary>Completes when the values are no longer read, because they were sent or the transfer failed.</summary>
+    public Task Ended => _ended.Task;
+
+    public static OutgoingTransfer Create(PeerRequest request)
+    {
+        var metadata = new ArrayBufferWriter<byte>();
+        RequestCodec.Write(request, metadata, includesValues: false);
+        return new(metadata.WrittenMemory, request.Items.Select(static item => item.Value), request.Items[0].Stream);
+    }
+
+    public static OutgoingTransfer Create(PeerReply reply)
+    {
+        var metadata = new ArrayBufferWriter<byte>();
+        ReplyCodec.Write(reply, metadata, includesValues: false);
+        return new(metadata.WrittenMemory, reply.Results.Select(static each => each.Value), reply.Results[0].Stream);
+    }
+
+    /// <summary>Appends the next <paramref name="count"/> bytes of the body to <paramref name="frame"/>.</summary>
+    /// <exception cref="IOException">The stored value was replaced.</exception>
+    public void CopyTo(IBufferWriter<byte> frame, int count)
+    {
+        Memory<byte> free = frame.GetMemory(count)[..count];
+        while (!free.IsEmpty) free = free[Read(free)..];
+        frame.Advance(count);
+        UnsentBytes -= count;
+        OnProgress?.Invoke();
+    }
+
+    /// <summary>Completes <see cref="Ended"/>. The caller must hold no lock.</summary>
+    public void End() => _ended.TrySetResult();
+
+    private int Read(Memory<byte> destination)
+    {
+        if (_current.IsEmpty && !_values.TryDequeue(out _current))
+        {
+            ValueTask<int> read = _stream!.ReadAsync(destination);
+            int bytes = read.IsCompleted ? read.Result : 0;
+            return bytes > 0 ? bytes : throw new InvalidOperationException("Only an unread local value can be sent.");
+        }
+
+        int count = Math.Min(_current.Length, destination.Length);
+        _current[..count].CopyTo(destination);
+        _current = _current[count..];
+        return count;
+    }
+}

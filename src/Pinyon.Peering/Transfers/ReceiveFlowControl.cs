@@ -1,0 +1,59 @@
+using System.Diagnostics;
+
+namespace Pinyon.Peering.Transfers;
+
+/// <summary>
+/// The receiver's side of flow control for one transfer or one connection: checks that the sender stays within its
+/// credit, and decides when to grant more. A state machine without I/O, and not thread-safe.
+/// <see cref="SendFlowControl"/> explains the protocol.
+/// </summary>
+/// <param name="length">The total number of bytes to receive.</param>
+/// <param name="earlyBytes">The credit that the sender has from the start.</param>
+internal sealed class ReceiveFlowControl(long length, int earlyBytes)
+{
+    // consumed <= received <= granted <= length. The sender gets credit up to one window beyond the consumed bytes.
+
+    private long _consumed;
+    private long _received;
+    private long _granted = earlyBytes;
+    private int _window;
+
+    /// <summary>The number of bytes that have been received but not consumed.</summary>
+    public long BufferedBytes => _received - _consumed;
+
+    /// <summary>Whether all bytes have been received.</summary>
+    public bool IsComplete => _received == length;
+
+    /// <summary>Records that memory for <paramref name="window"/> bytes has been set aside.</summary>
+    /// <returns>The credit to send, or zero.</returns>
+    public int Open(int window)
+    {
+        _window = window;
+        return Grant(minBytes: 1);
+    }
+
+    /// <summary>Records that bytes have arrived. Returns false if they exceed the sender's credit.</summary>
+    public bool TryReceive(int bytes)
+    {
+        if (bytes > _granted - _received) return false;
+        _received += bytes;
+        return true;
+    }
+
+    /// <summary>Records that received bytes need no more memory.</summary>
+    /// <returns>The credit to send, or zero while that would be less than half a window.</returns>
+    public int Consume(int bytes)
+    {
+        Debug.Assert(bytes <= BufferedBytes, "Only received bytes can be consumed.");
+        _consumed += bytes;
+        return Grant(minBytes: _window / 2);
+    }
+
+    private int Grant(int minBytes)
+    {
+        long credit = Math.Min(_consumed + _window, length) - _granted;
+        if (credit < Math.Min(minBytes, length - _granted)) return 0;
+        _granted += credit;
+        return (int)credit;
+    }
+}
