@@ -58,26 +58,11 @@ public sealed class DisposedPeerTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Call_WhoseRequestWaitsForTheBudget_IsUnreachable()
-    {
-        using BudgetReservation all = _transport.Budgets.RequestsSent.TryReserve(Quarter)!;
-        // a single value would be streamed and use no budget
-        PeerRequest set = PeerRequests.Set("k"u8, new byte[Large]);
-        Task<PeerReply> asked = SendAsync(set with { Items = [set.Items[0], new PeerItem("other")] });
-        await Wait.UntilAsync(() => _transport.Budgets.RequestsSent.Statistics.Waiting > 0 || asked.IsCompleted);
-
-        _peer.Dispose();
-
-        await GetFailureAsync(asked);
-        _held.Requests.ShouldBeEmpty();
-    }
-
-    [Fact]
     public async Task Call_WhoseReplyWaitsForTheBudget_IsUnreachableAndHoldsNothing()
     {
         BudgetReservation all = _transport.Budgets.RepliesReceived.TryReserve(Quarter)!;
         Task<PeerReply> asked = SendAsync(PeerRequests.Get([1], [2]));
-        await _time.WhenTimersAsync(4); // two timers for the peer connection, two for the fetch
+        await Wait.UntilAsync(() => _transport.Budgets.RepliesReceived.Statistics.Waiting > 0);
 
         _peer.Dispose();
 

@@ -1,10 +1,5 @@
-using System.Buffers.Binary;
-using Grpc.Core;
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
-using Pinyon.Peering.Bulk;
-using Pinyon.Peering.Connections.Serving;
-using Pinyon.Peering.Tests.Bulk;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
@@ -15,7 +10,7 @@ namespace Pinyon.Peering.Tests;
 /// Checks that large messages on a real connection reserve, wait for and release the message budget at both ends.
 /// </summary>
 /// <remarks>
-/// The messages have several values, because a single value is streamed in chunks and uses no budget.
+/// The messages have several values, because a single value is streamed and reserves only a window.
 /// </remarks>
 public sealed class MessageBudgetsTests : IAsyncLifetime
 {
@@ -55,17 +50,6 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    /// <summary>The length prefix of a large message, followed by only its first bytes.</summary>
-    private static byte[] HalfOfLarge
-    {
-        get
-        {
-            byte[] bytes = new byte[1_000];
-            BinaryPrimitives.WriteInt32LittleEndian(bytes, Large);
-            return bytes;
-        }
-    }
-
     private MessageBudgets Owners => _ownersTransport.Budgets;
 
     public async ValueTask InitializeAsync()
@@ -104,15 +88,12 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
             received.ToArray().AsSpan().SequenceEqual(value).ShouldBeTrue();
         }
 
-        foreach (MessageBudget budget in new[]
-        {
-            _transport.Budgets.RequestsSent, Owners.RequestsReceived, _transport.Budgets.RepliesReceived,
-        })
+        foreach (MessageBudget budget in new[] { Owners.RequestsReceived, _transport.Budgets.RepliesReceived })
         {
             budget.Statistics.PeakBytes.ShouldBeInRange(Large, Quarter);
         }
 
-        (_transport.Budgets.RequestsSent.Statistics.Waited + _transport.Budgets.RepliesReceived.Statistics.Waited)
+        (Owners.RequestsReceived.Statistics.Waited + _transport.Budgets.RepliesReceived.Statistics.Waited)
             .ShouldBeGreaterThan(0);
         await ShouldBeEmptyAsync();
     }
@@ -128,20 +109,6 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
 
         Owners.RequestsReceived.Statistics.PeakBytes.ShouldBeInRange(value.Length, value.Length + 100);
         await ShouldBeEmptyAsync();
-    }
-
-    [Fact]
-    public async Task Request_NoBudgetHere_IsBusyAndNeverSent()
-    {
-        using BudgetReservation all = TakeAll(_slow.Budgets.RequestsSent);
-        Task<PeerReply> asked =
-            Connect(_heldHost, _slow).SendAsync(Set("k", new byte[Large]), LongTimeout, Token).AsTask();
-        await Wait.UntilAsync(() => _slow.Budgets.RequestsSent.Statistics.Waiting > 0 || asked.IsCompleted);
-
-        _time.Advance(LongTimeout);
-
-        (await GetFailureAsync(asked)).Failure.ShouldBe(PeerFailure.Busy);
-        _held.Requests.ShouldBeEmpty();
     }
 
     [Fact]
@@ -166,30 +133,13 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Reply_NoBudgetHere_IsBusy()
-    {
-        await SetAsync("k");
-        using BudgetReservation all = TakeAll(_slow.Budgets.RepliesReceived);
-        var timeout = TimeSpan.FromMilliseconds(100); // too short for a check of the owner's thread pool
-        Task<PeerReply> asked = Connect(_host, _slow).SendAsync(Get("k"), timeout, Token).AsTask();
-        await _time.WhenTimersAsync(4); // two timers for the peer connection, two for the fetch
-
-        _time.Advance(timeout);
-
-        (await GetFailureAsync(asked)).Failure.ShouldBe(PeerFailure.Busy);
-        all.Dispose();
-        _ownersTime.Advance(2 * DeferredReplyStore.FetchTimeout); // the deferred reply was never fetched
-        await ShouldBeEmptyAsync();
-    }
-
-    [Fact]
     public async Task Reply_CallerCancelsWhileItWaits_HoldsNothingAtEitherEnd()
     {
         await SetAsync("k");
         BudgetReservation all = TakeAll(_slow.Budgets.RepliesReceived);
         using var leaving = new CancellationTokenSource();
         Task<PeerReply> asked = Connect(_host, _slow).SendAsync(Get("k"), LongTimeout, leaving.Token).AsTask();
-        await _time.WhenTimersAsync(4); // two timers for the peer connection, two for the fetch
+        await Wait.UntilAsync(() => _slow.Budgets.RepliesReceived.Statistics.Waiting > 0);
 
         await leaving.CancelAsync();
 
@@ -197,28 +147,6 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         all.Dispose();
         _slow.Budgets.RepliesReceived.Statistics.ShouldBe(
             new BudgetStatistics { PeakBytes = 2 * Quarter, Waited = 1 });
-        _ownersTime.Advance(2 * DeferredReplyStore.FetchTimeout); // the deferred reply was never fetched
-        await ShouldBeEmptyAsync();
-    }
-
-    [Fact]
-    public async Task Reply_BreaksOff_ReleasesItsBudget()
-    {
-        await using GrpcHost broken = await GrpcHost.StartAsync(
-            endpoints =>
-                MisbehavingServers.Map(endpoints, context => MisbehavingServers.ReplyAsync(context, HalfOfLarge)));
-
-        PeerRequest update = Set("k", []) with
-        {
-            Operation = PeerOperation.Update,
-            Items = [new PeerItem("k", new byte[Large]) { Update = new PeerUpdate(PeerUpdateKind.GetAndSet) }],
-        };
-
-        using var client =
-            new BulkClient(new Member("owner", $"127.0.0.1:{broken.Address.Port}"), Options, _transport.Budgets);
-        await GetFailureAsync(client.CallAsync(update, LongTimeout, Token).AsTask());
-
-        _transport.Budgets.RepliesReceived.Statistics.PeakBytes.ShouldBe(Large);
         await ShouldBeEmptyAsync();
     }
 
@@ -260,38 +188,8 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Request_HandlerOutlivesItsCall_HoldsItsBudgetUntilItEnds()
+    public async Task Revoke_NoBudgetForOrdinaryRequests_IsCarriedOut()
     {
-        _held.Hold();
-        Task<PeerReply> asked = Connect(_heldHost, _transport)
-            .SendAsync(Set("k", new byte[Large]), LongTimeout, Token).AsTask();
-        await _held.Arrived;
-
-        _ownersTime.Advance(LongTimeout);
-
-        (await GetFailureAsync(asked)).Failure.ShouldBe(PeerFailure.TimedOut);
-        Owners.RequestsReceived.Statistics.Bytes.ShouldBeGreaterThan(Large);
-        _held.Release();
-        await ShouldBeEmptyAsync();
-    }
-
-    [Fact]
-    public async Task Request_HalfOfIt_HoldsItsBudgetForSecondsOnly()
-    {
-        using var client = new RawBulkClient(_host.Address);
-        Task<StatusCode> calling = client.StallAsync(HalfOfLarge, Token);
-        await OwnerHoldsOneAsync(calling);
-
-        _ownersTime.Advance(BulkCallTimeouts.ProgressTimeout);
-
-        (await calling).ShouldBe(StatusCode.DeadlineExceeded);
-        await ShouldBeEmptyAsync();
-    }
-
-    [Fact]
-    public async Task Revoke_NoBudgetAnywhere_IsCarriedOut()
-    {
-        using BudgetReservation sent = TakeAll(_transport.Budgets.RequestsSent);
         using BudgetReservation taken = TakeAll(Owners.RequestsReceived);
         PeerItem[] keys = [.. Keys(3_000).Select(key => new PeerItem(new CacheKey(new byte[100])))];
         var revoke = new PeerRequest(PeerOperation.Invalidate, "group", PeerRequests.Header, keys);
@@ -341,16 +239,6 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     private async Task SetAsync(string key) =>
         await Connect(_host, _transport).SendAsync(Set(key, new byte[Large]), LongTimeout, Token);
 
-    private async Task OwnerHoldsOneAsync(Task calling)
-    {
-        while (Owners.RequestsReceived.Statistics.Bytes != Large
-            || _ownersTime.TimeUntilNextTimer != BulkCallTimeouts.ProgressTimeout)
-        {
-            calling.IsCompleted.ShouldBeFalse();
-            await Task.Yield();
-        }
-    }
-
     /// <summary>Waits until the whole budget is free again at both ends.</summary>
     private async Task ShouldBeEmptyAsync()
     {
@@ -358,7 +246,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
         {
             foreach (MessageBudget budget in new[]
             {
-                budgets.RequestsSent, budgets.RequestsReceived, budgets.RepliesSent, budgets.RepliesReceived,
+                budgets.UrgentRequests, budgets.RequestsReceived, budgets.RepliesSent, budgets.RepliesReceived,
             })
             {
                 Task<BudgetReservation?> all = budget.ReserveAsync(2 * Quarter, LongTimeout, Token).AsTask();

@@ -1,8 +1,5 @@
 using System.Net;
 using System.Net.Sockets;
-using Microsoft.AspNetCore.Builder;
-using Microsoft.AspNetCore.Hosting;
-using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Pinyon.Messages;
 using Pinyon.Peering.Tests.Hosting;
 
@@ -102,12 +99,12 @@ public sealed class PeerTransportTests : IAsyncLifetime
     [Fact]
     public async Task Send_RequestTooLarge_IsTooLargeAndReplyTooLargeIsInvalidMessage()
     {
-        using var small = new PeerTransport(new PeeringOptions { MaxMessageBytes = 1000 });
+        using var small = new PeerTransport(new PeeringOptions { MaxMessageBytes = 100_000 });
         IPeer timid = Connect(_host.Address.Port, small);
         IPeer bold = Connect(_host.Address.Port, new PeerTransport(new PeeringOptions()));
-        _handler.Answer = _ => new PeerReply(1, 2, [new PeerResult(PeerStatus.Found, new byte[1000])]);
+        _handler.Answer = _ => new PeerReply(1, 2, [new PeerResult(PeerStatus.Found, new byte[100_000])]);
 
-        (await FailAsync(timid, PeerRequests.Set("k"u8, new byte[1000]))).Failure.ShouldBe(PeerFailure.TooLarge);
+        (await FailAsync(timid, PeerRequests.Set("k"u8, new byte[100_000]))).Failure.ShouldBe(PeerFailure.TooLarge);
         (await FailAsync(timid, PeerRequests.Get("k"u8))).Failure.ShouldBe(PeerFailure.InvalidMessage);
         (await FailAsync(bold, PeerRequests.Set("k"u8, new byte[65 << 20]))).Failure.ShouldBe(PeerFailure.TooLarge);
     }
@@ -177,21 +174,6 @@ public sealed class PeerTransportTests : IAsyncLifetime
 
         listener.Stop();
         (await failing).Failure.ShouldBe(PeerFailure.Unreachable);
-    }
-
-    [Fact]
-    public async Task Send_PlainHttpServer_IsNoPeer()
-    {
-        await using GrpcHost web = await GrpcHost.StartAsync(
-            endpoints => endpoints.MapPost("/{**path}", () => "hello"),
-            host => host.ConfigureKestrel(kestrel => kestrel.Listen(
-                IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http1)));
-
-        PeerException fault = await FailAsync(Connect(web.Address.Port), PeerRequests.Get("k"u8));
-
-        // The server responds with 400 and closes. If the reset arrives before the response, the client sees only a
-        // lost connection.
-        fault.Failure.ShouldBeOneOf(PeerFailure.InvalidMessage, PeerFailure.Unreachable);
     }
 
     [Fact]

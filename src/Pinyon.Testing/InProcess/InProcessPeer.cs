@@ -64,7 +64,7 @@ internal sealed class InProcessPeer(
             PeerReply reply = await DeliverAsync(request, linked.Token);
             return reply.Results.Length == request.Items.Length
                 ? reply
-                : throw PeerExceptionFactory.WrongResultCount(member, reply.Results.Length, request.Items.Length);
+                : throw PeerExceptionFactory.Create(PeerFailure.InvalidMessage, member, "the result count is wrong");
         }
         catch (Exception error) when (error is not PeerException)
         {

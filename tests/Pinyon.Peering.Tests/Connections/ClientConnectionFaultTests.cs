@@ -1,8 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
-using Pinyon.Peering.Bulk;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Sockets;
 using Pinyon.Peering.Tests.Hosting;
@@ -75,6 +73,7 @@ public sealed class ClientConnectionFaultTests : IDisposable
     [InlineData(RejectionCode.Failed, PeerFailure.InvalidMessage, false)]
     [InlineData((RejectionCode)200, PeerFailure.InvalidMessage, false)]
     [InlineData(RejectionCode.Busy, PeerFailure.Busy, false)]
+    [InlineData(RejectionCode.TooLarge, PeerFailure.TooLarge, false)]
     [InlineData(RejectionCode.ReplyLost, PeerFailure.Busy, true)]
     internal async Task Send_Rejection_MapsToItsFailureWithTheReason(
         RejectionCode refusal, PeerFailure failure, bool wasOfReply)
@@ -315,10 +314,9 @@ public sealed class ClientConnectionFaultTests : IDisposable
     private Peer Connect(PeerConnectionOptions options)
     {
         var member = new Member("node1", $"127.0.0.1:{((IPEndPoint)_owner.LocalEndpoint).Port}");
-        var bulk = new BulkClient(member, new PeeringOptions(), MessageBudgets.Unbounded);
         Action<ClientConnection> carry = connection =>
             new ClientConnectionDriver(connection, member, options, _watchdog) { StartThread = StartThread }.Start();
-        return new Peer(member, options, carry, bulk, observer: null, onDisposed: static _ => { });
+        return new Peer(member, options, carry, observer: null, onDisposed: static _ => { });
     }
 
     private void StartThread(Action run, Action<Exception> onFault)

@@ -18,7 +18,6 @@ public sealed class IdleConnectionTests : IAsyncDisposable
     private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
 
     private readonly ReadLoopWatchdog _watchdog = new(TimeProvider.System);
-    private readonly DeferredReplyStore _deferredReplies = new(TimeProvider.System);
     private readonly RecordingPeerHandler _handler = new();
     private readonly ThreadCounter _clientThreads = new();
     private readonly ThreadCounter _serverThreads = new();
@@ -32,7 +31,6 @@ public sealed class IdleConnectionTests : IAsyncDisposable
         _clients.ForEach(Close);
         await _listener.DisposeAsync();
         _watchdog.Dispose();
-        _deferredReplies.Dispose();
     }
 
     [Theory]
@@ -99,7 +97,7 @@ public sealed class IdleConnectionTests : IAsyncDisposable
 
         _listener = new PeerListener(
             new IPEndPoint(IPAddress.Loopback, 0),
-            new PeerPortContext(_handler, _deferredReplies, NullLogger.Instance, TimeProvider.System),
+            new PeerPortContext(_handler, NullLogger.Instance, TimeProvider.System),
             new PeeringOptions { Identity = CreateIdentity("node1") },
             isMember: static _ => true)
         {
@@ -113,7 +111,7 @@ public sealed class IdleConnectionTests : IAsyncDisposable
         };
         for (int i = 0; i < count; i++)
         {
-            var client = new ClientConnection(member, options, null, (_, _, _, _) => throw new NotSupportedException());
+            var client = new ClientConnection(member, options, observer: null);
             _clients.Add(client);
             new ClientConnectionDriver(client, member, options, _watchdog) { StartThread = _clientThreads.Start }
                 .Start();

@@ -201,10 +201,10 @@ public sealed class PeerConnectionVirtualTimeTests
         {
             _time = time;
             _events = events;
-            Port = new PeerPortContext(this, new DeferredReplyStore(time), NullLogger.Instance, time);
+            Port = new PeerPortContext(this, NullLogger.Instance, time);
             (InMemoryConnection client, ServersEnd) = InMemoryConnection.Make(time, Latency);
             var options = new PeerConnectionOptions { Time = (TimeProvider?)clientsClock ?? time };
-            _client = new ClientConnection(new Member("node1", "127.0.0.1:1"), options, this, FetchAsync);
+            _client = new ClientConnection(new Member("node1", "127.0.0.1:1"), options, this);
             Func<Task>? whenRunning = clientsClock is null ? null : clientsClock.WhenRunningAsync;
             _connection = Task.WhenAll(
                 InMemoryConnectionDriver.RunClientAsync(_client, client, whenRunning),
@@ -296,9 +296,5 @@ public sealed class PeerConnectionVirtualTimeTests
         void IPeerObserver.OnFailure(PeerException exception)
         {
         }
-
-        private ValueTask<PeerReply> FetchAsync(
-            ulong replyId, PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
-            new(Port.DeferredReplies.Remove(replyId)!);
     }
 }

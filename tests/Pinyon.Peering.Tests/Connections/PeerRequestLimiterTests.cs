@@ -107,17 +107,16 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
         using RawPeerConnection other = await ConnectAsync();
         await other.SendAsync(RawPeerConnection.Frame(1, Revoke));
         await other.ReadAsync();
-        await EventuallyAsync(() => _handler.Answered == Count + 2);
+        await EventuallyAsync(() => _host.Port.BufferedBytes > RequestServer.MaxUnreadBytes / 2);
 
-        Dictionary<FrameType, int> answers = [];
-        for (int read = 0; read < Count; read++)
+        for (int replies = 0; replies <= Count;)
         {
-            FrameType kind = (await _client.ReadAsync()).Frame.Type;
-            answers[kind] = answers.GetValueOrDefault(kind) + 1;
+            _host.Port.BufferedBytes.ShouldBeLessThan(3 * RequestServer.MaxUnreadBytes);
+            (FrameHeader frame, _) = await _client.ReadAsync();
+            frame.Type.ShouldBeOneOf(FrameType.Reply, FrameType.Ping);
+            if (frame.Type is FrameType.Reply) replies++;
+            else await _client.SendAsync(RawPeerConnection.Frame(frame.RequestId, FrameType.Pong));
         }
-
-        answers.Keys.ShouldBe([FrameType.Reply, FrameType.DeferredReply, FrameType.Rejection], ignoreOrder: true);
-        answers[FrameType.DeferredReply].ShouldBe(DeferredReplyStore.MaxCount);
     }
 
     [Fact]

@@ -55,8 +55,7 @@ public sealed class PendingRequestsTests
     {
         using var leaving = new CancellationTokenSource();
         PendingRequest first = Open(Second);
-        first.CallerToken = leaving.Token;
-        first.RegisterCancellation();
+        first.RegisterCancellation(leaving.Token);
         ValueTask<PeerReply> answer = first.ReplyTask;
         Complete(first.Id);
         (await answer).ShouldBe(Reply);
@@ -78,8 +77,7 @@ public sealed class PendingRequestsTests
         using var leaving = new CancellationTokenSource();
         PendingRequest call = Open(Second);
         Task<PeerReply> answer = call.ReplyTask.AsTask();
-        call.CallerToken = leaving.Token;
-        call.RegisterCancellation();
+        call.RegisterCancellation(leaving.Token);
 
         await leaving.CancelAsync();
 
@@ -92,21 +90,20 @@ public sealed class PendingRequestsTests
     [InlineData(PeerOperation.Get, false)]
     internal async Task Call_ThatIsCancelled_SaysSoIfTheOtherSideMayWait(PeerOperation operation, bool isTold)
     {
-        List<uint> left = [];
+        List<(uint, bool)> left = [];
         var calls = new PendingRequests(
             static () => new TimeoutException(), observer: null, _time)
-        { OnLoadCancelled = left.Add };
+        { OnAbandoned = (id, isCancelledLoad) => left.Add((id, isCancelledLoad)) };
         using var leaving = new CancellationTokenSource();
         calls.TryAdd(Request with { Operation = operation }, Second, out PendingRequest? call).ShouldBeTrue();
         uint number = call.Id;
         Task<PeerReply> answer = call.ReplyTask.AsTask();
-        call.CallerToken = leaving.Token;
-        call.RegisterCancellation();
+        call.RegisterCancellation(leaving.Token);
 
         await leaving.CancelAsync();
 
         await Should.ThrowAsync<OperationCanceledException>(answer);
-        left.ShouldBe(isTold ? [number] : []);
+        left.ShouldBe([(number, isTold)]);
         calls.Close(new TimeoutException());
     }
 

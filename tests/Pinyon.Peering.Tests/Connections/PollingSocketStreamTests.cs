@@ -24,12 +24,10 @@ public sealed class PollingSocketStreamTests
     {
         (Socket one, Socket other) = await ConnectAsync();
         using X509Certificate2 certificate = MakeCertificate();
-        using var deferredReplies = new DeferredReplyStore(TimeProvider.System);
         var port =
-            new PeerPortContext(new RecordingPeerHandler(), deferredReplies, NullLogger.Instance, TimeProvider.System);
+            new PeerPortContext(new RecordingPeerHandler(), NullLogger.Instance, TimeProvider.System);
         var member = new Member("node1", "127.0.0.1:1");
-        var client = new ClientConnection(
-            member, new PeerConnectionOptions(), observer: null, (_, _, _, _) => throw new InvalidOperationException());
+        var client = new ClientConnection(member, new PeerConnectionOptions(), observer: null);
         ConnectionThread.Start(() => Serve(port, other, certificate), static _ => { });
         ConnectionThread.Start(() => Carry(client, one, certificate), client.Close);
 
@@ -61,7 +59,7 @@ public sealed class PollingSocketStreamTests
         connection.Open(stream);
         while (!connection.IsClosed)
         {
-            connection.Receive(stream.Read(connection.ReceiveBuffer.Span), static call => call.CompleteOnThreadPool());
+            connection.Receive(stream.Read(connection.ReceiveBuffer.Span), static call => Task.Run(call.Complete));
         }
     }
 

@@ -97,15 +97,14 @@ public sealed class ReplicatedWriteAllocationTests
         public ManualConnection(IPeerHandler handler, TimeProvider time)
         {
             _time = time;
-            var port = new PeerPortContext(handler, new DeferredReplyStore(time), NullLogger.Instance, time);
+            var port = new PeerPortContext(handler, NullLogger.Instance, time);
             _server = new ServerConnection(port, _replies);
         }
 
         public IPeer Connect(Member member, IPeerObserver? observer = null)
         {
             var options = new PeerConnectionOptions { Time = _time };
-            _client =
-                new ClientConnection(member, options, observer, (_, _, _, _) => throw new NotSupportedException());
+            _client = new ClientConnection(member, options, observer);
             _client.Open(_requests);
             return this;
         }

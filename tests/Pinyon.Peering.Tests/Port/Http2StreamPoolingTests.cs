@@ -8,9 +8,6 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
-using Pinyon.Messages.Budget;
-using Pinyon.Peering.Bulk;
-using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Port;
 
 namespace Pinyon.Peering.Tests.Port;
@@ -29,9 +26,7 @@ public sealed class Http2StreamPoolingTests
     public async Task Calls_OnOneConnection_GetWholeResponsesAndNeverShareAStream()
     {
         var loggers = NullLoggerFactory.Instance;
-        using var replies = new DeferredReplyStore(TimeProvider.System);
-        var service = new BulkService(null!, replies, MessageBudgets.Unbounded, new(), NullLogger.Instance);
-        await using var peerApplication = new PeerApplication(service, loggers);
+        await using var peerApplication = new PeerApplication(loggers);
         var application = new RecordingApplication(peerApplication);
         var options = new KestrelServerOptions { ApplicationServices = peerApplication.Services };
         ListenOptions? endpoint = null;

@@ -157,9 +157,8 @@ public sealed class PeerListenerTests
                 });
         }
 
-        using var deferredReplies = new DeferredReplyStore(TimeProvider.System);
         var port =
-            new PeerPortContext(new RecordingPeerHandler(), deferredReplies, NullLogger.Instance, TimeProvider.System);
+            new PeerPortContext(new RecordingPeerHandler(), NullLogger.Instance, TimeProvider.System);
         int memberPort = 0;
         await using var peerListener = new PeerListener(
             new IPEndPoint(IPAddress.Loopback, 0),

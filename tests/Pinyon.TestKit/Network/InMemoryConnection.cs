@@ -3,7 +3,7 @@ namespace Pinyon.TestKit.Network;
 /// <summary>One end of an in-memory connection. Written bytes arrive at the other end after a latency.</summary>
 /// <param name="arriving">The channel from the other end.</param>
 /// <param name="leaving">The channel to the other end.</param>
-internal sealed class InMemoryConnection(SimulatedChannel<byte[]> arriving, SimulatedChannel<byte[]> leaving) : Stream
+internal sealed class InMemoryConnection(SimulatedChannel arriving, SimulatedChannel leaving) : Stream
 {
     private ReadOnlyMemory<byte> _here;
 
@@ -31,8 +31,7 @@ internal sealed class InMemoryConnection(SimulatedChannel<byte[]> arriving, Simu
     /// <summary>Creates both ends of a connection.</summary>
     public static (InMemoryConnection One, InMemoryConnection Other) Make(TimeProvider time, TimeSpan latency)
     {
-        var (there, back) =
-            (new SimulatedChannel<byte[]>(time, () => latency), new SimulatedChannel<byte[]>(time, () => latency));
+        var (there, back) = (new SimulatedChannel(time, () => latency), new SimulatedChannel(time, () => latency));
         return (new InMemoryConnection(back, there), new InMemoryConnection(there, back));
     }
 

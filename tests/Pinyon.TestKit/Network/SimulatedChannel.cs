@@ -9,11 +9,11 @@ namespace Pinyon.TestKit.Network;
 /// <param name="latency">
 /// Returns the latency of the next part. A part that would overtake another arrives together with it.
 /// </param>
-internal sealed class SimulatedChannel<T>(TimeProvider time, Func<TimeSpan> latency) : ISimulatedChannel
+internal sealed class SimulatedChannel(TimeProvider time, Func<TimeSpan> latency)
 {
     private readonly long _began = time.GetTimestamp();
-    private readonly Queue<(T Part, bool IsEnd, TimeSpan Due)> _travelling = [];
-    private readonly Queue<T> _arrived = [];
+    private readonly Queue<(byte[] Part, bool IsEnd, TimeSpan Due)> _travelling = [];
+    private readonly Queue<byte[]> _arrived = [];
     private ITimer? _timer;
     private TaskCompletionSource? _waiting;
     private TimeSpan _lastDue;
@@ -21,6 +21,7 @@ internal sealed class SimulatedChannel<T>(TimeProvider time, Func<TimeSpan> late
     private bool _isEndSent;
     private bool _hasEnded;
 
+    /// <summary>Whether parts are delivered now. While false, they are held back.</summary>
     public bool IsOpen
     {
         get => _isOpen;
@@ -31,22 +32,17 @@ internal sealed class SimulatedChannel<T>(TimeProvider time, Func<TimeSpan> late
         }
     }
 
+    /// <summary>Whether the receiver has read everything, or the channel is broken.</summary>
     public bool IsOver => _hasEnded && _arrived.Count == 0;
 
-    /// <summary>Called when the end of the stream arrives.</summary>
-    public Action? Ended { get; set; }
-
-    public void Send(T part) => Send(part, isEnd: false);
+    public void Send(byte[] part) => Send(part, isEnd: false);
 
     /// <summary>Closes the channel after the parts that were already sent.</summary>
-    public void End() => Send(default!, isEnd: true);
+    public void End() => Send([], isEnd: true);
 
-    /// <summary>The reason why the channel was broken, if known.</summary>
-    public Exception? Fault { get; private set; }
-
-    public void Break(Exception? fault = null)
+    /// <summary>Drops the parts in flight and all parts that are sent later.</summary>
+    public void Break()
     {
-        Fault ??= fault;
         _isEndSent = true;
         _travelling.Clear();
         _arrived.Clear();
@@ -68,9 +64,9 @@ internal sealed class SimulatedChannel<T>(TimeProvider time, Func<TimeSpan> late
     }
 
     /// <summary>Takes a part that has arrived.</summary>
-    public bool TryTake([MaybeNullWhen(false)] out T part) => _arrived.TryDequeue(out part);
+    public bool TryTake([MaybeNullWhen(false)] out byte[] part) => _arrived.TryDequeue(out part);
 
-    private void Send(T part, bool isEnd)
+    private void Send(byte[] part, bool isEnd)
     {
         if (_isEndSent) return;
         _isEndSent = isEnd;
@@ -82,13 +78,13 @@ internal sealed class SimulatedChannel<T>(TimeProvider time, Func<TimeSpan> late
 
     private void Arrive()
     {
-        while (_isOpen && _travelling.TryPeek(out (T Part, bool IsEnd, TimeSpan Due) next))
+        while (_isOpen && _travelling.TryPeek(out (byte[] Part, bool IsEnd, TimeSpan Due) next))
         {
             TimeSpan left = next.Due - time.GetElapsedTime(_began);
             if (left > TimeSpan.Zero)
             {
                 _timer ??= time.CreateTimer(
-                    static channel => ((SimulatedChannel<T>)channel!).Arrive(), this, Timeout.InfiniteTimeSpan,
+                    static channel => ((SimulatedChannel)channel!).Arrive(), this, Timeout.InfiniteTimeSpan,
                     Timeout.InfiniteTimeSpan);
                 _timer.Change(left, Timeout.InfiniteTimeSpan);
                 return;
@@ -112,7 +108,6 @@ internal sealed class SimulatedChannel<T>(TimeProvider time, Func<TimeSpan> late
         _hasEnded = true;
         _timer?.Dispose();
         Wake();
-        Ended?.Invoke();
     }
 
     private void Wake()

@@ -22,7 +22,7 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     private readonly Dictionary<HostPort, PeerPortContext> _ports = [];
     private readonly Dictionary<HostPort, (PeeringOptions Options, MessageBudgets Budgets)> _processes = [];
     private readonly Dictionary<(HostPort From, HostPort To), InProcessLinkState> _links = [];
-    private readonly List<(HostPort From, HostPort To, ISimulatedChannel Way)> _channels = [];
+    private readonly List<(HostPort From, HostPort To, SimulatedChannel Way)> _channels = [];
 
     /// <summary>The number of message parts that were sent.</summary>
     public long Sent { get; private set; }
@@ -55,7 +55,7 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     public void SetLink(Member from, Member to, InProcessLinkState link)
     {
         _links[(from.Address, to.Address)] = link;
-        foreach ((HostPort start, HostPort end, ISimulatedChannel channel) in _channels.ToArray())
+        foreach ((HostPort start, HostPort end, SimulatedChannel channel) in _channels.ToArray())
         {
             if (start == from.Address && end == to.Address) channel.IsOpen = link is InProcessLinkState.Up;
         }
@@ -70,7 +70,7 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     public async Task<Stream> ConnectAsync(Member from, Member to, PeeringOptions options)
     {
         PeerPortContext port = await ReachAsync(from, to, options);
-        (SimulatedChannel<byte[]> there, SimulatedChannel<byte[]> back) = Open<byte[]>(from, to);
+        (SimulatedChannel there, SimulatedChannel back) = Open(from, to);
         _ = InMemoryConnectionDriver.ServeAsync(port, new InMemoryConnection(there, back));
         return new InMemoryConnection(back, there);
     }
@@ -92,16 +92,17 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     private InProcessLinkState LinkBetween(Member from, Member to) =>
         _links.GetValueOrDefault((from.Address, to.Address));
 
-    private (SimulatedChannel<T> There, SimulatedChannel<T> Back) Open<T>(Member from, Member to)
+    private (SimulatedChannel There, SimulatedChannel Back) Open(Member from, Member to)
     {
         _channels.RemoveAll(static each => each.Way.IsOver);
         return (Make(from, to), Make(to, from));
 
-        SimulatedChannel<T> Make(Member start, Member end)
+        SimulatedChannel Make(Member start, Member end)
         {
-            var channel = new SimulatedChannel<T>(time,
-                NextLatency)
-            { IsOpen = LinkBetween(start, end) is InProcessLinkState.Up };
+            var channel = new SimulatedChannel(time, NextLatency)
+            {
+                IsOpen = LinkBetween(start, end) is InProcessLinkState.Up,
+            };
             _channels.Add((start.Address, end.Address, channel));
             return channel;
         }
@@ -115,7 +116,7 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
 
     private void BreakAll(Func<HostPort, HostPort, bool> isBroken)
     {
-        foreach ((HostPort from, HostPort to, ISimulatedChannel channel) in _channels.ToArray())
+        foreach ((HostPort from, HostPort to, SimulatedChannel channel) in _channels.ToArray())
         {
             if (isBroken(from, to)) channel.Break();
         }
