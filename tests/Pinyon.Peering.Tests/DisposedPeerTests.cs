@@ -45,7 +45,7 @@ public sealed class DisposedPeerTests : IAsyncLifetime
 
     [Theory]
     [InlineData(1)]
-    [InlineData(Large)]
+    [InlineData(100_000)]
     public async Task Call_ThatWaitsForItsReply_IsUnreachable(int length)
     {
         _held.Hold();

@@ -51,6 +51,7 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     private readonly SendFlowControl _flow = new();
     private readonly Dictionary<uint, OutgoingTransfer> _transfers = [];
     private bool _isClosed;
+    private long? _lastDataAt;
     private FrameBuffer _queued = new();
     private FrameBuffer _sending = new();
     private Stream? _stream;
@@ -190,6 +191,12 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     public OutgoingTransfer[] GetTransfers()
     {
         lock (_lock) return [.. _transfers.Values];
+    }
+
+    /// <summary>Returns whether a data frame was sent so recently that it may not have arrived yet.</summary>
+    public bool MayHaveDataInFlight()
+    {
+        lock (_lock) return _lastDataAt is { } sentAt && time.GetElapsedTime(sentAt) < WriteTimeout;
     }
 
     /// <summary>Ends all present and later transfers.</summary>
@@ -336,6 +343,7 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     {
         if (!_flow.TryTake(MaxDataBytes, out uint id, out int count)) return null;
         OutgoingTransfer transfer = _transfers[id];
+        _lastDataAt = time.GetTimestamp();
         try
         {
             _sending.TryAdd(id, FrameType.Data, (transfer, count), CopyData, MaxDataBytes);

@@ -25,6 +25,8 @@ internal sealed class IncomingTransfer : ValueStream
     /// <summary>A transfer's window is one part in this many of the budget's free bytes.</summary>
     private const int WindowDivisor = 16;
 
+    private static readonly TimeSpan CreditHorizon = TimeSpan.FromMilliseconds(500);
+
     private readonly Lock _lock = new();
     private readonly Multiplexer _connection;
     private readonly ReceiveFlowControl _flow;
@@ -173,6 +175,13 @@ internal sealed class IncomingTransfer : ValueStream
     private static int GetWindow(MessageBudget budget) =>
         (int)Math.Clamp(budget.FreeBytes / WindowDivisor, MinWindowBytes, MaxWindowBytes);
 
+    // A write's deadline runs from the last credit, so a slow transfer must not get that credit long before its end.
+    private int GetWindowForSpeed(long consumedBytes)
+    {
+        double horizons = _connection.Time.GetElapsedTime(_startedAt) / CreditHorizon;
+        return (int)Math.Clamp(consumedBytes / horizons, MinWindowBytes, MaxWindowBytes);
+    }
+
     private void End() => Abort(PeerFailure.Busy, "the transfer has been closed");
 
     private void Abort(PeerFailure failure, string reason) =>
@@ -222,7 +231,7 @@ internal sealed class IncomingTransfer : ValueStream
             if (_failure is not null) throw _failure;
             count = (int)Math.Min(destination.Length, _flow.BufferedBytes);
             _bytes.Read(destination.Span[..count]);
-            credit = _flow.Consume(count);
+            credit = _flow.Consume(count, GetWindowForSpeed(_flow.ConsumedBytes + count));
         }
 
         OnProgress(credit);

@@ -18,10 +18,13 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
     /// <summary>The ID of the pings of <see cref="WhenReadAsync"/>. Keep-alive pings have the ID zero.</summary>
     private const uint BarrierPingId = 1;
 
+    private static readonly TimeSpan DataPongInterval = TimeSpan.FromMilliseconds(250);
+
     private readonly Lock _lock = new();
     private readonly Dictionary<uint, IncomingTransfer> _transfers = [];
     private readonly ReceiveFlowControl _window = new(long.MaxValue, earlyBytes: 0);
     private bool _isWindowOpen;
+    private long _lastDataPongAt;
     private volatile PongWaiters? _pongWaiters;
     private PeerException? _closeException;
 
@@ -63,6 +66,7 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
             case FrameType.LargeRequest or FrameType.LargeReply:
                 return TryStartTransfer(frame, message.Span);
             case FrameType.Data:
+                SendPongIfDue();
                 return FindTransfer(id)?.TryAppend(message.Span, complete) ?? true;
             case FrameType.Credit:
                 if (!BinaryPrimitives.TryReadUInt32LittleEndian(message.Span, out uint credit)) return false;
@@ -158,6 +162,14 @@ internal sealed class Multiplexer(FrameWriter writer, int windowBytes, TimeProvi
         BinaryPrimitives.WriteInt32LittleEndian(frame.GetSpan(sizeof(int)), credit);
         frame.Advance(sizeof(int));
     });
+
+    // On a slow link, the sender's keep-alive ping can wait for seconds behind the data that the network has buffered.
+    private void SendPongIfDue()
+    {
+        if (time.GetElapsedTime(_lastDataPongAt) < DataPongInterval) return;
+        _lastDataPongAt = time.GetTimestamp();
+        writer.Add(0, FrameType.Pong);
+    }
 
     private bool TryStartTransfer(FrameHeader frame, ReadOnlySpan<byte> message)
     {

@@ -13,13 +13,14 @@ internal sealed class ReceiveFlowControl(long length, int earlyBytes)
 {
     // consumed <= received <= granted <= length. The sender gets credit up to one window beyond the consumed bytes.
 
-    private long _consumed;
     private long _received;
     private long _granted = earlyBytes;
     private int _window;
 
     /// <summary>The number of bytes that have been received but not consumed.</summary>
-    public long BufferedBytes => _received - _consumed;
+    public long BufferedBytes => _received - ConsumedBytes;
+
+    public long ConsumedBytes { get; private set; }
 
     /// <summary>Whether all bytes have been received.</summary>
     public bool IsComplete => _received == length;
@@ -29,7 +30,7 @@ internal sealed class ReceiveFlowControl(long length, int earlyBytes)
     public int Open(int window)
     {
         _window = window;
-        return Grant(minBytes: 1);
+        return Grant(window, minBytes: 1);
     }
 
     /// <summary>Records that bytes have arrived. Returns false if they exceed the sender's credit.</summary>
@@ -41,17 +42,20 @@ internal sealed class ReceiveFlowControl(long length, int earlyBytes)
     }
 
     /// <summary>Records that received bytes need no more memory.</summary>
+    /// <param name="bytes">The number of bytes.</param>
+    /// <param name="maxWindow">Narrows the window for this grant.</param>
     /// <returns>The credit to send, or zero while that would be less than half a window.</returns>
-    public int Consume(int bytes)
+    public int Consume(int bytes, int maxWindow = int.MaxValue)
     {
         Debug.Assert(bytes <= BufferedBytes, "Only received bytes can be consumed.");
-        _consumed += bytes;
-        return Grant(minBytes: _window / 2);
+        ConsumedBytes += bytes;
+        int window = Math.Min(_window, maxWindow);
+        return Grant(window, minBytes: window / 2);
     }
 
-    private int Grant(int minBytes)
+    private int Grant(int window, int minBytes)
     {
-        long credit = Math.Min(_consumed + _window, length) - _granted;
+        long credit = Math.Min(ConsumedBytes + window, length) - _granted;
         if (credit < Math.Min(minBytes, length - _granted)) return 0;
         _granted += credit;
         return (int)credit;

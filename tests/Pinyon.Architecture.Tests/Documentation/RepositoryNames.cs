@@ -39,7 +39,7 @@ internal sealed partial class RepositoryNames
 
     private static bool LooksLikeName(string word) => Name().IsMatch(word) || Field().IsMatch(word);
 
-    // A path may start at any folder. "Peering/Bulk" matches src/Pinyon.Peering/Bulk, and "Routing/KeySlot" matches a
+    // A path may start at any folder. "Peering/Port" matches src/Pinyon.Peering/Port, and "Routing/KeySlot" matches a
     // type's file.
     private bool HasPath(string word)
     {

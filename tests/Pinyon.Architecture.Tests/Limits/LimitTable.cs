@@ -54,52 +54,12 @@ internal static class LimitTable
         },
         new()
         {
-            Resource = "Bulk connections, which carry large messages",
-            Bound = "{PeeringOptions.MaxConnections}, or 1/{FileDescriptorBudget.PeerDivisor} of the open file limit "
-                + "if that is lower; 1/8 of that for unauthenticated connections from unknown addresses",
-            Time = "{ServerConnection.HandshakeTimeout} to send the hello message",
-            WhenFull = "The oldest connection without a hello is closed; connections from members are closed last",
-            Shown = ["node.peerPort.bulkConnections", "node.peerPort.closed"],
-            Test = "PeerListenerTests.IdleConnections_FromAMembersAddress_DoNotEvictItsBulkConnection",
-        },
-        new()
-        {
             Resource = "Log lines about nodes of other clusters",
             Bound = "{ForeignNodeLog.MaxLoggedNodes}",
             Time = "{ForeignNodeLog.LogInterval}",
             WhenFull = "Further nodes are only counted",
             Shown = ["node.peerPort.foreignContacts"],
             Test = "ClusterVerifierTests.Answer_ToEverNewClusterNames_LogsALimitedNumber",
-        },
-        new()
-        {
-            Resource = "Calls on one bulk connection",
-            Bound = "{BulkCallLimiter.MaxCallsPerConnection}",
-            Time = "{BulkCallTimeouts.ProgressTimeout} until the first byte, {BulkService.MaxCallTimeout} in total",
-            WhenFull = "The sender waits before it starts another call",
-            Test = "BulkServiceTests.Send_StallsBeforeItsFirstByte_EndsLongBeforeItsDeadline",
-        },
-        new()
-        {
-            Resource = "Calls on all bulk connections",
-            Bound = "{PeerServer.MaxCalls}; this is a soft limit, because later connections still get their fair share",
-            WhenFull = "A connection that already uses its fair share waits before it starts another call",
-            Test = "HostileKindsTests.Connections_OfEachKind_DoNotAffectOthersAndLeaveNothing",
-        },
-        new()
-        {
-            Resource = "Calls on one bulk connection that are cancelled before any message data arrives",
-            Bound = "{RapidResetGuard.MaxExcessResets} more than the number of executed calls",
-            WhenFull = "The connection is closed",
-            Shown = ["node.peerPort.closed"],
-            Test = "HostileKindsTests.Member_ThatCancelsItsCallsAtOnce_LosesItsConnection",
-        },
-        new()
-        {
-            Resource = "Unread bytes on one bulk connection",
-            Bound = "{BulkClient.ConnectionWindow:bytes} in total, {BulkClient.StreamWindow:bytes} for each call",
-            WhenFull = "HTTP/2 flow control pauses the sender",
-            Test = "BulkClientTests.Send_ManyWaitForTheBudgetOfTheOwner_AllArriveInTheEnd",
         },
     ];
 
@@ -209,12 +169,11 @@ internal static class LimitTable
         new()
         {
             Resource = "Unread replies on one peer connection",
-            Bound = "{ServerConnection.MaxUnreadBytes:bytes}, plus the same amount of very small replies",
+            Bound = "{RequestServer.MaxUnreadBytes:bytes}, plus the replies of requests that have already started",
             Time = "{FrameWriter.WriteTimeout} for each {FrameWriter.MaxWriteBytes:bytes}",
-            WhenFull = "Larger replies are deferred; when the small replies also reach the limit, the connection is "
-                + "closed",
+            WhenFull = "Further requests for values wait; the connection is closed if a write times out",
             Shown = ["node.peerPort.bufferedBytes", "node.peerPort.closed"],
-            Test = "PeerRequestLimiterTests.Client_ThatReadsNothing_IsClosedBeforeMemoryGrows",
+            Test = "PeerRequestLimiterTests.Client_ThatIsSlowToRead_GetsEveryReplyAndDelaysNoOther",
         },
         new()
         {
@@ -223,15 +182,6 @@ internal static class LimitTable
             WhenFull = "The connection that holds the most memory is closed",
             Shown = ["node.peerPort.bufferedBytes", "node.peerPort.closed"],
             Test = "PeerRequestLimiterTests.Clients_WithPartialFrames_AreClosedLargestFirst",
-        },
-        new()
-        {
-            Resource = "Deferred replies, which wait to be fetched over a bulk connection",
-            Bound = "{DeferredReplyStore.MaxCount}",
-            Time = "{DeferredReplyStore.FetchTimeout}",
-            WhenFull = "The connection with the most deferred replies loses its oldest reply or its new reply",
-            Shown = ["node.peerPort.deferredReplies"],
-            Test = "DeferredReplyStoreTests.Add_WhenFull_EvictsFromTheConnectionWithTheMostReplies",
         },
         new()
         {
@@ -245,7 +195,7 @@ internal static class LimitTable
         new()
         {
             Resource = "Requests queued for a member that is not reading them",
-            Bound = "{ClientConnection.MaxQueuedBytes:bytes}",
+            Bound = "{RequestClient.MaxQueuedBytes:bytes}",
             Time = "{--request-timeout}",
             WhenFull = "Further requests to that member fail as busy",
             Shown = ["node.peerErrors"],
@@ -258,17 +208,35 @@ internal static class LimitTable
         new()
         {
             Resource = "Size of a message between members",
-            Bound = "{PeeringOptions.MaxBufferedMessageBytes:bytes}, or {PeeringOptions.MaxMessageBytes:bytes} with a "
+            Bound = "{TransferLimits.MaxBufferedMessageBytes:bytes}, or {PeeringOptions.MaxMessageBytes:bytes} with a "
                 + "streamed collection",
-            Time = "{BulkCallTimeouts.ProgressTimeout} for each {BulkCallTimeouts.MinProgressBytes:bytes}",
+            Time = "{IncomingTransfer.ProgressTimeout} for each {IncomingTransfer.MinProgressBytes:bytes}",
             WhenFull = "The request fails as too large",
             Shown = ["node.peerErrors"],
             Test = "PeerTransportTests.Send_RequestTooLarge_IsTooLargeAndReplyTooLargeIsInvalidMessage",
         },
         new()
         {
+            Resource = "Received bytes of the messages on one peer connection that wait for the message budget",
+            Bound = "256 KB to 2 MB, depending on the [working memory](memory.md); "
+                + "{SendFlowControl.MaxEarlyBytes:bytes} for each message",
+            WhenFull = "The sender waits for credit",
+            Shown = ["node.peerPort.bufferedBytes"],
+            Test = "TransferFaultTests.Upload_ThatWaitsForTheBudget_DelaysNoUrgentRequestAndEndsWithItsConnection",
+        },
+        new()
+        {
+            Resource = "Unread bytes of one streamed value from another member",
+            Bound = "{IncomingTransfer.MinWindowBytes:bytes} to {IncomingTransfer.MaxWindowBytes:bytes} of the "
+                + "message budget",
+            Time = "15 s for the whole value, plus 1 s for each MB",
+            WhenFull = "The sender waits for credit",
+            Test = "TransferTests.Stream_ThatIsNotRead_HoldsOneWindowAndDelaysNoOther",
+        },
+        new()
+        {
             Resource = "Memory for messages larger than {MessageBudget.MaxUncountedBytes:bytes} (the message budget)",
-            Bound = "{--max-in-flight}, divided equally among requests sent, requests received, replies sent and "
+            Bound = "{--max-in-flight}, divided equally among ordinary requests, urgent requests, replies sent and "
                 + "replies received",
             Time = "The request's deadline, or {MessageBudget.StallTimeout} without progress while other messages are "
                 + "waiting",
@@ -300,7 +268,7 @@ internal static class LimitTable
         {
             Resource = "Large values that are being received",
             Bound = "1/{SharedShardState.QuotaDivisor} of the group's memory",
-            Time = "{BulkCallTimeouts.ProgressTimeout} for each {BulkCallTimeouts.MinProgressBytes:bytes}; while "
+            Time = "{IncomingTransfer.ProgressTimeout} for each {IncomingTransfer.MinProgressBytes:bytes}; while "
                 + "other writes are waiting, {LargeValueWriter.RateGracePeriod} plus 1 s for each "
                 + "{LargeValueWriter.MinBytesPerSecond:bytes} received",
             WhenFull = "Further writes wait in a queue and fail with 503 at their deadline",

@@ -26,7 +26,7 @@ public sealed partial class TimeoutTableTests
         "UnstoredCopyCounter", "ViewPublisher",
 
         // The ranges of timers and numbers.
-        "BulkCallTimeouts.MaxTimeout", "ItemMapper.MaxMilliseconds", "MessageBudget.MaxTimeout",
+        "ItemMapper.MaxMilliseconds", "MessageBudget.MaxTimeout",
 
         // Copies of a listed constant in another unit.
         "GossipMembership.JoinTimeout", "LoadLeaseClient.MaxDuration", "ReplicationSender.TombstoneLifetime",

@@ -47,47 +47,43 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
     }
 
     [Theory]
-    [InlineData(true, false)]
-    [InlineData(false, false)]
-    [InlineData(true, true)]
-    public async Task LargeValue_OfABlockedOwner_FailsOverUntilThePoolRuns(bool startsWithRead, bool isParked)
+    [InlineData(LargeValueBytes, false)]
+    [InlineData(LargeValueBytes, true)]
+    [InlineData(3_000_000, false)]
+    public async Task LargeValue_OfABlockedOwner_IsServed(int length, bool isParked)
     {
-        string[] keys = [.. Instances.KeysOf(_app, 1).Take(2)];
-        byte[] newValue = Segments.Bytes(LargeValueBytes + 1);
-        await Cache.SetAsync(keys[0], Segments.Bytes(LargeValueBytes), Token);
-        await Cache.SetAsync(keys[1], [1], Token);
+        string key = Instances.KeysOf(_app, 1).First();
+        byte[] oldValue = Segments.Bytes(length);
+        byte[] newValue = Segments.Bytes(length + 1);
+        await Cache.SetAsync(key, oldValue, Token);
 
         await File.WriteAllTextAsync(_signalFile, "", Token);
         await _owner.LineAsync("blocked", Token);
         if (isParked) await Wait.UntilAsync(() => !RunningProcess.HasConnectionThread(_owner.Id));
-        (await Cache.GetAsync(keys[1], Token)).ShouldNotBeNull("the owner still serves small values");
-        if (startsWithRead) (await Cache.GetAsync(keys[0], Token)).ShouldBe(Segments.Bytes(LargeValueBytes));
-        await Cache.SetAsync(keys[0], newValue, Token);
 
-        (await Cache.GetAsync(keys[0], Token)).ShouldBe(newValue);
-        Node.Statistics.LinksDown.ShouldBe(1);
-
-        File.Delete(_signalFile);
-        await Wait.UntilAsync(() => Node.Statistics is { LinksDown: 0, Migration.SlotsMigrating: 0 }
-            && Node.View.ServedSlots.Equals(Node.View.AssignedSlots));
-
-        (await Cache.GetAsync(keys[0], Token)).ShouldBe(newValue);
-        (await Cache.GetAsync(keys[1], Token)).ShouldNotBeNull();
+        (await Cache.GetAsync(key, Token)).AsSpan().SequenceEqual(oldValue).ShouldBeTrue();
+        await Cache.SetAsync(key, newValue, Token);
+        (await Cache.GetAsync(key, Token)).AsSpan().SequenceEqual(newValue).ShouldBeTrue();
+        Node.Statistics.PeerErrors.ShouldBe(0, "the owner has answered");
     }
 
     [Fact]
-    public async Task LargeWrites_InFlightWhenThePoolBlocks_FailOver()
+    public async Task LargeWrites_InFlightWhenThePoolBlocks_AreServed()
     {
         string[] keys = [.. Instances.KeysOf(_app, 1).Take(16)];
         byte[] value = Segments.Bytes(LargeValueBytes);
         await Task.WhenAll(keys.Select(key => Cache.SetAsync(key, value, Token)));
+        Task blocked = _owner.LineAsync("blocked", Token);
 
         var writers = Task.WhenAll(keys.Select(async key =>
         {
-            while (Node.Statistics.LinksDown == 0) await Cache.SetAsync(key, value, Token);
+            while (!blocked.IsCompleted) await Cache.SetAsync(key, value, Token);
+            for (int i = 0; i < 20; i++) await Cache.SetAsync(key, value, Token);
         }));
         await File.WriteAllTextAsync(_signalFile, "", Token);
-        await writers.WaitAsync(TimeSpan.FromSeconds(8), TimeProvider.System, Token);
+
+        await Task.WhenAll(blocked, writers);
+        Node.Statistics.PeerErrors.ShouldBe(0, "the owner has answered");
     }
 
     /// <summary>Runs the owner, which blocks its thread pool for as long as a file exists.</summary>

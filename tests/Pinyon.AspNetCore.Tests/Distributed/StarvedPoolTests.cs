@@ -12,7 +12,7 @@ public sealed class StarvedPoolTests
 {
     [Theory]
     [InlineData(nameof(StarvedProcess.SmallValuesAndAKilledOwner))]
-    [InlineData(nameof(StarvedProcess.LongValueTimesOut))]
+    [InlineData(nameof(StarvedProcess.LongValuesWithoutAPool))]
     [InlineData(nameof(StarvedProcess.ParkedConnection))]
     public Task Callers_OfAPoolThatCannotGrow_Complete(string scenario) => RunAsync(scenario);
 

@@ -36,7 +36,7 @@ internal sealed class StarvedProcess(WebApplication app, int owner)
         Member[] members = [.. arguments[..2].Select((port, i) => Instances.MemberAt(i, int.Parse(port)))];
         string? scenario = arguments.ElementAtOrDefault(2);
         TimeProvider time = scenario is nameof(FrozenOwner) ? TimeProvider.System : new StillClock();
-        var timeout = TimeSpan.FromSeconds(scenario is nameof(LongValueTimesOut) ? 0.5 : 30);
+        var timeout = TimeSpan.FromSeconds(30);
         WebApplication app = Instances.Build(scenario is null ? 1 : 0, members, time, node =>
             node.AddDistributedCache().Configure(options => options.RequestTimeout = timeout));
         app.Start();
@@ -78,9 +78,12 @@ internal sealed class StarvedProcess(WebApplication app, int owner)
         app.Services.GetRequiredService<PinyonNode>().Statistics.PeerErrors.ShouldBe(0, "the owner has answered");
     });
 
-    public void LongValueTimesOut() => WithoutPool(() =>
-        Should.Throw<CacheException>(() => _cache.Set(_keys[0], new byte[100_000]))
-            .Failure.ShouldBe(CacheFailure.TimedOut));
+    public void LongValuesWithoutAPool() => WithoutPool(() =>
+    {
+        Call(_keys[0], Segments.Bytes(100_000));
+        Call(_keys[0], Segments.Bytes(3_000_000));
+        app.Services.GetRequiredService<PinyonNode>().Statistics.PeerErrors.ShouldBe(0, "the owner has answered");
+    });
 
     public void LongValues()
     {

@@ -56,7 +56,6 @@ public sealed class LiteMemberTests : IAsyncLifetime
         using IHost host = Build("orders", "pages");
         await host.StartAsync(Token);
 
-        // Large values use the bulk connection, which carries no group definitions.
         foreach ((string group, int length) in new[] { ("orders", 10), ("pages", 200_000) })
         {
             for (int i = 0; i < 10; i++)

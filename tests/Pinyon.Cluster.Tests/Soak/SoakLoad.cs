@@ -59,7 +59,7 @@ internal sealed class SoakLoad(LoadBalancer balancer, SoakChecker checker, SoakR
     /// <summary>Returns mostly low numbers, so that some keys are busy and others keep a value for minutes.</summary>
     private int NextSkewed(int count) => (int)(Math.Pow(_random.NextDouble(), 2) * count);
 
-    /// <summary>Returns a key whose values exceed 64 KB, so that members send them over bulk connections.</summary>
+    /// <summary>Returns a key whose values exceed 64 KB, so that members send them with flow control.</summary>
     private SoakKey NextLargeKey()
     {
         int number = _random.Next(8);

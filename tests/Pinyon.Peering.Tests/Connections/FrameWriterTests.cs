@@ -188,7 +188,7 @@ public sealed class FrameWriterTests : IAsyncLifetime
         _writer.Open(stream, new byte[1 << 20], watermarks: []);
 
         stream.Length.ShouldBe(1 << 20);
-        stream.LongestWrite.ShouldBeLessThanOrEqualTo(64 << 10, "a slow network takes a piece in time, not all of it");
+        stream.LongestWrite.ShouldBeLessThanOrEqualTo(128 << 10, "a slow network takes a piece in time, not all of it");
     }
 
     [Fact]

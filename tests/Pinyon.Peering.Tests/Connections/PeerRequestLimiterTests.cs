@@ -120,7 +120,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     }
 
     [Fact]
-    public async Task Client_ThatReadsNothing_IsClosedBeforeMemoryGrows()
+    public async Task Client_ThatReadsNothing_IsClosedAtTheWriteTimeoutOrTheBufferLimit()
     {
         byte[] pings = [.. Numbers(10_000).SelectMany(call => RawPeerConnection.Frame(call, FrameType.Ping))];
 
@@ -131,7 +131,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
 
         await Should.ThrowAsync<SocketException>(FloodAsync().WaitAsync(TimeSpan.FromMinutes(1), Token));
 
-        _host.Warnings.ShouldContain(line => line.Contains("does not read its replies"));
+        _host.Warnings.ShouldContain(line => line.Contains("does not read") || line.Contains("total buffer limit"));
     }
 
     [Fact]

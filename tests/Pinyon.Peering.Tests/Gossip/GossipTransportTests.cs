@@ -185,7 +185,7 @@ public sealed class GossipTransportTests
 
         public LogRecorder Log { get; } = new();
 
-        public long Connections => _server.Statistics.BulkConnections + _server.Statistics.PeerConnections;
+        public long Connections => _server.Statistics.PeerConnections;
 
         public static async Task<GossipingNode> StartAsync(
             string name, IReadOnlyList<HostPort> seeds, string[] secrets, IPAddress? address = null)

@@ -54,7 +54,6 @@ public sealed class PeerListenerTests
     [Theory]
     [InlineData("")]
     [InlineData("pinyon peer \x1\0\x1\0\x1E\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x6\0pinyon")]
-    [InlineData("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x4\0\0\0\0\0")]
     public async Task Connections_BeyondTheLimit_CloseTheOldest(string said)
     {
         await using GrpcHost host = await GrpcHost.StartAsync(
@@ -72,45 +71,6 @@ public sealed class PeerListenerTests
 
         host.Port.Closed.ShouldBe(1);
         others.ForEach(static other => other.Dispose());
-    }
-
-    [Theory]
-    [InlineData("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")]
-    [InlineData("b")]
-    public async Task IdleConnections_FromAMembersAddress_DoNotEvictItsBulkConnection(string said)
-    {
-        const int MaxConnections = 8;
-        var options = new PeeringOptions
-        {
-            MaxConnections = MaxConnections,
-            ConnectTimeout = LongTimeout,
-            TimeProvider = new ManualTimeProvider(),
-        };
-        await using GrpcHost host = await GrpcHost.StartAsync(new RecordingPeerHandler(), options);
-        using var transport = new PeerTransport(options);
-        using IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", host.Address.Authority));
-        await peer.SendAsync(PeerRequests.Set("k"u8, new byte[200_000]), LongTimeout, Token);
-        List<Socket> idle = [];
-        for (int i = 0; i < MaxConnections; i++)
-        {
-            while (host.Port.BulkConnections <= i) await Task.Yield();
-            idle.Add(await ConnectAsync(host, said));
-        }
-
-        // The last idle connection evicts the first idle one, not the older connection of the member.
-        Task closed = DrainAsync(idle[0]);
-        await closed.WaitAsync(TimeSpan.FromSeconds(10), Token);
-        await peer.SendAsync(PeerRequests.Set("k"u8, new byte[200_000]), LongTimeout, Token);
-
-        host.Port.Closed.ShouldBe(1);
-        idle.ForEach(static socket => socket.Dispose());
-
-        static async Task DrainAsync(Socket socket)
-        {
-            while (await ReceiveAsync(socket, new byte[1000]) > 0)
-            {
-            }
-        }
     }
 
     [Fact]
@@ -157,8 +117,7 @@ public sealed class PeerListenerTests
                 });
         }
 
-        var port =
-            new PeerPortContext(new RecordingPeerHandler(), NullLogger.Instance, TimeProvider.System);
+        var port = new PeerPortContext(new RecordingPeerHandler(), NullLogger.Instance, TimeProvider.System);
         int memberPort = 0;
         await using var peerListener = new PeerListener(
             new IPEndPoint(IPAddress.Loopback, 0),

@@ -29,9 +29,11 @@ internal sealed class InMemoryConnection(SimulatedChannel arriving, SimulatedCha
     }
 
     /// <summary>Creates both ends of a connection.</summary>
-    public static (InMemoryConnection One, InMemoryConnection Other) Make(TimeProvider time, TimeSpan latency)
+    public static (InMemoryConnection One, InMemoryConnection Other) Make(
+        TimeProvider time, TimeSpan latency, double bytesPerSecond = double.PositiveInfinity)
     {
-        var (there, back) = (new SimulatedChannel(time, () => latency), new SimulatedChannel(time, () => latency));
+        var there = new SimulatedChannel(time, () => latency) { BytesPerSecond = bytesPerSecond };
+        var back = new SimulatedChannel(time, () => latency) { BytesPerSecond = bytesPerSecond };
         return (new InMemoryConnection(back, there), new InMemoryConnection(there, back));
     }
 

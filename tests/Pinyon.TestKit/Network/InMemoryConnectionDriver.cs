@@ -26,9 +26,13 @@ internal static class InMemoryConnectionDriver
     }
 
     /// <summary>Runs the server side until the connection closes.</summary>
-    public static async Task ServeAsync(PeerPortContext port, Stream stream)
+    public static Task ServeAsync(PeerPortContext port, Stream stream) =>
+        ServeAsync(new ServerConnection(port, stream), stream);
+
+    /// <inheritdoc cref="ServeAsync(PeerPortContext, Stream)"/>
+    public static async Task ServeAsync(ServerConnection server, Stream stream)
     {
-        using var connection = new ServerConnection(port, stream);
+        using ServerConnection connection = server;
         while (connection.Receive(await stream.ReadAsync(connection.ReceiveBuffer)))
         {
         }

@@ -21,6 +21,9 @@ internal sealed class SimulatedChannel(TimeProvider time, Func<TimeSpan> latency
     private bool _isEndSent;
     private bool _hasEnded;
 
+    /// <summary>The speed of the link. Its buffers are unlimited, so a sender never waits.</summary>
+    public double BytesPerSecond { get; init; } = double.PositiveInfinity;
+
     /// <summary>Whether parts are delivered now. While false, they are held back.</summary>
     public bool IsOpen
     {
@@ -71,7 +74,7 @@ internal sealed class SimulatedChannel(TimeProvider time, Func<TimeSpan> latency
         if (_isEndSent) return;
         _isEndSent = isEnd;
         TimeSpan due = time.GetElapsedTime(_began) + latency();
-        _lastDue = due > _lastDue ? due : _lastDue;
+        _lastDue = (due > _lastDue ? due : _lastDue) + TimeSpan.FromSeconds(part.Length / BytesPerSecond);
         _travelling.Enqueue((part, isEnd, _lastDue));
         if (_travelling.Count == 1) Arrive();
     }

@@ -24,6 +24,9 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
     private readonly Dictionary<(HostPort From, HostPort To), InProcessLinkState> _links = [];
     private readonly List<(HostPort From, HostPort To, SimulatedChannel Way)> _channels = [];
 
+    /// <inheritdoc cref="SimulatedChannel.BytesPerSecond"/>
+    public double BytesPerSecond { get; init; } = double.PositiveInfinity;
+
     /// <summary>The number of message parts that were sent.</summary>
     public long Sent { get; private set; }
 
@@ -101,6 +104,7 @@ internal sealed class SimulatedNetwork(TimeProvider time, Func<TimeSpan> latency
         {
             var channel = new SimulatedChannel(time, NextLatency)
             {
+                BytesPerSecond = BytesPerSecond,
                 IsOpen = LinkBetween(start, end) is InProcessLinkState.Up,
             };
             _channels.Add((start.Address, end.Address, channel));

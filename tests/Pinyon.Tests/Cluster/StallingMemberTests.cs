@@ -5,7 +5,7 @@ using Pinyon.TestKit.Network;
 
 namespace Pinyon.Tests.Cluster;
 
-/// <summary>One member is paused again and again. The nodes use real peer connections in virtual time.</summary>
+/// <summary>One member is paused or slow. The nodes use real peer connections in virtual time.</summary>
 public sealed class StallingMemberTests
 {
     private const int Stalls = 6;
@@ -15,11 +15,14 @@ public sealed class StallingMemberTests
     private readonly ManualTimeProvider _time = new();
 
     [Theory]
-    [InlineData(1_600, 400, 0)]
-    [InlineData(1_600, 1_000, 1)]
-    [InlineData(2_000, 100, 1)]
+    [InlineData(1_600, 400, 0, 1)]
+    [InlineData(1_600, 1_000, 1, 1)]
+    [InlineData(2_000, 100, 1, 1)]
+    [InlineData(1_600, 400, 0, 100_000)]
+    [InlineData(1_600, 1_000, 1, 100_000)]
+    [InlineData(1_600, 400, 1, 300_000)]
     [Trait("Tier", "integration")]
-    public void PlainRequests_ThroughTheOtherMembers_NeverFail(int stallMs, int gapMs, int replicas)
+    public void PlainRequests_ThroughTheOtherMembers_NeverFail(int stallMs, int gapMs, int replicas, int length)
     {
         List<string> failures = [];
         var random = new Random(1);
@@ -50,7 +53,7 @@ public sealed class StallingMemberTests
             try
             {
                 if (kind == 0) await group.GetIfPresentAsync(key);
-                else if (kind == 1) await group.SetAsync(key, new CacheValue(new byte[1]));
+                else if (kind == 1) await group.SetAsync(key, new CacheValue(new byte[length]));
                 else await group.RemoveAsync(key);
             }
             catch (CacheException exception)
@@ -60,26 +63,96 @@ public sealed class StallingMemberTests
         }
     }
 
+    // At 100 MB/s, the last moment of each length is when the last data frame has been sent but has not arrived.
+    [Theory]
+    [InlineData(100_000, 0)]
+    [InlineData(100_000, 2)]
+    [InlineData(100_000, 3)]
+    [InlineData(2_000_000, 0)]
+    [InlineData(2_000_000, 5)]
+    [InlineData(2_000_000, 21)]
+    [InlineData(20_000_000, 0)]
+    [InlineData(20_000_000, 100)]
+    [InlineData(20_000_000, 201)]
+    [Trait("Tier", "integration")]
+    public void LargeWrite_WhoseOwnerFreezes_FailsOverAndIsNotAppliedLate(int length, int freezeAtMs) =>
+        RunWithIdleLink(bytesPerSecond: 100e6, async (network, clock, writer, owner, key) =>
+        {
+            CacheGroup group = writer.GetGroup(PinyonNodeOptions.DefaultGroup);
+            Task write = WriteAsync();
+            await PassAsync(freezeAtMs);
+            clock.Freeze();
+            SetLinks(network, InProcessLinkState.Held);
+            await write;
+            writer.Statistics.LinksDown.ShouldBe(1);
+
+            // The owner reads the first attempt, but cannot yet learn about the second.
+            clock.Thaw();
+            network.SetLink(Members[0], Members[2], InProcessLinkState.Up);
+            await PassAsync(50);
+            owner.GetLocalGroup(PinyonNodeOptions.DefaultGroup).Contains(key).ShouldBeFalse();
+
+            SetLinks(network, InProcessLinkState.Up);
+            await PassAsync(5_000);
+            (await group.GetIfPresentAsync(key)).ShouldNotBeNull().Value.Length.ShouldBe(length);
+
+            async Task WriteAsync() => await group.SetAsync(key, new CacheValue(new byte[length]));
+        });
+
+    [Theory]
+    [InlineData(1_000_000, 1e6)]
+    [InlineData(2_000_000, 1e6)]
+    [InlineData(2 << 20, 1e6)]
+    [InlineData(2_500_000, 1e6)]
+    [InlineData(1_700_000, 0.7e6)]
+    [InlineData(20_000_000, 10e6)]
+    public void LargeWrite_OverASlowLink_Succeeds(int length, double bytesPerSecond) =>
+        RunWithIdleLink(bytesPerSecond, async (_, _, writer, owner, key) =>
+        {
+            await writer.GetGroup(PinyonNodeOptions.DefaultGroup).SetAsync(key, new CacheValue(new byte[length]));
+
+            owner.GetLocalGroup(PinyonNodeOptions.DefaultGroup).Contains(key).ShouldBeTrue();
+        });
+
+    // A write is valid for the shortest time if its connection is open but has been silent.
+    private void RunWithIdleLink(
+        double bytesPerSecond, Func<SimulatedNetwork, NodeTimeProvider, PinyonNode, PinyonNode, CacheKey, Task> test) =>
+        VirtualTimeContext.Run(_time, TimeSpan.FromMinutes(10), async () =>
+        {
+            var network =
+                new SimulatedNetwork(_time, () => TimeSpan.FromMilliseconds(1)) { BytesPerSecond = bytesPerSecond };
+            var clock = new NodeTimeProvider(_time);
+            await using PinyonNode a = Start(network, Members[0], _time, replicas: 0);
+            await using PinyonNode b = Start(network, Members[1], _time, replicas: 0);
+            await using PinyonNode owner = Start(network, Members[2], clock, replicas: 0);
+            await PassAsync(1_000);
+            CacheKey key = Enumerable.Range(0, 100).Select(i => new CacheKey($"key-{i}"))
+                .First(each => a.GetOwner(each).Name == Members[2].Name);
+            await a.GetGroup(PinyonNodeOptions.DefaultGroup).RemoveAsync(key);
+            await PassAsync(700);
+            await test(network, clock, a, owner, key);
+        });
+
     private async Task StallAsync(SimulatedNetwork network, NodeTimeProvider clock, int stallMs, int gapMs)
     {
         await PassAsync(1_000);
         for (int i = 0; i < Stalls; i++)
         {
             clock.Freeze();
-            SetLinks(InProcessLinkState.Held);
+            SetLinks(network, InProcessLinkState.Held);
             await PassAsync(stallMs);
-            SetLinks(InProcessLinkState.Up);
+            SetLinks(network, InProcessLinkState.Up);
             clock.Thaw();
             await PassAsync(gapMs);
         }
+    }
 
-        void SetLinks(InProcessLinkState state)
+    private static void SetLinks(SimulatedNetwork network, InProcessLinkState state)
+    {
+        foreach (Member other in Members[..2])
         {
-            foreach (Member other in Members[..2])
-            {
-                network.SetLink(other, Members[2], state);
-                network.SetLink(Members[2], other, state);
-            }
+            network.SetLink(other, Members[2], state);
+            network.SetLink(Members[2], other, state);
         }
     }
 
@@ -92,7 +165,7 @@ public sealed class StallingMemberTests
             Name = member.Name,
             Membership = new StaticMembership(Members),
             Transport = new AwaitingTransport(network.CreateTransport(member, time)),
-            MemoryBytes = 16 << 20,
+            MemoryBytes = 256 << 20,
             TimeProvider = time,
             Groups = [new GroupOptions { Name = PinyonNodeOptions.DefaultGroup, ReplicaCount = replicas }],
         });

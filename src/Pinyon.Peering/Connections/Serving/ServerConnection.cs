@@ -96,8 +96,8 @@ internal sealed class ServerConnection : IDisposable
     /// <summary>Completes when the large replies that are being sent have arrived or failed. Never fails.</summary>
     public async Task DrainAsync()
     {
-        if (_writer.GetTransfers() is not { Length: > 0 } transfers) return;
-        await Task.WhenAll(transfers.Select(static transfer => transfer.Ended));
+        await Task.WhenAll(_writer.GetTransfers().Select(static transfer => transfer.Ended));
+        if (!_writer.MayHaveDataInFlight()) return;
         await Multiplexer.WhenReadAsync()
             .CompletesWithinAsync(FrameWriter.WriteTimeout, _context.Time, CancellationToken.None);
     }
@@ -122,8 +122,10 @@ internal sealed class ServerConnection : IDisposable
             _handshakeTimer.Dispose();
             _context.Memory.Report(this, 0);
             _closing.Cancel();
-            Multiplexer.Close(new PeerException(PeerFailure.Unreachable, "the connection has closed"));
+
+            // Close the stream first. The transfers would otherwise be rejected as busy, which prevents a failover.
             _stream.Dispose();
+            Multiplexer.Close(new PeerException(PeerFailure.Unreachable, "the connection has closed"));
         }
     }
 

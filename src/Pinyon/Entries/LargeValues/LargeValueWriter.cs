@@ -21,7 +21,7 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
     private static readonly TimeSpan RateGracePeriod = TimeSpan.FromSeconds(1);
 
     private readonly Lock _lock = new();
-    private readonly List<IncomingTransfer> _transfers = [];
+    private readonly List<IncomingValue> _transfers = [];
 
     /// <summary>The queue of callers that are waiting for store memory to receive a value.</summary>
     public PinWaitQueue Queue { get; } = new(time);
@@ -60,7 +60,7 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
 
         if (uncommitted is null) return (null, status);
 
-        using var transfer = new IncomingTransfer(uncommitted, time.GetTimestamp(), cancellationToken);
+        using var transfer = new IncomingValue(uncommitted, time.GetTimestamp(), cancellationToken);
         lock (_lock) _transfers.Add(transfer);
         try
         {
@@ -124,7 +124,7 @@ internal sealed class LargeValueWriter(EntryStore store, MonotonicTime clock, Ti
     /// <summary>
     /// Tracks one value that is being received, so that the transfer can be aborted if it is too slow.
     /// </summary>
-    private sealed class IncomingTransfer(UncommittedEntry uncommitted, long startedAt, CancellationToken caller)
+    private sealed class IncomingValue(UncommittedEntry uncommitted, long startedAt, CancellationToken caller)
         : IDisposable
     {
         private readonly CancellationTokenSource _cancellation =

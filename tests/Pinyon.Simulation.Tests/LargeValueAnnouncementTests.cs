@@ -3,8 +3,8 @@ using Pinyon.TestKit.Network;
 
 namespace Pinyon.Simulation.Tests;
 
-/// <summary>Tests undeclared groups over bulk connections, which carry no group definitions.</summary>
-public sealed class BulkAnnouncementTests
+/// <summary>Tests that the definition of an undeclared group arrives before its first large value.</summary>
+public sealed class LargeValueAnnouncementTests
 {
     private static readonly Member[] Members = [new("a", "a:1"), new("b", "b:1"), new("lite", "lite:1", weight: 0)];
 
