@@ -35,7 +35,7 @@ public sealed class ClusterVerifierTests : IDisposable
     public async Task Send_ToAnotherNode_IsUnreachableAndNeverSent(
         string serverCluster, string name, int runId, int length, bool isEncrypted, string reason)
     {
-        await using GrpcHost host = await GrpcHost.StartAsync(_handler, CreateOptions(serverCluster, isEncrypted));
+        await using PeerHost host = await PeerHost.StartAsync(_handler, CreateOptions(serverCluster, isEncrypted));
         using var transport = new PeerTransport(CreateOptions("shop", isEncrypted));
         using IPeer peer =
             ((IPeerTransport)transport).Connect(new Member(name, host.Address.Authority) { RunId = (ulong)runId });
@@ -52,7 +52,7 @@ public sealed class ClusterVerifierTests : IDisposable
     [Fact]
     public async Task ProbeAndGossip_ToAnotherCluster_AreRefusedAndLoggedOnceOnEachSide()
     {
-        await using GrpcHost host = await GrpcHost.StartAsync(_handler, CreateOptions("billing"));
+        await using PeerHost host = await PeerHost.StartAsync(_handler, CreateOptions("billing"));
         PeeringOptions options = CreateOptions("shop");
         using var transport = new PeerTransport(options);
         var gossip = new GossipClient(options, _ => null);

@@ -17,7 +17,7 @@ public sealed class DisposedPeerTests : IAsyncLifetime
     private readonly ManualTimeProvider _time = new();
     private readonly PeerTransport _transport;
     private readonly HeldPeerHandler _held = new() { Padding = Large };
-    private GrpcHost _host = null!;
+    private PeerHost _host = null!;
     private IPeer _peer = null!;
 
     public DisposedPeerTests() => _transport = new PeerTransport(new PeeringOptions
@@ -31,7 +31,7 @@ public sealed class DisposedPeerTests : IAsyncLifetime
 
     public async ValueTask InitializeAsync()
     {
-        _host = await GrpcHost.StartAsync(_held);
+        _host = await PeerHost.StartAsync(_held);
         var member = new Member("node2", $"127.0.0.1:{_host.Address.Port}");
         _peer = ((IPeerTransport)_transport).Connect(member);
     }

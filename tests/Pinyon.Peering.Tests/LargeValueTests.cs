@@ -175,7 +175,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     private async Task<(PinyonNode Node, Member Member)> StartAsync(string name, params Member[] others)
     {
         PinyonNode node = Start(name, [new Member(name, "127.0.0.1:1"), .. others]);
-        GrpcHost host = await GrpcHost.StartAsync(node.Handler);
+        PeerHost host = await PeerHost.StartAsync(node.Handler);
         _started.Add(host);
         return (node, new Member(name, $"127.0.0.1:{host.Address.Port}"));
     }

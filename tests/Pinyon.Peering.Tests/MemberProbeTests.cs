@@ -27,7 +27,7 @@ public sealed class MemberProbeTests : IPeerHandler
             Identity = isEncrypted ? MemberFiles.WithSecret("node1", MemberFiles.Secret) : null,
             ConnectTimeout = TimeSpan.FromSeconds(30),
         };
-        await using GrpcHost host = await GrpcHost.StartAsync(this, options);
+        await using PeerHost host = await PeerHost.StartAsync(this, options);
         using var transport = new PeerTransport(options);
 
         Member? found = await transport.ProbeAsync(new HostPort("127.0.0.1", host.Address.Port), Token);
@@ -40,7 +40,7 @@ public sealed class MemberProbeTests : IPeerHandler
     public async Task Probe_MemberOfAnotherCluster_ReturnsNull()
     {
         var options = new PeeringOptions { Identity = MemberFiles.WithSecret("node1", MemberFiles.Secret) };
-        await using GrpcHost host = await GrpcHost.StartAsync(this, options);
+        await using PeerHost host = await PeerHost.StartAsync(this, options);
         using var outsider = new PeerTransport(
             new PeeringOptions { Identity = MemberFiles.WithSecret("node2", new string('7', 64)) });
 

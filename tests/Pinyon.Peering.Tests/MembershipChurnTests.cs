@@ -31,7 +31,7 @@ public sealed class MembershipChurnTests : IAsyncLifetime
     private readonly MutableMembership _list = new([A]);
     private readonly PeerTransport _transport = new(new PeeringOptions());
     private readonly PeerTransport _joinersTransport = new(new PeeringOptions());
-    private GrpcHost _host = null!;
+    private PeerHost _host = null!;
     private PinyonNode _node = null!;
     private PinyonNode _joiner = null!;
     private Member _b = null!;
@@ -41,7 +41,7 @@ public sealed class MembershipChurnTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         _joiner = Start("b", new StaticMembership([A, new Member("b", "127.0.0.1:1")]), _joinersTransport);
-        _host = await GrpcHost.StartAsync(_joiner.Handler);
+        _host = await PeerHost.StartAsync(_joiner.Handler);
         _b = new Member("b", $"127.0.0.1:{_host.Address.Port}");
         _node = Start("a", _list, _transport);
     }

@@ -31,8 +31,8 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     private readonly PeerTransport _ownersTransport;
     private readonly PinyonNode _owner;
     private readonly HeldPeerHandler _held = new();
-    private GrpcHost _host = null!;
-    private GrpcHost _heldHost = null!;
+    private PeerHost _host = null!;
+    private PeerHost _heldHost = null!;
 
     public MessageBudgetsTests()
     {
@@ -55,8 +55,8 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     public async ValueTask InitializeAsync()
     {
         PeeringOptions options = Options with { TimeProvider = _ownersTime };
-        _host = await GrpcHost.StartAsync(_owner.Handler, options, Owners);
-        _heldHost = await GrpcHost.StartAsync(_held, options, Owners);
+        _host = await PeerHost.StartAsync(_owner.Handler, options, Owners);
+        _heldHost = await PeerHost.StartAsync(_held, options, Owners);
     }
 
     public async ValueTask DisposeAsync()
@@ -230,7 +230,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
 
     private static BudgetReservation TakeAll(MessageBudget budget) => budget.TryReserve(2 * Quarter).ShouldNotBeNull();
 
-    private static IPeer Connect(GrpcHost host, PeerTransport transport) =>
+    private static IPeer Connect(PeerHost host, PeerTransport transport) =>
         ((IPeerTransport)transport).Connect(new Member("owner", $"127.0.0.1:{host.Address.Port}"));
 
     private static async Task<PeerException> GetFailureAsync(Task<PeerReply> asked) =>

@@ -14,11 +14,11 @@ public sealed class PeerTransportTests : IAsyncLifetime
 
     private readonly RecordingPeerHandler _handler = new();
     private readonly PeerTransport _transport = new(new PeeringOptions { MaxMessageBytes = 64 << 20 });
-    private GrpcHost _host = null!;
+    private PeerHost _host = null!;
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    public async ValueTask InitializeAsync() => _host = await GrpcHost.StartAsync(
+    public async ValueTask InitializeAsync() => _host = await PeerHost.StartAsync(
         _handler, new PeeringOptions { MaxMessageBytes = 64 << 20 });
 
     public async ValueTask DisposeAsync()

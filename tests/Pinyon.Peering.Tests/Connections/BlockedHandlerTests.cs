@@ -26,7 +26,7 @@ public sealed class BlockedHandlerTests : IPeerHandler, IDisposable
     [Fact]
     public async Task Ping_BehindABlockedRequest_IsAnsweredWhileOtherRequestsKeepTheirOrder()
     {
-        await using GrpcHost host = await GrpcHost.StartAsync(this, port: Ports.Next());
+        await using PeerHost host = await PeerHost.StartAsync(this, port: Ports.Next());
         using var transport = new PeerTransport(new PeeringOptions());
         IPeer peer = ((IPeerTransport)transport).Connect(new Member("node1", $"127.0.0.1:{host.Address.Port}"));
         string[] keys = ["block", .. Enumerable.Range(0, 100).Select(number => $"key{number}")];

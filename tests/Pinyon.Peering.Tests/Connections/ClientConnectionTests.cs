@@ -13,10 +13,10 @@ public sealed class ClientConnectionTests : IAsyncLifetime
 
     private readonly HeldPeerHandler _handler = new();
     private readonly PeerTransport _transport = new(new PeeringOptions { MaxMessageBytes = 1 << 20 });
-    private GrpcHost _host = null!;
+    private PeerHost _host = null!;
 
     public async ValueTask InitializeAsync() =>
-        _host = await GrpcHost.StartAsync(_handler, port: Ports.Next());
+        _host = await PeerHost.StartAsync(_handler, port: Ports.Next());
 
     public async ValueTask DisposeAsync()
     {
@@ -207,7 +207,7 @@ public sealed class ClientConnectionTests : IAsyncLifetime
         await _host.DisposeAsync();
         await Should.ThrowAsync<PeerException>(SendAsync(peer, "k"));
 
-        _host = await GrpcHost.StartAsync(_handler, port: port);
+        _host = await PeerHost.StartAsync(_handler, port: port);
 
         (await SendAsync(peer, "again")).Results.Select(Text).ShouldBe(["again"]);
     }

@@ -13,14 +13,14 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     private static readonly PeerRequest Revoke = PeerRequests.Get("k"u8) with { Operation = PeerOperation.Invalidate };
 
     private readonly WaitingLoadsHandler _handler = new();
-    private GrpcHost _host = null!;
+    private PeerHost _host = null!;
     private RawPeerConnection _client = null!;
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
     public async ValueTask InitializeAsync()
     {
-        _host = await GrpcHost.StartAsync(_handler);
+        _host = await PeerHost.StartAsync(_handler);
         _client = await ConnectAsync();
     }
 

@@ -19,7 +19,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     private readonly MemberFiles _caller = new();
     private readonly TestAuthority _authority = new();
     private readonly LogRecorder _log = new();
-    private GrpcHost? _host;
+    private PeerHost? _host;
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -204,7 +204,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     }
 
     private async Task StartAsync(PeerIdentity identity) =>
-        _host = await GrpcHost.StartAsync(_handler, new PeeringOptions { Identity = identity });
+        _host = await PeerHost.StartAsync(_handler, new PeeringOptions { Identity = identity });
 
     private PeerIdentity BeginWithSecret(MemberFiles files, string name)
     {

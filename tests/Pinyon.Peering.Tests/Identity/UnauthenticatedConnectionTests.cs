@@ -32,7 +32,7 @@ public sealed class UnauthenticatedConnectionTests : IAsyncLifetime
     private readonly TestAuthority _authority = new();
     private readonly TestAuthority _other = new();
     private readonly MemberFiles _files = new();
-    private GrpcHost _host = null!;
+    private PeerHost _host = null!;
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -40,7 +40,7 @@ public sealed class UnauthenticatedConnectionTests : IAsyncLifetime
     {
         _files.WriteAuthorities(_authority);
         _files.WriteCertificate(_authority.Issue("node1"));
-        _host = await GrpcHost.StartAsync(
+        _host = await PeerHost.StartAsync(
             _handler, new PeeringOptions { Identity = PeerIdentity.FromCertificate("node1", _files.Certificate) });
     }
 

@@ -36,7 +36,7 @@ public sealed class PeerListenerTests
         PeerIdentity? owner = isEncrypted ? MemberFiles.WithSecret("node1", MemberFiles.Secret) : null;
         PeerIdentity? asker = isEncrypted ? MemberFiles.WithSecret("node2", MemberFiles.Secret) : null;
         var time = new ManualTimeProvider(); // the unauthenticated connections never time out
-        await using GrpcHost host = await GrpcHost.StartAsync(
+        await using PeerHost host = await PeerHost.StartAsync(
             new RecordingPeerHandler(), new PeeringOptions { Identity = owner, TimeProvider = time });
         List<Socket> unauthenticated = [];
         try
@@ -56,7 +56,7 @@ public sealed class PeerListenerTests
     [InlineData("pinyon peer \x1\0\x1\0\x1E\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\0\x6\0pinyon")]
     public async Task Connections_BeyondTheLimit_CloseTheOldest(string said)
     {
-        await using GrpcHost host = await GrpcHost.StartAsync(
+        await using PeerHost host = await PeerHost.StartAsync(
             new RecordingPeerHandler(), new PeeringOptions { MaxConnections = 3 });
         using var first = new RawPeerConnection(await ConnectAsync(host, said));
         // waits until it holds a permit
@@ -77,7 +77,7 @@ public sealed class PeerListenerTests
     public async Task Connection_ForWhichThereIsNoMemory_IsClosedAndTheNextServed()
     {
         var time = new FailingTime();
-        await using GrpcHost host = await GrpcHost.StartAsync(
+        await using PeerHost host = await PeerHost.StartAsync(
             new RecordingPeerHandler(), new PeeringOptions { TimeProvider = time });
         byte[] hello = new HelloMessage(PeerHello.Unknown).ToBytes();
 
@@ -140,7 +140,7 @@ public sealed class PeerListenerTests
         unauthenticated.ForEach(static outsider => outsider.Dispose());
     }
 
-    private static async Task<Socket> ConnectAsync(GrpcHost host, string said)
+    private static async Task<Socket> ConnectAsync(PeerHost host, string said)
     {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         await socket.ConnectAsync(IPAddress.Loopback, host.Address.Port, Token);
@@ -161,7 +161,7 @@ public sealed class PeerListenerTests
         }
     }
 
-    private static async Task SendAsync(GrpcHost host, PeerIdentity? identity, int length)
+    private static async Task SendAsync(PeerHost host, PeerIdentity? identity, int length)
     {
         // On a busy machine, the port needs more than a second to accept the earlier unauthenticated connections.
         using var transport = new PeerTransport(

@@ -6,12 +6,12 @@ using Pinyon.Messages.Budget;
 namespace Pinyon.Peering.Tests.Hosting;
 
 /// <summary>A real peer port on a free loopback port.</summary>
-internal sealed class GrpcHost : IAsyncDisposable
+internal sealed class PeerHost : IAsyncDisposable
 {
     private readonly PeerServer _server;
     private readonly LogRecorder _log;
 
-    private GrpcHost(PeerServer server, Uri address, LogRecorder log)
+    private PeerHost(PeerServer server, Uri address, LogRecorder log)
     {
         _server = server;
         _log = log;
@@ -24,7 +24,7 @@ internal sealed class GrpcHost : IAsyncDisposable
     public IReadOnlyCollection<string> Warnings => _log.Lines;
 
     /// <summary>Starts a peer port.</summary>
-    public static async Task<GrpcHost> StartAsync(
+    public static async Task<PeerHost> StartAsync(
         IPeerHandler handler, PeeringOptions? options = null, MessageBudgets? budgets = null, int port = 0)
     {
         var log = new LogRecorder();
@@ -39,7 +39,7 @@ internal sealed class GrpcHost : IAsyncDisposable
             Members = static () => [new Member("test", "127.0.0.1:1")], // makes the test client a known member
         };
         await server.StartAsync(TestContext.Current.CancellationToken);
-        return new GrpcHost(server, new Uri($"http://{server.EndPoint}"), log);
+        return new PeerHost(server, new Uri($"http://{server.EndPoint}"), log);
     }
 
     /// <summary>The statistics of the peer port.</summary>
