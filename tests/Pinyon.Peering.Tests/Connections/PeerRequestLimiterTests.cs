@@ -120,6 +120,7 @@ public sealed class PeerRequestLimiterTests : IAsyncLifetime
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Client_ThatReadsNothing_IsClosedAtTheWriteTimeoutOrTheBufferLimit()
     {
         byte[] pings = [.. Numbers(10_000).SelectMany(call => RawPeerConnection.Frame(call, FrameType.Ping))];

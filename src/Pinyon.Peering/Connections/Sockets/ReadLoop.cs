@@ -77,7 +77,7 @@ internal sealed class ReadLoop(ReadLoopWatchdog watchdog, Action startReplacemen
             return true;
         }
 
-        QueueToThreadPool(batch);
+        watchdog.QueueToThreadPool(batch);
         _batch = new CompletionBatch();
         return true;
     }
@@ -95,20 +95,12 @@ internal sealed class ReadLoop(ReadLoopWatchdog watchdog, Action startReplacemen
             return;
         }
 
-        QueueToThreadPool(_batch);
+        watchdog.QueueToThreadPool(_batch);
         startReplacement();
     }
 
     /// <summary>
     /// Ends the read loop. Requests whose replies have already been read are completed on the thread pool.
     /// </summary>
-    public void Stop() => QueueToThreadPool(_batch);
-
-    private static void QueueToThreadPool(CompletionBatch batch)
-    {
-        if (batch.HasMore)
-        {
-            ThreadPool.UnsafeQueueUserWorkItem(batch, preferLocal: false);
-        }
-    }
+    public void Stop() => watchdog.QueueToThreadPool(_batch);
 }

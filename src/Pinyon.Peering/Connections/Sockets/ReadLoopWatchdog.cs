@@ -4,7 +4,7 @@ namespace Pinyon.Peering.Connections.Sockets;
 
 /// <summary>
 /// Checks every 2 ms whether a caller's continuation is blocking the reading thread of a peer connection, and has that
-/// thread replaced if so.
+/// thread replaced if so. Also completes the requests that a read loop has left to a blocked thread pool.
 /// </summary>
 /// <remarks>
 /// The watchdog uses a dedicated thread, because the thread pool may be exhausted. It sleeps while no connection is
@@ -19,14 +19,17 @@ internal sealed class ReadLoopWatchdog(TimeProvider time) : IDisposable
     private const int MaxIdleChecks = 100;
 
     private static readonly TimeSpan Interval = TimeSpan.FromMilliseconds(2);
+    private static readonly TimeSpan MaxPoolDelay = TimeSpan.FromMilliseconds(50);
 
     private readonly ConcurrentDictionary<ReadLoop, long> _loops = [];
+    private readonly ConcurrentQueue<(CompletionBatch Batch, long QueuedAt)> _queued = [];
 
     // Never disposed, because a read loop may signal the event at any time.
     private readonly AutoResetEvent _wakeEvent = new(initialState: false);
     private readonly Lock _startLock = new();
     private int _isAsleep;
     private bool _isStarted;
+    private volatile bool _isRescuing;
     private volatile bool _isDisposed;
 
     public void Add(ReadLoop loop)
@@ -41,6 +44,15 @@ internal sealed class ReadLoopWatchdog(TimeProvider time) : IDisposable
     }
 
     public void Remove(ReadLoop loop) => _loops.TryRemove(loop, out _);
+
+    /// <summary>Completes the rest of a batch on the thread pool, or on another thread if that is blocked.</summary>
+    public void QueueToThreadPool(CompletionBatch batch)
+    {
+        if (!batch.HasMore) return;
+        ThreadPool.UnsafeQueueUserWorkItem(batch, preferLocal: false);
+        _queued.Enqueue((batch, time.GetTimestamp()));
+        Wake();
+    }
 
     /// <summary>Wakes the watchdog if it is sleeping. Called when a read loop starts to run continuations.</summary>
     public void Wake()
@@ -101,6 +113,29 @@ internal sealed class ReadLoopWatchdog(TimeProvider time) : IDisposable
             _loops.TryUpdate(loop, count, previousCount);
         }
 
-        return isBusy;
+        while (_queued.TryPeek(out var done) && !done.Batch.HasMore) _queued.TryDequeue(out _);
+        if (!_queued.TryPeek(out var oldest)) return isBusy;
+        if (!_isRescuing && time.GetElapsedTime(oldest.QueuedAt) > MaxPoolDelay) Rescue(oldest.Batch);
+        return true;
+    }
+
+    // Other members may wait for these replies, for example for a replica's acknowledgment of their write.
+    private void Rescue(CompletionBatch batch)
+    {
+        _isRescuing = true;
+        try
+        {
+            ConnectionThread.Start(CompleteAll, _ => _isRescuing = false);
+        }
+        catch (Exception error) when (error is OutOfMemoryException or ThreadStartException)
+        {
+            _isRescuing = false; // No thread could be created, so the next check tries again.
+        }
+
+        void CompleteAll()
+        {
+            while (batch.HasMore) batch.CompleteNext();
+            _isRescuing = false;
+        }
     }
 }
