@@ -1,8 +1,8 @@
-# A three-node cluster for `docker-compose up`, equivalent to the "dns" profile of deploy/compose.yaml.
-# The node settings are in deploy/node.yaml.
+# A three-node cluster for `docker-compose up`, like the "dns" profile of deploy/compose.yaml, but with gRPC between
+# the nodes, as in SDCS. The node settings are in deploy/node.yaml.
 x-node: &node
   extends: {file: deploy/node.yaml, service: node}
-  environment: {PINYON__DNS: "members:7946"}
+  environment: {PINYON__DNS: "members:7946", PINYON__PEER_TRANSPORT: grpc}
   networks: {default: {aliases: [members]}}
 
 services:

@@ -106,10 +106,9 @@ internal sealed class PeerIdentity : IDisposable
     public void Dispose() => _credentials.Dispose();
 
     /// <summary>
-    /// Creates the TLS options for accepting a peer connection or an HTTP/2 bulk connection. The client must present a
-    /// member's certificate.
+    /// Creates the TLS options for accepting a peer connection. The client must present a member's certificate.
     /// </summary>
-    internal SslServerAuthenticationOptions CreateServerOptions(Socket socket)
+    internal SslServerAuthenticationOptions CreateServerOptions(Socket socket, bool hasTunnel)
     {
         PeerCredentials credentials = _credentials.Current;
         return new SslServerAuthenticationOptions
@@ -117,7 +116,7 @@ internal sealed class PeerIdentity : IDisposable
             ServerCertificateContext = credentials.LocalCertificate,
             ClientCertificateRequired = true,
             EnabledSslProtocols = PeerProtocols.Tls,
-            ApplicationProtocols = [PeerProtocols.PeerConnection, SslApplicationProtocol.Http2],
+            ApplicationProtocols = PeerProtocols.GetOffer(hasTunnel),
             AllowTlsResume = false, // A resumed TLS session could outlive the certificate that authenticated it.
             CertificateChainPolicy = credentials.CreateChainPolicy(),
             RemoteCertificateValidationCallback = (_, presented, chain, _) =>
@@ -129,8 +128,7 @@ internal sealed class PeerIdentity : IDisposable
     /// Creates the TLS options for connecting to a member. The server's certificate must be issued for
     /// <paramref name="name"/>, or for any member if the name is null.
     /// </summary>
-    internal SslClientAuthenticationOptions CreateClientOptions(
-        Socket socket, string? name, SslApplicationProtocol protocol)
+    internal SslClientAuthenticationOptions CreateClientOptions(Socket socket, string? name, bool hasTunnel)
     {
         PeerCredentials credentials = _credentials.Current;
         return new SslClientAuthenticationOptions
@@ -140,7 +138,7 @@ internal sealed class PeerIdentity : IDisposable
             TargetHost = "",
             ClientCertificateContext = credentials.LocalCertificate,
             EnabledSslProtocols = PeerProtocols.Tls,
-            ApplicationProtocols = [protocol],
+            ApplicationProtocols = PeerProtocols.GetOffer(hasTunnel),
             AllowTlsResume = false,
             CertificateChainPolicy = credentials.CreateChainPolicy(),
             RemoteCertificateValidationCallback = (_, presented, chain, _) =>

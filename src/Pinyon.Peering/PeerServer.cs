@@ -1,10 +1,7 @@
 using System.Net;
 using System.Net.Sockets;
-using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
-using Microsoft.Extensions.Options;
 using Pinyon.Diagnostics;
 using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
@@ -15,10 +12,7 @@ using Pinyon.Peering.Port;
 
 namespace Pinyon.Peering;
 
-/// <summary>
-/// Listens on the peer port and serves requests from other cluster members, over both framed peer connections and
-/// HTTP/2.
-/// </summary>
+/// <summary>Listens on the peer port and serves requests from other cluster members.</summary>
 /// <remarks>
 /// The server is separate from the application's own web server. As a result, no other endpoint of the process exposes
 /// the peer service, the application's addresses, limits and middleware are unaffected, and a process without a web
@@ -26,19 +20,9 @@ namespace Pinyon.Peering;
 /// </remarks>
 internal sealed class PeerServer : IAsyncDisposable
 {
-    /// <summary>
-    /// The maximum number of concurrent gRPC calls across all HTTP/2 connections to the peer port. Each call uses about
-    /// 25 KB of memory, regardless of the size of its request.
-    /// </summary>
-    private const int MaxCalls = 2_000;
-
     private readonly PeerPortContext _context;
     private readonly PeeringOptions _options;
     private readonly MemberAddressCache _memberAddresses;
-    private readonly PeerPortLimiter<BulkConnection> _connectionLimiter;
-    private readonly BulkCallLimiter _callLimiter = new(MaxCalls);
-    private readonly PeerApplication _application;
-    private readonly KestrelServer _kestrel;
     private PeerListener? _listener;
 
     /// <summary>Creates the server. Call <see cref="StartAsync"/> to start listening.</summary>
@@ -87,13 +71,6 @@ internal sealed class PeerServer : IAsyncDisposable
         };
         _options = options;
         _memberAddresses = new MemberAddressCache(() => Members(), options.TimeProvider, _context.Tasks);
-        _connectionLimiter = new PeerPortLimiter<BulkConnection>(
-            options.MaxConnections,
-            connection => IsMember(connection.Context.RemoteEndPoint),
-            static connection => connection.HasHello);
-        _application = new PeerApplication(loggers);
-        _kestrel =
-            new KestrelServer(Options.Create(CreateKestrelOptions(endpoint)), new ListenerFactory(this), loggers);
         EndPoint = endpoint;
     }
 
@@ -110,8 +87,8 @@ internal sealed class PeerServer : IAsyncDisposable
     public PeerPortStatistics Statistics => new()
     {
         PendingConnections = _listener?.PendingConnectionCount ?? 0,
-        PeerConnections = _listener?.PeerConnectionCount ?? 0,
-        BulkConnections = _connectionLimiter.Count,
+        PeerConnections = _listener?.CountConnections(isTunneled: false) ?? 0,
+        GrpcConnections = _listener?.CountConnections(isTunneled: true) ?? 0,
         Closed = _context.Closed.Value,
         Rejected = _context.Rejected.Value,
         ForeignContacts = _options.Verifier.ForeignNodes.Count,
@@ -130,12 +107,12 @@ internal sealed class PeerServer : IAsyncDisposable
     internal Socket? ListenSocket { get; init; }
 
     /// <summary>Starts listening for connections from other members.</summary>
-    /// <exception cref="IOException">The address is already in use.</exception>
+    /// <exception cref="SocketException">The address is already in use.</exception>
     /// <exception cref="InvalidOperationException">
     /// The address is not a loopback address, and neither <see cref="PeeringOptions.Identity"/> nor
     /// <see cref="PeeringOptions.InsecurePeers"/> is set.
     /// </exception>
-    public Task StartAsync(CancellationToken cancellationToken = default)
+    public async Task StartAsync(CancellationToken cancellationToken = default)
     {
         if (_options.Identity is null && !IPAddress.IsLoopback(EndPoint.Address))
         {
@@ -150,80 +127,22 @@ internal sealed class PeerServer : IAsyncDisposable
         }
 
         _memberAddresses.Refresh();
-        return _kestrel.StartAsync(_application, cancellationToken);
+        if (_options.Tunnel is { } tunnel) await tunnel.StartAsync(cancellationToken);
+        _listener = new PeerListener(EndPoint, _context, _options, IsMember, ListenSocket);
+        EndPoint = (IPEndPoint)_listener.EndPoint;
     }
 
-    /// <summary>Stops accepting connections and waits for in-flight requests to complete.</summary>
-    /// <param name="cancellationToken">Stops the wait and closes the remaining connections.</param>
-    public Task StopAsync(CancellationToken cancellationToken = default)
-    {
-        _application.StopApplication();
-        return _kestrel.StopAsync(cancellationToken);
-    }
+    /// <inheritdoc cref="PeerListener.StopAsync"/>
+    public Task StopAsync(CancellationToken cancellationToken = default) =>
+        _listener?.StopAsync(cancellationToken) ?? Task.CompletedTask;
 
     /// <summary>Stops listening and closes all connections immediately.</summary>
-    public async ValueTask DisposeAsync()
-    {
-        await StopAsync(new CancellationToken(canceled: true));
-        _kestrel.Dispose();
-        await _application.DisposeAsync();
-    }
+    public ValueTask DisposeAsync() => _listener?.DisposeAsync() ?? default;
 
     private static IPeerHandler GetHandler(PinyonNode node)
     {
         ArgumentNullException.ThrowIfNull(node);
         return node.Handler;
-    }
-
-    private KestrelServerOptions CreateKestrelOptions(IPEndPoint endpoint)
-    {
-        var options = new KestrelServerOptions
-        {
-            AddServerHeader = false,
-            // Accept requests with any URL scheme (http or https). The listener decrypts TLS before Kestrel sees the
-            // connection, so Kestrel cannot know which scheme is correct.
-            AllowAlternateSchemes = true,
-            ApplicationServices = _application.Services,
-        };
-        options.Limits.Http2.MaxStreamsPerConnection = BulkCallLimiter.MaxCallsPerConnection;
-        options.Listen(endpoint, listen =>
-        {
-            listen.Protocols = HttpProtocols.Http2;
-            listen.Use(next => connection => AdmitAsync(next, connection));
-        });
-        return options;
-    }
-
-    private async Task AdmitAsync(ConnectionDelegate next, ConnectionContext connection)
-    {
-        var bulk = new BulkConnection(connection);
-        if (_connectionLimiter.Admit(bulk) is { } evicted)
-        {
-            _context.Closed.Add(1);
-            evicted.Context.Abort(new ConnectionAbortedException("There are too many connections."));
-        }
-
-        try
-        {
-            if (await bulk.HandshakeAsync(_context.Verifier, _context.Handler, _context.Time))
-            {
-                await ServeAsync(next, connection);
-            }
-        }
-        finally
-        {
-            _connectionLimiter.Release(bulk);
-        }
-    }
-
-    private async Task ServeAsync(ConnectionDelegate next, ConnectionContext connection)
-    {
-        using BulkCallLimiter.ConnectionQuota callQuota = _callLimiter.AddConnection();
-        var resetGuard = new RapidResetGuard(connection);
-        connection.Features.Set(callQuota);
-        connection.Features.Set(resetGuard);
-        connection.Transport = new ThrottledHttp2Transport(connection.Transport, callQuota, resetGuard);
-        await next(connection);
     }
 
     /// <summary>
@@ -233,20 +152,4 @@ internal sealed class PeerServer : IAsyncDisposable
     /// </summary>
     private bool IsMember(EndPoint? remoteEndPoint) =>
         _options.Identity is not null || _memberAddresses.Contains(remoteEndPoint);
-
-    /// <summary>
-    /// Makes Kestrel accept its HTTP/2 connections from a <see cref="PeerListener"/> instead of opening its own socket.
-    /// </summary>
-    private sealed class ListenerFactory(PeerServer server) : IConnectionListenerFactory
-    {
-        public ValueTask<IConnectionListener> BindAsync(
-            EndPoint endpoint, CancellationToken cancellationToken = default)
-        {
-            var listener = new PeerListener(
-                (IPEndPoint)endpoint, server._context, server._options, server.IsMember, server.ListenSocket);
-            server._listener = listener;
-            server.EndPoint = (IPEndPoint)listener.EndPoint;
-            return new(listener);
-        }
-    }
 }

@@ -7,8 +7,8 @@ namespace Pinyon.Peering;
 /// Opens connections to another node's peer port asynchronously, with TLS if credentials are configured.
 /// </summary>
 /// <remarks>
-/// Gossip, probes and HTTP/2 bulk connections use this class. The long-lived connections for small requests do not:
-/// each of them connects synchronously on its own thread.
+/// Gossip and probes use this class. The long-lived connections for requests do not: each of them connects
+/// synchronously on its own thread.
 /// </remarks>
 internal static class PeerSocket
 {
@@ -16,15 +16,10 @@ internal static class PeerSocket
     /// <param name="address">The address of the peer port.</param>
     /// <param name="identity">The credentials for mutual TLS, or null for an unencrypted connection.</param>
     /// <param name="name">The member name that the server must authenticate as, or null to accept any member.</param>
-    /// <param name="protocol">The application protocol to negotiate with ALPN.</param>
     /// <param name="cancellationToken">Cancels the connection attempt.</param>
     /// <returns>A stream that owns the connection.</returns>
     public static async ValueTask<Stream> ConnectAsync(
-        HostPort address,
-        PeerIdentity? identity,
-        string? name,
-        SslApplicationProtocol protocol,
-        CancellationToken cancellationToken)
+        HostPort address, PeerIdentity? identity, string? name, CancellationToken cancellationToken)
     {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp) { NoDelay = true };
         SslStream? encrypted = null;
@@ -35,7 +30,7 @@ internal static class PeerSocket
             if (identity is null) return plain;
             encrypted = new SslStream(plain);
             await encrypted.AuthenticateAsClientAsync(
-                identity.CreateClientOptions(socket, name, protocol), cancellationToken);
+                identity.CreateClientOptions(socket, name, hasTunnel: false), cancellationToken);
             return encrypted;
         }
         catch

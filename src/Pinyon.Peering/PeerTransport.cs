@@ -14,8 +14,7 @@ using Pinyon.Peering.Gossip;
 namespace Pinyon.Peering;
 
 /// <summary>
-/// The network transport for requests to other cluster members. It opens one framed TCP connection to each member for
-/// small requests, and gRPC connections for large ones.
+/// The network transport for requests to other cluster members. It opens one peer connection to each member.
 /// </summary>
 /// <remarks>
 /// A peer connection with pending requests is pinged after 0.5 seconds without incoming data, and closed if nothing
@@ -56,6 +55,7 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
             Limits = options.CreateLimits(Budgets),
             KeepAliveTimeout = KeepAlive,
             Identity = options.Identity,
+            Tunnel = options.Tunnel,
             Verifier = options.Verifier,
             CoalescesRequests = options.CoalescesRequests,
             Time = options.TimeProvider,

@@ -48,6 +48,9 @@ internal sealed record PeeringOptions
     /// </summary>
     public PeerIdentity? Identity { get; init; }
 
+    /// <summary>Carries the connections with members that have a tunnel too. Null selects TCP for all.</summary>
+    public IPeerTunnel? Tunnel { get; init; }
+
     /// <summary>Verifies that the other side of each connection is the intended member of this cluster.</summary>
     public ClusterVerifier Verifier { get; init; } = new();
 
@@ -58,9 +61,9 @@ internal sealed record PeeringOptions
     public bool InsecurePeers { get; init; }
 
     /// <summary>
-    /// The maximum number of open connections on the peer port, applied separately to peer connections, bulk
-    /// connections and connections that are still in their handshake. The default is 1,000, and each member needs only
-    /// a few. A higher value supports larger clusters, but lets non-members consume more file descriptors and threads.
+    /// The maximum number of open connections on the peer port, applied separately to peer connections and to
+    /// connections that are still in their handshake. The default is 1,000, and each member needs only a few. A higher
+    /// value supports larger clusters, but lets non-members consume more file descriptors and threads.
     /// </summary>
     public int MaxConnections { get; init; } = 1_000;
 

@@ -199,6 +199,7 @@ internal static class ServerHost
     private static void AddNode(IServiceCollection services, ServerOptions options, TimeProvider time)
     {
         services.AddSingleton<IOptionsFactory<PinyonOptions>, NodeOptionsFactory>();
+        if (options.UsesGrpcWithPeers) services.AddGrpcTunnel(options.Node.MemoryPlan, time);
         OptionsBuilder<PinyonOptions> node = services.AddPinyon(pinyon => pinyon.CoalescesPeerRequests = true).Options;
         node.Configure<ServerGroups>((pinyon, groups) =>
         {

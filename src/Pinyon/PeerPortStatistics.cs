@@ -12,11 +12,11 @@ internal readonly record struct PeerPortStatistics
     /// <summary>The number of accepted connections that have not completed their handshake.</summary>
     public long PendingConnections { get; init; }
 
-    /// <summary>The number of open peer connections, which carry small requests.</summary>
+    /// <summary>The number of open peer connections that use TCP without gRPC.</summary>
     public long PeerConnections { get; init; }
 
-    /// <summary>The number of open bulk (HTTP/2) connections, which carry large messages.</summary>
-    public long BulkConnections { get; init; }
+    /// <summary>The number of open peer connections that use gRPC.</summary>
+    public long GrpcConnections { get; init; }
 
     /// <summary>
     /// The number of connections that the node closed because of a handshake timeout, a protocol violation or a

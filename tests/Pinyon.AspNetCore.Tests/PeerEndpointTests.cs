@@ -1,9 +1,7 @@
 using System.Net;
-using System.Net.Http.Headers;
 using System.Net.Sockets;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.AspNetCore.Hosting;
-using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -14,49 +12,19 @@ using Pinyon.TestKit.Processes;
 namespace Pinyon.AspNetCore.Tests;
 
 /// <summary>Tests the peer port next to the application's own endpoints, over real sockets.</summary>
-public sealed class PeerEndpointTests : IAsyncDisposable
+public sealed class PeerEndpointTests
 {
-    // A chunk that contains a request, encoded as in docs/protocols/peer.md: clear the group "default" with the maximum
-    // limit.
-    private static readonly byte[] Clear =
-    [
-        0, 0, 0, 0, 59, 0x0A, 57, 53, 0, 0, 0,
-        26, 0, 4, 0, .. new byte[16], 255, 255, 255, 255, 255, 255, 255, 255,
-        21, 0, 0, 0, 7, 0, .. "default"u8, 0, 0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0,
-    ];
-
-    private readonly HttpClient _client = new()
-    {
-        DefaultRequestVersion = HttpVersion.Version20,
-        DefaultVersionPolicy = HttpVersionPolicy.RequestVersionExact,
-    };
-
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
-    public ValueTask DisposeAsync()
-    {
-        _client.Dispose();
-        return default;
-    }
-
     [Fact]
-    public async Task PeerRequest_OnAPublicHttp2Endpoint_IsNotAnswered()
+    public void Application_ThatEmbedsANode_GetsNoGrpcOrProtobufAssemblies()
     {
-        await using WebApplication app = Build(web => web.ConfigureKestrel(kestrel =>
-            kestrel.Listen(IPAddress.Loopback, 0, listen => listen.Protocols = HttpProtocols.Http2)));
-        await app.StartAsync(Token);
-        CacheGroup group = app.Services.GetRequiredKeyedService<CacheGroup>("default");
-        await group.SetAsync("pine", new CacheValue("nut"u8.ToArray()), Token);
+        // The runtime lists all assemblies that this test project gets from its references, even unused ones.
+        string[] paths = ((string)AppContext.GetData("TRUSTED_PLATFORM_ASSEMBLIES")!).Split(Path.PathSeparator);
+        string[] names = [.. paths.Select(path => Path.GetFileName(path))];
 
-        HttpResponseMessage publicAnswer = await ClearAsync(new Uri(app.Urls.Single()));
-
-        publicAnswer.StatusCode.ShouldBe(HttpStatusCode.NotFound);
-        (await group.GetAsync("pine", Token)).ShouldNotBeNull();
-
-        HttpResponseMessage peerAnswer = await ClearAsync(PeersOf(app));
-
-        peerAnswer.TrailingHeaders.GetValues("grpc-status").ShouldBe(["0"]);
-        (await group.GetAsync("pine", Token)).ShouldBeNull();
+        names.ShouldContain("Pinyon.Peering.dll");
+        names.Where(name => name.Contains("Grpc") || name.Contains("Protobuf")).ShouldBeEmpty();
     }
 
     [Fact]
@@ -70,7 +38,7 @@ public sealed class PeerEndpointTests : IAsyncDisposable
         using var client = new HttpClient();
 
         (await client.GetStringAsync(new Uri(url), Token)).ShouldBe("hello");
-        (await ClearAsync(PeersOf(app))).TrailingHeaders.GetValues("grpc-status").ShouldBe(["0"]);
+        await ShouldBePeerPortAsync(PeersOf(app));
     }
 
     [Fact]
@@ -98,7 +66,7 @@ public sealed class PeerEndpointTests : IAsyncDisposable
         });
         await app.StartAsync(Token);
 
-        await ClearAsync(PeersOf(app));
+        await ShouldBePeerPortAsync(PeersOf(app));
 
         seen.ShouldBe(0);
     }
@@ -215,17 +183,11 @@ public sealed class PeerEndpointTests : IAsyncDisposable
     private static Uri PeersOf(WebApplication app) =>
         new($"http://{app.Services.GetRequiredService<NodeHostedService>().Server!.EndPoint}");
 
-    private async Task<HttpResponseMessage> ClearAsync(Uri server)
+    private static async Task ShouldBePeerPortAsync(Uri address)
     {
-        var body = new ByteArrayContent(Clear);
-        body.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");
-        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri(server, "/pinyon.peer.v2.Bulk/Send"))
-        {
-            Content = body,
-            Version = HttpVersion.Version20,
-            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
-            Headers = { TE = { new TransferCodingWithQualityHeaderValue("trailers") } },
-        };
-        return await _client.SendAsync(request, Token);
+        using var client = new HttpClient();
+        using HttpResponseMessage response = await client.GetAsync(address, Token);
+        response.StatusCode.ShouldBe(HttpStatusCode.BadRequest);
+        (await response.Content.ReadAsStringAsync(Token)).ShouldContain("peer port");
     }
 }

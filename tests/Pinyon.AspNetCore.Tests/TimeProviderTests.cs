@@ -1,11 +1,12 @@
 using System.Net;
-using System.Net.Http.Headers;
 using System.Net.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Time.Testing;
 using Pinyon.AspNetCore.Hosting;
+using Pinyon.Peering;
 using Pinyon.Timing;
+using Pinyon.TestKit;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.AspNetCore.Tests;
@@ -66,57 +67,19 @@ public sealed class TimeProviderTests : IDisposable
     }
 
     [Fact]
-    public async Task Port_RequestThatIsHalfSent_TimesOutOnTheRegisteredClock()
+    public async Task Port_ClientThatSendsNothing_TimesOutOnTheRegisteredClock()
     {
         await _host.StartAsync(Token);
-        using var client = new HttpClient();
-        await SendAsync(client, new ByteArrayContent([])); // opens the connection
+        PeerServer server = _host.Services.GetRequiredService<NodeHostedService>().Server!;
+        using var client = new TcpClient();
+        await client.ConnectAsync(server.EndPoint, Token);
+        await Wait.UntilAsync(() => server.Statistics.PendingConnections == 1);
 
-        Task<HttpResponseMessage> sending = SendAsync(client, new HalfContent());
-        for (int i = 0; i < 500 && !sending.IsCompleted; i++)
-        {
-            _time.Advance(Second);
-            await Task.Delay(TimeSpan.FromMilliseconds(10), TimeProvider.System, Token);
-        }
+        _time.Advance(6 * Second);
 
-        sending.IsCompleted.ShouldBeTrue("the longest call is 30 s, of a clock that has passed 500");
-        (await sending).Headers.GetValues("grpc-status").ShouldBe(["4"]);
+        // On the system clock, the handshake would time out only after 5 s.
+        (await client.Client.ReceiveAsync(new byte[1], Token).AsTask().WaitAsync(4 * Second, Token)).ShouldBe(0);
         await _host.StopAsync(Token);
-    }
-
-    private async Task<HttpResponseMessage> SendAsync(HttpClient client, HttpContent content)
-    {
-        content.Headers.ContentType = new MediaTypeHeaderValue("application/grpc");
-        Uri address = new($"http://{_host.Services.GetRequiredService<NodeHostedService>().Server!.EndPoint}");
-        using var request = new HttpRequestMessage(HttpMethod.Post, new Uri(address, "/pinyon.peer.v2.Bulk/Send"))
-        {
-            Content = content,
-            Version = HttpVersion.Version20,
-            VersionPolicy = HttpVersionPolicy.RequestVersionExact,
-            Headers = { TE = { new TransferCodingWithQualityHeaderValue("trailers") } },
-        };
-        return await client.SendAsync(request, HttpCompletionOption.ResponseHeadersRead, Token);
-    }
-
-    /// <summary>Sends half of a message prefix and then stalls.</summary>
-    private sealed class HalfContent : HttpContent
-    {
-        protected override Task SerializeToStreamAsync(Stream stream, TransportContext? context) =>
-            SerializeToStreamAsync(stream, context, CancellationToken.None);
-
-        protected override async Task SerializeToStreamAsync(
-            Stream stream, TransportContext? context, CancellationToken cancellationToken)
-        {
-            await stream.WriteAsync(new byte[2], cancellationToken);
-            await stream.FlushAsync(cancellationToken);
-            await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, cancellationToken);
-        }
-
-        protected override bool TryComputeLength(out long length)
-        {
-            length = 0;
-            return false;
-        }
     }
 
     private sealed class VirtualFakeTime : FakeTimeProvider, IVirtualTime;

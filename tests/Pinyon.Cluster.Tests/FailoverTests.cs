@@ -23,10 +23,12 @@ public sealed class FailoverTests(ITestOutputHelper output)
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Fact]
-    public async Task Node_KilledUnderLoad_CostsNoRequest()
+    [Theory]
+    [InlineData("tcp")]
+    [InlineData("grpc", Traits = ["Tier", "full"])]
+    public async Task Node_KilledUnderLoad_CostsNoRequest(string transport)
     {
-        await using LocalCluster cluster = await LocalCluster.StartAsync();
+        await using LocalCluster cluster = await LocalCluster.StartAsync("--peer-transport", transport);
         using var load = new SteadyLoad([cluster.Nodes[0], cluster.Nodes[1]], PerSecond);
         output.WriteLine($"before: {await load.RunAsync(WarmUp)}");
 
@@ -39,10 +41,12 @@ public sealed class FailoverTests(ITestOutputHelper output)
         killed.Failed.ShouldBeEmpty();
     }
 
-    [Fact]
-    public async Task Node_KilledWithNearCacheEntries_FailsNoWriteOfTheirKeys()
+    [Theory]
+    [InlineData("tcp")]
+    [InlineData("grpc", Traits = ["Tier", "full"])]
+    public async Task Node_KilledWithNearCacheEntries_FailsNoWriteOfTheirKeys(string transport)
     {
-        await using LocalCluster cluster = await LocalCluster.StartAsync();
+        await using LocalCluster cluster = await LocalCluster.StartAsync("--peer-transport", transport);
         string[] keys = [.. Enumerable.Range(0, 12).Select(i => $"hot-{i}")];
         foreach (string key in keys) await SetAsync(key);
         for (int round = 0; round < 100 || !await HasNearCacheEntriesAsync(cluster, cluster.Nodes[2]); round++)
@@ -61,11 +65,13 @@ public sealed class FailoverTests(ITestOutputHelper output)
             (await cluster.PostAsync(cluster.Nodes[0], $"{{\"{key}\": 1}}")).StatusCode.ShouldBe(HttpStatusCode.OK);
     }
 
-    [Fact]
+    [Theory]
+    [InlineData("tcp")]
+    [InlineData("grpc")]
     [Trait("Tier", "full")]
-    public async Task Node_FrozenUnderLoad_CostsNoRequestAndNoAcknowledgedKey()
+    public async Task Node_FrozenUnderLoad_CostsNoRequestAndNoAcknowledgedKey(string transport)
     {
-        await using LocalCluster cluster = await LocalCluster.StartAsync();
+        await using LocalCluster cluster = await LocalCluster.StartAsync("--peer-transport", transport);
         ServerNode frozen = cluster.Nodes[2];
         using var load = new SteadyLoad([cluster.Nodes[0], cluster.Nodes[1]], PerSecond);
         output.WriteLine($"before: {await load.RunAsync(WarmUp)}");
@@ -85,10 +91,13 @@ public sealed class FailoverTests(ITestOutputHelper output)
         lost.ShouldBeEmpty();
     }
 
-    [Fact]
-    public async Task Node_KilledInAGroupWithReplicas_LosesNothing()
+    [Theory]
+    [InlineData("tcp")]
+    [InlineData("grpc")]
+    public async Task Node_KilledInAGroupWithReplicas_LosesNothing(string transport)
     {
-        await using LocalCluster cluster = await LocalCluster.StartAsync("--groups", "default;replicas=1");
+        await using LocalCluster cluster =
+            await LocalCluster.StartAsync("--groups", "default;replicas=1", "--peer-transport", transport);
         string members = string.Join(',', Enumerable.Range(0, 30).Select(i => $"\"key-{i}\":{i}"));
         (await cluster.PostAsync(cluster.Nodes[0], $"{{{members}}}")).StatusCode.ShouldBe(HttpStatusCode.OK);
 
@@ -104,11 +113,14 @@ public sealed class FailoverTests(ITestOutputHelper output)
         }
     }
 
-    [Fact]
+    [Theory]
+    [InlineData("tcp")]
+    [InlineData("grpc")]
     [Trait("Tier", "full")]
-    public async Task TwoNodes_FrozenTogether_FailNeitherTheFirstWritesNorLaterIncrements()
+    public async Task TwoNodes_FrozenTogether_FailNeitherTheFirstWritesNorLaterIncrements(string transport)
     {
-        await using LocalCluster cluster = await LocalCluster.StartAsync(4, "--groups", "default;replicas=2");
+        await using LocalCluster cluster =
+            await LocalCluster.StartAsync(4, "--groups", "default;replicas=2", "--peer-transport", transport);
         using var client = new RestClient(cluster.Nodes[0].Http);
         string[] keys = [.. Enumerable.Range(0, 60).Select(i => $"counter-{i}")];
         await Task.WhenAll(keys.Select(key => SetAsync(key, "1")));

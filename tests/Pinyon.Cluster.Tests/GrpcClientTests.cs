@@ -31,6 +31,19 @@ public sealed class GrpcClientTests
     }
 
     [Fact]
+    public async Task Grpcio_OnThePeerPort_ExchangesAHelloAndAPing()
+    {
+        await RequireGrpcioAsync();
+        await using LocalCluster cluster = await LocalCluster.StartAsync(1, "--peer-transport", "grpc");
+        string script = Path.Combine(AppContext.BaseDirectory, "clients", "grpc_peer.py");
+
+        await using var client = RunningProcess.Start(Python, script, ProtoDirectory, cluster.Nodes[0].Peer);
+
+        (await client.ExitAsync(Cancellation)).ShouldBe(0, client.Output);
+        client.Output.ShouldContain("pong from node1");
+    }
+
+    [Fact]
     [Trait("Tier", "full")]
     public async Task Page_EveryCommand_PrintsTheDocumentedOutput()
     {

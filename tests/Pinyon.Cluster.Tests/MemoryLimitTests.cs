@@ -22,8 +22,9 @@ public sealed class MemoryLimitTests(ITestOutputHelper output)
     [InlineData(128, 1)]
     [InlineData(128, 3)]
     [InlineData(256, 3)]
-    public Task LargeWrites_OfManyClients_SucceedWithinTheLimit(int megabytes, int nodes) =>
-        RunAsync(megabytes, nodes, ["--groups", "default;replicas=1"], cluster =>
+    [InlineData(128, 3, "grpc")]
+    public Task LargeWrites_OfManyClients_SucceedWithinTheLimit(int megabytes, int nodes, string transport = "tcp") =>
+        RunAsync(megabytes, nodes, ["--groups", "default;replicas=1", "--peer-transport", transport], cluster =>
         {
             byte[][] bodies = [.. Enumerable.Range(0, Clients).Select(i => CreateBody($"key-{i}", LargeValueBytes))];
             return SendAllAsync(4 * Clients, i => cluster.PostAsync(cluster.Nodes[0], bodies[i % Clients]));

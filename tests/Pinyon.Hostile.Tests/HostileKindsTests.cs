@@ -13,15 +13,19 @@ public sealed class HostileKindsTests(ITestOutputHelper output)
 
     private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
-    [Fact]
-    public async Task Connections_OfEachKind_DoNotAffectOthersAndLeaveNothing()
+    [Theory]
+    [InlineData("tcp")]
+    [InlineData("grpc")]
+    public async Task Connections_OfEachKind_DoNotAffectOthersAndLeaveNothing(string transport)
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(
-            2, "--memory", "256MB", "--request-timeout", "20s");
+            2, "--memory", "256MB", "--request-timeout", "20s", "--peer-transport", transport);
         ServerNode victim = cluster.Nodes[0];
         await StoreAsync(cluster, HostileKind.LargeValueKey, 8_000_000);
         await StoreAsync(cluster, HostileKind.SmallValueKey, 60_000);
-        HostileKind[] kinds = [.. HostileKind.All.Where(kind => kind.Port is not HostilePort.Redis)];
+        HostileKind[] kinds = transport == "grpc"
+            ? HostileKind.Grpc
+            : [.. HostileKind.All.Except(HostileKind.Grpc).Where(kind => kind.Port is not HostilePort.Redis)];
         foreach (HostileKind kind in kinds)
         {
             int port = kind.Port is HostilePort.Peer ? victim.PeerPort : victim.HttpPort;
@@ -44,7 +48,7 @@ public sealed class HostileKindsTests(ITestOutputHelper output)
     [Fact]
     public async Task Member_ThatCancelsItsCallsAtOnce_LosesItsConnection()
     {
-        await using LocalCluster cluster = await LocalCluster.StartAsync(1);
+        await using LocalCluster cluster = await LocalCluster.StartAsync(1, "--peer-transport", "grpc");
         using RawClient client = await RawClient.ConnectAsync(cluster.Nodes[0].PeerPort);
 
         await client.SendAsync(HostileKind.All.Single(kind => kind.Name == "reset").Bytes);

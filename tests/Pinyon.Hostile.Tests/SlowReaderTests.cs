@@ -51,16 +51,16 @@ public sealed class SlowReaderTests
     }
 
     [Fact]
-    public async Task DeferredReplies_ThatOneMemberDoesNotFetch_DoNotBlockOtherMembers()
+    public async Task LargeReplies_ThatOneMemberDoesNotRead_DoNotBlockOtherMembers()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(2, "--request-timeout", ReadTimeout);
         await StoreAsync(cluster, HostileKind.LargeValueKey);
         using var member = new HostileClients();
-        HostileKind deferred = HostileKind.All.Single(kind => kind.Name == "deferred");
+        HostileKind creditless = HostileKind.All.Single(kind => kind.Name == "creditless");
         foreach (ServerNode owner in cluster.Nodes)
         {
             await member.OpenAsync(
-                deferred, new IPEndPoint(IPAddress.Loopback, owner.PeerPort), 20, perSecond: 1_000, Cancellation);
+                creditless, new IPEndPoint(IPAddress.Loopback, owner.PeerPort), 20, perSecond: 1_000, Cancellation);
         }
 
         foreach (ServerNode node in cluster.Nodes)

@@ -24,6 +24,20 @@ internal sealed record HostileKind(string Name, HostilePort Port, byte[] Bytes, 
     private const int FrameBytes = 1 << 20;
     private const int AnnouncedBytes = 60_000_000;
 
+    /// <summary>The kinds for a node with <c>--peer-transport grpc</c>. Other nodes close them at once.</summary>
+    public static HostileKind[] Grpc { get; } =
+    [
+        Member("grpc-idle", "opens an HTTP/2 connection and starts no call", Http2Bytes.Preface),
+        InCall("grpc-frame", "sends 60 KB of a frame of 1 MB in a gRPC call",
+            PeerProtocolBytes.Frame(1, new byte[60_000], FrameBytes)),
+        InCall("grpc-unread", "requests 100 values of 60 KB in a gRPC call and reads nothing",
+            Repeat(i => PeerProtocolBytes.Frame(i, PeerProtocolBytes.Request(PeerProtocolBytes.Get, SmallValueKey)))),
+        Member("calls", "starts 100 calls and sends no data",
+            [.. Http2Bytes.Preface, .. Repeat(i => Http2Bytes.Call((2 * i) + 1))]),
+        Member("reset", "starts 100 calls and cancels each immediately",
+            [.. Http2Bytes.Preface, .. Repeat(i => CancelledCall((2 * i) + 1))]),
+    ];
+
     public static HostileKind[] All { get; } =
     [
         Client("idle", "GET /a HTTP/1.1\r\nHost: localhost\r\n\r\n", "sends one request, then stays idle"),
@@ -44,7 +58,7 @@ internal sealed record HostileKind(string Name, HostilePort Port, byte[] Bytes, 
         Member("unread", "requests 100 values of 60 KB and reads nothing",
             [.. PeerProtocolBytes.Hello, .. Repeat(
                 i => PeerProtocolBytes.Frame(i, PeerProtocolBytes.Request(PeerProtocolBytes.Get, SmallValueKey)))]),
-        Member("deferred", "requests 100 values of 8 MB and fetches none",
+        Member("creditless", "requests 100 values of 8 MB and grants no credit for them",
             [.. PeerProtocolBytes.Hello, .. Repeat(
                 i => PeerProtocolBytes.Frame(i, PeerProtocolBytes.Request(PeerProtocolBytes.Get, LargeValueKey)))]),
         Member("forged", "replicates a version that is far in the future",
@@ -52,12 +66,8 @@ internal sealed record HostileKind(string Name, HostilePort Port, byte[] Bytes, 
             .. PeerProtocolBytes.Frame(
                 1, PeerProtocolBytes.Request(PeerProtocolBytes.Replicate, SmallValueKey, version: ulong.MaxValue))]),
         Member("write", "announces a value of 60 MB and sends 1 KB",
-            [.. Http2Bytes.Preface, .. Http2Bytes.Call(1),
-                .. Http2Bytes.FirstChunk(1, AnnouncedBytes, StartOfWrite())]),
-        Member("calls", "starts 100 calls and sends no data",
-            [.. Http2Bytes.Preface, .. Repeat(i => Http2Bytes.Call((2 * i) + 1))]),
-        Member("reset", "starts 100 calls and cancels each immediately",
-            [.. Http2Bytes.Preface, .. Repeat(i => CancelledCall((2 * i) + 1))]),
+            [.. PeerProtocolBytes.Hello, .. PeerProtocolBytes.StartOfWrite(LargeValueKey, AnnouncedBytes, 1000)]),
+        .. Grpc,
         .. RedisKinds.All,
     ];
 
@@ -72,14 +82,13 @@ internal sealed record HostileKind(string Name, HostilePort Port, byte[] Bytes, 
     private static HostileKind Member(string name, string description, params byte[] bytes) =>
         new(name, HostilePort.Peer, bytes, description);
 
+    private static HostileKind InCall(string name, string description, byte[] frames) => Member(name, description,
+    [
+        .. Http2Bytes.Preface, .. Http2Bytes.Call(1), .. Http2Bytes.Chunk(1, PeerProtocolBytes.Hello),
+        .. frames.Chunk(16_000).SelectMany(static bytes => Http2Bytes.Chunk(1, bytes)),
+    ]);
+
     private static byte[] Repeat(Func<int, byte[]> make) => [.. Enumerable.Range(0, Streams).SelectMany(make)];
 
     private static byte[] CancelledCall(int stream) => [.. Http2Bytes.Call(stream), .. Http2Bytes.Cancel(stream)];
-
-    private static byte[] StartOfWrite()
-    {
-        byte[] head = PeerProtocolBytes.Request(PeerProtocolBytes.Set, LargeValueKey, valueLength: 1);
-        byte[] request = PeerProtocolBytes.Request(PeerProtocolBytes.Set, LargeValueKey, AnnouncedBytes - head.Length);
-        return [.. request, .. new byte[1000]];
-    }
 }

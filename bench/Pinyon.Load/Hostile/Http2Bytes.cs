@@ -17,31 +17,24 @@ internal static class Http2Bytes
     private static readonly byte[] CallHeaders =
     [
         .. Header(":method", "POST"), .. Header(":scheme", "http"), .. Header(":authority", "a"),
-        .. Header(":path", "/pinyon.peer.v2.Bulk/Send"), .. Header("te", "trailers"),
+        .. Header(":path", "/pinyon.peer.v1.PeerTunnel/Open"), .. Header("te", "trailers"),
         .. Header("content-type", "application/grpc"),
     ];
 
     public static byte[] Preface { get; } =
         [.. "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"u8, .. Frame(Settings, 0, 0, [])];
 
-    /// <summary>Returns the HEADERS frame that starts a call of the bulk gRPC service.</summary>
+    /// <summary>Returns the HEADERS frame that starts a call of the peer port's gRPC service.</summary>
     public static byte[] Call(int stream) => Frame(Headers, EndHeaders, stream, CallHeaders);
 
     public static byte[] Cancel(int stream) => Frame(Reset, 0, stream, CancelCode);
 
-    /// <summary>Returns a DATA frame with the first chunk of a large message.</summary>
+    /// <summary>Returns a DATA frame with one chunk of a peer connection.</summary>
     /// <param name="stream">The stream ID of the call, which must be odd.</param>
-    /// <param name="announced">The length in bytes that the message claims to have.</param>
-    /// <param name="firstBytes">The first 128 to 16,000 bytes of the message.</param>
-    public static byte[] FirstChunk(int stream, int announced, byte[] firstBytes)
+    /// <param name="bytes">At most 16,000 bytes of the peer protocol.</param>
+    public static byte[] Chunk(int stream, byte[] bytes)
     {
-        int length = sizeof(int) + firstBytes.Length;
-        byte[] chunk =
-        [
-            0x0A, (byte)(length | 0x80), (byte)(length >> 7),
-            .. PeerProtocolBytes.Write(writer => writer.Write(announced)),
-            .. firstBytes,
-        ];
+        byte[] chunk = [0x0A, (byte)(bytes.Length | 0x80), (byte)(bytes.Length >> 7), .. bytes];
         byte[] prefix = new byte[5];
         BinaryPrimitives.WriteInt32BigEndian(prefix.AsSpan(1), chunk.Length);
         return Frame(Data, 0, stream, [.. prefix, .. chunk]);

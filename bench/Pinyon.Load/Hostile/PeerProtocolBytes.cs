@@ -17,6 +17,8 @@ internal static class PeerProtocolBytes
     public const byte Replicate = 8;
 
     private const byte RequestFrameType = 2;
+    private const byte LargeRequestFrameType = 7;
+    private const byte DataFrameType = 8;
     private const ushort HasValue = 1;
     private const ushort HasState = 1 << 8;
 
@@ -36,15 +38,31 @@ internal static class PeerProtocolBytes
         WriteText(writer, cluster);
     });
 
-    public static byte[] Frame(int requestId, byte[] message, int announced) => Write(writer =>
+    public static byte[] Frame(int requestId, byte[] message, int announced) =>
+        Frame(RequestFrameType, requestId, message, announced);
+
+    public static byte[] Frame(byte type, int requestId, byte[] message, int announced) => Write(writer =>
     {
         writer.Write(announced);
         writer.Write(requestId);
-        writer.Write(RequestFrameType);
+        writer.Write(type);
         writer.Write(message);
     });
 
     public static byte[] Frame(int requestId, byte[] message) => Frame(requestId, message, message.Length);
+
+    /// <summary>Returns the frames that start a large write and send the first bytes of its value.</summary>
+    public static byte[] StartOfWrite(string key, int valueLength, int sentBytes)
+    {
+        byte[] start = Write(writer =>
+        {
+            writer.Write(valueLength);
+            writer.Write(sentBytes);
+            writer.Write(Request(Set, key, valueLength));
+        });
+        byte[] data = Frame(DataFrameType, 1, new byte[sentBytes], sentBytes);
+        return [.. Frame(LargeRequestFrameType, 1, start, start.Length), .. data];
+    }
 
     /// <summary>Returns a request for one key, without the bytes of the value.</summary>
     /// <param name="operation">The operation code, such as <see cref="Get"/>.</param>

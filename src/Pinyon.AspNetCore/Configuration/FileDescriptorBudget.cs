@@ -26,8 +26,8 @@ internal static class FileDescriptorBudget
     private const int PeerConnectionKinds = 3;
 
     /// <summary>
-    /// Limits the connections from other members to 1/16 of the open-file limit. This limit applies separately to each
-    /// of the three connection kinds: pending handshakes, peer connections and bulk (gRPC) connections.
+    /// Limits the connections from other members to 1/16 of the open-file limit. That much is set aside for each
+    /// of the three connection kinds: pending handshakes, peer connections and gRPC connections that are closing.
     /// </summary>
     private const int PeerDivisor = 16;
 
@@ -49,7 +49,7 @@ internal static class FileDescriptorBudget
 
     /// <summary>
     /// Returns how many connections the peer port may accept, given the process's open-file <paramref name="limit"/>.
-    /// The result applies separately to pending handshakes, peer connections and bulk (gRPC) connections.
+    /// The result applies separately to pending handshakes and to peer connections.
     /// </summary>
     public static int GetPeerConnections(int limit) =>
         Math.Min(limit / PeerDivisor, new PeeringOptions().MaxConnections);

@@ -1,5 +1,6 @@
 using System.Net;
 using System.Net.Sockets;
+using Pinyon.Peering.Port;
 
 namespace Pinyon.AspNetCore.Hosting;
 
@@ -21,18 +22,12 @@ internal sealed class FreePeerPort : IDisposable
     /// <exception cref="StartupException">No port can be opened at the address.</exception>
     public static FreePeerPort Open(IPAddress address, PinyonOptions options)
     {
-        Socket? listener = null;
         try
         {
-            listener = new Socket(address.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
-            if (address.Equals(IPAddress.IPv6Any)) listener.DualMode = true;
-            listener.Bind(new IPEndPoint(address, 0));
-            listener.Listen();
-            return new FreePeerPort(listener);
+            return new FreePeerPort(PeerListener.Listen(new IPEndPoint(address, 0)));
         }
         catch (SocketException exception)
         {
-            listener?.Dispose();
             throw new StartupException(
                 $"No peer port can be opened at {address} ({exception.Message}); give "
                 + $"{options.Describe(nameof(options.PeerEndpoint))} a local address.",

@@ -38,6 +38,7 @@ internal static class NodeFactory
             MemoryPlan = options.MemoryPlan,
             Identity =
                 options.CreateIdentity(services.GetRequiredService<ILoggerFactory>(), services.GetTimeProvider()),
+            Tunnel = services.GetService<IPeerTunnel>(),
             InsecurePeers = options.InsecurePeers,
             CoalescesRequests = options.CoalescesPeerRequests,
             MaxConnections = FileDescriptorBudget.GetPeerConnections(FileDescriptorBudget.Limit),
@@ -222,7 +223,7 @@ internal static class NodeFactory
     }
 
     /// <summary>
-    /// The wildcard address for listening on all interfaces. IPv6 is preferred because Kestrel also accepts IPv4
+    /// The wildcard address for listening on all interfaces. IPv6 is preferred because the peer port also accepts IPv4
     /// connections on it.
     /// </summary>
     private static IPAddress WildcardAddress => Socket.OSSupportsIPv6 ? IPAddress.IPv6Any : IPAddress.Any;

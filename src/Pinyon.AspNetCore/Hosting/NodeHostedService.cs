@@ -1,5 +1,4 @@
 using System.Net.Sockets;
-using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Hosting;
 using Pinyon.Blocking;
 using Pinyon.Peering;
@@ -158,7 +157,7 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
         {
             await peerPort.StartAsync(cancellationToken);
         }
-        catch (Exception exception) when (exception is IOException or SocketException)
+        catch (SocketException exception)
         {
             PinyonOptions options = setup.Options;
             string option = options switch
@@ -167,7 +166,7 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
                     $"this node's entry in {options.Describe(nameof(options.Members))}",
                 _ => options.Describe(nameof(options.PeerEndpoint)),
             };
-            string problem = exception.InnerException is AddressInUseException
+            string problem = exception.SocketErrorCode is SocketError.AddressAlreadyInUse
                 ? $"is already in use; stop the process that uses it, or give {option} another port"
                 : $"cannot be opened ({exception.Message}); give {option} a local address and a permitted port";
             throw new StartupException($"The peer port {peerPort.EndPoint} {problem}.", exception);

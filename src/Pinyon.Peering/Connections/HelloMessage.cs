@@ -28,12 +28,6 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
     /// <summary>The name of a cluster for which none is configured.</summary>
     public const string DefaultClusterName = "pinyon";
 
-    /// <summary>
-    /// The byte that precedes the client's hello on a bulk connection. It differs from the first bytes of both
-    /// <see cref="Preface"/> and the HTTP/2 preface.
-    /// </summary>
-    public const byte BulkMarker = (byte)'b';
-
     private const int FixedLength = 18;
     private const int MaxTextLength = 1024;
     private const ulong ListsOtherMembersFlag = 1;

@@ -20,6 +20,9 @@ internal sealed record PeerConnectionOptions
     /// <summary>The credentials for mutual TLS, or null for unauthenticated, unencrypted connections.</summary>
     public PeerIdentity? Identity { get; init; }
 
+    /// <inheritdoc cref="PeeringOptions.Tunnel"/>
+    public IPeerTunnel? Tunnel { get; init; }
+
     /// <inheritdoc cref="PeeringOptions.Verifier"/>
     public ClusterVerifier Verifier { get; init; } = new();
 

@@ -2,7 +2,6 @@ using System.Net;
 using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
 using Pinyon.Peering.Connections;
-using Pinyon.Peering.Identity;
 
 namespace Pinyon.Peering.Gossip;
 
@@ -97,7 +96,7 @@ internal sealed class GossipClient(PeeringOptions options, Func<GossipPeer, Peer
         string? name = recipient.Name.Length > 0 ? recipient.Name : null;
         var address = new HostPort(host, recipient.Address.Port);
         await using Stream connection = await PeerSocket.ConnectAsync(
-            address, options.Identity, name, PeerProtocols.PeerConnection, cancellationToken);
+            address, options.Identity, name, cancellationToken);
 
         // Accept any process with the recipient's name, because gossip is how a restarted member is found again.
         var expected = new HelloRecipient(address, recipient.Name) { MayBeGone = name is not null };

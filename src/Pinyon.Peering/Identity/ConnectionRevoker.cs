@@ -10,9 +10,9 @@ internal sealed class ConnectionRevoker(TimeProvider time)
 {
     // An inbound connection is closed as soon as this node no longer trusts the client's certificate.
     //
-    // An outbound connection gets no more requests after any change of this node's credentials (see Peer and
-    // BulkClient), and is closed when its running requests have had time to complete. During a rotation, clients have
-    // therefore reconnected with the new credential before the old one is withdrawn, and no request fails.
+    // An outbound connection gets no more requests after any change of this node's credentials (see Peer), and is
+    // closed when its running requests have had time to complete. During a rotation, clients have therefore reconnected
+    // with the new credential before the old one is withdrawn, and no request fails.
 
     /// <summary>How long a replaced outbound connection stays open if its server is still trusted.</summary>
     private static readonly TimeSpan DrainTimeout = TimeSpan.FromMinutes(1);

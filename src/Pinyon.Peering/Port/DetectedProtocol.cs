@@ -6,12 +6,12 @@ internal enum DetectedProtocol
     /// <summary>The protocol is not known yet; more bytes must arrive.</summary>
     Unknown,
 
-    /// <summary>A framed peer connection, for small requests.</summary>
+    /// <summary>A peer connection directly over TCP or TLS.</summary>
     PeerConnection,
 
-    /// <summary>An HTTP/2 bulk connection, for large messages.</summary>
+    /// <summary>A peer connection inside an <see cref="IPeerTunnel"/>.</summary>
     Http2,
 
-    /// <summary>The client closed the connection before its protocol was known.</summary>
+    /// <summary>The client has closed the connection, or has received its only answer.</summary>
     Closed,
 }

@@ -1,18 +1,12 @@
 using System.Net;
 using System.Net.Sockets;
-using System.Threading.Channels;
-using Microsoft.AspNetCore.Connections;
-using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
 using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Connections.Sockets;
 using Pinyon.Peering.Identity;
 
 namespace Pinyon.Peering.Port;
 
-/// <summary>
-/// Accepts connections on the peer port and detects their protocol. It serves framed peer connections itself, and
-/// passes HTTP/2 connections to Kestrel.
-/// </summary>
+/// <summary>Accepts connections on the peer port, authenticates them and starts their reading threads.</summary>
 /// <remarks>
 /// <para>
 /// One dedicated thread accepts connections and drives their handshakes, including TLS, until the protocol is known.
@@ -22,7 +16,7 @@ namespace Pinyon.Peering.Port;
 /// Any failure on a connection, even running out of threads or file descriptors, closes only that connection.
 /// </para>
 /// </remarks>
-internal sealed class PeerListener : IConnectionListener
+internal sealed class PeerListener : IAsyncDisposable
 {
     /// <summary>
     /// The maximum number of connections that the listener accepts in a row before it continues the handshakes of the
@@ -63,12 +57,10 @@ internal sealed class PeerListener : IConnectionListener
     private readonly int _maxConnections;
     private readonly Func<EndPoint?, bool> _isMember;
     private readonly PeerPortContext _context;
-    private readonly PeerIdentity? _identity;
+    private readonly PeeringOptions _options;
     private readonly Socket _listenSocket;
-    private readonly SocketConnectionContextFactory _connectionFactory;
     private readonly OrderedDictionary<Socket, PendingConnection> _pending = [];
     private readonly PeerPortLimiter<ServerConnectionDriver> _peerConnections;
-    private readonly Channel<ConnectionContext> _http2Connections;
     private readonly TaskCompletionSource _closed = new(TaskCreationOptions.RunContinuationsAsynchronously);
     private readonly ManualResetEventSlim _closing = new();
     private long _threadsCheckedAt;
@@ -76,7 +68,7 @@ internal sealed class PeerListener : IConnectionListener
     /// <summary>Starts listening and starts the thread that accepts connections.</summary>
     /// <param name="endpoint">The address to listen on.</param>
     /// <param name="context">The services that handle requests on peer connections.</param>
-    /// <param name="options">Provides the TLS identity and the connection limit.</param>
+    /// <param name="options">Provides the TLS identity, the tunnel and the connection limit.</param>
     /// <param name="isMember">
     /// Returns whether a remote address belongs to a member, whose connections have priority.
     /// </param>
@@ -86,17 +78,15 @@ internal sealed class PeerListener : IConnectionListener
         Func<EndPoint?, bool> isMember, Socket? listenSocket = null)
     {
         _context = context;
-        _identity = options.Identity;
+        _options = options;
         _maxConnections = options.MaxConnections;
         _isMember = isMember;
         _peerConnections = new PeerPortLimiter<ServerConnectionDriver>(
             _maxConnections,
             connection => isMember(connection.RemoteEndPoint),
             static connection => connection.IsAddressedByName);
-        _http2Connections = Channel.CreateBounded<ConnectionContext>(_maxConnections);
         _listenSocket = listenSocket ?? Listen(endpoint);
         _listenSocket.Blocking = false;
-        _connectionFactory = new SocketConnectionContextFactory(new SocketConnectionFactoryOptions(), context.Logger);
         EndPoint = _listenSocket.LocalEndPoint!;
         new Thread(Run) { Name = "pinyon listener", IsBackground = true }.UnsafeStart();
     }
@@ -106,60 +96,46 @@ internal sealed class PeerListener : IConnectionListener
     /// <summary>The number of accepted connections whose handshake has not finished.</summary>
     public int PendingConnectionCount => _pending.Count;
 
-    /// <summary>The number of open peer connections.</summary>
-    public int PeerConnectionCount => _peerConnections.Count;
-
     /// <summary>
     /// The function that starts a peer connection's reading thread. It throws if the system cannot create another
     /// thread.
     /// </summary>
     public Action<Action, Action<Exception>> StartThread { get; init; } = ConnectionThread.Start;
 
-    public async ValueTask<ConnectionContext?> AcceptAsync(CancellationToken cancellationToken = default)
+    /// <summary>Opens a listening socket. The IPv6 wildcard address accepts IPv4 connections too.</summary>
+    /// <exception cref="SocketException">The address is in use, or not available to this process.</exception>
+    public static Socket Listen(IPEndPoint endpoint)
     {
-        while (await _http2Connections.Reader.WaitToReadAsync(cancellationToken))
+        var listener = new Socket(endpoint.AddressFamily, SocketType.Stream, ProtocolType.Tcp);
+        try
         {
-            if (_http2Connections.Reader.TryRead(out ConnectionContext? http2Connection))
-            {
-                return http2Connection;
-            }
+            if (endpoint.Address.Equals(IPAddress.IPv6Any)) listener.DualMode = true;
+            listener.Bind(endpoint);
+            listener.Listen();
+            return listener;
         }
-
-        return null;
+        catch
+        {
+            listener.Dispose();
+            throw;
+        }
     }
 
-    /// <summary>
-    /// Stops accepting connections, closes all peer connections and waits for their threads to finish.
-    /// </summary>
-    public async ValueTask UnbindAsync(CancellationToken cancellationToken = default)
+    /// <summary>Returns the number of open peer connections with or without a tunnel.</summary>
+    public int CountConnections(bool isTunneled) =>
+        _peerConnections.ToArray().Count(connection => connection.IsTunneled == isTunneled);
+
+    /// <summary>Stops accepting connections, and closes each connection once its large replies are delivered.</summary>
+    /// <param name="cancellationToken">Closes the remaining connections at once.</param>
+    public async Task StopAsync(CancellationToken cancellationToken)
     {
         _closing.Set();
         _listenSocket.Dispose(); // Ends the thread's wait for a connection.
         await _closed.Task;
-        ServerConnectionDriver[] connections = _peerConnections.ToArray();
-        Array.ForEach(connections, static connection => connection.Dispose());
-        await Task.WhenAll(connections.Select(static connection => connection.Completion));
+        await Task.WhenAll(_peerConnections.ToArray().Select(connection => connection.StopAsync(cancellationToken)));
     }
 
-    public async ValueTask DisposeAsync()
-    {
-        await UnbindAsync();
-        _connectionFactory.Dispose();
-    }
-
-    private static Socket Listen(IPEndPoint endpoint)
-    {
-        try
-        {
-            Socket listener = SocketTransportOptions.CreateDefaultBoundListenSocket(endpoint);
-            listener.Listen();
-            return listener;
-        }
-        catch (SocketException exception) when (exception.SocketErrorCode is SocketError.AddressAlreadyInUse)
-        {
-            throw new AddressInUseException(exception.Message, exception);
-        }
-    }
+    public ValueTask DisposeAsync() => new(StopAsync(new CancellationToken(canceled: true)));
 
     private void Run()
     {
@@ -184,7 +160,6 @@ internal sealed class PeerListener : IConnectionListener
         }
 
         foreach (PendingConnection pending in _pending.Values) pending.Dispose();
-        _http2Connections.Writer.TryComplete();
         _closed.TrySetResult();
     }
 
@@ -219,7 +194,7 @@ internal sealed class PeerListener : IConnectionListener
             Socket socket = _listenSocket.Accept();
             try
             {
-                _pending.Add(socket, new PendingConnection(socket, _identity, _context.Time.GetTimestamp()));
+                _pending.Add(socket, new PendingConnection(socket, _options, _context.Time.GetTimestamp()));
             }
             catch (SocketException)
             {
@@ -235,9 +210,8 @@ internal sealed class PeerListener : IConnectionListener
         {
             DetectedProtocol protocol = pending.ContinueHandshake();
             if (protocol is DetectedProtocol.Unknown) return;
-            if (protocol is DetectedProtocol.PeerConnection) OpenPeerConnection(pending);
-            if (protocol is DetectedProtocol.Http2) PassToKestrel(pending);
             if (protocol is DetectedProtocol.Closed) pending.Dispose();
+            else OpenPeerConnection(pending, protocol);
         }
         catch (Exception exception)
         {
@@ -249,9 +223,9 @@ internal sealed class PeerListener : IConnectionListener
         _pending.Remove(pending.Socket);
     }
 
-    private void OpenPeerConnection(PendingConnection pending)
+    private void OpenPeerConnection(PendingConnection pending, DetectedProtocol protocol)
     {
-        var connection = new ServerConnectionDriver(_context, pending.CreateReader(), pending.InitialBytes)
+        var connection = new ServerConnectionDriver(_context, pending.CreateReader(protocol), pending.InitialBytes)
         {
             RemoteEndPoint = pending.RemoteEndPoint,
             StartThread = StartThread,
@@ -293,17 +267,6 @@ internal sealed class PeerListener : IConnectionListener
                 throw;
             }
         }
-    }
-
-    private void PassToKestrel(PendingConnection pending)
-    {
-        pending.Socket.NoDelay = true;
-        ConnectionContext http2Connection = pending.IsPlaintext
-            ? _connectionFactory.Create(pending.Socket)
-            : new StreamConnection(pending.Stream, pending.RemoteEndPoint);
-        if (_http2Connections.Writer.TryWrite(http2Connection)) return;
-        _context.Closed.Add(1);
-        pending.Dispose();
     }
 
     private void Close(ServerConnectionDriver connection)

@@ -16,7 +16,8 @@ internal sealed class PendingConnection : IDisposable
 {
     // How the protocol is detected:
     //   with TLS:      ALPN selects it during the handshake
-    //   without TLS:   first byte 'b' or 'P' ─► HTTP/2; the socket is passed on unread
+    //   without TLS:   first byte 'P' ─► HTTP/2, if this node has a tunnel; the socket is passed on unread
+    //                  first byte '?' ─► the client only asks whether this node has a tunnel
     //                  first byte 'p' ─► peer connection, as soon as its hello is complete
 
     /// <summary>
@@ -26,6 +27,7 @@ internal sealed class PendingConnection : IDisposable
     private const int MaxHelloBytes = 4 << 10;
 
     private readonly PeerIdentity? _identity;
+    private readonly IPeerTunnel? _tunnel;
     private readonly PollingSocketStream _stream;
     private Task<SslStream>? _handshake;
     private byte[] _hello = [];
@@ -33,16 +35,15 @@ internal sealed class PendingConnection : IDisposable
 
     /// <summary>Wraps a newly accepted socket.</summary>
     /// <param name="socket">The connected socket.</param>
-    /// <param name="identity">
-    /// The credentials for authenticating the client with TLS, or null for no authentication.
-    /// </param>
+    /// <param name="options">Provides the TLS identity and the tunnel.</param>
     /// <param name="acceptedAt">The timestamp at which the connection was accepted.</param>
-    public PendingConnection(Socket socket, PeerIdentity? identity, long acceptedAt)
+    public PendingConnection(Socket socket, PeeringOptions options, long acceptedAt)
     {
         Socket = socket;
         RemoteEndPoint = socket.RemoteEndPoint as IPEndPoint;
         AcceptedAt = acceptedAt;
-        _identity = identity;
+        _identity = options.Identity;
+        _tunnel = options.Tunnel;
         _stream = new PollingSocketStream(socket) { UsesExternalSignal = true };
     }
 
@@ -61,10 +62,10 @@ internal sealed class PendingConnection : IDisposable
     /// <summary>The bytes that have already been read from <see cref="Stream"/> to detect the protocol.</summary>
     public ReadOnlyMemory<byte> InitialBytes => _hello.AsMemory(0, _length);
 
-    /// <summary>
-    /// Whether the connection does not use TLS, so that its socket can be passed directly to Kestrel.
-    /// </summary>
-    public bool IsPlaintext => _identity is null;
+    /// <summary>The answer to a client without TLS that speaks another protocol, which is usually HTTP.</summary>
+    private static ReadOnlySpan<byte> WrongPortResponse =>
+        "HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\n"u8
+        + "This is the peer port of a Pinyon node. Send requests to the node's --http port.\n"u8;
 
     /// <summary>
     /// Advances the handshake with the bytes that have arrived, and returns the protocol if it is now known.
@@ -73,8 +74,13 @@ internal sealed class PendingConnection : IDisposable
     public DetectedProtocol ContinueHandshake() =>
         _identity is null ? ContinuePlaintextHandshake() : ContinueTlsHandshake(_identity);
 
-    /// <summary>Creates the reader for a connection that has been detected as a peer connection.</summary>
-    public ConnectionReader CreateReader() => new(_stream, Stream);
+    /// <summary>Creates the reader for a connection whose protocol has been detected.</summary>
+    public ConnectionReader CreateReader(DetectedProtocol protocol)
+    {
+        if (protocol is DetectedProtocol.PeerConnection) return new ConnectionReader(_stream, Stream);
+        _stream.UsesExternalSignal = false;
+        return new ConnectionReader(_tunnel!.Accept(Stream));
+    }
 
     /// <summary>Closes the connection and aborts its handshake.</summary>
     public void Dispose()
@@ -94,7 +100,7 @@ internal sealed class PendingConnection : IDisposable
                 throw Refuse("The client uses TLS, but this node has no secret and no certificate.");
             }
 
-            if (first[0] != HelloMessage.Preface[0]) return DetectedProtocol.Http2;
+            if (first[0] != HelloMessage.Preface[0]) return HandleOtherProtocol(first[0]);
             _hello = new byte[MaxHelloBytes];
         }
 
@@ -107,12 +113,21 @@ internal sealed class PendingConnection : IDisposable
         return isIncomplete ? DetectedProtocol.Unknown : DetectedProtocol.PeerConnection;
     }
 
+    private DetectedProtocol HandleOtherProtocol(byte first)
+    {
+        if (first == PeerProtocols.Http2Start && _tunnel is not null) return DetectedProtocol.Http2;
+        byte tunnelAnswer = _tunnel is null ? (byte)0 : PeerProtocols.Http2Start;
+        Answer(first == PeerProtocols.TunnelQuery ? [tunnelAnswer] : WrongPortResponse);
+        return DetectedProtocol.Closed;
+    }
+
     private DetectedProtocol ContinueTlsHandshake(PeerIdentity identity)
     {
         if (_handshake is null)
         {
             Span<byte> first = stackalloc byte[1];
-            if (Socket.Receive(first, SocketFlags.Peek) > 0 && first[0] == HelloMessage.Preface[0])
+            bool hasData = Socket.Receive(first, SocketFlags.Peek) > 0;
+            if (hasData && (first[0] == HelloMessage.Preface[0] || first[0] == PeerProtocols.TunnelQuery))
             {
                 throw Refuse(
                     "The client has no secret and no certificate. If it is a member, configure the cluster's secret "
@@ -128,19 +143,24 @@ internal sealed class PendingConnection : IDisposable
 
         if (!_handshake.IsCompleted) return DetectedProtocol.Unknown;
         SslStream stream = _handshake.GetAwaiter().GetResult();
-        _stream.UsesExternalSignal = false;
-        return stream.NegotiatedApplicationProtocol == PeerProtocols.PeerConnection
-            ? DetectedProtocol.PeerConnection
-            : DetectedProtocol.Http2;
+        return stream.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2
+            ? DetectedProtocol.Http2
+            : DetectedProtocol.PeerConnection;
     }
 
     // Tells the client that only one of the two nodes has credentials. A silent close would look like a node that is
-    // down. The client's bytes are read first, because closing with unread bytes resets the connection.
+    // down.
     private IOException Refuse(string reason)
     {
-        Socket.Receive(stackalloc byte[MaxHelloBytes], SocketFlags.None, out _);
-        Socket.Send(PeerProtocols.HandshakeFailureAlert, SocketFlags.None, out _);
+        Answer(PeerProtocols.HandshakeFailureAlert);
         return new IOException(reason);
+    }
+
+    // The client's bytes are read first, because closing with unread bytes resets the connection.
+    private void Answer(ReadOnlySpan<byte> lastBytes)
+    {
+        Socket.Receive(stackalloc byte[MaxHelloBytes], SocketFlags.None, out _);
+        Socket.Send(lastBytes, SocketFlags.None, out _);
     }
 
     private async Task<SslStream> AuthenticateAsync(PeerIdentity identity)
@@ -148,7 +168,7 @@ internal sealed class PendingConnection : IDisposable
         var stream = new SslStream(_stream);
         try
         {
-            await stream.AuthenticateAsServerAsync(identity.CreateServerOptions(Socket));
+            await stream.AuthenticateAsServerAsync(identity.CreateServerOptions(Socket, _tunnel is not null));
             return stream;
         }
         catch

@@ -81,6 +81,7 @@ internal sealed class CompatibilityFlags(
         string subject = settings.Describe("--regport");
         if (seed > PeerPortOffset) Imply("--join", $"{GetPeerEndpoint(address, seed).ToHostPort()}", "--regport");
         else if (seed > 0) errors.Add($"{subject} must be 0 or above {PeerPortOffset}, not {seed}.");
+        Imply("--peer-transport", "grpc");
     }
 
     private void TranslateGeecache(int port)
@@ -137,6 +138,7 @@ internal sealed class CompatibilityFlags(
         if (!HasMembershipProvider) Imply("--etcd", "127.0.0.1:2379");
         Imply("--demo", "on");
         Imply("--groups", $"{DemoScoresLoader.GroupName};share=9;ttl=30s");
+        Imply("--peer-transport", "grpc");
     }
 
     /// <summary>

@@ -49,6 +49,9 @@ internal sealed class ServerOptions
     /// <summary>The endpoint for other members.</summary>
     public BindAddress Peer => new(Node.PeerEndpoint!.Address, Node.PeerEndpoint.Port);
 
+    /// <summary>Whether the node uses gRPC with the members that use it too.</summary>
+    public bool UsesGrpcWithPeers { get; init; }
+
     /// <summary>The additional endpoint that serves only GeeCache's API, or null.</summary>
     public required BindAddress? ApiPort { get; init; }
 

@@ -108,6 +108,7 @@ internal sealed class ServerOptionsReader
             KeyspaceEvents = ReadKeyspaceEvents(),
             RespCluster = ReadEndpoint("--resp-cluster"),
             RespClusterAdvertise = ReadRespClusterAdvertise(),
+            UsesGrpcWithPeers = _settings.Read("--peer-transport", text => OneOf(text, "tcp", "grpc")) is "grpc",
             ApiPort = ReadEndpoint("--api-port"),
             CompatibilityApis =
                 CompatibilityApiOptions.Read(_settings, [.. _node.Groups.Select(group => group.Name)], _errors),

@@ -98,6 +98,10 @@ internal static class Settings
             Key = nameof(PinyonOptions.PeerEndpoint), Default = "127.0.0.1:7946",
             Summary = "Endpoint for other members (127.0.0.1:7946)",
         },
+        new("--peer-transport tcp|grpc", "How requests travel between this server and other members. Two servers use "
+            + "gRPC if both select it; all other pairs of members use TCP. The port and the authentication are the "
+            + "same. The flags of LRUcache and springcache select grpc.",
+            "gRPC is a standard protocol, but costs more CPU time for each request.") { Default = "tcp" },
         new("--config FILE", "A JSON file from which the server reads settings. Put the keys at the top level of the "
             + "file, not in a Pinyon section.") { Summary = "JSON file with settings" },
     ];

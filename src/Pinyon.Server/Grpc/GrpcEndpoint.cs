@@ -4,7 +4,6 @@ using System.Net;
 using System.Text;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
-using Pinyon.Peering.Port;
 using Pinyon.Server.Access;
 using Pinyon.Server.Grpc.Calls;
 using Pinyon.Server.Http.Limits;
@@ -26,7 +25,7 @@ internal sealed class GrpcEndpoint(int maxCalls, TimeProvider time)
     private static readonly TimeSpan PrefaceTimeout = TimeSpan.FromSeconds(10);
     private static readonly TimeSpan PingDelay = TimeSpan.FromSeconds(60);
 
-    private readonly BulkCallLimiter _unfinishedCalls = new(2 * maxCalls);
+    private readonly Http2CallLimiter _unfinishedCalls = new(2 * maxCalls);
 
     /// <summary>Adds the gRPC port to Kestrel. Its connections count towards the limit of client connections.</summary>
     public void Listen(KestrelServerOptions kestrel, IPEndPoint endpoint)
@@ -36,7 +35,7 @@ internal sealed class GrpcEndpoint(int maxCalls, TimeProvider time)
         // that has the memory. Kestrel reopens that window only after half of it has been read, so it needs more than
         // twice the size of all stream windows.
         Http2Limits limits = kestrel.Limits.Http2;
-        limits.MaxStreamsPerConnection = Math.Min(maxCalls / 2, BulkCallLimiter.MaxCallsPerConnection);
+        limits.MaxStreamsPerConnection = Math.Min(maxCalls / 2, Http2CallLimiter.MaxCallsPerConnection);
         limits.InitialStreamWindowSize = StreamWindow;
         limits.InitialConnectionWindowSize = 3 * limits.MaxStreamsPerConnection * StreamWindow;
         limits.KeepAlivePingDelay = PingDelay;
@@ -56,7 +55,7 @@ internal sealed class GrpcEndpoint(int maxCalls, TimeProvider time)
     {
         if (!await ExpectHttp2Async(context)) return;
 
-        using BulkCallLimiter.ConnectionQuota quota = _unfinishedCalls.AddConnection();
+        using Http2CallLimiter.ConnectionQuota quota = _unfinishedCalls.AddConnection();
         using var connection = new GrpcConnection(context, quota);
         context.Features.Set(connection);
         await next(context);

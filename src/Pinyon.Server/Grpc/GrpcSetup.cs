@@ -1,10 +1,12 @@
 using System.Net;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
+using Pinyon.Peering;
 using Pinyon.Server.Grpc.Calls;
+using Pinyon.Server.Grpc.Peers;
 
 namespace Pinyon.Server.Grpc;
 
-/// <summary>Adds the gRPC port to the server. Without <c>--grpc</c>, none of its code is loaded.</summary>
+/// <summary>Adds gRPC to the server. Unless a flag selects gRPC, none of its code is loaded.</summary>
 internal static class GrpcSetup
 {
     /// <summary>Registers the listener and the services of the gRPC port.</summary>
@@ -16,6 +18,10 @@ internal static class GrpcSetup
         services.AddSingleton<CacheService>().AddSingleton<HealthService>().AddSingleton<GrpcApplication>();
         services.AddSingleton(provider => ActivatorUtilities.CreateInstance<GrpcFrontEnd>(provider, maxCalls));
     }
+
+    /// <summary>Registers the tunnel that carries the node's peer connections in gRPC calls.</summary>
+    public static void AddGrpcTunnel(this IServiceCollection services, MemoryPlan plan, TimeProvider time) =>
+        services.AddSingleton<IPeerTunnel>(_ => new GrpcTunnel(plan.PeerWindowBytes, time));
 
     /// <summary>
     /// Returns a handler that serves the requests to the gRPC port, and passes all others to <paramref name="http"/>.

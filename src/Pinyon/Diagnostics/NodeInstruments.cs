@@ -181,7 +181,7 @@ internal sealed class NodeInstruments : IDisposable
     private void AddPeerPortInstruments()
     {
         _meter.CreateObservableUpDownCounter(PeerPortConnectionsName, ReadPeerPortConnections, "{connection}",
-            "Open connections to the peer port, by type: pending (handshake not finished), peer or bulk.");
+            "Open connections to the peer port, by type: pending (handshake not finished), peer (TCP) or grpc.");
         AddCounter("pinyon.peer_port.closed", "{connection}",
             "Connections to the peer port that were closed for failing to authenticate or exceeding a limit.",
             node => node.PeerPort.Closed);
@@ -260,7 +260,7 @@ internal sealed class NodeInstruments : IDisposable
         [
             new(port.PendingConnections, _nodeTag, new("pinyon.type", "pending")),
             new(port.PeerConnections, _nodeTag, new("pinyon.type", "peer")),
-            new(port.BulkConnections, _nodeTag, new("pinyon.type", "bulk")),
+            new(port.GrpcConnections, _nodeTag, new("pinyon.type", "grpc")),
         ];
     }
 }

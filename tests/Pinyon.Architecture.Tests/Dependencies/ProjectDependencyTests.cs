@@ -9,13 +9,7 @@ public sealed class ProjectDependencyTests
     [
         new("Pinyon.Store", [], [], []),
         new("Pinyon", ["Pinyon.Store"], ["Microsoft.Extensions.Logging.Abstractions"], []),
-        new("Pinyon.Peering",
-            ["Pinyon", "Pinyon.Store"],
-            [
-                "Google.Protobuf", "Grpc.AspNetCore.HealthChecks", "Grpc.AspNetCore.Server",
-                "Grpc.AspNetCore.Server.Reflection", "Grpc.Net.Client", "Grpc.Tools",
-            ],
-            ["Microsoft.AspNetCore.App"]),
+        new("Pinyon.Peering", ["Pinyon", "Pinyon.Store"], [], []),
         new("Pinyon.Etcd", ["Pinyon.AspNetCore"], ["Google.Protobuf", "Grpc.Net.Client", "Grpc.Tools"], []),
         new("Pinyon.AspNetCore",
             ["Pinyon.Peering", "Pinyon", "Pinyon.Store"],
@@ -27,6 +21,7 @@ public sealed class ProjectDependencyTests
             ["Pinyon.AspNetCore", "Pinyon.Etcd", "Pinyon.Resp", "Pinyon", "Pinyon.Store"],
             [
                 "System.CommandLine", "OpenTelemetry.Exporter.OpenTelemetryProtocol", "Microsoft.AspNetCore.OpenApi",
+                "Google.Protobuf", "Grpc.AspNetCore.Server", "Grpc.HealthCheck", "Grpc.Net.Client",
                 "Grpc.Reflection", "Grpc.Tools",
                 "Microsoft.Data.Sqlite.Core", "MySqlConnector", "Npgsql", "SQLitePCLRaw.provider.sqlite3",
             ],

@@ -19,7 +19,7 @@ internal static class GrpcRows
         {
             Resource = "Concurrent gRPC calls, each with a flow-control window of {GrpcEndpoint.StreamWindow:bytes}",
             Bound = "200 to 10,000, depending on the [working memory](memory.md); on one connection, half of that "
-                + "and at most {BulkCallLimiter.MaxCallsPerConnection}",
+                + "and at most {Http2CallLimiter.MaxCallsPerConnection}",
             Time = "{TransferTimeout.GracePeriod} to start the request, {GrpcFrontEnd.ReflectionTimeout} for a "
                 + "reflection call",
             WhenFull = "The call that has waited longest for its client, for memory or for a lease is reset; if none "
@@ -71,6 +71,23 @@ internal static class GrpcRows
             Time = "{TransferTimeout.GracePeriod}",
             WhenFull = "The status is sent at once",
             Test = "GrpcLimitTests.Upload_ThatIsRefusedAndNeverEnds_GetsItsStatusAtTheTimeout",
+        },
+        new()
+        {
+            Resource = "gRPC calls on one connection to the peer port, which counts as a peer connection",
+            Bound = "One, with {ChunkStream.MaxQueuedChunks} queued chunks of {ChunkStream.MaxChunkBytes:bytes} in "
+                + "each direction, and an HTTP/2 window as large as the window of a peer connection",
+            WhenFull = "A second call or a larger chunk closes the connection",
+            Shown = ["node.peerPort.grpcConnections"],
+            Test = "GrpcTunnelTests.SecondCall_OnAConnection_ClosesIt",
+        },
+        new()
+        {
+            Resource = "Connections to the peer port whose gRPC call has ended",
+            Bound = "{TunnelListener.MaxLingering}",
+            Time = "{TunnelListener.LingerTimeout}",
+            WhenFull = "The connection is closed at once",
+            Test = "GrpcTunnelTests.Connection_WhoseCallHasEnded_ClosesAtTheLingerTimeout",
         },
     ];
 }

@@ -7,7 +7,7 @@ using Pinyon.TestKit;
 
 namespace Pinyon.Peering.Tests.Identity;
 
-/// <summary>Tests mutual authentication of members on peer connections and bulk connections.</summary>
+/// <summary>Tests mutual authentication of members on peer connections.</summary>
 public sealed class PeerIdentityTests : IAsyncLifetime
 {
     private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
@@ -239,8 +239,7 @@ public sealed class PeerIdentityTests : IAsyncLifetime
     }
 
     /// <summary>
-    /// Sends requests until <paramref name="stopping"/> is cancelled, each time on a new peer connection and a new bulk
-    /// connection.
+    /// Sends requests until <paramref name="stopping"/> is cancelled, each time on a new peer connection.
     /// </summary>
     private async Task LoadAsync(PeerIdentity identity, SemaphoreSlim answered, CancellationToken stopping)
     {

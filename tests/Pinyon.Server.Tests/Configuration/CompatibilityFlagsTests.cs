@@ -10,10 +10,13 @@ public sealed class CompatibilityFlagsTests : IDisposable
 
     [Theory]
     [InlineData("-regport 0", "LRUcache",
-        "--name 127.0.0.1-8080 --http 127.0.0.1:8080 --peer-listen 127.0.0.1:7980 --root-api documents")]
+        "--name 127.0.0.1-8080 --http 127.0.0.1:8080 --peer-listen 127.0.0.1:7980 --root-api documents "
+        + "--peer-transport grpc")]
     [InlineData("-ip=10.0.0.7 -port=8002 --regport=8001 --name a", "LRUcache",
-        "--http 10.0.0.7:8002 --peer-listen 10.0.0.7:7902 --insecure-peers --root-api documents --join 10.0.0.7:7901")]
-    [InlineData("-ip ::1 --root-api sdcs", "LRUcache", "--name __1-8080 --http [::1]:8080 --peer-listen [::1]:7980")]
+        "--http 10.0.0.7:8002 --peer-listen 10.0.0.7:7902 --insecure-peers --root-api documents --join 10.0.0.7:7901 "
+        + "--peer-transport grpc")]
+    [InlineData("-ip ::1 --root-api sdcs", "LRUcache",
+        "--name __1-8080 --http [::1]:8080 --peer-listen [::1]:7980 --peer-transport grpc")]
     [InlineData("-api -port=8003 --name a", "GeeCache",
         "--http 127.0.0.1:8003 --peer-listen 127.0.0.1:7903 --root-api documents --demo --api-port 9999 "
         + "--join 127.0.0.1:7901,127.0.0.1:7902,127.0.0.1:7903")]
@@ -21,7 +24,7 @@ public sealed class CompatibilityFlagsTests : IDisposable
         "--name 127.0.0.1-8001 --http 127.0.0.1:8001 --peer-listen 127.0.0.1:7901")]
     [InlineData("-name svc1 -peer svc1,svc2", "springcache",
         "--http 0.0.0.0:9999 --peer-listen 0.0.0.0:8888 --advertise 10.0.0.7:8888 --insecure-peers "
-        + "--etcd 127.0.0.1:2379 --demo --groups 'scores;share=9;ttl=30s'")]
+        + "--etcd 127.0.0.1:2379 --demo --groups 'scores;share=9;ttl=30s' --peer-transport grpc")]
     public void Flags_OfAnotherCache_StandForSettings(string flags, string cache, string settings) =>
         _scene.WithVariable("IP_ADDRESS", "10.0.0.7").OptionsOf(flags.Split(' ')).Translation
             .ShouldBe($"The flags of {cache} stand for: {settings}");

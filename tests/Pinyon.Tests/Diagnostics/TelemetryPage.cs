@@ -28,7 +28,7 @@ internal static class TelemetryPage
         | `pinyon.operation` | durations | The operation, such as `get` or `set`. |
         | `pinyon.result` | durations | The outcome, such as "found", "not_found", "stored" or "owner_unreachable". |
         | `pinyon.state` | `pinyon.links` | `open`, `down` or `unused`. |
-        | `pinyon.type` | `pinyon.peer_port.connections` | `pending`, `peer` or `bulk`. |
+        | `pinyon.type` | `pinyon.peer_port.connections` | `pending`, `peer` (TCP) or `grpc`. |
 
         The metric tag `pinyon.result` gives the outcome of a request. For example, `done` means that a request for
         several keys succeeded, and `answered` means that a call to another member received a reply.

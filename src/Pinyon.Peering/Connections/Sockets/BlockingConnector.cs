@@ -9,6 +9,7 @@ internal static class BlockingConnector
 {
     /// <summary>
     /// Connects to a member within the connect timeout, and performs the TLS handshake if an identity is configured.
+    /// Uses the tunnel if the member has one too. Each connection asks again, because the member may have restarted.
     /// </summary>
     /// <exception cref="SocketException">The connection failed.</exception>
     /// <exception cref="TimeoutException">The connect timeout expired.</exception>
@@ -17,6 +18,18 @@ internal static class BlockingConnector
     /// </exception>
     public static ConnectionReader Connect(Member member, PeerConnectionOptions options)
     {
+        if (options.Identity is not null) return Connect(member, options, socket => Encrypt(socket, member, options));
+        if (options.Tunnel is { } tunnel && Connect(member, options, AskForTunnel))
+        {
+            return Connect(member, options, socket => new ConnectionReader(tunnel.Connect(socket)));
+        }
+
+        return Connect(member, options, static socket => new ConnectionReader(socket, socket));
+    }
+
+    /// <summary>Opens a socket and runs <paramref name="handshake"/> on it, both within the connect timeout.</summary>
+    private static T Connect<T>(Member member, PeerConnectionOptions options, Func<PollingSocketStream, T> handshake)
+    {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         bool timedOut = false;
         try
@@ -24,9 +37,7 @@ internal static class BlockingConnector
             using (options.Time.CreateTimer(_ => OnTimeout(), null, options.ConnectTimeout, Timeout.InfiniteTimeSpan))
             {
                 socket.Connect(member.Address.Host, member.Address.Port);
-                var stream = new PollingSocketStream(socket);
-                Stream plaintext = options.Identity is null ? stream : Encrypt(stream, member, options.Identity);
-                return new ConnectionReader(stream, plaintext);
+                return handshake(new PollingSocketStream(socket));
             }
         }
         catch (Exception exception)
@@ -44,11 +55,24 @@ internal static class BlockingConnector
         }
     }
 
-    private static SslStream Encrypt(PollingSocketStream stream, Member member, PeerIdentity identity)
+    private static bool AskForTunnel(PollingSocketStream socket)
     {
-        var encrypted = new SslStream(stream);
+        using (socket)
+        {
+            socket.WriteByte(PeerProtocols.TunnelQuery);
+            int answer = socket.ReadByte();
+            if (answer < 0) throw new IOException("It has closed the connection");
+            return answer == PeerProtocols.Http2Start;
+        }
+    }
+
+    private static ConnectionReader Encrypt(PollingSocketStream socket, Member member, PeerConnectionOptions options)
+    {
+        var encrypted = new SslStream(socket);
         encrypted.AuthenticateAsClient(
-            identity.CreateClientOptions(stream.Socket, member.Name, PeerProtocols.PeerConnection));
-        return encrypted;
+            options.Identity!.CreateClientOptions(socket.Socket, member.Name, options.Tunnel is not null));
+        return encrypted.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2
+            ? new ConnectionReader(options.Tunnel!.Connect(encrypted))
+            : new ConnectionReader(socket, encrypted);
     }
 }

@@ -7,7 +7,7 @@ namespace Pinyon.Peering.Connections.Sockets;
 /// <remarks>
 /// Only a read can tell whether a TLS stream has buffered data, and a synchronous read cannot be suspended. Reads
 /// therefore use the asynchronous method, which blocks for up to <see cref="IdleTimeout"/> and is incomplete only after
-/// that. The next thread continues the incomplete read. No step needs the thread pool.
+/// that. The next thread continues the incomplete read. No step needs the thread pool, except in a tunnel.
 /// </remarks>
 internal sealed class ConnectionReader
 {
@@ -17,7 +17,7 @@ internal sealed class ConnectionReader
     /// </summary>
     public static readonly TimeSpan IdleTimeout = TimeSpan.FromMilliseconds(250);
 
-    private readonly PollingSocketStream _socket;
+    private readonly PollingSocketStream? _socket;
     private Task<int>? _incompleteRead;
 
     /// <summary>Takes over the reading of a connection whose TLS handshake, if any, has finished.</summary>
@@ -30,6 +30,12 @@ internal sealed class ConnectionReader
         _socket.BlockingTime = IdleTimeout;
         Stream = stream;
     }
+
+    /// <summary>Takes over the reading of a stream of an <see cref="IPeerTunnel"/>.</summary>
+    public ConnectionReader(Stream tunneled) => Stream = tunneled;
+
+    /// <summary>Whether the connection runs through an <see cref="IPeerTunnel"/>.</summary>
+    public bool IsTunneled => _socket is null;
 
     /// <summary>The connection's plaintext stream, for writing and closing.</summary>
     public Stream Stream { get; }
@@ -57,18 +63,28 @@ internal sealed class ConnectionReader
         }
         else
         {
-            _socket.Signal();
+            _socket?.Signal();
         }
 
         while (!_incompleteRead.IsCompleted)
         {
             count = 0;
-            if (IdleSocketPoller.Shared.TryPark(_socket, resume)) return false;
-            _socket.Signal();
+            if (TryPark(_incompleteRead, resume)) return false;
+            _socket?.Signal();
         }
 
         count = _incompleteRead.GetAwaiter().GetResult();
         _incompleteRead = null;
+        return true;
+    }
+
+    private bool TryPark(Task read, Action resume)
+    {
+        if (_socket is not null) return IdleSocketPoller.Shared.TryPark(_socket, resume);
+
+        // A tunnel's read does not block, and completes without a signal.
+        if (Task.WaitAny([read], IdleTimeout) == 0) return false;
+        read.GetAwaiter().UnsafeOnCompleted(resume);
         return true;
     }
 }

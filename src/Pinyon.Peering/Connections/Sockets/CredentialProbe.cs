@@ -2,7 +2,6 @@ using System.Net;
 using System.Net.Sockets;
 using System.Security.Authentication;
 using Pinyon.Membership;
-using Pinyon.Peering.Identity;
 
 namespace Pinyon.Peering.Connections.Sockets;
 
@@ -70,7 +69,7 @@ internal sealed class CredentialProbe(PeerConnectionOptions options) : ICredenti
     {
         var endpoint = new HostPort(resolved.ToString(), address.Port);
         await using Stream stream = await PeerSocket.ConnectAsync(
-            endpoint, options.Identity, name: null, PeerProtocols.PeerConnection, cancellationToken);
+            endpoint, options.Identity, name: null, cancellationToken);
         try
         {
             var recipient = new HelloRecipient(address);

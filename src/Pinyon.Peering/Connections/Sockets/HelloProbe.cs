@@ -2,7 +2,6 @@ using System.Net.Sockets;
 using System.Security.Authentication;
 using Pinyon.Membership;
 using Pinyon.Messages;
-using Pinyon.Peering.Identity;
 
 namespace Pinyon.Peering.Connections.Sockets;
 
@@ -40,7 +39,7 @@ internal sealed class HelloProbe(PeerConnectionOptions options)
         Member? self, HostPort address, CancellationToken cancellationToken)
     {
         await using Stream stream = await PeerSocket.ConnectAsync(
-            address, options.Identity, name: null, PeerProtocols.PeerConnection, cancellationToken);
+            address, options.Identity, name: null, cancellationToken);
         HelloMessage hello = await HelloExchange.RunAsync(
             stream, options.Verifier, new HelloRecipient(address), self, cancellationToken);
         PeerHello peer = hello.Peer;

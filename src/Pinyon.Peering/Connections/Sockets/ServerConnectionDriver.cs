@@ -34,6 +34,9 @@ internal sealed class ServerConnectionDriver : IDisposable
     /// </summary>
     public Action<Action, Action<Exception>> StartThread { get; init; } = ConnectionThread.Start;
 
+    /// <inheritdoc cref="ConnectionReader.IsTunneled"/>
+    public bool IsTunneled => _reader.IsTunneled;
+
     /// <inheritdoc cref="ServerConnection.IsAddressedByName"/>
     public bool IsAddressedByName => _connection.IsAddressedByName;
 
@@ -44,6 +47,16 @@ internal sealed class ServerConnectionDriver : IDisposable
 
     /// <summary>Starts the thread that reads and handles requests. Throws if no thread can be created.</summary>
     public void Start() => StartThread(Serve, _ => EndReading());
+
+    /// <summary>Delivers the large replies in progress, closes the connection and waits for its thread.</summary>
+    /// <param name="cancellationToken">Ends the wait for the replies.</param>
+    public async Task StopAsync(CancellationToken cancellationToken)
+    {
+        await _connection.DrainAsync().WaitAsync(cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
+        Dispose();
+        await Completion;
+    }
 
     /// <summary>Closes the connection. The reading thread exits shortly afterwards.</summary>
     public void Dispose() => _connection.Dispose();

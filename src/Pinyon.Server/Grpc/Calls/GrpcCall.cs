@@ -2,7 +2,6 @@ using System.IO.Pipelines;
 using Grpc.Core;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core.Features;
-using Pinyon.Peering.Port;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http.Limits;

@@ -1,5 +1,4 @@
 using Microsoft.AspNetCore.Connections;
-using Pinyon.Peering.Port;
 using Pinyon.Server.Http.Limits;
 
 namespace Pinyon.Server.Grpc.Calls;
@@ -15,10 +14,10 @@ internal sealed class GrpcConnection : IDisposable
     private int _executingCalls;
     private bool _isClosed;
 
-    /// <summary>Wraps the transport of a connection with the defenses that the peer port also uses.</summary>
+    /// <summary>Wraps the transport of a connection with the defenses against floods of calls.</summary>
     /// <param name="context">The connection, before Kestrel has read from it.</param>
     /// <param name="quota">Delays new calls while too many calls, including refused ones, are unfinished.</param>
-    public GrpcConnection(ConnectionContext context, BulkCallLimiter.ConnectionQuota quota)
+    public GrpcConnection(ConnectionContext context, Http2CallLimiter.ConnectionQuota quota)
     {
         _context = context;
         _permit = context.Features.Get<ClientConnectionLimiter.Permit>();
@@ -28,7 +27,7 @@ internal sealed class GrpcConnection : IDisposable
         context.Transport = new ThrottledHttp2Transport(_output, quota, ResetGuard);
     }
 
-    public BulkCallLimiter.ConnectionQuota Quota { get; }
+    public Http2CallLimiter.ConnectionQuota Quota { get; }
 
     public RapidResetGuard ResetGuard { get; }
 

@@ -2,9 +2,9 @@ using System.Buffers;
 using System.Buffers.Binary;
 using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
-using Pinyon.Peering.Port;
+using Pinyon.Server.Grpc.Calls;
 
-namespace Pinyon.Peering.Tests.Port;
+namespace Pinyon.Server.Tests.Grpc;
 
 /// <summary>Tests which of a connection's HTTP/2 calls the guard passes on to Kestrel.</summary>
 public sealed class RapidResetGuardTests
@@ -13,7 +13,7 @@ public sealed class RapidResetGuardTests
     private const byte Reset = 3;
     private const int MaxCalls = 10;
 
-    private readonly BulkCallLimiter.ConnectionQuota _limiter = new BulkCallLimiter(MaxCalls).AddConnection();
+    private readonly Http2CallLimiter.ConnectionQuota _limiter = new Http2CallLimiter(MaxCalls).AddConnection();
     private readonly RapidResetGuard _cancelled;
     private readonly Pipe _sent = new();
     private readonly ThrottledHttp2Transport _input;

@@ -1,14 +1,14 @@
 using Microsoft.AspNetCore.Connections;
-using Pinyon.Peering.Port;
+using Pinyon.Server.Grpc.Peers;
 
-namespace Pinyon.Peering.Tests.Port;
+namespace Pinyon.Server.Tests.Grpc;
 
-public sealed class StreamConnectionTests
+public sealed class TunnelConnectionTests
 {
     [Fact]
     public async Task Abort_AfterTheEnd_FailsNowhere()
     {
-        var connection = new StreamConnection(new MemoryStream(), remoteEndPoint: null);
+        var connection = new TunnelConnection(new MemoryStream(), close: _ => { });
         CancellationToken closed = connection.ConnectionClosed;
         await connection.DisposeAsync();
 

@@ -1,6 +1,6 @@
 using System.Buffers.Binary;
 
-namespace Pinyon.Peering.Port;
+namespace Pinyon.Server.Grpc.Calls;
 
 /// <summary>
 /// Scans the frame headers that an HTTP/2 client sends (RFC 9113), to detect where streams start and which ones are

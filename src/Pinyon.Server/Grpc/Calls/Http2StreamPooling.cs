@@ -1,7 +1,7 @@
 using System.Reflection;
 using Microsoft.AspNetCore.Http.Features;
 
-namespace Pinyon.Peering.Port;
+namespace Pinyon.Server.Grpc.Calls;
 
 /// <summary>Keeps Kestrel from reusing the object of an HTTP/2 stream for a later call.</summary>
 /// <remarks>

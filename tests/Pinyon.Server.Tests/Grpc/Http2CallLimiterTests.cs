@@ -1,17 +1,17 @@
-using Pinyon.Peering.Port;
+using Pinyon.Server.Grpc.Calls;
 
-namespace Pinyon.Peering.Tests.Port;
+namespace Pinyon.Server.Tests.Grpc;
 
-public sealed class BulkCallLimiterTests
+public sealed class Http2CallLimiterTests
 {
     [Fact]
     public void HasPermit_WhenAllPermitsAreTaken_LeavesNewConnectionsTheirFairShare()
     {
-        var places = new BulkCallLimiter(100);
-        using BulkCallLimiter.ConnectionQuota greedy = places.AddConnection();
+        var places = new Http2CallLimiter(100);
+        using Http2CallLimiter.ConnectionQuota greedy = places.AddConnection();
         TakeAll(greedy).ShouldBe(100);
 
-        using BulkCallLimiter.ConnectionQuota late = places.AddConnection();
+        using Http2CallLimiter.ConnectionQuota late = places.AddConnection();
 
         (TakeAll(greedy), TakeAll(late)).ShouldBe((0, 50));
     }
@@ -19,7 +19,7 @@ public sealed class BulkCallLimiterTests
     [Fact]
     public async Task Wait_ForAPermit_CompletesWhenACallOfTheConnectionCompletes()
     {
-        using BulkCallLimiter.ConnectionQuota one = new BulkCallLimiter(100).AddConnection();
+        using Http2CallLimiter.ConnectionQuota one = new Http2CallLimiter(100).AddConnection();
         TakeAll(one);
         Task waiting = one.WaitAsync().AsTask();
         waiting.IsCompleted.ShouldBeFalse();
@@ -29,7 +29,7 @@ public sealed class BulkCallLimiterTests
         await waiting;
     }
 
-    private static int TakeAll(BulkCallLimiter.ConnectionQuota part)
+    private static int TakeAll(Http2CallLimiter.ConnectionQuota part)
     {
         int count = 0;
         for (; part.HasPermit; count++) part.Acquire();

@@ -1,7 +1,7 @@
-namespace Pinyon.Peering.Port;
+namespace Pinyon.Server.Grpc.Calls;
 
 /// <summary>
-/// Limits the total number of concurrent gRPC calls across all bulk connections, and shares the limit fairly.
+/// Limits the total number of concurrent gRPC calls across all HTTP/2 connections, and shares the limit fairly.
 /// Kestrel limits calls only per connection. See docs/decisions/0030-kestrel-limits.md.
 /// </summary>
 /// <remarks>
@@ -10,7 +10,7 @@ namespace Pinyon.Peering.Port;
 /// connections are busy.
 /// </remarks>
 /// <param name="maxCalls">The total number of calls at which connections are restricted to their fair share.</param>
-internal sealed class BulkCallLimiter(int maxCalls)
+internal sealed class Http2CallLimiter(int maxCalls)
 {
     /// <summary>The maximum number of concurrent calls on one HTTP/2 connection.</summary>
     public const int MaxCallsPerConnection = 1_000;
@@ -29,7 +29,7 @@ internal sealed class BulkCallLimiter(int maxCalls)
     }
 
     /// <summary>Counts the concurrent calls of one connection against the shared limit.</summary>
-    internal sealed class ConnectionQuota(BulkCallLimiter limiter) : IDisposable
+    internal sealed class ConnectionQuota(Http2CallLimiter limiter) : IDisposable
     {
         private int _activeCalls;
         private TaskCompletionSource? _released;

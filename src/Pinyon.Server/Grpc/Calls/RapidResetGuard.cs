@@ -1,6 +1,6 @@
 using Microsoft.AspNetCore.Connections;
 
-namespace Pinyon.Peering.Port;
+namespace Pinyon.Server.Grpc.Calls;
 
 /// <summary>
 /// Defends against the HTTP/2 rapid reset attack, by closing a connection that starts calls only to cancel them. Each
@@ -8,8 +8,8 @@ namespace Pinyon.Peering.Port;
 /// starts only at thousands of streams on one connection. See docs/decisions/0030-kestrel-limits.md.
 /// </summary>
 /// <remarks>
-/// Only calls that are cancelled before they send any data count as an attack. Members also cancel calls, sometimes
-/// many at once, but a member sends at least part of its message first.
+/// Only calls that are cancelled before they send any data count as an attack. Clients also cancel calls, sometimes
+/// many at once, but a correct client sends at least part of its message first.
 /// </remarks>
 /// <param name="connection">The connection to protect.</param>
 internal sealed class RapidResetGuard(ConnectionContext connection)
@@ -32,8 +32,8 @@ internal sealed class RapidResetGuard(ConnectionContext connection)
     public void OnHeaders(int streamId)
     {
         // Track the new stream, and close the connection if more streams are without data than can be open at once.
-        // Some of those streams must have ended without sending a message, which a member never does.
-        if (_streamsWithoutData.Add(streamId) && _streamsWithoutData.Count > BulkCallLimiter.MaxCallsPerConnection)
+        // Some of those streams must have ended without sending a message, which a correct client never does.
+        if (_streamsWithoutData.Add(streamId) && _streamsWithoutData.Count > Http2CallLimiter.MaxCallsPerConnection)
         {
             Close();
         }

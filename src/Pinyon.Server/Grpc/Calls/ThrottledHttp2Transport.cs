@@ -2,7 +2,7 @@ using System.Buffers;
 using System.IO.Pipelines;
 using System.Runtime.CompilerServices;
 
-namespace Pinyon.Peering.Port;
+namespace Pinyon.Server.Grpc.Calls;
 
 /// <summary>
 /// Wraps an HTTP/2 connection's input so that Kestrel sees new calls one at a time, and sees no more data once a rapid
@@ -17,7 +17,7 @@ namespace Pinyon.Peering.Port;
 /// <param name="callQuota">The connection's quota of concurrent calls.</param>
 /// <param name="resetGuard">The guard that closes the connection if the client resets too many calls.</param>
 internal sealed class ThrottledHttp2Transport(
-    IDuplexPipe transport, BulkCallLimiter.ConnectionQuota callQuota, RapidResetGuard resetGuard)
+    IDuplexPipe transport, Http2CallLimiter.ConnectionQuota callQuota, RapidResetGuard resetGuard)
     : PipeReader, IDuplexPipe
 {
     private readonly PipeReader _input = transport.Input;

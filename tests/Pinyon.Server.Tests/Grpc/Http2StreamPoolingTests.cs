@@ -6,13 +6,14 @@ using Microsoft.AspNetCore.Http;
 using Microsoft.AspNetCore.Http.Features;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Transport.Sockets;
+using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
-using Pinyon.Peering.Port;
+using Pinyon.Server.Grpc.Calls;
 
-namespace Pinyon.Peering.Tests.Port;
+namespace Pinyon.Server.Tests.Grpc;
 
-/// <summary>Tests that the peer port's workaround for Kestrel's stream pool takes effect on this runtime.</summary>
+/// <summary>Tests that the gRPC port's workaround for Kestrel's stream pool takes effect on this runtime.</summary>
 public sealed class Http2StreamPoolingTests
 {
     private const int Calls = 20;
@@ -26,9 +27,9 @@ public sealed class Http2StreamPoolingTests
     public async Task Calls_OnOneConnection_GetWholeResponsesAndNeverShareAStream()
     {
         var loggers = NullLoggerFactory.Instance;
-        await using var peerApplication = new PeerApplication(loggers);
-        var application = new RecordingApplication(peerApplication);
-        var options = new KestrelServerOptions { ApplicationServices = peerApplication.Services };
+        await using ServiceProvider services = new ServiceCollection().AddLogging().BuildServiceProvider();
+        var application = new RecordingApplication();
+        var options = new KestrelServerOptions { ApplicationServices = services };
         ListenOptions? endpoint = null;
         options.Listen(IPAddress.Loopback, port: 0, listen =>
         {
@@ -53,15 +54,15 @@ public sealed class Http2StreamPoolingTests
         application.Streams.Distinct(ReferenceEqualityComparer.Instance).Count().ShouldBe(Calls);
     }
 
-    /// <summary>Answers with large responses, and lets the peer port's application manage the contexts.</summary>
-    private sealed class RecordingApplication(PeerApplication inner) : IHttpApplication<DefaultHttpContext>
+    /// <summary>Answers with large responses, and excludes each stream from the pool.</summary>
+    private sealed class RecordingApplication : IHttpApplication<DefaultHttpContext>
     {
         public ConcurrentQueue<object> Streams { get; } = [];
 
         public DefaultHttpContext CreateContext(IFeatureCollection contextFeatures)
         {
             Streams.Enqueue(contextFeatures);
-            return inner.CreateContext(contextFeatures);
+            return new DefaultHttpContext(contextFeatures);
         }
 
         public Task ProcessRequestAsync(DefaultHttpContext context)
@@ -71,6 +72,6 @@ public sealed class Http2StreamPoolingTests
         }
 
         public void DisposeContext(DefaultHttpContext context, Exception? exception) =>
-            inner.DisposeContext(context, exception);
+            Http2StreamPooling.Exclude(context.Features);
     }
 }

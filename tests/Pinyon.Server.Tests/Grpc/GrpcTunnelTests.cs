@@ -1,0 +1,290 @@
+using System.Net;
+using System.Net.Sockets;
+using Google.Protobuf;
+using Grpc.Core;
+using Grpc.Net.Client;
+using Microsoft.Extensions.Logging.Abstractions;
+using Microsoft.Extensions.Time.Testing;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
+using Pinyon.Peering;
+using Pinyon.Peering.Connections;
+using Pinyon.Peering.Connections.Serving;
+using Pinyon.Server.Grpc.Peers;
+using Pinyon.TestKit;
+using Pinyon.TestKit.Processes;
+
+namespace Pinyon.Server.Tests.Grpc;
+
+/// <summary>Tests peer connections in gRPC calls, over real sockets. Timeouts use a clock that stands still.</summary>
+public sealed class GrpcTunnelTests : IAsyncDisposable
+{
+    private static readonly TimeSpan LongTimeout = TimeSpan.FromSeconds(30);
+
+    private readonly FakeTimeProvider _time = new();
+    private readonly FakeTimeProvider _fileTime = new();
+    private readonly DirectoryInfo _secrets = Directory.CreateTempSubdirectory("pinyon");
+    private readonly IPEndPoint _endpoint = new(IPAddress.Loopback, Ports.Next());
+    private readonly EchoHandler _handler = new();
+    private readonly List<GrpcTunnel> _tunnels = [];
+    private readonly List<IDisposable> _clients = [];
+
+    private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    public async ValueTask DisposeAsync()
+    {
+        _clients.ForEach(client => client.Dispose());
+        foreach (GrpcTunnel tunnel in _tunnels) await tunnel.DisposeAsync();
+        _secrets.Delete(recursive: true);
+    }
+
+    [Theory]
+    [InlineData(true, false)]
+    [InlineData(true, true)]
+    [InlineData(false, false)]
+    [InlineData(false, true)]
+    public async Task Member_ThatRestartsWithAnotherTransport_UsesGrpcOnlyIfBothDo(bool clientUsesGrpc, bool usesTls)
+    {
+        IPeer peer = Connect(CreateOptions("client", clientUsesGrpc, usesTls));
+        foreach (bool serverUsesGrpc in (bool[])[true, false, true])
+        {
+            await using (PeerServer server = await StartAsync(CreateOptions("server", serverUsesGrpc, usesTls)))
+            {
+                await Task.WhenAll(EchoAsync(peer, 10), EchoAsync(peer, 100_000), EchoAsync(peer, 2_000_000));
+
+                long expected = clientUsesGrpc && serverUsesGrpc ? 1 : 0;
+                server.Statistics.GrpcConnections.ShouldBe(expected);
+                server.Statistics.PeerConnections.ShouldBe(1 - expected);
+                server.Statistics.Closed.ShouldBe(0);
+            }
+
+            PeerException failure = await FailAsync(peer);
+            if (failure.IsBrokenConnection) failure = await FailAsync(peer);
+            (failure.IsConnectionRefused, failure.WasNeverSent).ShouldBe((true, true), failure.Message);
+        }
+    }
+
+    [Fact]
+    public async Task Member_OfAnotherCluster_CountsAsExited()
+    {
+        await using PeerServer server = await StartAsync(CreateOptions("server"));
+        var other = new ClusterVerifier("other", new(NullLogger.Instance, _time));
+
+        PeerException failure = await FailAsync(Connect(CreateOptions("client") with { Verifier = other }));
+
+        failure.IsConnectionRefused.ShouldBeTrue(failure.Message);
+    }
+
+    [Fact]
+    public async Task Member_ThatIsFrozen_IsUnresponsive()
+    {
+        using var frozen = new TcpListener(_endpoint);
+        frozen.Start();
+        PeeringOptions options = CreateOptions("client");
+        Task<PeerException> failure = FailAsync(Connect(options));
+        using Socket accepted = await frozen.AcceptSocketAsync(Token);
+
+        _time.Advance(options.ConnectTimeout);
+
+        (await failure).IsUnresponsive.ShouldBeTrue();
+    }
+
+    [Fact]
+    public async Task Client_WithoutTheSecret_IsRefused()
+    {
+        await using PeerServer server = await StartAsync(CreateOptions("server", usesTls: true));
+
+        (await FailAsync(Connect(CreateOptions("client")))).WasNeverSent.ShouldBeTrue();
+        await ShouldEndAsync(CreateClient().Open(cancellationToken: Token));
+    }
+
+    [Theory]
+    [InlineData("server")]
+    [InlineData("client")]
+    public async Task Secret_ThatEitherSideWithdraws_EndsTheCall(string name)
+    {
+        await using PeerServer server = await StartAsync(CreateOptions("server", usesTls: true));
+        IPeer peer = Connect(CreateOptions("client", usesTls: true));
+        await EchoAsync(peer, 10);
+
+        WriteSecret(name, "11");
+        for (int second = 0; second < 6; second++) _fileTime.Advance(TimeSpan.FromSeconds(1));
+
+        await FailAsync(peer);
+        await Wait.UntilAsync(() => server.Statistics.GrpcConnections == 0);
+    }
+
+    [Fact]
+    [Trait("Tier", "integration")]
+    public async Task Handler_ThatBlocksLongerThanAPingTimeout_KeepsTheConnection()
+    {
+        PeeringOptions options = CreateOptions("server") with { TimeProvider = TimeProvider.System };
+        await using PeerServer server = await StartAsync(options);
+        _handler.BlockingTime = TimeSpan.FromSeconds(2);
+
+        await EchoAsync(Connect(options), 10);
+    }
+
+    [Fact]
+    public async Task Connections_BeyondTheLimit_EvictThoseWithoutAHello()
+    {
+        await using PeerServer server = await StartAsync(CreateOptions("server") with { MaxConnections = 2 });
+        IPeer peer = Connect(CreateOptions("client"));
+        await EchoAsync(peer, 10);
+        using RawGrpcClient first = await RawGrpcClient.ConnectAsync(_endpoint.Port);
+        await Wait.UntilAsync(() => server.Statistics.GrpcConnections == 2);
+
+        using RawGrpcClient second = await RawGrpcClient.ConnectAsync(_endpoint.Port);
+
+        (await first.ReadResetAsync()).ShouldBeNull();
+        await EchoAsync(peer, 10);
+        server.Statistics.Closed.ShouldBe(1);
+    }
+
+    [Fact]
+    public async Task Connection_WithoutACall_ClosesAtTheHelloTimeout()
+    {
+        await using PeerServer server = await StartAsync(CreateOptions("server"));
+        using RawGrpcClient client = await RawGrpcClient.ConnectAsync(_endpoint.Port);
+        await Wait.UntilAsync(() => server.Statistics.GrpcConnections == 1);
+
+        _time.Advance(ServerConnection.HandshakeTimeout);
+
+        (await client.ReadResetAsync()).ShouldBeNull();
+    }
+
+    [Fact]
+    public async Task Connection_WhoseCallHasEnded_ClosesAtTheLingerTimeout()
+    {
+        await using PeerServer server = await StartAsync(CreateOptions("server"));
+        using RawGrpcClient client = await RawGrpcClient.ConnectAsync(_endpoint.Port);
+        await client.CallAsync("NoSuchMethod", new Chunk());
+        await client.ReadHeadersAsync();
+
+        _time.Advance(TunnelListener.LingerTimeout);
+
+        // Kestrel may reset the stream first, because its request was not read.
+        if (await client.ReadResetAsync() is not null) (await client.ReadResetAsync()).ShouldBeNull();
+    }
+
+    [Fact]
+    public async Task SecondCall_OnAConnection_ClosesIt()
+    {
+        await using PeerServer server = await StartAsync(CreateOptions("server"));
+        PeerTunnel.PeerTunnelClient client = CreateClient();
+        using var first = client.Open(cancellationToken: Token);
+        await first.RequestStream.WriteAsync(CreateHello(padding: 0), Token);
+        (await first.ResponseStream.MoveNext(Token)).ShouldBeTrue();
+
+        using var second = client.Open(cancellationToken: Token);
+
+        await ShouldEndAsync(first);
+    }
+
+    [Fact]
+    public async Task Chunk_ThatIsTooLarge_EndsTheCall()
+    {
+        await using PeerServer server = await StartAsync(CreateOptions("server"));
+        using var call = CreateClient().Open(cancellationToken: Token);
+
+        Task sending = call.RequestStream.WriteAsync(CreateHello(padding: ChunkStream.MaxChunkBytes), Token);
+
+        await ShouldEndAsync(call);
+        await Record.ExceptionAsync(() => sending);
+    }
+
+    private static Chunk CreateHello(int padding)
+    {
+        byte[] bytes = [.. new HelloMessage(PeerHello.Unknown).ToBytes(), .. new byte[padding]];
+        return new Chunk { Data = ByteString.CopyFrom(bytes) };
+    }
+
+    private static async Task ShouldEndAsync(AsyncDuplexStreamingCall<Chunk, Chunk> call)
+    {
+        try
+        {
+            (await call.ResponseStream.MoveNext(Token).WaitAsync(LongTimeout, Token)).ShouldBeFalse();
+        }
+        catch (RpcException)
+        {
+            // The connection has closed before the call's status arrived.
+        }
+    }
+
+    private static Task<PeerException> FailAsync(IPeer peer) => Should.ThrowAsync<PeerException>(EchoAsync(peer, 10));
+
+    private static async Task EchoAsync(IPeer peer, int length)
+    {
+        byte[] value = new byte[length];
+        new Random(length).NextBytes(value);
+        var header = new PeerHeader(RingChecksum: 1, Clock: 2, IsRedirected: false, NotAfter: 3);
+        var request = new PeerRequest(PeerOperation.Set, "group", header, [new PeerItem(new CacheKey("k"), value)]);
+        using PeerReply reply =
+            await peer.SendAsync(request, LongTimeout, Token).AsTask().WaitAsync(LongTimeout, Token);
+        PeerResult result = reply.Results.Single();
+        byte[] echo = await ReadAsync(result.Value, result.Stream).WaitAsync(LongTimeout, Token);
+        echo.AsSpan().SequenceEqual(value).ShouldBeTrue();
+    }
+
+    private static async Task<byte[]> ReadAsync(ReadOnlyMemory<byte> value, ValueStream? stream)
+    {
+        if (stream is null) return value.ToArray();
+        byte[] bytes = new byte[stream.Length];
+        await stream.FillAsync(bytes, CancellationToken.None);
+        return bytes;
+    }
+
+    private PeeringOptions CreateOptions(string name, bool usesGrpc = true, bool usesTls = false)
+    {
+        if (usesGrpc) _tunnels.Add(new GrpcTunnel(windowBytes: 128 << 10, _time));
+        return new PeeringOptions
+        {
+            Tunnel = usesGrpc ? _tunnels[^1] : null,
+            Identity = usesTls ? PeerIdentity.FromSecret(name, WriteSecret(name, "00"), time: _fileTime) : null,
+            TimeProvider = _time,
+        };
+    }
+
+    private string WriteSecret(string name, string start)
+    {
+        string file = Path.Combine(_secrets.FullName, name);
+        File.WriteAllText(file, $"{start}112233445566778899aabbccddeeff");
+        return file;
+    }
+
+    private async Task<PeerServer> StartAsync(PeeringOptions options)
+    {
+        var server = new PeerServer(_handler, MessageBudgets.Unbounded, _endpoint, options, NullLoggerFactory.Instance)
+        {
+            Members = static () => [new Member("client", "127.0.0.1:1")],
+        };
+        await server.StartAsync(Token);
+        return server;
+    }
+
+    private IPeer Connect(PeeringOptions options)
+    {
+        var transport = new PeerTransport(options);
+        _clients.Add(transport);
+        return ((IPeerTransport)transport).Connect(new Member("server", $"{_endpoint}"));
+    }
+
+    private PeerTunnel.PeerTunnelClient CreateClient()
+    {
+        var channel = GrpcChannel.ForAddress($"http://{_endpoint}");
+        _clients.Add(channel);
+        return new PeerTunnel.PeerTunnelClient(channel);
+    }
+
+    private sealed class EchoHandler : IPeerHandler
+    {
+        public TimeSpan BlockingTime { get; set; }
+
+        public async ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
+        {
+            cancellationToken.WaitHandle.WaitOne(BlockingTime);
+            byte[] value = await ReadAsync(request.Items[0].Value, request.Items[0].Stream);
+            return new PeerReply(RingChecksum: 1, Clock: 2, [new PeerResult(PeerStatus.Found, value, Version: 1)]);
+        }
+    }
+}
