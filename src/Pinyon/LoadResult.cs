@@ -53,6 +53,7 @@ public sealed record LoadResult
 
     /// <summary>
     /// Whether the result is meant for one caller. It is not stored, and each concurrent caller gets its own load.
+    /// The request timeout starts again for a caller that has waited for another caller's private result.
     /// </summary>
     public bool IsPrivate { get; init; }
 

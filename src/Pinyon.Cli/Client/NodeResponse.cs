@@ -17,6 +17,9 @@ internal sealed class NodeResponse(NodeClient client, HttpResponseMessage messag
     /// <summary>The entry's remaining time to live in milliseconds, or null.</summary>
     public long? TimeToLive => long.TryParse(GetHeader(RestHeaders.TimeToLive), out long value) ? value : null;
 
+    /// <summary>Whether the value has expired, and was returned because its origin fails.</summary>
+    public bool IsStale => GetHeader("Cache-Status")?.Contains("stale-if-error", StringComparison.Ordinal) is true;
+
     /// <summary>The cursor of a scan's next page, or null.</summary>
     public string? NextCursor => GetHeader(RestHeaders.NextCursor) is { } text ? Uri.UnescapeDataString(text) : null;
 

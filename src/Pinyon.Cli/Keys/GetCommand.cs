@@ -28,6 +28,7 @@ internal sealed class GetCommand : KeyCommand
 
             // Another web server at the address could answer with a page, which a script would take for the value.
             if (response.Version is null) throw NodeException.FromInvalidResponse(context.Client.Address);
+            if (response.IsStale) context.Terminal.Warn("The value is stale, because its origin fails or hangs.");
             await PrintAsync(context, key, response);
             return ExitCode.Success;
         }

@@ -1,12 +1,15 @@
 namespace Pinyon.Loading;
 
 /// <summary>One caller's request for one key, which waits for loads until it gets an outcome that it may use.</summary>
-internal sealed class FlightWaiter(CacheKey key)
+internal sealed class FlightWaiter(CacheKey key, bool isPrivate)
 {
     private bool _hasJoined;
     private bool _mayFollowRemoval;
 
     public CacheKey Key => key;
+
+    /// <summary>Whether the caller knows that the key's results are private, and needs its own load.</summary>
+    public bool IsPrivate => isPrivate;
 
     /// <summary>The latest load that the caller has started or joined, or null if there is none.</summary>
     public Flight? Flight { get; private set; }
@@ -14,13 +17,13 @@ internal sealed class FlightWaiter(CacheKey key)
     /// <summary>The caller's final outcome, or null while it still needs a load.</summary>
     public LoadOutcome? Outcome { get; set; }
 
-    /// <summary>Whether the caller may use the outcome of <see cref="Flight"/>, which must have completed.</summary>
-    public bool MayUseOutcome => Flight switch
+    /// <summary>Takes the outcome of the completed <see cref="Flight"/>, if the caller may use it.</summary>
+    public void Accept(LoadOutcome? outcome) => Outcome = Flight switch
     {
-        _ when !_hasJoined => true,
-        { IsPrivate: true } => false,
-        { IsInvalidated: true } => !_mayFollowRemoval,
-        _ => true,
+        _ when !_hasJoined => outcome,
+        { IsPrivate: true } => LoadOutcome.NotShared,
+        { IsInvalidated: true } when _mayFollowRemoval => null,
+        _ => outcome,
     };
 
     public void Start(Flight flight)

@@ -2,7 +2,7 @@ namespace Pinyon.Loading;
 
 /// <summary>
 /// The storage in which a read-through load looks up a key and stores the loaded result. All methods except
-/// <see cref="LookupStale"/> are called under the key's lock in <see cref="FlightTable"/>.
+/// <see cref="LookupStale"/> and <see cref="IsRefreshDue"/> require the key's lock in <see cref="FlightTable"/>.
 /// </summary>
 internal interface ILoadTarget
 {
@@ -22,7 +22,7 @@ internal interface ILoadTarget
     LoadOutcome? LookupStale(in CacheKey key);
 
     /// <summary>
-    /// Returns whether <paramref name="key"/> has an entry that is old enough for a background refresh.
+    /// Returns whether <paramref name="key"/> has an entry that is stale, or old enough for a background refresh.
     /// </summary>
     bool IsRefreshDue(in CacheKey key);
 

@@ -29,6 +29,8 @@ internal sealed record LoadOutcome(
 
     public static LoadOutcome Busy { get; } = new(LoadStatus.Busy);
 
+    public static LoadOutcome NotShared { get; } = new(LoadStatus.NotShared);
+
     /// <summary>The data type of the value. It is a string unless the key was already cached.</summary>
     public EntryType Type { get; init; }
 

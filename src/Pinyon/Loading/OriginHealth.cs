@@ -4,72 +4,68 @@ using Pinyon.Timing;
 namespace Pinyon.Loading;
 
 /// <summary>
-/// Tracks the failures of a group's origin. Decides which stale values are returned without waiting for a load, and
-/// when their background reloads may start. Keys are identified by their hashes.
+/// Tracks the failures of a group's origin. Decides how long a caller that has a stale value waits for a load, and
+/// when background reloads may start. Keys are identified by their hashes.
 /// </summary>
-internal sealed class OriginHealth(MonotonicTime time)
+internal sealed class OriginHealth(MonotonicTime time, int maxConcurrentLoads)
 {
-    // A key is failing from a failed load until its next successful load. The whole origin is down, which makes every
-    // key count as failing, from a slow failure or from failures of two keys in a row until any load succeeds. Repeated
-    // failures of one key say nothing about the others, so a broken key does not keep the rest stale.
+    // Each key is judged by its own loads: it is failing from a failed or overdue load until its next successful load.
+    // The stale value of a failing key is returned at once. A retry waits for as long as the key has been failing,
+    // which doubles the delay each time.
     //
-    // A retry waits for as long as its key has been failing, which doubles the delay each time.
+    // Other keys only affect when a load is overdue: near the caller's timeout if no key hangs, after twice the usual
+    // duration if some keys hang, and at once if all keys hang.
 
-    /// <summary>The number of keys with their own backoff. Further keys share one while the origin is down.</summary>
+    /// <summary>The number of keys with their own backoff. Further keys share one until a load succeeds.</summary>
     public const int MaxFailingKeys = 4_096;
 
-    /// <summary>The duration from which a failure is too slow to let the callers of other keys wait for it.</summary>
+    /// <summary>The duration from which a failed load counts as hanging.</summary>
     public static readonly TimeSpan SlowFailure = TimeSpan.FromSeconds(1);
 
-    /// <summary>How long a failure counts if no other load follows it.</summary>
+    /// <summary>How long a failure counts if no other load of its key follows it.</summary>
     public static readonly TimeSpan FailureLifetime = TimeSpan.FromMinutes(1);
 
-    /// <summary>How long a caller with a stale value waits for a load while <see cref="MayHang"/> is true.</summary>
-    public static readonly TimeSpan BriefWait = TimeSpan.FromMilliseconds(250);
+    /// <summary>How many keys must hang, without a success in between, before all keys are assumed to hang.</summary>
+    private const int MaxHangsInARow = 16;
 
-    private static readonly TimeSpan HangLifetime = TimeSpan.FromSeconds(15);
+    /// <summary>The share of a timeout to spend on waiting. The rest lets a busy node reply in time.</summary>
+    private const double MaxWaitShare = 0.8;
+
+    private static readonly TimeSpan MinWait = TimeSpan.FromMilliseconds(100);
     private static readonly TimeSpan MinRetryDelay = TimeSpan.FromSeconds(1);
     private static readonly TimeSpan MaxRetryDelay = TimeSpan.FromSeconds(10);
 
     private readonly Lock _lock = new();
-    private readonly Dictionary<ulong, Backoff> _keys = [];
+    private readonly Dictionary<ulong, Backoff> _failingKeys = [];
+    private readonly HashSet<ulong> _hangingKeys = [];
+    private readonly LoadDurationWindow _successes = new();
+    private Backoff? _sharedBackoff;
+    private int _hangsInARow;
 
-    // The failures of all keys since the last successful load, or null if there are none.
-    private Backoff? _origin;
-    private bool _isDown;
-    private TimeSpan _mayHangUntil;
+    /// <summary>The number of keys whose last load failed or is overdue. It is read without the lock.</summary>
+    public int FailingKeyCount => _failingKeys.Count;
 
-    /// <summary>Whether a further key has just begun to hang, even if the loads of other keys succeed.</summary>
-    public bool MayHang
-    {
-        get
-        {
-            lock (_lock) return time.PreciseNow < _mayHangUntil;
-        }
-    }
-
-    public bool HasLastLoadFailed
-    {
-        get
-        {
-            lock (_lock) return _origin is not null;
-        }
-    }
-
+    /// <summary>Returns whether the key's stale value is returned without waiting for a load.</summary>
     public bool IsFailing(ulong key)
     {
-        lock (_lock) return _isDown || _keys.ContainsKey(key);
+        lock (_lock) return FindLocked(key) is not null || _hangsInARow >= Math.Min(MaxHangsInARow, maxConcurrentLoads);
+    }
+
+    /// <summary>Returns the time after which a load is overdue for a caller that has a stale value.</summary>
+    public TimeSpan GetStaleTimeout(TimeSpan timeout)
+    {
+        lock (_lock)
+        {
+            TimeSpan longest = MaxWaitShare * timeout;
+            TimeSpan brief = MinWait + (2 * _successes.Percentile90);
+            return _hangingKeys.Count > 0 && brief < longest ? brief : longest;
+        }
     }
 
     /// <summary>Returns whether the key's backoff, if it has one, allows a background reload.</summary>
     public bool AllowsReload(ulong key)
     {
-        lock (_lock)
-        {
-            if (_keys.TryGetValue(key, out Backoff backoff)) return time.PreciseNow >= backoff.RetryAt;
-            bool sharesBackoff = _isDown && _keys.Count == MaxFailingKeys;
-            return !sharesBackoff || time.PreciseNow >= _origin?.RetryAt;
-        }
+        lock (_lock) return FindLocked(key) is not { } backoff || time.PreciseNow >= backoff.RetryAt;
     }
 
     /// <summary>Records that a load has failed or is overdue. One load may be reported several times.</summary>
@@ -78,21 +74,25 @@ internal sealed class OriginHealth(MonotonicTime time)
         lock (_lock)
         {
             TimeSpan now = time.PreciseNow;
-            bool isKnown = _keys.TryGetValue(key, out Backoff previous);
-            if (!isKnown && (isSlow || _origin is not null)) _isDown = true;
-            if (!isKnown && isSlow) _mayHangUntil = now + HangLifetime;
-            if (isKnown || _keys.Count < MaxFailingKeys) _keys[key] = new Backoff(isKnown ? previous.Since : now, now);
-            _origin = new Backoff(_origin?.Since ?? now, now);
+            var backoff = new Backoff(FindLocked(key)?.Since ?? now, now);
+            if (_failingKeys.Count == MaxFailingKeys && !_failingKeys.ContainsKey(key))
+            {
+                _sharedBackoff = backoff;
+                return;
+            }
+
+            _failingKeys[key] = backoff;
+            if (isSlow && _hangingKeys.Add(key)) _hangsInARow++;
         }
     }
 
-    public void RecordSuccess(ulong key)
+    public void RecordSuccess(ulong key, TimeSpan duration)
     {
         lock (_lock)
         {
-            _keys.Remove(key);
-            _origin = null;
-            _isDown = false;
+            RemoveLocked(key);
+            _successes.Add(duration);
+            _hangsInARow = 0;
         }
     }
 
@@ -102,17 +102,22 @@ internal sealed class OriginHealth(MonotonicTime time)
         lock (_lock)
         {
             TimeSpan oldest = time.PreciseNow - FailureLifetime;
-            foreach ((ulong key, Backoff backoff) in _keys)
+            foreach ((ulong key, Backoff backoff) in _failingKeys)
             {
-                if (backoff.LastFailure < oldest) _keys.Remove(key);
+                if (backoff.LastFailure < oldest) RemoveLocked(key);
             }
 
-            if (_origin?.LastFailure < oldest)
-            {
-                _origin = null;
-                _isDown = false;
-            }
+            _hangsInARow = Math.Min(_hangsInARow, _hangingKeys.Count);
         }
+    }
+
+    private Backoff? FindLocked(ulong key) => _failingKeys.TryGetValue(key, out Backoff own) ? own : _sharedBackoff;
+
+    private void RemoveLocked(ulong key)
+    {
+        _failingKeys.Remove(key);
+        _hangingKeys.Remove(key);
+        _sharedBackoff = null;
     }
 
     /// <summary>The monotonic times of the first and the last of consecutive failures.</summary>

@@ -71,23 +71,28 @@ internal sealed class ReadThroughLoader(
         {
             string name = options.OriginName is { } known ? $"origin {known}" : "origin";
             string subject = $"The {name} of the group '{options.Name}'";
-            if (origin.HasLastLoadFailed) return $"{subject} fails or hangs, so reads fail or return stale values.";
+            if (origin.FailingKeyCount is > 0 and var count)
+            {
+                return $"{subject} has failed or hung for {count} of its keys in the last minute, so their reads fail "
+                    + "or return stale values.";
+            }
+
             return _limiter.IsOverloaded ? $"{subject} is overloaded, so some reads fail as busy." : null;
         }
     }
 
     /// <summary>
     /// Returns one outcome per key: from the store if the key has been cached meanwhile, otherwise from a new or shared
-    /// load. Waits for at most <paramref name="timeout"/>.
+    /// load. Waits for at most <paramref name="timeout"/>. Joins no other load if <paramref name="isPrivate"/>.
     /// </summary>
     /// <exception cref="OperationCanceledException">
     /// The caller cancelled its wait. The load continues if it has started or has other callers.
     /// </exception>
     public async ValueTask<LoadOutcome[]> LoadAsync(
-        IReadOnlyList<CacheKey> keys, TimeSpan timeout, CancellationToken cancellationToken)
+        IReadOnlyList<CacheKey> keys, bool isPrivate, TimeSpan timeout, CancellationToken cancellationToken)
     {
         counters.Loads.Add(keys.Count);
-        FlightWaiter[] waiters = [.. keys.Select(static key => new FlightWaiter(key))];
+        FlightWaiter[] waiters = [.. keys.Select(key => new FlightWaiter(key, isPrivate))];
         await ResolveAsync(waiters, clock.PreciseNow + timeout, cancellationToken);
         return Array.ConvertAll(waiters, static waiter => waiter.Outcome!);
     }
@@ -192,7 +197,7 @@ internal sealed class ReadThroughLoader(
     {
         CacheKey key = waiter.Key;
         Flight? previous = waiter.Flight;
-        bool isPrivate = previous is { IsPrivate: true } || _privateKeys[key.Hash % MaxPrivateKeys] == key.Hash;
+        bool isPrivate = waiter.IsPrivate || _privateKeys[key.Hash % MaxPrivateKeys] == key.Hash;
         FlightStripe stripe = flights[key];
         lock (stripe.Lock)
         {
@@ -303,7 +308,7 @@ internal sealed class ReadThroughLoader(
         bool hasTimedOut = result.Status is LoadStatus.TimedOut;
         if (hasTimedOut) failures.Record("The origin did not respond within the load timeout.", exception: null);
         if (result.IsFailure) origin.RecordFailure(flight.Key.Hash, hasTimedOut || IsSlow(flight));
-        else origin.RecordSuccess(flight.Key.Hash);
+        else origin.RecordSuccess(flight.Key.Hash, clock.PreciseNow - flight.Call!.StartedAt);
     }
 
     private bool IsSlow(Flight flight) =>
@@ -347,23 +352,18 @@ internal sealed class ReadThroughLoader(
         Flight flight = waiter.Flight!;
         try
         {
-            bool waitsBriefly = origin.MayHang && deadline - clock.PreciseNow > OriginHealth.BriefWait;
-            if (waitsBriefly
-                && !await flight.Completion.CompletesWithinAsync(OriginHealth.BriefWait, time, cancellationToken))
+            if (!flight.IsCompleted && entries.IsRefreshDue(flight.Key))
             {
-                waiter.Outcome = entries.LookupStale(flight.Key);
-                if (waiter.Outcome is not null) return;
+                bool isOverdue = !await CompletesWithinAsync(origin.GetStaleTimeout(deadline - clock.PreciseNow));
+                if (isOverdue && entries.LookupStale(flight.Key) is { } stale)
+                {
+                    GiveUp(stale);
+                    return;
+                }
             }
 
-            var timeout = TimeSpan.FromTicks(Math.Max(0, (deadline - clock.PreciseNow).Ticks));
-            LoadOutcome? outcome = await flight.Completion.WaitAsync(timeout, time, cancellationToken);
-            if (waiter.MayUseOutcome) waiter.Outcome = outcome;
-        }
-        catch (TimeoutException)
-        {
-            bool hasStarted = flight.Call is { HasStarted: true };
-            if (hasStarted && !flight.IsCompleted) origin.RecordFailure(flight.Key.Hash, IsSlow(flight));
-            waiter.Outcome = entries.LookupStale(flight.Key) ?? (hasStarted ? LoadOutcome.TimedOut : LoadOutcome.Busy);
+            if (await CompletesWithinAsync(deadline - clock.PreciseNow)) waiter.Accept(await flight.Completion);
+            else GiveUp(entries.LookupStale(flight.Key));
         }
         catch (OperationCanceledException) when (IsSlow(flight) && !flight.IsCompleted)
         {
@@ -374,6 +374,16 @@ internal sealed class ReadThroughLoader(
         finally
         {
             RemoveWaiter(flight);
+        }
+
+        ValueTask<bool> CompletesWithinAsync(TimeSpan timeout) => flight.Completion.CompletesWithinAsync(
+            timeout > TimeSpan.Zero ? timeout : TimeSpan.Zero, time, cancellationToken);
+
+        void GiveUp(LoadOutcome? stale)
+        {
+            bool hasStarted = flight.Call is { HasStarted: true };
+            if (hasStarted && !flight.IsCompleted) origin.RecordFailure(flight.Key.Hash, isSlow: true);
+            waiter.Outcome = stale ?? (hasStarted ? LoadOutcome.TimedOut : LoadOutcome.Busy);
         }
     }
 

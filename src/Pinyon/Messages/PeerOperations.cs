@@ -29,7 +29,7 @@ internal static class PeerOperations
         },
         new(PeerOperation.Load,
             Reads | ForOwner | LargeReplies | NearCacheable | MayWait,
-            [Found, NotFound, LoadFailed, NotSent, Busy, TimedOut])
+            [Found, NotFound, LoadFailed, NotSent, Busy, TimedOut, NotShared])
         {
             OptionalDetails = [typeof(PeerReadOptions)],
         },

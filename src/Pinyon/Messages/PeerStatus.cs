@@ -124,4 +124,10 @@ internal enum PeerStatus : byte
     /// entry's slot. The sender tries again as long as it replicates the slot to the receiver.
     /// </summary>
     Refused,
+
+    /// <summary>
+    /// The request waited for another caller's load, whose result was private. The sender asks again with
+    /// <see cref="PeerReadOptions.IsPrivate"/>.
+    /// </summary>
+    NotShared,
 }

@@ -91,7 +91,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         _reader = new EntryReader(_store, _watermarks, node.EntryTime)
         {
             UsesHashTags = UsesHashTags,
-            Origin = options.HasLoader ? new OriginHealth(node.Time) : null,
+            Origin = options.HasLoader ? new OriginHealth(node.Time, options.MaxConcurrentLoads) : null,
         };
         _store.RetainsExpired = KeyLocks.IsLiveInTransaction;
         _oversizedSlots = new OversizedSlotDetector(options, _store, node);
@@ -386,13 +386,16 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     }
 
     /// <summary>Looks up each key again and loads the missing keys. Requires a group with a loader.</summary>
-    /// <param name="keys">The keys, passed together so that a batch loader receives them in one call.</param>
+    /// <param name="items">The keys, passed together so that a batch loader receives them in one call.</param>
     /// <param name="timeout">The maximum time that the caller waits.</param>
     /// <param name="cancellationToken">Cancels the wait. A shared load continues for its other callers.</param>
     /// <returns>One outcome per key. The caller may resume on a loader thread and must not block that thread.</returns>
     public ValueTask<LoadOutcome[]> LoadAsync(
-        IReadOnlyList<CacheKey> keys, TimeSpan timeout, CancellationToken cancellationToken) =>
-        _readThrough!.LoadAsync(keys, timeout < MaxLoadWait ? timeout : MaxLoadWait, cancellationToken);
+        PeerItem[] items, TimeSpan timeout, CancellationToken cancellationToken) => _readThrough!.LoadAsync(
+            Array.ConvertAll(items, static item => item.Key),
+            isPrivate: Array.TrueForAll(items, static item => item.ReadOptions is { IsPrivate: true }),
+            timeout < MaxLoadWait ? timeout : MaxLoadWait,
+            cancellationToken);
 
     /// <inheritdoc cref="ReadThroughLoader.InvokeAsync"/>
     public Task<LoadResult> InvokeLoaderAsync(CacheKey key, TimeSpan timeout) =>

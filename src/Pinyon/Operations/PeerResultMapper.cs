@@ -41,6 +41,7 @@ internal static class PeerResultMapper
         {
             Detail = new PeerError(Encoding.UTF8.GetString(outcome.Value.Span)),
         },
+        LoadStatus.NotShared => new PeerResult(PeerStatus.NotShared),
         LoadStatus.TimedOut => new PeerResult(PeerStatus.TimedOut),
         _ => new PeerResult(PeerStatus.Busy),
     };

@@ -82,7 +82,7 @@ internal static class FailureMapper
                 CacheFailure.Busy,
                 "The key's owner is overloaded: it could not start the load in time, "
                     + "or has no free space for the value or the lease."),
-            PeerStatus.TimedOut => Fail(
+            PeerStatus.TimedOut or PeerStatus.NotShared => Fail(
                 CacheFailure.TimedOut, "The key was not loaded within the request timeout or the load timeout."),
             PeerStatus.RejectedByFallback => Fail(CacheFailure.OwnerUnreachable, FallbackRefusedMessage),
             PeerStatus.NotANumber => Fail(CacheFailure.NotANumber, "The value is not a 64-bit decimal integer."),

@@ -66,8 +66,12 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
             // 2. Load the key. The load continues if this caller stops waiting, because others may be waiting for it.
             if (grant.Status is PeerStatus.LoadLeaseGranted)
             {
-                Task<PeerResult> load = LoadAndStoreAsync(key, LoadLeaseGrant.Of(grant), call.Deadline.WaitTimeout);
-                TimeSpan timeout = call.Deadline.Remaining;
+                // The caller may have waited for another caller's private result, so its load gets a whole timeout.
+                var lease = LoadLeaseGrant.Of(grant);
+                bool restarts = !lease.HasPreviousLoadFailed && call.Deadline.Remaining > TimeSpan.Zero;
+                Deadline deadline = restarts ? router.CreateDeadline() : call.Deadline;
+                Task<PeerResult> load = LoadAndStoreAsync(key, lease, deadline.WaitTimeout);
+                TimeSpan timeout = deadline.Remaining;
                 if (!await load.CompletesWithinAsync(timeout, node.TimeProvider, cancellationToken)) break;
                 return (await load).Trim(missing.ReadOptions);
             }
@@ -138,10 +142,17 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
         return result.Status is LoadStatus.Found
             ? entry with
             {
-                TimeToLive = expiration.GetTimeToLive(timeToLive),
+                TimeToLive = LimitToRefreshInterval(expiration.GetTimeToLive(timeToLive)),
                 TimeToIdle = expiration.GetTimeToIdle(ExpirationPolicy.ToMilliseconds(result.TimeToIdle)),
             }
             : entry with { TimeToLive = expiration.GetNotFoundTimeToLive(timeToLive) };
+    }
+
+    // An entry that is stored under a lease is never refreshed, so it must expire instead. Zero means "never".
+    private long LimitToRefreshInterval(long timeToLive)
+    {
+        long refreshAfter = Group.Expiration.GetRefreshAfter();
+        return refreshAfter != 0 && (timeToLive == 0 || refreshAfter < timeToLive) ? refreshAfter : timeToLive;
     }
 
     private async Task TrySendAsync(PeerOperation operation, PeerItem lease)

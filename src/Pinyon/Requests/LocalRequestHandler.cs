@@ -119,8 +119,7 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, ViewPublisher v
     private async ValueTask<PeerResult[]> LoadAsync(
         RoutedRequest call, PeerItem[] items, CancellationToken cancellationToken)
     {
-        ValueTask<LoadOutcome[]> load = localGroup.LoadAsync(
-            [.. items.Select(item => item.Key)], call.Deadline.Remaining, cancellationToken);
+        ValueTask<LoadOutcome[]> load = localGroup.LoadAsync(items, call.Deadline.Remaining, cancellationToken);
         bool isAsynchronous = !load.IsCompleted;
         try
         {

@@ -313,7 +313,16 @@ internal sealed class RequestRouter(
             await FollowRedirectsAsync(call, cancellationToken);
         }
 
-        // 2c. Convert each remaining failure status into an exception. For a retried write, report the first attempt's
+        // 2c. Resend the items that waited for another caller's private result. Their own loads get a whole timeout.
+        if (call.Operation is PeerOperation.Load && PlanPrivateLoads(call) is { Count: > 0 } privateLoads)
+        {
+            call.Deadline = CreateDeadline();
+            await SendBatchesAsync(call, privateLoads, cancellationToken);
+            await ResolveRemainingAsync(call, cancellationToken);
+            return;
+        }
+
+        // 2d. Convert each remaining failure status into an exception. For a retried write, report the first attempt's
         // error, because that attempt may have been applied. But never hide that the last attempt may have been.
         for (int i = 0; i < call.Outcomes.Length; i++)
         {
@@ -322,7 +331,7 @@ internal sealed class RequestRouter(
             call.Outcomes[i] = keepsError ? outcome : outcome with { Error = call.FirstErrors?[i] ?? outcome.Error };
         }
 
-        // 2d. Run this node's loader for the missing keys whose owners have no loader.
+        // 2e. Run this node's loader for the missing keys whose owners have no loader.
         bool mayLoad = LocalGroup.HasLoader && !call.LoadsOnlyAtOwner;
         if (mayLoad && Array.Exists(call.Outcomes, static outcome => outcome.Result.IsNotLoaded))
         {
@@ -362,6 +371,17 @@ internal sealed class RequestRouter(
         }
 
         return target;
+    });
+
+    /// <summary>Marks the items that need a load of their own, each only once, and groups them by member.</summary>
+    private static List<Batch<RequestTarget>> PlanPrivateLoads(RoutedRequest call) => call.CreateBatches(index =>
+    {
+        if (call.Outcomes[index].Result.Status is not PeerStatus.NotShared) return null;
+        PeerReadOptions options = call.Items[index].ReadOptions ?? new();
+        if (options.IsPrivate) return null;
+
+        call.Items[index] = call.Items[index] with { ReadOptions = options with { IsPrivate = true } };
+        return call.GetTarget(index);
     });
 
     private ValueTask SendBatchesAsync(

@@ -40,7 +40,7 @@ internal sealed record RoutedRequest(
     /// </summary>
     public ClusterView View { get; set; } = View;
 
-    /// <summary>The request's deadline, which is renewed if the request had to wait for the node to start.</summary>
+    /// <summary>The deadline. It is renewed after waiting for the node's start or another's private load.</summary>
     public Deadline Deadline { get; set; } = Deadline;
 
     /// <summary>The current outcome of each item, in the order of the items.</summary>

@@ -44,6 +44,19 @@ public sealed class NodeClientTests : IDisposable
     }
 
     [Fact]
+    public async Task Response_WithAStaleValue_IsPrintedWithAWarning()
+    {
+        using HttpResponseMessage response = TestCli.Json("nut", 200);
+        response.Headers.Add("ETag", "\"1\"");
+        response.Headers.Add("Cache-Status", "Pinyon; hit; ttl=-7; detail=stale-if-error");
+
+        CliResult result = await new TestCli(_ => response).RunAsync("get", "a");
+
+        (result.ExitCode, result.Output).ShouldBe((ExitCode.Success, "nut"));
+        result.Error.ShouldContain("stale");
+    }
+
+    [Fact]
     public async Task Response_OfAnHttp2OnlyPort_AsksForTheHttpPort()
     {
         var cli = new TestCli(_ => TestCli.Json("This is the gRPC port of a Pinyon node.", 400));

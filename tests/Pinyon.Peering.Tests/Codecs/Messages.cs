@@ -119,7 +119,10 @@ internal static class Messages
         {
             PeerOperation.Get or PeerOperation.Load when IsYes(random) => new PeerItem(item.Key),
             PeerOperation.Get when IsYes(random) =>
-                item with { ReadOptions = new(new Index(random.Next(), IsYes(random)), random.Next()) },
+                item with
+                {
+                    ReadOptions = new(new(random.Next(), IsYes(random)), random.Next()) { IsPrivate = IsYes(random) },
+                },
             PeerOperation.Update => item with { Update = AnyUpdate(random) },
             PeerOperation.Scan => item with { Scan = AnyScan(random) },
             PeerOperation.Replicate => item with { State = AnyState(random) },

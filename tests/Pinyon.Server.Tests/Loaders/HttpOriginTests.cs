@@ -68,6 +68,15 @@ public sealed class HttpOriginTests(HttpOriginTests.Deployment web) : IClassFixt
 
         (await Task.WhenAll(responses.Select(each => each.Content.ReadAsStringAsync(Cancellation)))).ShouldBeUnique();
         responses.ShouldAllBe(each => each.Headers.CacheControl!.Private && each.Headers.CacheControl.NoStore);
+        responses.ShouldAllBe(each => !each.Headers.Contains("Pinyon-TTL-Ms"));
+
+        web.Respond = context =>
+        {
+            context.Response.StatusCode = 404;
+            context.Response.Headers.CacheControl = directive;
+            return Task.CompletedTask;
+        };
+        (await GetAsync(0)).Headers.CacheControl.ShouldNotBeNull().NoStore.ShouldBeTrue();
     }
 
     [Theory]

@@ -103,13 +103,36 @@ public sealed class LeasedLoaderTests
         (await cluster.UsersOn('c').GetIfPresentAsync(Keys[0])).ShouldBeNull();
     });
 
+    [Fact]
+    public void PrivateResult_OfASlowOrigin_ReachesEveryCaller() => Run(async cluster =>
+    {
+        _loadMilliseconds = 1_700;
+        _result = _result with { IsPrivate = true };
+
+        await Task.WhenAll("bcbc".Select(name => GetAsync(cluster, name)));
+
+        _loads.ShouldBe(4);
+    });
+
+    [Fact]
+    public void Value_ThatIsDueForARefresh_IsLoadedAgain() => Run(
+        async cluster =>
+        {
+            await GetAsync(cluster, 'b');
+            _result = LoadResult.Found("new"u8.ToArray());
+            await cluster.PassAsync(2_100);
+
+            (await GetAsync(cluster, 'b')).ShouldBe("new");
+        },
+        refreshAfter: TimeSpan.FromSeconds(2));
+
     private static async Task<string?> GetAsync(ChangingCluster cluster, char name) =>
         ChangingCluster.TextOf(await cluster.UsersOn(name).GetAsync(Keys[0]));
 
     private static Task<CacheException> FailAsync(ChangingCluster cluster, char name) =>
         Assert.ThrowsAsync<CacheException>(() => GetAsync(cluster, name));
 
-    private void Run(Func<ChangingCluster, Task> test) => ChangingCluster.Run(
+    private void Run(Func<ChangingCluster, Task> test, TimeSpan? refreshAfter = null) => ChangingCluster.Run(
         "abc",
         ChangingCluster.Group(),
         async cluster =>
@@ -120,6 +143,7 @@ public sealed class LeasedLoaderTests
                 await cluster.PassAsync(_loadMilliseconds);
                 return _result;
             });
+            users.RefreshAfter = refreshAfter;
             foreach (char name in "bc") await cluster.RestartAsync(name, "abc", users);
             await test(cluster);
         });

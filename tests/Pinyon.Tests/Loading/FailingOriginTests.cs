@@ -1,11 +1,12 @@
 using Pinyon.Loading;
+using Pinyon.Testing;
 using Pinyon.Testing.InProcess;
 using Pinyon.Timing;
 using Reply = Pinyon.Tests.Loading.VirtualOrigin.Reply;
 
 namespace Pinyon.Tests.Loading;
 
-/// <summary>After the origin's first failure, stale values return at once, while reloads back off.</summary>
+/// <summary>After a key's first failure, stale values return at once, while reloads back off.</summary>
 public sealed class FailingOriginTests
 {
     private const int Hangs = 600_000;
@@ -13,10 +14,10 @@ public sealed class FailingOriginTests
     private static readonly string[] Keys = ["{t}pine", "{t}oak", "{t}elm"];
 
     [Fact]
-    public void HangingOrigin_AfterTheFirstTimeout_DelaysNoKeyUntilItRecovers() => Run(async origin =>
+    public void HangingOrigin_AfterEachKeysFirstRead_DelaysNoKeyUntilItRecovers() => Run(async origin =>
     {
         origin.Latency = _ => Hangs;
-        (await origin.GetAsync(Keys[0])).Text.ShouldBe("nut");
+        foreach (string key in Keys) (await origin.GetAsync(key)).Text.ShouldBe("nut");
 
         for (int i = 0; i < 90; i++)
         {
@@ -66,7 +67,67 @@ public sealed class FailingOriginTests
         await origin.GetAsync(Keys[2]);
         await origin.PassAsync(300);
 
-        (await origin.GetAsync(Keys[1])).ShouldBe(new Reply("nut", 250));
+        (await origin.GetAsync(Keys[1])).ShouldBe(new Reply("nut", 500));
+        (await origin.GetAsync(Keys[1])).ShouldBe(new Reply("nut", 0));
+    });
+
+    [Fact]
+    public void HangingOrigin_ForManyKeysInARow_DelaysNoOtherKey() => Run(async origin =>
+    {
+        origin.Latency = _ => Hangs;
+        await Task.WhenAll(Enumerable.Range(0, 16).Select(i => origin.GetAsync($"{{t}}{i}")));
+
+        foreach (string key in Keys) (await origin.GetAsync(key)).ShouldBe(new Reply("nut", 0));
+    });
+
+    [Theory]
+    [InlineData(100, 10, 2000)]
+    [InlineData(15, 1500, 400)]
+    [InlineData(15, Hangs, 400)]
+    public void BrokenKeys_LeaveOtherKeysFreshAndAreReported(int count, int broken, int healthy) => Run(async origin =>
+    {
+        origin.Latency = key => Keys.Contains($"{key}") ? healthy : broken;
+        origin.Respond = (key, _) => Keys.Contains($"{key}") ? ScriptedLoader.Text("new") : LoadResult.Failed("bad");
+        await Task.WhenAll(Enumerable.Range(0, count).Select(i => origin.GetAsync($"{{t}}{i}")));
+
+        foreach (string key in Keys) (await origin.GetAsync(key)).Text.ShouldBe("new");
+
+        IEnumerable<string> problems = origin.Cluster.Nodes.SelectMany(node => node.Node.OriginProblems);
+        problems.ShouldHaveSingleItem().ShouldContain($"for {count} of its keys");
+        await origin.PassAsync(75_000);
+        problems.ShouldBeEmpty();
+    });
+
+    [Fact]
+    public void HangingOrigin_BehindASlowOwner_GivesTheStaleValueInTime() => Run(async origin =>
+    {
+        origin.Latency = _ => Hangs;
+        origin.Cluster.Delay(origin.Cluster.GetOwner(Keys[0], "loaded"), TimeSpan.FromMilliseconds(200));
+
+        Reply[] replies = await Task.WhenAll(Enumerable.Range(0, 3).Select(node => origin.GetAsync(Keys[0], node)));
+
+        replies.ShouldAllBe(reply => reply.Text == "nut");
+    });
+
+    [Theory]
+    [InlineData(100)]
+    [InlineData(2000)]
+    public void HangingOrigin_WhileTheOwnerIsReplaced_FailsNoRead(int leavesAfter) => Run(async origin =>
+    {
+        origin.Latency = _ => Hangs;
+        VirtualNode owner = origin.Cluster.GetOwner(Keys[0], "loaded");
+        CacheGroup caller = origin.Cluster.Nodes.First(node => node != owner).GetGroup("loaded");
+        Task<CacheEntry?[]> reads = Task.WhenAll(Enumerable.Range(0, 60).Select(async i =>
+        {
+            await origin.PassAsync(100 * i);
+            return await caller.GetAsync(Keys[i % 3]);
+        }));
+
+        await origin.PassAsync(leavesAfter);
+        await origin.Cluster.StopAsync(owner);
+        await origin.Cluster.AddAsync();
+
+        (await reads).ShouldAllBe(entry => ScriptedLoader.TextOf(entry) == "nut");
     });
 
     [Fact]
@@ -87,8 +148,8 @@ public sealed class FailingOriginTests
     public void FailingKeys_BeyondTheLimit_ShareOneBackoff()
     {
         var time = new ManualTimeProvider();
-        var health = new OriginHealth(new MonotonicTime(time));
-        for (ulong key = 1; key <= OriginHealth.MaxFailingKeys; key++) health.RecordFailure(key, isSlow: false);
+        var health = new OriginHealth(new MonotonicTime(time), maxConcurrentLoads: 256);
+        for (ulong key = 1; key <= OriginHealth.MaxFailingKeys + 1; key++) health.RecordFailure(key, isSlow: false);
 
         health.AllowsReload(0).ShouldBeFalse();
         time.Advance(TimeSpan.FromSeconds(1));

@@ -21,6 +21,23 @@ public sealed class LoadDirectiveTests
     });
 
     [Theory]
+    [InlineData(1700)]
+    [InlineData(2800)]
+    public void PrivateResult_OfASlowOrigin_ReachesTheWholeFirstBurst(int latency) => Run(async origin =>
+    {
+        origin.Latency = _ => latency;
+        origin.Respond = (_, _) => ScriptedLoader.Text($"{origin.Requests}") with { IsPrivate = true };
+
+        Task<Reply>[] reads = [.. Enumerable.Range(0, 4).Select(node => origin.GetAsync("pine", node))];
+        string batch = ScriptedLoader.TextOf((await origin[1].GetManyAsync(["oak", "pine"]))[1].Entry);
+
+        string[] values = [batch, .. (await Task.WhenAll(reads)).Select(reply => reply.Text)];
+        values.ShouldAllBe(value => value.All(char.IsDigit));
+        values.ShouldBeUnique();
+        origin.Requests.ShouldBe(6);
+    });
+
+    [Theory]
     [InlineData(null, 5, "nut")]
     [InlineData(null, 15, "LoadFailed")]
     [InlineData(0, 5, "LoadFailed")]

@@ -31,6 +31,7 @@ internal sealed class ValueResponder(
     {
         if (await keyspace.GetAsync(key, context.RequestAborted) is not { } entry)
         {
+            context.Response.Headers.CacheControl = "no-store";
             await HttpResponses.WriteErrorAsync(context, RequestError.NotFound($"{key} not exist"));
             return;
         }

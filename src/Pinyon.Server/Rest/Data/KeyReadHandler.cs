@@ -70,14 +70,13 @@ internal sealed class KeyReadHandler(StreamingResponse streaming, TimeProvider t
 
     private Task SendAsync(HttpContext context, in CacheEntry? found)
     {
-        if (found is not { } entry) return NotFound.WriteAsync(context);
+        if (found is not { } entry) return SendNotFoundAsync(context);
         if (entry.Stream is not null || entry.Length > StreamingResponse.ChunkSize)
         {
             return SendLargeAsync(context, entry);
         }
 
-        WriteVersionHeaders(context.Response, entry.Version, entry.TimeToLive);
-        ValueResponder.WriteCacheHeaders(context.Response, entry.CacheStatus);
+        WriteVersionHeaders(context.Response, entry.Version, entry.TimeToLive, entry.CacheStatus);
         WriteContentHeaders(context, entry.ContentType, entry.Flags);
         return ValueResponder.SendSmallValueAsync(context.Response, prefix: default, entry.Value, suffix: default);
     }
@@ -139,7 +138,6 @@ internal sealed class KeyReadHandler(StreamingResponse streaming, TimeProvider t
         if (result.Entry is not { } entry)
         {
             request.Context.Response.Headers[RestHeaders.Lease] = result.Lease.ToString();
-            request.Context.Response.Headers.CacheControl = "no-store";
             return null;
         }
 
@@ -172,13 +170,9 @@ internal sealed class KeyReadHandler(StreamingResponse streaming, TimeProvider t
     private Task SendAsync(HttpContext context, CacheEntryStream? value, Preconditions conditions, RangeRequest? range)
     {
         HttpResponse response = context.Response;
-        if (value is null)
-        {
-            return (response.Headers.ContainsKey(RestHeaders.Lease) ? LeaseGranted : NotFound).WriteAsync(context);
-        }
+        if (value is null) return SendNotFoundAsync(context);
 
-        WriteVersionHeaders(response, value.Version, value.TimeToLive);
-        ValueResponder.WriteCacheHeaders(response, value.CacheStatus);
+        WriteVersionHeaders(response, value.Version, value.TimeToLive, value.CacheStatus);
         if (!conditions.IfMatchHolds(value.Version)) return ConditionFailed.WriteAsync(context);
         if (!conditions.IfNoneMatchHolds(value.Version))
         {
@@ -201,10 +195,18 @@ internal sealed class KeyReadHandler(StreamingResponse streaming, TimeProvider t
         return streaming.SendAsync(context, value, last - value.Position + 1);
     }
 
-    private static void WriteVersionHeaders(HttpResponse response, ulong version, TimeSpan? timeToLive)
+    // Other caches must not store a miss, because the origin's "not found" may have been private.
+    private static Task SendNotFoundAsync(HttpContext context)
+    {
+        context.Response.Headers.CacheControl = "no-store";
+        return (context.Response.Headers.ContainsKey(RestHeaders.Lease) ? LeaseGranted : NotFound).WriteAsync(context);
+    }
+
+    private static void WriteVersionHeaders(HttpResponse response, ulong version, TimeSpan? ttl, CacheStatus status)
     {
         EntityTags.Write(response, version);
-        if (JsonFields.Milliseconds(timeToLive) is { } milliseconds)
+        ValueResponder.WriteCacheHeaders(response, status);
+        if (status.Kind is not CacheStatusKind.Private && JsonFields.Milliseconds(ttl) is { } milliseconds)
         {
             response.Headers[RestHeaders.TimeToLive] = milliseconds.ToString(CultureInfo.InvariantCulture);
         }

@@ -117,7 +117,7 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
     private static ValueTask<LoadOutcome[]> LoadAsync(
         LocalGroup group, PeerRequest request, List<int> indexes, CancellationToken cancellationToken) =>
         group.LoadAsync(
-            [.. indexes.Select(index => request.Items[index].Key)],
+            [.. indexes.Select(index => request.Items[index])],
             TimeSpan.FromMilliseconds(Math.Min(request.Header.WaitMilliseconds, int.MaxValue)),
             cancellationToken);
 
