@@ -15,9 +15,6 @@ internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, Nod
     /// <summary>The number of checks for which a problem is not logged, because it is normal during a start.</summary>
     private const int ChecksBeforeFirstWarning = 15;
 
-    /// <summary>The number of checks for which a node waits for members before it logs that it is not ready.</summary>
-    private const int ChecksBeforeJoinWarning = 4;
-
     private const int ChecksPerWarning = 60;
 
     private const int ChecksPerProbe = 5;
@@ -55,7 +52,7 @@ internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, Nod
         }
         else if (node.StartGate.Obstacle is not null)
         {
-            bool isDue = ++_checksBeforeJoin % ChecksPerWarning == ChecksBeforeJoinWarning;
+            bool isDue = ++_checksBeforeJoin % ChecksPerWarning == ChecksBeforeFirstWarning;
             if (isDue) NodeLog.NotJoined(node.Logger, problem);
         }
         else if (++_failedChecks % ChecksPerWarning == ChecksBeforeFirstWarning)

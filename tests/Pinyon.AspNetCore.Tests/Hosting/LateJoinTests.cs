@@ -1,5 +1,8 @@
 using Microsoft.Extensions.Caching.Hybrid;
+using Microsoft.Extensions.DependencyInjection;
+using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Monitoring;
+using Pinyon.AspNetCore.Tests.Hybrid;
 using Pinyon.Testing;
 
 namespace Pinyon.AspNetCore.Tests.Hosting;
@@ -24,6 +27,19 @@ public sealed class LateJoinTests
         await ShouldBeRefusedAsync(group.IncrementAsync("k", 1, cancellationToken: Token).AsTask());
         await ShouldBeRefusedAsync(node.Get<HybridCache>().RemoveAsync("k", Token).AsTask());
         await ShouldBeRefusedAsync(node.Get<HybridCache>().RemoveByTagAsync("tag", Token).AsTask());
+    });
+
+    [Fact]
+    public void Node_BelowItsMinimum_DoesNotWarnDuringANormalStart() => VirtualCluster.Run(1, Needs(3), async cluster =>
+    {
+        using var log = new LogLines();
+        Task added = cluster.AddAsync(Needs(3) + (pinyon => pinyon.Services.AddSingleton<ILoggerProvider>(log)));
+
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
+        log.ShouldNotContain(line => line.Contains("is not ready", StringComparison.Ordinal));
+        await cluster.AdvanceAsync(TimeSpan.FromSeconds(10));
+        log.ShouldContain(line => line.Contains("is not ready", StringComparison.Ordinal));
+        await added;
     });
 
     [Fact]
