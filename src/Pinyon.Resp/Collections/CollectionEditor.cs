@@ -28,7 +28,7 @@ internal sealed class CollectionEditor : IDisposable
     private const byte PackedFormat = 0;
     private const byte PagedFormat = 1;
     private const int MaxLevel = 16;
-    private const int HashBits = 52;
+    private const int HashBits = 32;
 
     /// <summary>The bytes that the first read returns, which is the whole value of most packed collections.</summary>
     private const int FirstReadLength = 1 + (2 * ExtentAllocator.PageLength);
@@ -113,7 +113,8 @@ internal sealed class CollectionEditor : IDisposable
         editor.Index.Reset(ItemOrder.Hash);
         try
         {
-            if (mode is not OpenMode.Replace) editor.LoadRoots();
+            if (mode is OpenMode.Replace) editor.InheritSeed();
+            else editor.LoadRoots();
             return editor;
         }
         catch
@@ -123,7 +124,7 @@ internal sealed class CollectionEditor : IDisposable
         }
     }
 
-    /// <summary>Returns the hash by which a name is ordered. As a scan's cursor, it fits a Lua number.</summary>
+    /// <summary>Returns the hash by which a name is ordered.</summary>
     public ulong GetHash(ReadOnlySpan<byte> name)
     {
         if (_header.Seed == 0) _header.Seed = BitConverter.ToInt64(RandomNumberGenerator.GetBytes(sizeof(long))) | 1;
@@ -214,6 +215,14 @@ internal sealed class CollectionEditor : IDisposable
         // The lists of an editor that has worked on many nodes are too large to retain.
         if (!Heap.HasEntered) _unused = this;
         Heap.Clear();
+    }
+
+    // Keeps the order of the replaced collection, so that its scans need not start over.
+    private void InheritSeed()
+    {
+        bool exists = _keyspace.View.TryRead(Key, out TransactionEntry entry, out var start, 0, CollectionHeader.Size);
+        bool isPaged = exists && entry.Attributes.Type == _type && start is [PagedFormat, ..];
+        if (isPaged && MemoryMarshal.TryRead(start, out CollectionHeader replaced)) _header.Seed = replaced.Seed;
     }
 
     private void LoadRoots()

@@ -137,15 +137,21 @@ internal sealed class ItemTree(CollectionEditor editor)
     }
 
     /// <summary>Returns whole leaves of a tree that is ordered by hash, with at least the given count.</summary>
-    /// <param name="cursor">A hash in the first leaf. It becomes the next leaf's lowest hash, or 0 at the end.</param>
+    /// <param name="cursor">
+    /// The next hash and a fingerprint of the hashes' seed, which together fit a Lua number; 0 at the start and end.
+    /// The scan starts over if the collection has been replaced by one with another seed, and thus another order.
+    /// </param>
     /// <param name="minCount">The number of items to return if that many are left.</param>
     public ItemRange Scan(scoped ref ulong cursor, int minCount)
     {
-        int start = CountItemsBefore(FindLeaf(cursor));
+        const ulong Fingerprints = 1 << 20;
+        ulong fingerprint = Root.IsLeaf ? 0 : editor.GetHash([]) % Fingerprints;
+        int start = cursor % Fingerprints == fingerprint ? CountItemsBefore(FindLeaf(cursor / Fingerprints)) : 0;
         TreeNode last = Seek((int)Math.Min(Count, start + Math.Max(minCount, 1) - 1L)).Leaf;
         TreeNode node = last;
         while (node.Parent is { } parent && node.Index == parent.Children.Count - 1) node = parent;
-        cursor = node.Parent?.References[node.Index + 1].SortKey ?? 0;
+        ulong nextHash = node.Parent?.References[node.Index + 1].SortKey ?? 0;
+        cursor = nextHash == 0 ? 0 : (nextHash * Fingerprints) + fingerprint;
         return new ItemRange(this, start, CountItemsBefore(last) + last.Count - start);
     }
 
