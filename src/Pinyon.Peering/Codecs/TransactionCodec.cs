@@ -3,7 +3,7 @@ using Pinyon.Messages;
 namespace Pinyon.Peering.Codecs;
 
 /// <summary>
-/// Wire format: procedure (string) | maximum result length u32 | maximum copied bytes u32 | origin u64
+/// Wire format: procedure (string) | maximum result length u32 | maximum copied bytes u32 | origin u64 | hold ID u64
 /// | number of further keys u32 | for each further key: length u16 | key.
 /// </summary>
 /// <remarks>The transaction's first key is the key of the item, and <see cref="ItemCodec"/> fills it in.</remarks>
@@ -15,6 +15,7 @@ internal sealed class TransactionCodec : DetailCodec<PeerTransaction>
         int maxResultLength = message.ReadClampedInt32();
         int maxCopiedBytes = message.ReadClampedInt32();
         ulong origin = message.ReadUInt64();
+        long holdId = (long)message.ReadUInt64();
         ProtocolError error = message.ReadCount(PeerTransaction.MaxKeys - 1, sizeof(ushort), out int furtherKeys);
         if (error is not ProtocolError.None) return null;
         if (procedure.Length is 0 or > PeerTransaction.MaxProcedureLength) return null;
@@ -31,6 +32,7 @@ internal sealed class TransactionCodec : DetailCodec<PeerTransaction>
             MaxResultLength = maxResultLength,
             MaxCopiedBytes = maxCopiedBytes,
             Origin = origin,
+            HoldId = holdId,
         };
     }
 
@@ -40,6 +42,7 @@ internal sealed class TransactionCodec : DetailCodec<PeerTransaction>
         message.Write((uint)detail.MaxResultLength);
         message.Write((uint)detail.MaxCopiedBytes);
         message.Write(detail.Origin);
+        message.Write((ulong)detail.HoldId);
         message.Write((uint)(detail.Keys.Length - 1));
         foreach (CacheKey key in detail.Keys.AsSpan(1))
         {

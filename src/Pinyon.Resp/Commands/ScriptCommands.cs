@@ -53,7 +53,7 @@ internal static class ScriptCommands
         RespServer server = session.Server;
         if (arguments.Encoded.Length > ScriptProcedure.MaxCallBytes) return false;
         if (FindKeyError(arguments, server.Options) is not null) return false;
-        if (session.Features.Get<TrackingClient>() is not null) return false;
+        if (session.Features.Get<TrackingClient>() is not null || ExpirationHold.IsActive(session)) return false;
         ScriptCache cache = GetExchange(session).Cache;
         if ((isSha ? cache.Find(arguments[1]) : cache.FindBySource(arguments[1])) is not { } script) return false;
 

@@ -42,6 +42,7 @@ internal sealed class ForwardedTransaction : ForwardedCommand
         if (!_isFirst) return;
         ReadOnlyMemory<byte> commands = _next is null ? Stored.Encoded : EncodeChain();
         _item = RespProcedure.CreateItem(commands, Row.GetKeys(Stored.Arguments), pipeline.Session.Protocol);
+        _item = ExpirationHold.Attach(pipeline.Session, pipeline.Group, _item);
         _index = pipeline.Batch.Add(_kind.ToOperation(), _item);
     }
 

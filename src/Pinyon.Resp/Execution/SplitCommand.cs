@@ -50,9 +50,11 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
             Keys.Add((key, part));
         }
 
+        bool needsTransaction = Row.Route is DataRoute.Count
+            || (joinsKeys && ExpirationHold.IsActive(pipeline.Session));
         foreach (Part part in Parts)
         {
-            CreateOperation(pipeline, part);
+            CreateOperation(pipeline, part, needsTransaction);
             bool mayReadAgain = part.IsTransaction && Row.Route is DataRoute.MultiGet;
             part.Index = pipeline.Batch.Add(part.Operation, part.Item, isHeld: mayReadAgain);
         }
@@ -90,10 +92,10 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
         return part;
     }
 
-    private void CreateOperation(Pipeline pipeline, Part part)
+    private void CreateOperation(Pipeline pipeline, Part part, bool needsTransaction)
     {
         int firstKeyOfStep = _nextKey - Keys.Count;
-        if (part.KeyNumbers is [int only] && Row.Route is not DataRoute.Count)
+        if (part.KeyNumbers is [int only] && !needsTransaction)
         {
             bool isSet = Row.Route is DataRoute.MultiSet;
             part.Item = new PeerItem(Keys[only - firstKeyOfStep].Key, isSet ? Stored[GetPosition(only) + 1] : default);
@@ -120,6 +122,7 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
         }
 
         part.Item = RespProcedure.CreateItem(command.Detach(), keys, pipeline.Session.Protocol);
+        part.Item = ExpirationHold.Attach(pipeline.Session, pipeline.Group, part.Item);
         part.Operation = Row.GetKind(Stored.Arguments).ToOperation();
     }
 

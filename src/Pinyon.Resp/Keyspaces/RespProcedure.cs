@@ -130,6 +130,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Coll
         int bytes = TransactionResults.GetNeededBytes(group, refusal.OmittedLength, transaction.MaxCopiedBytes);
         await session.Memory.ReserveValuesAsync(bytes);
         item = item with { Transaction = transaction with { MaxCopiedBytes = bytes } };
+        item = ExpirationHold.Attach(session, group, item);
         ItemOutcome outcome = (await group.TransactAsync(kind, [item], CancellationToken.None))[0];
         if (outcome.Error is { } error) throw error;
         return await GetRepliesAsync(session, group, kind, item, outcome.Result);

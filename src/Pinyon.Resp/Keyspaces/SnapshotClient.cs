@@ -143,7 +143,8 @@ internal sealed class SnapshotClient(CacheGroup group, RespSession session)
             CacheKey[] keys = Array.ConvertAll(slot, static snapshot => snapshot.Key);
             int maxCopiedBytes = kind is TransactionKind.ReadOnly ? _maxCopiedBytes : 0;
             var transaction = new PeerTransaction(getProcedure(slot), keys) { MaxCopiedBytes = maxCopiedBytes };
-            return transaction.ToItem(SnapshotCodec.Encode(slot, _clock, valuesOfChangesOnly: true));
+            PeerItem item = transaction.ToItem(SnapshotCodec.Encode(slot, _clock, valuesOfChangesOnly: true));
+            return ExpirationHold.Attach(session, group, item);
         });
         ItemOutcome[] outcomes = await group.TransactAsync(kind, items, CancellationToken.None);
         return Array.ConvertAll(outcomes, static outcome => outcome.Error is { } error ? throw error : outcome.Result);

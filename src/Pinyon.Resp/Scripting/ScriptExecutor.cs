@@ -113,6 +113,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
             }
 
             // 3. The script needs more than its declared keys, or they have several owners. Route each command.
+            await using var hold = ExpirationHold.Begin(session);
             return await RunSlicesAsync(snapshot: null);
         }
         finally
@@ -145,7 +146,8 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         int retries = 0;
         while (true)
         {
-            (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) = await procedure.RunAsync(_group, call, command);
+            (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) =
+                await procedure.RunAsync(session, _group, call, command);
             if (outcome is ScriptOutcome.Locked)
             {
                 await ScriptLockClient.WaitToRetryAsync(_server.Time, _startedAt, _server.Options.ScriptTimeout);
@@ -296,6 +298,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
     {
         TransactionKind kind = row.GetKind(inner.Arguments);
         PeerItem item = RespProcedure.CreateItem(inner.Encoded, row.GetKeys(inner.Arguments), protocol);
+        item = ExpirationHold.Attach(session, _group, item);
         ItemOutcome outcome = (await _group.TransactAsync(kind, [item], CancellationToken.None))[0];
         if (outcome.Error is { } error) throw error;
         RespProcedure procedure = _server.Features.GetRequired<RespProcedure>();

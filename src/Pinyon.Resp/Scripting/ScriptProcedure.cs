@@ -28,8 +28,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
     public (ScriptOutcome Outcome, ReadOnlyMemory<byte> Reply)? TryRunLocally(
         CacheGroup group, ScriptCall call, CommandArguments arguments)
     {
-        int callBytes = arguments.Encoded.Length + call.Script.Source.Length;
-        if (callBytes > MaxCallBytes) return (ScriptOutcome.NeedsSnapshot, default);
+        if (IsTooLarge(call, arguments)) return (ScriptOutcome.NeedsSnapshot, default);
 
         using Transaction transaction = group.CreateTransaction(call.Kind);
         foreach (CacheKey key in call.Keys) transaction.Declare(key);
@@ -39,10 +38,13 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
     /// <summary>Makes the attempt on this node or at another owner.</summary>
     /// <exception cref="CacheException">The owner could not be reached, or its reply was lost.</exception>
     public ValueTask<(ScriptOutcome Outcome, ReadOnlyMemory<byte> Reply)> RunAsync(
-        CacheGroup group, ScriptCall call, StoredCommand command)
+        RespSession session, CacheGroup group, ScriptCall call, StoredCommand command)
     {
-        if (TryRunLocally(group, call, command.Arguments) is { } result) return new(result);
-        return call.Keys.Length == 0 ? new((ScriptOutcome.NeedsRouting, default)) : SendAsync(group, call, command);
+        if (IsTooLarge(call, command.Arguments)) return new((ScriptOutcome.NeedsSnapshot, default));
+        bool hasKeys = call.Keys.Length > 0;
+        bool needsRequest = hasKeys && ExpirationHold.IsActive(session);
+        if (!needsRequest && TryRunLocally(group, call, command.Arguments) is { } result) return new(result);
+        return hasKeys ? SendAsync(session, group, call, command) : new((ScriptOutcome.NeedsRouting, default));
     }
 
     /// <summary>Makes the attempt for another member.</summary>
@@ -72,10 +74,13 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
         return keys;
     }
 
+    private static bool IsTooLarge(ScriptCall call, CommandArguments arguments) =>
+        arguments.Encoded.Length + call.Script.Source.Length > MaxCallBytes;
+
     private static InvalidDataException Malformed() => new("The request to run a script is malformed.");
 
     private static async ValueTask<(ScriptOutcome, ReadOnlyMemory<byte>)> SendAsync(
-        CacheGroup group, ScriptCall call, StoredCommand command)
+        RespSession session, CacheGroup group, ScriptCall call, StoredCommand command)
     {
         byte[] argument =
         [
@@ -83,6 +88,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
             .. Encoding.ASCII.GetBytes(call.Script.Sha), .. command.Encoded.Span, .. call.Script.Source,
         ];
         PeerItem item = new PeerTransaction(Name, [.. call.Keys]).ToItem(argument);
+        item = ExpirationHold.Attach(session, group, item);
         ItemOutcome outcome = (await group.TransactAsync(call.Kind, [item], CancellationToken.None))[0];
         if (outcome.Error is { } error) throw error;
         if (outcome.Result.Status is PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure)

@@ -49,6 +49,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     {
         await session.Memory.ReserveKeysAsync(Math.Max(_queue.Count, state.QueuedKeys) + _watches.Length);
         using var executor = new CommandExecutor(session);
+        await using ExpirationHold? hold = MayUseKeyInSeveralTransactions() ? ExpirationHold.Begin(session) : null;
         int next = 0;
         do
         {
@@ -80,6 +81,13 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     private static bool ChangesSession(Command command) =>
         command.Name is "select" or "hello" or "auth" or "client|tracking" or "client|caching";
 
+    private bool MayUseKeyInSeveralTransactions() => _queue.Exists(IsBarrier)
+        || (!session.Server.Node.View.Links.IsEmpty && Enumerable.Range(0, _queue.Count).Any(HasSeveralSlots));
+
+    private bool HasSeveralSlots(int index) => IsPending(index)
+        && _queue[index].Row.Keys != KeyPositions.One
+        && GetSlot(index) == SeveralSlots;
+
     // Runs the data commands from the given position to the next barrier, and returns the barrier's position.
     private async ValueTask<int> RunDataCommandsAsync(int start)
     {
@@ -95,7 +103,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         }
 
         int end = start;
-        while (end < _splitSegmentEnd && !(IsPending(end) && GetSlot(end) == SeveralSlots)) end++;
+        while (end < _splitSegmentEnd && !HasSeveralSlots(end)) end++;
         await RunBySlotAsync(GetPending(start, end));
         return end;
     }
@@ -185,7 +193,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         try
         {
             await session.Memory.ReserveValuesAsync(_replies.Bytes);
-            PeerItem[] items = Array.ConvertAll(parts, static part => part.Item);
+            PeerItem[] items = Array.ConvertAll(parts, part => ExpirationHold.Attach(session, Group, part.Item));
             return await Group.TransactAsync(parts[0].Kind, items, CancellationToken.None);
         }
         catch (CacheException exception)

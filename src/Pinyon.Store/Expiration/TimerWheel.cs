@@ -49,16 +49,16 @@ internal sealed class TimerWheel(EntryMemory entries)
 
     /// <summary>
     /// Adds an entry to the wheel bucket for its expiration time. The entry must not be in the wheel already. An entry
-    /// that never expires is not added.
+    /// that never expires is not added. The timer fires at <paramref name="notBefore"/> if that is later.
     /// </summary>
-    public void Schedule(uint entry)
+    public void Schedule(uint entry, long notBefore = 0)
     {
         entries.PreviousInBucket(entry) = 0;
         long expirationTime = entries.ExpirationTime(entry);
         if (expirationTime == Expiry.Never) return;
 
         Count++;
-        ulong dueTime = Math.Max((ulong)expirationTime, _time);
+        ulong dueTime = Math.Max((ulong)Math.Max(expirationTime, notBefore), _time);
         ulong differing = dueTime ^ _time;
         int level = differing == 0 ? 0 : BitOperations.Log2(differing) / DigitBits;
         Link(entry, level, (int)(dueTime >> (level * DigitBits)) & (BucketsPerLevel - 1));

@@ -391,7 +391,7 @@ internal sealed unsafe class EntryRegistry : IDisposable
         int work = 0;
         for (; work < maxWork && Wheel.Advance(now, out uint fired); work++)
         {
-            if (fired != 0 && !RemoveOrReschedule(fired, now) && IsRetained(fired, now)) break;
+            if (fired != 0) RemoveOrReschedule(fired, now);
         }
 
         return work;
@@ -403,9 +403,7 @@ internal sealed unsafe class EntryRegistry : IDisposable
         if (Wheel.Count == 0) return false;
         for (int step = 0; step < MaxStepsToFindExpired && Wheel.Advance(now, out uint fired); step++)
         {
-            if (fired == 0) continue;
-            if (RemoveOrReschedule(fired, now)) return true;
-            if (IsRetained(fired, now)) break;
+            if (fired != 0 && RemoveOrReschedule(fired, now)) return true;
         }
 
         return false;
@@ -415,13 +413,12 @@ internal sealed unsafe class EntryRegistry : IDisposable
     // access restarted its time to idle after it was scheduled.
     private bool RemoveOrReschedule(uint entry, long now)
     {
-        if (Memory.ExpirationTime(entry) <= now && TryRemoveExpired(entry, Memory.ComputeHash(entry))) return true;
-        Wheel.Schedule(entry);
+        const int RetainedRetryMilliseconds = 100;
+        bool hasExpired = Memory.ExpirationTime(entry) <= now;
+        if (hasExpired && TryRemoveExpired(entry, Memory.ComputeHash(entry))) return true;
+        Wheel.Schedule(entry, notBefore: hasExpired ? now + RetainedRetryMilliseconds : 0);
         return false;
     }
-
-    // An expired entry that could not be removed is due again at once, so the timer wheel cannot advance past it.
-    private bool IsRetained(uint rescheduled, long now) => Memory.ExpirationTime(rescheduled) <= now;
 
     /// <summary>
     /// Releases the physical memory of the shard's page region and index directory. The addresses stay mapped, because

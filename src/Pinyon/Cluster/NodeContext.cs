@@ -50,6 +50,8 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     /// <summary>The procedures that front ends have registered for transactions.</summary>
     public ProcedureTable Procedures { get; } = new();
 
+    public ExpirationHoldTable ExpirationHolds { get; } = new();
+
     /// <inheritdoc cref="PinyonNodeOptions.MemoryPlan"/>
     public MemoryPlan MemoryPlan { get; init; } = MemoryPlan.Largest;
 

@@ -48,8 +48,8 @@ internal sealed class KeyLockTable(MonotonicTime time)
     /// Begins a transaction, which excludes all other readers and writers from the stripes in <paramref name="mask"/>
     /// until <see cref="Exit"/>. The thread must not hold any key lock yet.
     /// </summary>
-    /// <returns>The time of all the transaction's reads and writes.</returns>
-    public long Enter(ulong mask)
+    /// <returns>The time of the transaction: <paramref name="heldTime"/>, or else the current time.</returns>
+    public long Enter(ulong mask, long? heldTime = null)
     {
         for (ulong rest = mask; rest != 0; rest &= rest - 1)
         {
@@ -60,7 +60,7 @@ internal sealed class KeyLockTable(MonotonicTime time)
 
         // Read the clock last, so that an entry that another thread has just decided to remove is expired here too.
         // Until now, the stripes have had the time of an earlier transaction, which only retains more entries.
-        long now = time.Now;
+        long now = heldTime ?? time.Now;
         for (ulong rest = mask; rest != 0; rest &= rest - 1)
         {
             Volatile.Write(ref _states[BitOperations.TrailingZeroCount(rest) * Stride].StartTime, now);

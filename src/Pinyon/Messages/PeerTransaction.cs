@@ -25,6 +25,11 @@ internal sealed record PeerTransaction(string Procedure, CacheKey[] Keys) : Peer
     /// </summary>
     public ulong Origin { get; init; }
 
+    /// <summary>
+    /// The ID of an expiration hold, or zero. A member runs all transactions of a hold at the time of the first one.
+    /// </summary>
+    public long HoldId { get; init; }
+
     /// <summary>The encoded size in bytes of the keys after the first, which is the item's own key.</summary>
     public override long Bytes
     {

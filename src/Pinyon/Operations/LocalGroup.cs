@@ -93,7 +93,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             UsesHashTags = UsesHashTags,
             Origin = options.HasLoader ? new OriginHealth(node.Time, options.MaxConcurrentLoads) : null,
         };
-        _store.RetainsExpired = KeyLocks.IsLiveInTransaction;
+        _store.RetainsExpired = (hash, expiredAt) => KeyLocks.IsLiveInTransaction(hash, expiredAt)
+            || node.ExpirationHolds.Retains(hash, expiredAt, node.EntryTime);
         _oversizedSlots = new OversizedSlotDetector(options, _store, node);
         _largeValues = new LargeValueStore(
             new LargeValueReader(_reader, node.TimeProvider),

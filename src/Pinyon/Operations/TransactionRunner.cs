@@ -256,7 +256,9 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
         using var transaction = Transaction.Create(this, isReadOnly: !request.Operation.IsWrite());
         foreach (CacheKey key in description.Keys) transaction.Declare(key);
         transaction.MaxCopiedBytes = description.MaxCopiedBytes;
-        ulong version = LockKeys(transaction);
+        long holdId = description.HoldId;
+        long? heldTime = holdId == 0 ? null : node.ExpirationHolds.GetOrBegin(holdId, node.EntryTime.Now);
+        ulong version = LockKeys(transaction, heldTime);
         try
         {
             if (version > request.Header.NotAfter)
@@ -265,7 +267,10 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
                 return WriteRules.DeadlineExceeded(version);
             }
 
-            return Invoke(procedure, transaction, item.Value, GetResultLimit(description));
+            if (holdId != 0) WaitForExpirations(transaction);
+            PeerResult result = Invoke(procedure, transaction, item.Value, GetResultLimit(description));
+            if (holdId != 0) HoldExpiringKeys(transaction, holdId);
+            return result;
         }
         finally
         {
@@ -274,6 +279,22 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
             {
                 if (key.Version != 0) writes.Add(ToReplicaWrite(key));
             }
+        }
+    }
+
+    // A hold's time is in the past, so another thread may be about to remove an entry that was alive then. Reading an
+    // entry's usage takes the store's lock, after which the entry is either gone or retained for the transaction.
+    private void WaitForExpirations(Transaction transaction)
+    {
+        foreach (ref readonly DeclaredKey key in transaction.Keys) _ = entries.Reader.GetUsage(key.Key);
+    }
+
+    private void HoldExpiringKeys(Transaction transaction, long holdId)
+    {
+        foreach (ref readonly DeclaredKey key in transaction.Keys)
+        {
+            entries.Reader.Peek(key.Key, out EntryMetadata entry);
+            if (entry.ExpiresAt != 0 || entry.TimeToIdle != 0) node.ExpirationHolds.AddKey(holdId, key.Key.Hash);
         }
     }
 
@@ -300,9 +321,9 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
 
     /// <summary>Locks a transaction's keys, and opens the transaction.</summary>
     /// <returns>The version of the transaction's writes, or 0 if it is read-only.</returns>
-    private ulong LockKeys(Transaction transaction)
+    private ulong LockKeys(Transaction transaction, long? heldTime = null)
     {
-        long now = group.KeyLocks.Enter(GetLockMask(transaction));
+        long now = group.KeyLocks.Enter(GetLockMask(transaction), heldTime);
         ulong version = transaction.IsReadOnly ? 0 : node.Clock.Next();
         transaction.Open(now, version);
         return version;

@@ -29,6 +29,14 @@ internal static class RespCommandRows
         },
         new()
         {
+            Resource = "Scripts and `EXEC` calls that are not atomic, for which an owner retains expired keys",
+            Bound = "{ExpirationHoldTable.MaxHolds}",
+            Time = "{ExpirationHoldTable.MaxDuration}",
+            WhenFull = "The keys of the oldest call can expire before it ends",
+            Test = "ExpirationHoldTests.Hold_ThatIsNeverEnded_EndsAtALimit",
+        },
+        new()
+        {
             Resource = "Loaded Lua scripts",
             Bound = "{Script.MaxBytes:bytes} and {Script.MaxJumps} keywords such as `or` each, "
                 + "and together a quarter of the memory for running scripts",

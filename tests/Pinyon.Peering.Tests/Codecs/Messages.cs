@@ -257,6 +257,7 @@ internal static class Messages
         return new PeerTransaction(AnyText(random, 1, PeerTransaction.MaxProcedureLength), keys)
         {
             MaxCopiedBytes = random.Next(),
+            HoldId = random.NextInt64(),
             MaxResultLength = random.Next(),
             Origin = AnyNumber(random),
         };
