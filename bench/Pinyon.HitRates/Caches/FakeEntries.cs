@@ -63,6 +63,8 @@ internal sealed unsafe class FakeEntries : IEntryPropertySource, IDisposable
 
     public long GetExpirationTime(uint entry) => long.MaxValue;
 
+    public ReadOnlySpan<byte> GetKeyStart(uint entry) => [];
+
     public void Dispose() => NativeMemory.Free(_origin);
 
     private byte* At(uint entry) => _origin + ((nuint)entry << EntryLayout.UnitBits);

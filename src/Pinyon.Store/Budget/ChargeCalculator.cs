@@ -38,6 +38,12 @@ internal sealed class ChargeCalculator(EntryMemory entries, bool countsEntries) 
 
     long IEntryPropertySource.GetExpirationTime(uint entry) => entries.GetExpirationOrNever(entry);
 
+    ReadOnlySpan<byte> IEntryPropertySource.GetKeyStart(uint entry)
+    {
+        EntryShape shape = entries.ReadShape(entry);
+        return new PayloadReader(entries, entry, in shape).ReadNext(shape.KeyLength);
+    }
+
     /// <summary>Computes the hash of an entry's key, and caches it for <see cref="GetVictimHash"/>.</summary>
     public ulong ComputeHash(uint entry)
     {

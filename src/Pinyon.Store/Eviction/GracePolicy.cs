@@ -13,9 +13,9 @@ internal sealed class GracePolicy(PolicyEntryAccessor entries, LinkedQueue queue
 {
     // The queue is small, so it helps only if the bulk of the additions stays out of it. The command does not identify
     // that bulk: a PHP session is written after a miss, just like a cached page, and a replica sees no misses at all.
-    // The rate does. Entries are divided into classes by the magnitudes of their size and their time to live, and each
-    // class has two decaying counters of added charge. One counts new keys. The other counts returning keys, which
-    // were evicted recently, so that sessions stand out even in the class of a loop.
+    // The rate does. Entries are divided into classes by their key pattern and by the magnitudes of their size and time
+    // to live, and each class has two decaying counters of added charge. One counts new keys. The other counts
+    // returning keys, which were evicted recently, so that sessions stand out even in the class of a loop.
     //
     // An entry leaves the queue when the queue is over its capacity, when its class becomes a flood, or after one to
     // two grace periods.
@@ -29,6 +29,8 @@ internal sealed class GracePolicy(PolicyEntryAccessor entries, LinkedQueue queue
     private const int SlowDivisor = 4 * FloodDivisor;
     private const int RareDivisor = 64 * FloodDivisor;
     private const int MinorityDivisor = 8;
+    private const double DominantFraction = 0.75;
+    private const int MaxClasses = 64;
     private const long HalfLifeMilliseconds = 1_500;
     private const long GracePeriodMilliseconds = 300_000;
 
@@ -39,15 +41,20 @@ internal sealed class GracePolicy(PolicyEntryAccessor entries, LinkedQueue queue
     private const int LifetimeUnitMilliseconds = 1_024;
 
     private readonly EvictedKeyTable _evictedKeys = new(expectedEntries);
-    private readonly long[] _newCharge = new long[SizeClasses * LifetimeClasses];
-    private readonly long[] _returningCharge = new long[SizeClasses * LifetimeClasses];
+    private readonly KeyPatternDetector _patterns = new();
+    private readonly uint[] _classIds = new uint[MaxClasses];
+    private readonly long[] _newCharge = new long[MaxClasses];
+    private readonly long[] _returningCharge = new long[MaxClasses];
     private long _totalCharge;
     private long _halfLives;
     private long _periodStartedAt;
 
-    public long Bytes => _evictedKeys.Bytes + 2 * SizeClasses * LifetimeClasses * sizeof(long);
+    // The oldest queued entry, if it is known not to belong to a flood. Saves classifying it for every eviction.
+    private uint _checkedEntry;
 
-    /// <summary>Whether the LRU window is smaller than the grace queue may become.</summary>
+    public long Bytes => _evictedKeys.Bytes + _patterns.Bytes + MaxClasses * (sizeof(uint) + 2 * sizeof(long));
+
+    /// <summary>Whether the LRU window is kept small for a loop or a stable working set.</summary>
     public bool IsWindowSmall { get; set; }
 
     public void OnEvicted(ulong hash) => _evictedKeys.Add(hash);
@@ -61,7 +68,8 @@ internal sealed class GracePolicy(PolicyEntryAccessor entries, LinkedQueue queue
     public bool OnAdding(uint entry, ulong hash, int charge, long capacity, long now)
     {
         Decay(now);
-        int entryClass = GetClass(entry, charge, now);
+        int entryClass = FindOrAddClass(Classify(entry, charge, capacity, now, isAdding: true));
+        bool wasFlood = IsFlood(entryClass, capacity);
         _totalCharge += charge;
         bool isReturning = _evictedKeys.Remove(hash);
         long[] counters = isReturning ? _returningCharge : _newCharge;
@@ -70,13 +78,16 @@ internal sealed class GracePolicy(PolicyEntryAccessor entries, LinkedQueue queue
         counters[entryClass] = Math.Min(counters[entryClass] + charge, 2 * (capacity / FloodDivisor) + 1);
         long newCharge = _newCharge[entryClass];
         long returningCharge = _returningCharge[entryClass];
+        if (IsFlood(entryClass, capacity) != wasFlood) _checkedEntry = 0;
 
         // 1. Reject floods, and returning keys unless they are as rare as sessions that are written again.
         if (IsFlood(entryClass, capacity)) return false;
         if (isReturning && returningCharge > capacity / RareDivisor) return false;
+        if (IsPartOfFlood(newCharge, capacity)) return false;
 
-        // 2. Accept a minority, which has no influence on the size of the window.
-        if (newCharge < _totalCharge / MinorityDivisor) return true;
+        // 2. Accept entries that do not dominate the additions, because the window is not sized for them.
+        if (newCharge + returningCharge < _totalCharge * DominantFraction) return true;
+        if (IsWindowSmall && newCharge < _totalCharge / MinorityDivisor) return true;
 
         // 3. Leave the bulk of the workload to the window, unless it may consist of sessions. Those usually expire,
         //    and are rarely added again after an eviction.
@@ -101,17 +112,49 @@ internal sealed class GracePolicy(PolicyEntryAccessor entries, LinkedQueue queue
             _periodStartedAt = now;
         }
 
-        return IsFlood(GetClass(oldest, entries.GetCharge(oldest), now), capacity);
+        if (oldest == _checkedEntry) return false;
+        _checkedEntry = oldest;
+        uint classId = Classify(oldest, entries.GetCharge(oldest), capacity, now, isAdding: false);
+        int entryClass = _classIds.AsSpan().IndexOf(classId);
+        return entryClass >= 0 && IsFlood(entryClass, capacity);
     }
 
     private bool IsFlood(int entryClass, long capacity) => _newCharge[entryClass] > capacity / FloodDivisor;
 
-    private int GetClass(uint entry, int charge, long now)
+    // A flood can consist of many classes. The slowest classes then get grace, up to the flood limit in total.
+    private bool IsPartOfFlood(long newCharge, long capacity)
     {
+        long remaining = capacity / FloodDivisor;
+        if (_totalCharge <= remaining) return false;
+        foreach (long other in _newCharge) remaining -= other <= newCharge ? other : 0;
+        return remaining < 0;
+    }
+
+    // Returns the index of a class's counters. An unknown class replaces the class with the least added charge.
+    private int FindOrAddClass(uint classId)
+    {
+        int index = _classIds.AsSpan().IndexOf(classId);
+        if (index >= 0) return index;
+        index = 0;
+        for (int i = 1; i < MaxClasses; i++)
+        {
+            if (_newCharge[i] + _returningCharge[i] < _newCharge[index] + _returningCharge[index]) index = i;
+        }
+
+        _classIds[index] = classId;
+        _newCharge[index] = 0;
+        _returningCharge[index] = 0;
+        return index;
+    }
+
+    private uint Classify(uint entry, int charge, long capacity, long now, bool isAdding)
+    {
+        uint pattern = _patterns.Add(entries.GetKeyStart(entry), isAdding ? charge : 0, capacity / CapacityDivisor);
         long lifetime = Math.Max(entries.GetExpirationTime(entry) - now, 0);
         int lifetimeClass = BitOperations.Log2((ulong)lifetime / LifetimeUnitMilliseconds);
         int sizeClass = BitOperations.Log2((uint)charge / SizeUnitBytes) / 2;
-        return Math.Min(lifetimeClass, LifetimeClasses - 1) * SizeClasses + Math.Min(sizeClass, SizeClasses - 1);
+        int kind = Math.Min(lifetimeClass, LifetimeClasses - 1) * SizeClasses + Math.Min(sizeClass, SizeClasses - 1);
+        return pattern ^ (uint)kind;
     }
 
     private void Decay(long now)

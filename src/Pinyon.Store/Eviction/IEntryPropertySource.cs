@@ -17,4 +17,7 @@ internal interface IEntryPropertySource
 
     /// <summary>Returns when the entry expires, in milliseconds, or <see cref="long.MaxValue"/> for never.</summary>
     long GetExpirationTime(uint entry);
+
+    /// <summary>Returns the entry's key, or only its first part if the key spans several blocks.</summary>
+    ReadOnlySpan<byte> GetKeyStart(uint entry);
 }

@@ -74,6 +74,8 @@ internal readonly unsafe struct PolicyEntryAccessor(byte* origin, IEntryProperty
 
     public long GetExpirationTime(uint entry) => _properties.GetExpirationTime(entry);
 
+    public ReadOnlySpan<byte> GetKeyStart(uint entry) => _properties.GetKeyStart(entry);
+
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     private ref uint GetField(uint entry, int offset) =>
         ref *(uint*)(_origin + ((nuint)entry << EntryLayout.UnitBits) + offset);

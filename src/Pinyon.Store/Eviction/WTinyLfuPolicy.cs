@@ -369,7 +369,8 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
     private void ApplyParameters()
     {
         _admission.IsStrict = _tuner.Parameters.IsStrict || _staleDetector.IsOverloaded;
-        _gracePolicy.IsWindowSmall = WindowFraction < SmallWindowFraction;
+        bool isTunedForLoop = _tuner.Parameters.IsStrict && WindowFraction < SmallWindowFraction;
+        _gracePolicy.IsWindowSmall = isTunedForLoop || _stability.IsStable;
         DivideCapacity();
     }
 

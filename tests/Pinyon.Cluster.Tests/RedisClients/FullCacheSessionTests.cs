@@ -35,9 +35,6 @@ public sealed class FullCacheSessionTests(ITestOutputHelper output)
         IDatabase database = connection.GetDatabase();
         for (int pass = 0; pass < 5; pass++) await RequestPagesAsync(database);
 
-        // The first pass was a flood of new keys.
-        await Task.Delay(TimeSpan.FromSeconds(3), TimeProvider.System, TestContext.Current.CancellationToken);
-
         Task<string> php = Tool.RunAsync(
             "php", Path.Combine(ClientScriptTests.Scripts, "sessions.php"),
             $"{cluster.GetPort(0)}", $"{RedisCluster.ReplicatedDatabase}", $"{Count}");

@@ -1,3 +1,4 @@
+using System.Globalization;
 using Pinyon.HitRates.Caches;
 using Pinyon.Store.Tests.Kit;
 
@@ -60,6 +61,56 @@ public sealed class NewEntryTests(ITestOutputHelper output) : IDisposable
         missRatio.ShouldBeLessThanOrEqualTo(maxMissRatio);
     }
 
+    // For the placeholders, see FormatKey.
+    [Theory]
+    [InlineData("long tail", "page:{0}", "session:{0}", SessionTtl)]
+    [InlineData("long tail", "page:{0}", "session:{0}", 0)]
+    [InlineData("long tail", "page{0}", "session{0}", 0)]
+    [InlineData("long tail", "shop:v2:page:{2}", "shop:v2:session:{2}", 0)]
+    [InlineData("long tail", "user:{0}:feed", "user:{0}:session", 0)]
+    [InlineData("long tail", "/{2}/{0}.html", "{1:D}", 0)]
+    [InlineData("long tail", "{1:N}", "{1:D}", 0)]
+    [InlineData("long tail", "{1:D}", "PHPREDIS_SESSION:{1:N}", 0)]
+    [InlineData("long tail", "{3}:{0}", "session:{0}", 0)]
+    [InlineData("long tail", "{3}:{0}", "session:{0}", SessionTtl)]
+    [InlineData("long tail", "{2}", "session:{0}", 0)]
+    [InlineData("long tail", "{2}:page:{0}", "{2}:session:{0}", 0)]
+    [InlineData("long tail", "page:{4}", "session:{0}", 0)]
+    [InlineData("long tail", "/{4}", "session:{0}", SessionTtl)]
+    [InlineData("loop", "page:{0}", "session:{0}", 0)]
+    [Trait("Tier", "integration")]
+    public void Sessions_DuringAFloodOfTheSameSizeAndTtl_Survive(string pattern, string page, string session, int ttl)
+    {
+        const int Steps = 200;
+        const int StepsUntilRead = 3 * StepsPerSecond;
+        int lost = 0;
+        for (int step = 0; step < Steps; step++)
+        {
+            _now += 1_000 / StepsPerSecond;
+            for (int i = 0; i < 300; i++) GetOrSet(FormatKey(page, GetNextPage(pattern)), bytes: 1_000, ttl);
+            GetOrSet(FormatKey(session, step), bytes: 1_000, ttl);
+            if (step >= StepsUntilRead && !Has(FormatKey(session, step - StepsUntilRead))) lost++;
+        }
+
+        lost.ShouldBeLessThanOrEqualTo((Steps - StepsUntilRead) / 100);
+    }
+
+    [Fact]
+    public void Locks_DuringAFloodOfManySizesAndTtls_Survive()
+    {
+        const int StepsUntilRead = 3 * StepsPerSecond;
+        RequestPages("loop", 6 * LoopPages, ttl: 0);
+        for (int step = 0; step < 4 * StepsUntilRead; step++)
+        {
+            _now += 1_000 / StepsPerSecond;
+            for (int i = 0; i < 80; i++) Set($"once:{step}:{i}", _random.Next(2_000), ttl: 200_000 << (i % 8));
+            Set($"lock:{step}", bytes: 16, ttl: 30_000);
+
+            // The start of the flood can fill the grace queue.
+            if (step >= 2 * StepsUntilRead) Has($"lock:{step - StepsUntilRead}").ShouldBeTrue($"step {step}");
+        }
+    }
+
     [Theory]
     [InlineData(0)]
     [InlineData(50)]
@@ -113,6 +164,19 @@ public sealed class NewEntryTests(ITestOutputHelper output) : IDisposable
 
     private static string[] CreateKeys(string prefix, int count) =>
         [.. Enumerable.Range(0, count).Select(number => $"{prefix}:{number}")];
+
+    // Replaces {0} with the number, {1} with a GUID, {2} with random letters, {3} with one of twelve letters, and {4}
+    // with a varying number of words.
+    private static string FormatKey(string format, int number)
+    {
+        Span<byte> bytes = stackalloc byte[16];
+        new Random(number).NextBytes(bytes);
+        var guid = new Guid(bytes);
+        string letters = string.Concat(bytes.ToArray().Select(value => (char)('a' + value % 26)));
+        char category = (char)('a' + number % 12);
+        string words = letters.Replace('a', '-').Replace('b', '-').Replace('c', '/');
+        return string.Format(CultureInfo.InvariantCulture, format, number, guid, letters, category, words);
+    }
 
     // Advances the time by one step, and returns the number of misses.
     private int RequestPages(string pattern, int count, int ttl)
