@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace Pinyon.Peering.Transfers;
 
 /// <summary>
@@ -47,7 +45,7 @@ internal sealed class ReceiveFlowControl(long length, int earlyBytes)
     /// <returns>The credit to send, or zero while that would be less than half a window.</returns>
     public int Consume(int bytes, int maxWindow = int.MaxValue)
     {
-        Debug.Assert(bytes <= BufferedBytes, "Only received bytes can be consumed.");
+        Invariant.Assert(bytes <= BufferedBytes, "Only received bytes can be consumed.");
         ConsumedBytes += bytes;
         int window = Math.Min(_window, maxWindow);
         return Grant(window, minBytes: window / 2);

@@ -1,5 +1,3 @@
-using System.Diagnostics;
-
 namespace Pinyon.Peering.Transfers;
 
 /// <summary>
@@ -37,7 +35,7 @@ internal sealed class SendFlowControl
     /// <summary>Starts a transfer of <paramref name="length"/> bytes, and returns its early credit.</summary>
     public int Open(uint id, int length)
     {
-        Debug.Assert(id != ConnectionId && length > 0, "A transfer has an ID and a body.");
+        Invariant.Assert(id != ConnectionId && length > 0, "A transfer has an ID and a body.");
         int earlyBytes = (int)Math.Min(Math.Min(length, MaxEarlyBytes), _window);
         _window -= earlyBytes;
         _transfers.Add(id, new LinkedListNode<Transfer>(new Transfer(id, length)));

@@ -98,6 +98,17 @@ internal sealed class ClusterView
     /// <summary>Returns true if this node currently serves the slot.</summary>
     public bool IsServing(int slot) => States.Served.Contains(slot);
 
+    /// <summary>Returns whether this node serves the slots of all keys.</summary>
+    public bool IsServingAll(ReadOnlySpan<CacheKey> keys)
+    {
+        foreach (ref readonly CacheKey key in keys)
+        {
+            if (!IsServing(key.Slot)) return false;
+        }
+
+        return true;
+    }
+
     /// <summary>
     /// Returns true if this node only stands in for the slot's owner, so that its entries may be incomplete or stale.
     /// That is the case if this node is not the slot's current owner, or if the assigned owner is unreachable.

@@ -20,4 +20,7 @@ internal sealed record PeerScanPage(ulong NextCursor, long Count, IReadOnlyList<
 
     /// <summary>The matching entries, if the scan has <see cref="PeerScan.ReturnsEntries"/>; otherwise empty.</summary>
     public IReadOnlyList<PeerScanEntry> Entries { get; init; } = [];
+
+    /// <inheritdoc/>
+    public override long Bytes => Keys.Sum(static key => (long)key.Length) + Entries.Sum(static entry => entry.Bytes);
 }

@@ -21,7 +21,7 @@ internal sealed class NearCacheInvalidator(
     string group, TrackingTable table, KeyChangeCounters changeCounters, ViewPublisher views, NodeContext node)
     : IAsyncDisposable
 {
-    // Before a write is applied (see WritePipeline), this class stops members from caching the keys, and sends
+    // Before a write is applied (see WriteSequence), this class stops members from caching the keys, and sends
     // invalidations in parallel to all members that have cached them. Each of those members holds a read lease, without
     // which it may not use its copies. If a member does not reply within a third of the lease duration, its lease is no
     // longer renewed, and the write waits for the lease to expire. A write therefore waits at most one and a third

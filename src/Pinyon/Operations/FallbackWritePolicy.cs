@@ -67,12 +67,16 @@ internal static class FallbackWritePolicy
     public static PeerResult? FindRefusal(ClusterView view, PeerRequest request, in PeerItem item)
     {
         int slot = item.Key.Slot;
-        if (view.IsServing(slot))
-        {
-            // A redirect to this node itself makes the caller retry shortly.
-            bool mustWait = request.Operation.DependsOnEntry(item) && view.Coordinator!.IsResuming();
-            return mustWait ? view.CreateRedirect(slot, header: default) : null;
-        }
+        bool mayWrite = view.IsServing(slot)
+            && !(request.Operation.DependsOnEntry(item) && view.Coordinator!.IsResuming());
+        return mayWrite ? null : CreateRefusal(view, request, slot);
+    }
+
+    /// <summary>Returns the refusal or redirect for a write that this node does not apply.</summary>
+    public static PeerResult CreateRefusal(ClusterView view, PeerRequest request, int slot)
+    {
+        // A redirect to this node itself makes the caller retry shortly.
+        if (view.IsServing(slot)) return view.CreateRedirect(slot, header: default);
 
         int rank = request.Header.FallbackRank;
         bool reachesOwner = view.IsFallbackNode(slot, rank)

@@ -3,7 +3,7 @@ using Pinyon.Store;
 
 namespace Pinyon.Operations;
 
-/// <summary>The write of one key, on its way from the <see cref="WritePipeline"/> to the store.</summary>
+/// <summary>The write of one key, on its way from the <see cref="OperationExecutor"/> to the store.</summary>
 internal readonly ref struct KeyWrite
 {
     private readonly ref readonly PeerItem _item;
@@ -30,9 +30,6 @@ internal readonly ref struct KeyWrite
     /// since its ownership was checked.
     /// </summary>
     public PeerRequest? Request { get; init; }
-
-    /// <summary>The epoch at which the item of a <see cref="Request"/> entered its slot's write barrier.</summary>
-    public int Epoch { get; init; }
 
     /// <summary>A large value that has already been received into the store, or null.</summary>
     public UncommittedEntry? Received { get; init; }

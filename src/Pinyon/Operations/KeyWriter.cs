@@ -127,14 +127,7 @@ internal sealed class KeyWriter(
         if (write.Request is not { } request) return mutator.Apply(write);
         if (write.Operation is PeerOperation.Replicate) return intake.Receive(request, write.Item, write.Received);
 
-        int slot = write.Item.Key.Slot;
-        if (!views.WriteBarrier.IsCurrentEpoch(slot, write.Epoch)
-            && FallbackWritePolicy.FindRefusal(views.Current, request, write.Item) is { } refusal)
-        {
-            return refusal;
-        }
-
-        return mutator.Apply(write);
+        return FallbackWritePolicy.FindRefusal(views.Current, request, write.Item) ?? mutator.Apply(write);
     }
 
     // Returns the change that an applied write has made. It is null for a replica's copy, or a missing key's removal.

@@ -162,7 +162,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             Locks = KeyLocks,
         };
         var received = new WriteValueReceiver(_largeValues.Writer, replicated, views);
-        Writes = new WritePipeline(KeyWriter, Prefetcher, received, NearCache, Replicas, views, node);
+        Executor = new OperationExecutor(this, received, views, node);
         Transactions = new TransactionRunner(this, entries.Editor, views, node);
     }
 
@@ -186,7 +186,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     public GroupCounters Counters { get; } = new();
 
     /// <summary>The pipeline through which every write passes, unless it is part of a transaction.</summary>
-    public WritePipeline Writes { get; }
+    public OperationExecutor Executor { get; }
 
     public BatchPrefetcher Prefetcher => new(_store);
 

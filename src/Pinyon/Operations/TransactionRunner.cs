@@ -3,7 +3,6 @@ using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
-using Pinyon.NearCaching;
 using Pinyon.Replication;
 using Pinyon.Timing;
 using Pinyon.Transactions;
@@ -11,8 +10,8 @@ using Pinyon.Transactions;
 namespace Pinyon.Operations;
 
 /// <summary>
-/// Runs a group's transactions on this node. A transaction passes through the same steps as a write in
-/// <see cref="WritePipeline"/>, but takes each step for all of its keys before the next step.
+/// Locks the keys of a group's transactions and runs their procedures. For a transaction that writes, this is step 3 of
+/// its <see cref="WriteSequence"/>.
 /// </summary>
 /// <param name="group">The group whose entries the transactions use.</param>
 /// <param name="entries">Reads and changes the group's entries.</param>
@@ -39,50 +38,41 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
     /// <inheritdoc/>
     public GroupCounters Counters => group.Counters;
 
-    /// <summary>Runs the transactions of a request in order, and replicates their writes together.</summary>
-    /// <param name="request">A request whose items are transactions.</param>
-    /// <param name="maxReplyBytes">
-    /// The total length of results after which the remaining transactions are not run, and are reported as not sent.
-    /// </param>
-    public async ValueTask<PeerResult[]> RunAsync(PeerRequest request, long maxReplyBytes = long.MaxValue)
+    /// <summary>Runs one transaction of a request, or redirects it if this node does not serve all its keys.</summary>
+    /// <param name="request">The request.</param>
+    /// <param name="item">The transaction.</param>
+    /// <param name="sequence">The sequence that has admitted the keys, or null for a read-only transaction.</param>
+    public PeerResult Run(PeerRequest request, in PeerItem item, WriteSequence? sequence)
     {
-        if (!request.Operation.IsWrite()) return await RunEachAsync(request, maxReplyBytes, [], refusals: null);
-
-        // 1. Keep the keys' slots from migrating, and then find the transactions that this node must not run.
-        if (request.Header.FallbackRank > 0) await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
-        List<(int Slot, int Epoch)> barriers = EnterBarriers(request);
-        try
-        {
-            PeerResult?[] refusals = FindRefusals(request, out PeerItem[] keys);
-
-            // 2. Remove the keys of the other transactions from near caches, and keep them out until the end.
-            using NearCacheWriteScope scope = group.NearCache is { } nearCache && keys.Length > 0
-                ? await nearCache.Invalidator.BeginWriteAsync(keys)
-                : default;
-
-            // 3. Run the procedures.
-            List<ReplicaWrite> writes = [];
-            PeerResult[] results = await RunEachAsync(request, maxReplyBytes, writes, refusals);
-
-            // 4. Send the written entries to the replicas and to the target of a migration.
-            if (writes.Count > 0) await group.Replicas.ReplicateAsync(writes, []);
-            return results;
-        }
-        finally
-        {
-            foreach ((int slot, int epoch) in barriers) views.WriteBarrier.Exit(slot, epoch);
-        }
+        ClusterView view = views.Current;
+        if (sequence is null && view.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved)) return moved;
+        if (sequence is not null && FallbackWritePolicy.FindRefusal(view, request, item) is { } refusal) return refusal;
+        return AreColocated(view, item.Transaction!.Keys)
+            ? RunLocked(item, request.Header.NotAfter, sequence)
+            : new PeerResult(PeerStatus.SeveralOwners);
     }
 
     /// <summary>
     /// Runs a read-only transaction on the empty store of a node that has not joined its cluster, so that the procedure
     /// returns its result for missing keys.
     /// </summary>
-    public PeerResult ReadBeforeJoin(in PeerItem item) =>
-        Run(new PeerRequest(PeerOperation.ReadTransaction, group.Name, Header: default, [item]), item, writes: []);
+    public PeerResult ReadBeforeJoin(in PeerItem item) => RunLocked(item, notAfter: 0, sequence: null);
 
-    /// <summary>Returns the length that a transaction's result would have if it contained all of its values.</summary>
-    public long EstimateResultBytes(PeerTransaction transaction)
+    /// <summary>Estimates the length of a request's results, assuming that transactions return values.</summary>
+    public long EstimateReplyBytes(PeerRequest request)
+    {
+        if (request.Operation is not (PeerOperation.ReadTransaction or PeerOperation.UpdateTransaction)) return 0;
+
+        long bytes = 0;
+        for (int i = 0; i < request.Items.Length && bytes < Caller.MaxPeerReplyBytes; i++)
+        {
+            bytes += EstimateResultBytes(request.Items[i].Transaction!);
+        }
+
+        return bytes;
+    }
+
+    private long EstimateResultBytes(PeerTransaction transaction)
     {
         // A caller that has reserved memory knows the length, which can include values that the transaction creates.
         int limit = Math.Min(GetResultLimit(transaction), transaction.MaxCopiedBytes);
@@ -99,8 +89,16 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
         Span<DeclaredKey> keys = transaction.Keys;
         if (!node.StartGate.IsOpen || group.DisabledReason is not null) return false;
         if (keys.Length > PeerTransaction.MaxKeys) return false;
-        if (!(transaction.IsReadOnly ? IsServingAll(keys) : TryBeginWrites(keys))) return false;
+        if (!IsServingAll(keys)) return false;
 
+        WriteSequence? sequence = transaction.IsReadOnly ? null : WriteSequence.Begin(group, views);
+        if (sequence is not null && !TryPrepare(sequence, keys))
+        {
+            sequence.Dispose();
+            return false;
+        }
+
+        transaction.HostState = sequence;
         LockKeys(transaction);
         return true;
     }
@@ -108,21 +106,20 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
     /// <inheritdoc/>
     void ITransactionHost.End(Transaction transaction)
     {
-        try
-        {
-            UnlockKeys(transaction);
-            foreach (ref readonly DeclaredKey key in transaction.Keys)
-            {
-                if (key.Version != 0) group.Replicas.ForwardToReplicas(ToReplicaWrite(key));
-            }
-        }
-        finally
-        {
-            if (!transaction.IsReadOnly) EndWrites(transaction.Keys);
-        }
+        using var sequence = (WriteSequence?)transaction.HostState;
+        UnlockKeys(transaction, sequence, origin: 0);
     }
 
-    private static ReplicaWrite ToReplicaWrite(in DeclaredKey key) => new(key.Key, key.Version, key.IsRemoved);
+    // Takes steps 1 and 2, unless any step would have to wait.
+    private static bool TryPrepare(WriteSequence sequence, ReadOnlySpan<DeclaredKey> keys)
+    {
+        foreach (ref readonly DeclaredKey key in keys)
+        {
+            if (!sequence.TryAdmit(new(in key.Key), dependsOnEntry: true, out _)) return false;
+        }
+
+        return !sequence.AwaitsReplicas && sequence.TryInvalidate();
+    }
 
     private static ulong GetLockMask(Transaction transaction)
     {
@@ -133,18 +130,8 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
 
     // Returns whether the keys share a slot, or this node is the owner of all their slots. A fallback node has been
     // chosen for the slot of the first key only.
-    private static bool AreColocated(ClusterView view, CacheKey[] keys)
-    {
-        bool shareSlot = true;
-        bool isServingAll = true;
-        foreach (CacheKey key in keys)
-        {
-            shareSlot &= key.Slot == keys[0].Slot;
-            isServingAll &= view.IsServing(key.Slot);
-        }
-
-        return shareSlot || isServingAll;
-    }
+    private static bool AreColocated(ClusterView view, CacheKey[] keys) =>
+        view.IsServingAll(keys) || keys.DistinctBy(static key => key.Slot).Count() == 1;
 
     private int GetResultLimit(PeerTransaction transaction) => Math.Min(transaction.MaxResultLength, MaxResultLength);
 
@@ -159,101 +146,12 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
         return true;
     }
 
-    private bool TryBeginWrites(Span<DeclaredKey> keys)
-    {
-        if (views.Current.Coordinator!.IsResuming()) return false;
-        for (int i = 0; i < keys.Length; i++)
-        {
-            if (!group.Writes.TryBegin(keys[i].Key, out int epoch))
-            {
-                EndWrites(keys[..i]);
-                return false;
-            }
-
-            keys[i].Epoch = epoch;
-        }
-
-        return true;
-    }
-
-    private void EndWrites(ReadOnlySpan<DeclaredKey> keys)
-    {
-        foreach (ref readonly DeclaredKey key in keys) group.Writes.End(key.Key, key.Epoch);
-    }
-
-    private List<(int Slot, int Epoch)> EnterBarriers(PeerRequest request)
-    {
-        List<(int Slot, int Epoch)> entered = [];
-        foreach (PeerItem item in request.Items)
-        {
-            foreach (CacheKey key in item.Transaction!.Keys)
-            {
-                bool isEntered = entered.Count > 0 && entered[^1].Slot == key.Slot;
-                if (!isEntered) entered.Add((key.Slot, views.WriteBarrier.Enter(key.Slot)));
-            }
-        }
-
-        return entered;
-    }
-
-    // Returns the refusal of each transaction, or null if it may run, and collects the keys of those that may run.
-    private PeerResult?[] FindRefusals(PeerRequest request, out PeerItem[] keys)
-    {
-        var refusals = new PeerResult?[request.Items.Length];
-        int keyCount = 0;
-        for (int i = 0; i < refusals.Length; i++)
-        {
-            refusals[i] = FindRedirect(request, i);
-            if (refusals[i] is null) keyCount += request.Items[i].Transaction!.Keys.Length;
-        }
-
-        keys = new PeerItem[keyCount];
-        for (int i = 0, next = 0; i < refusals.Length; i++)
-        {
-            if (refusals[i] is not null) continue;
-            foreach (CacheKey key in request.Items[i].Transaction!.Keys) keys[next++] = new PeerItem(key);
-        }
-
-        return refusals;
-    }
-
-    // Returns the result for a transaction whose keys this node does not all serve, or null if it serves them.
-    private PeerResult? FindRedirect(PeerRequest request, int index)
-    {
-        ClusterView view = views.Current;
-        CacheKey[] keys = request.Items[index].Transaction!.Keys;
-        PeerResult? refusal = null;
-        if (request.Operation.IsWrite()) refusal = FallbackWritePolicy.FindRefusal(view, request, request.Items[index]);
-        else if (view.ShouldRedirect(keys[0].Slot, request.Header, out PeerResult moved)) refusal = moved;
-
-        if (refusal is { Status: PeerStatus.Moved }) node.Counters.Redirects.Add(1);
-        return refusal ?? (AreColocated(view, keys) ? null : new PeerResult(PeerStatus.SeveralOwners));
-    }
-
-    private async ValueTask<PeerResult[]> RunEachAsync(
-        PeerRequest request, long maxReplyBytes, List<ReplicaWrite> writes, PeerResult?[]? refusals)
-    {
-        var results = new PeerResult[request.Items.Length];
-        long replyBytes = 0;
-        for (int i = 0; i < results.Length; i++)
-        {
-            // Check ownership again, because a slot may have migrated while the near caches were being invalidated.
-            results[i] = refusals?[i]
-                ?? FindRedirect(request, i)
-                ?? (replyBytes < maxReplyBytes ? Run(request, request.Items[i], writes) : new(PeerStatus.NotSent));
-            replyBytes += results[i].Value.Length;
-            if (BatchYield.IsDueAfter(i)) await Task.Yield();
-        }
-
-        return results;
-    }
-
-    private PeerResult Run(PeerRequest request, in PeerItem item, List<ReplicaWrite> writes)
+    private PeerResult RunLocked(in PeerItem item, ulong notAfter, WriteSequence? sequence)
     {
         PeerTransaction description = item.Transaction!;
         if (node.Procedures.Find(description.Procedure) is not { } procedure) return new(PeerStatus.NoSuchProcedure);
 
-        using var transaction = Transaction.Create(this, isReadOnly: !request.Operation.IsWrite());
+        using var transaction = Transaction.Create(this, isReadOnly: sequence is null);
         foreach (CacheKey key in description.Keys) transaction.Declare(key);
         transaction.MaxCopiedBytes = description.MaxCopiedBytes;
         long holdId = description.HoldId;
@@ -261,11 +159,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
         ulong version = LockKeys(transaction, heldTime);
         try
         {
-            if (version > request.Header.NotAfter)
-            {
-                node.Counters.WritesPastDeadline.Add(1);
-                return WriteRules.DeadlineExceeded(version);
-            }
+            if (version > notAfter) return WriteRules.DeadlineExceeded(version);
 
             if (holdId != 0) WaitForExpirations(transaction);
             PeerResult result = Invoke(procedure, transaction, item.Value, GetResultLimit(description));
@@ -274,11 +168,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
         }
         finally
         {
-            UnlockKeys(transaction, description.Origin);
-            foreach (ref readonly DeclaredKey key in transaction.Keys)
-            {
-                if (key.Version != 0) writes.Add(ToReplicaWrite(key));
-            }
+            UnlockKeys(transaction, sequence, description.Origin);
         }
     }
 
@@ -329,7 +219,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
         return version;
     }
 
-    private void UnlockKeys(Transaction transaction, ulong origin = 0)
+    private void UnlockKeys(Transaction transaction, WriteSequence? sequence, ulong origin)
     {
         try
         {
@@ -337,6 +227,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
             foreach (ref readonly DeclaredKey key in transaction.Keys)
             {
                 if (key.Version == 0) continue;
+                sequence!.Record(new ReplicaWrite(key.Key, key.Version, key.IsRemoved));
                 group.KeyWriter.OnWritten(key.Key);
                 if (key.HasChanged && group.Observer is not null) (written ??= []).Add(key.Key);
             }

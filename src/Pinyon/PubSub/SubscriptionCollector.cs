@@ -50,7 +50,7 @@ internal sealed class SubscriptionCollector(
             : new PeerResult(PeerStatus.Found));
 
     /// <summary>Answers another member's <see cref="PeerOperation.ListSubscriptions"/>.</summary>
-    public async ValueTask<(PeerResult[] Results, BudgetReservation Share)> HandleListAsync(
+    public async ValueTask<OperationResults> HandleListAsync(
         PeerRequest request, MessageBudget budget, CancellationToken cancellationToken)
     {
         // Leave the thread that reads the member's connection, because the filter is compared with every name.
@@ -58,16 +58,16 @@ internal sealed class SubscriptionCollector(
         PeerItem item = request.Items[0];
         if (item.Key.Bytes.Length > KeyPattern.MaxLength)
         {
-            return ([new PeerResult(PeerStatus.TooLarge)], BudgetReservation.None);
+            return new(new PeerResult(PeerStatus.TooLarge));
         }
 
         CacheKey[] names = GetKind(item) is { } kind ? table.List(kind, item.Key) : [];
         long bytes = NameList.SizeOf(names);
-        if (bytes > node.MemoryPlan.QueueBytes) return ([new PeerResult(PeerStatus.TooLarge)], BudgetReservation.None);
+        if (bytes > node.MemoryPlan.QueueBytes) return new(new PeerResult(PeerStatus.TooLarge));
 
         BudgetReservation? share = await budget.ReserveAsync(bytes, request.BudgetTimeout, cancellationToken);
-        if (share is null) return ([new PeerResult(PeerStatus.Busy)], BudgetReservation.None);
-        return ([new PeerResult(PeerStatus.Found) { Detail = NameList.Of(names) }], share);
+        if (share is null) return new(new PeerResult(PeerStatus.Busy));
+        return new([new PeerResult(PeerStatus.Found) { Detail = NameList.Of(names) }], share);
     }
 
     private static SubscriptionKind? GetKind(in PeerItem item) =>

@@ -1,10 +1,11 @@
-using System.Diagnostics.CodeAnalysis;
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
 using Pinyon.Diagnostics;
 using Pinyon.Loading;
 using Pinyon.Messages;
+using Pinyon.Routing;
 
 namespace Pinyon.Replication;
 
@@ -73,12 +74,6 @@ internal sealed class GroupReplicator(
     /// <summary>Whether this node replicates any slot to another member.</summary>
     public bool HasRecipients => views.Current.States.Recipients.Length > 0;
 
-    /// <summary>Describes an applied set, delete or update for replication.</summary>
-    public static ReplicaWrite ToReplicaWrite(PeerOperation operation, in PeerItem item, ulong version) => new(
-        item.Key,
-        version,
-        IsRemoval: operation is PeerOperation.Delete || item.Update?.Has(UpdateTraits.Removes) == true);
-
     /// <summary>Returns whether another member receives this group's writes to a slot.</summary>
     public bool HasRecipient(int slot)
     {
@@ -104,130 +99,96 @@ internal sealed class GroupReplicator(
         return false;
     }
 
-    /// <summary>
-    /// Replicates the writes that a request has applied on this node. Completes when every replica has stored them or
-    /// timed out.
-    /// </summary>
-    /// <param name="request">The request that was applied.</param>
-    /// <param name="results">
-    /// The request's results. If a replica had a higher version, the write is reissued above that version, and its
-    /// result is updated.
-    /// </param>
-    public ValueTask ReplicateAsync(PeerRequest request, PeerResult[] results)
-    {
-        if (request.Operation is PeerOperation.SetWithLoadLease)
-        {
-            ReplicateLoads([.. request.Items.Zip(results)
-                .Where(static load => load.Second.Status is PeerStatus.Stored)
-                .Select(static load => new Flight(load.First.Key, load.Second.Version) { IsStored = true })]);
-        }
-
-        return ReplicateAsync(GetAppliedWrites(request, results), results);
-    }
-
     /// <summary>Replicates applied writes. Completes when every replica has stored them or timed out.</summary>
-    /// <param name="applied">The writes.</param>
+    /// <param name="writes">The writes. The list is empty afterwards.</param>
     /// <param name="results">
-    /// The results that <see cref="ReplicaWrite.ItemIndex"/> refers to, or an empty array. The version of a reissued
-    /// write is updated here.
+    /// The results that <see cref="ReplicaWrite.ItemIndex"/> refers to. If a replica had a higher version, the write is
+    /// reissued above that version, and its result is updated.
     /// </param>
-    public ValueTask ReplicateAsync(List<ReplicaWrite> applied, PeerResult[] results) => applied is [var only]
-        ? ReplicateOneAsync(only, results)
-        : ReplicateWithRetriesAsync(applied, results, Deadline.After(timeout, node.TimeProvider));
-
-    /// <summary>Replicates one write that this node has applied as the key's owner.</summary>
-    /// <remarks>
-    /// The usual case, a small value that every replica stores at the first attempt, allocates little more than the
-    /// messages. All other cases continue as a batch of one write.
-    /// </remarks>
-    /// <returns>The version of the write, which is a new one if a replica had a higher version.</returns>
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<ulong> ReplicateAsync(ReplicaWrite write)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    public async ValueTask ReplicateAsync(List<ReplicaWrite> writes, PeerResult[] results)
     {
-        if (!MustWait(write.Key.Slot))
-        {
-            ForwardToReplicas(write);
-            return write.Version;
-        }
-
-        // 1. Send the entry to all replicas at once.
         var deadline = Deadline.After(timeout, node.TimeProvider);
-        InlineArray4<(string Replica, ValueTask<PeerReply> Reply)> calls = default;
-        PeerItem item = default;
-        bool needsResend = entries.Patcher?.HasPatches(write) is true || !entries.TryRead(write, out item);
-        int callCount = needsResend ? 0 : SendToReplicas(write, [item], calls, out needsResend);
-
-        // 2. Collect the replies. A replica that does not reply gets the write through its stream.
-        ulong conflictingVersion = 0;
-        for (int i = 0; i < callCount; i++)
+        while (writes.Count > 0)
         {
-            try
+            List<Rejection>? rejections = await SendAsync(views.Current, recipient: 0, writes, deadline);
+            writes.Clear();
+            if (rejections is null) return;
+
+            foreach (IGrouping<ReplicaWrite, Rejection> ofWrite in rejections.GroupBy(static each => each.Write))
             {
-                PeerResult result = (await calls[i].Reply).Results[0];
-                if (result.Status is PeerStatus.Stored or PeerStatus.TooLarge or PeerStatus.OutOfMemory)
-                {
-                    Sender.Count(result);
-                }
-                else if (result.Status is PeerStatus.ConditionFailed)
-                {
-                    conflictingVersion = Math.Max(conflictingVersion, result.Version);
-                }
-                else
-                {
-                    needsResend = true;
-                }
+                ReplicaWrite retry = Reissue(ofWrite.Key, ofWrite.Max(each => each.ConflictingVersion), results);
+                if (retry != ofWrite.Key || ofWrite.Any(each => each.IsRefusal)) writes.Add(retry);
             }
-            catch (PeerException)
+
+            if (rejections.Exists(each => each.IsRefusal)) await Task.Delay(RefusalRetryDelay, node.TimeProvider);
+        }
+    }
+
+    // Sends the writes to the recipients from the given index on, all at once. Returns the writes that must be sent
+    // again, or null. A member gets the other writes that it lacks through its stream.
+    private ValueTask<List<Rejection>?> SendAsync(
+        ClusterView view, int recipient, List<ReplicaWrite> writes, Deadline deadline)
+    {
+        for (; recipient < view.States.Recipients.Length; recipient++)
+        {
+            ReplicaWrite[] awaited = SelectOrMark(view, view.States.Recipients[recipient], writes);
+            if (awaited.Length > 0) return SendAsync(view, recipient, awaited, writes, deadline);
+        }
+
+        return default;
+    }
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<List<Rejection>?> SendAsync(
+        ClusterView view, int recipient, ReplicaWrite[] awaited, List<ReplicaWrite> writes, Deadline deadline)
+    {
+        string name = view.States.Recipients[recipient].Member.Name;
+        ValueTask<ReplicaResult?[]> call = Sender.ReplicateAsync(view.FindLink(name)!, awaited, deadline);
+        List<Rejection>? rejections = await SendAsync(view, recipient + 1, writes, deadline);
+        ReplicaResult?[] results = await call;
+        for (int i = 0; i < results.Length; i++)
+        {
+            if (results[i] is { Status: PeerStatus.ConditionFailed } conflict)
             {
-                Skip(calls[i].Replica, write);
+                (rejections ??= []).Add(new Rejection(awaited[i], conflict.Version));
+            }
+            else if (results[i]?.Status is PeerStatus.Refused && RetriesRefusal(name, deadline))
+            {
+                (rejections ??= []).Add(new Rejection(awaited[i], IsRefusal: true));
+            }
+            else if (ReplicationSender.NeedsRetry(results[i]))
+            {
+                Skip(name, awaited[i]);
             }
         }
 
-        if (!needsResend && conflictingVersion == 0) return write.Version;
-
-        // 3. Send patches or a large value, or resolve a replica's refusal. Sending a state twice is harmless.
-        PeerResult[] results = [new(PeerStatus.Stored, Version: write.Version)];
-        ReplicaWrite retry = Reissue(write with { ItemIndex = 0 }, conflictingVersion, results);
-        if (needsResend || retry.Version != write.Version) await ReplicateWithRetriesAsync([retry], results, deadline);
-        return results[0].Version;
+        return rejections;
     }
 
-    private async ValueTask ReplicateOneAsync(ReplicaWrite write, PeerResult[] results)
+    private bool RetriesRefusal(string member, Deadline deadline)
     {
-        ulong version = await ReplicateAsync(write);
-        UpdateVersion(results, write.ItemIndex, write.Version, version);
+        TimeSpan remaining = deadline.Remaining;
+        bool isEarly = remaining > TimeSpan.Zero && timeout - remaining < RefusalTimeout;
+        return isEarly && Sender.FindStream(member) is { IsEmpty: true };
     }
 
-    // Starts one call to each member that the write waits for, and returns the number of calls.
-    [SuppressMessage("Reliability", "CA2012", Justification = "The caller awaits each call exactly once.")]
-    private int SendToReplicas(
-        in ReplicaWrite write,
-        PeerItem[] items,
-        Span<(string Replica, ValueTask<PeerReply> Reply)> calls,
-        out bool hasMoreReplicas)
+    // Returns the writes that must wait for a member, and queues its other writes in its stream.
+    private ReplicaWrite[] SelectOrMark(ClusterView view, PeerSlots peer, List<ReplicaWrite> writes)
     {
-        ClusterView view = views.Current;
-        int callCount = 0;
-        hasMoreReplicas = false;
-        foreach (PeerSlots peer in view.States.Recipients)
+        SlotSet slots = Sender.GetSlots(peer);
+        bool hasLink = view.FindLink(peer.Member.Name) is not null;
+        ReplicaWrite[]? awaited = null;
+        int count = 0;
+        foreach (ref readonly ReplicaWrite write in CollectionsMarshal.AsSpan(writes))
         {
-            if (SelectOrMark(view, peer, write) is not { } replica) continue;
-            hasMoreReplicas = callCount == calls.Length;
-            if (hasMoreReplicas) break;
-            ValueTask<PeerReply> reply = Sender.CallAsync(replica, PeerOperation.Replicate, items, timeout, default);
-            calls[callCount++] = (peer.Member.Name, reply);
+            if (!slots.Contains(write.Key.Slot)) continue;
+            bool isAwaited = hasLink && IsAwaited(peer, write.Key.Slot);
+            if (isAwaited) (awaited ??= new ReplicaWrite[writes.Count])[count++] = write;
+            else Mark(peer, write);
         }
 
-        return callCount;
-    }
-
-    // Returns the link to a member for which the write must wait. Queues the write for any other recipient.
-    private MemberLink? SelectOrMark(ClusterView view, PeerSlots peer, in ReplicaWrite write)
-    {
-        if (!Sender.IsRecipient(peer, write.Key.Slot)) return null;
-        if (IsAwaited(peer, write.Key.Slot) && view.FindLink(peer.Member.Name) is { } link) return link;
-        Mark(peer, write);
-        return null;
+        return count == writes.Count ? awaited! : awaited.AsSpan(0, count).ToArray();
     }
 
     // Even without WaitForReplicas, writers wait while a member's stream is backed up, so that it does not overflow.
@@ -252,61 +213,6 @@ internal sealed class GroupReplicator(
         Sender.Mark(member, write);
     }
 
-    private static void UpdateVersion(PeerResult[] results, int index, ulong previousVersion, ulong version)
-    {
-        if (index < results.Length && results[index].Version == previousVersion)
-        {
-            results[index] = results[index] with { Version = version };
-        }
-    }
-
-    // Sends the writes until no replica reports a conflict or refuses them.
-    private async ValueTask ReplicateWithRetriesAsync(
-        List<ReplicaWrite> writes, PeerResult[] results, Deadline deadline)
-    {
-        var refusalDeadline = Deadline.After(timeout < RefusalTimeout ? timeout : RefusalTimeout, node.TimeProvider);
-        while (writes.Count > 0)
-        {
-            ClusterView view = views.Current;
-            bool mayWait = refusalDeadline.Remaining > TimeSpan.Zero;
-            List<Rejection>[] byReplica = await Task.WhenAll(
-                view.States.Recipients.Select(peer => SendToReplicaAsync(view, peer, writes, mayWait, deadline)));
-            Rejection[] all = [.. byReplica.SelectMany(static rejections => rejections)];
-
-            writes = [];
-            foreach (IGrouping<ReplicaWrite, Rejection> rejections in all.GroupBy(static each => each.Write))
-            {
-                ReplicaWrite retry = Reissue(rejections.Key, rejections.Max(each => each.ConflictingVersion), results);
-                if (retry != rejections.Key || rejections.Any(each => each.IsRefusal)) writes.Add(retry);
-            }
-
-            if (all.Any(each => each.IsRefusal)) await Task.Delay(RefusalRetryDelay, node.TimeProvider);
-        }
-    }
-
-    // Sends a member the writes that must wait for it, and returns those that the writer has to send again. The member
-    // gets the other writes that it lacks through its stream.
-    private async Task<List<Rejection>> SendToReplicaAsync(
-        ClusterView view, PeerSlots peer, List<ReplicaWrite> writes, bool mayWait, Deadline deadline)
-    {
-        string name = peer.Member.Name;
-        ReplicaWrite[] awaited = [.. writes.Where(write => SelectOrMark(view, peer, write) is not null)];
-        if (awaited.Length == 0) return [];
-
-        PeerResult?[] results = await Sender.ReplicateAsync(view.FindLink(name)!, awaited, deadline);
-        bool retriesRefusals = mayWait && Sender.FindStream(name) is { IsEmpty: true };
-        List<Rejection> rejections = [];
-        foreach ((ReplicaWrite write, PeerResult? result) in awaited.Zip(results))
-        {
-            bool isRefusal = result?.Status is PeerStatus.Refused && retriesRefusals;
-            if (isRefusal) rejections.Add(new Rejection(write, IsRefusal: true));
-            else if (result?.Status is PeerStatus.ConditionFailed) rejections.Add(new(write, result.Value.Version));
-            else if (ReplicationSender.NeedsRetry(result)) Skip(name, write);
-        }
-
-        return rejections;
-    }
-
     // Returns the write with a version above a replica's conflicting version, and records that version in the write's
     // result. Returns the write unchanged if there is no conflict to resolve.
     private ReplicaWrite Reissue(in ReplicaWrite write, ulong conflictingVersion, PeerResult[] results)
@@ -314,7 +220,10 @@ internal sealed class GroupReplicator(
         if (conflictingVersion == 0) return write;
         ulong version = entries.Reissue(write, conflictingVersion, out ulong previousVersion);
         if (version == 0) return write;
-        UpdateVersion(results, write.ItemIndex, previousVersion, version);
+
+        // The result of a transaction has no version.
+        ref PeerResult result = ref results[write.ItemIndex];
+        if (result.Version != 0 && result.Version == previousVersion) result = result with { Version = version };
         return write with { Version = version };
     }
 
@@ -346,18 +255,6 @@ internal sealed class GroupReplicator(
 
     /// <summary>Cancels background replication. Calls for which a writer is waiting continue.</summary>
     public void Dispose() => Sender.Dispose();
-
-    private static List<ReplicaWrite> GetAppliedWrites(PeerRequest request, PeerResult[] results)
-    {
-        List<ReplicaWrite> applied = [];
-        for (int i = 0; i < results.Length && request.Operation.IsForOwner(); i++)
-        {
-            if (!request.Operation.IsApplied(results[i].Status)) continue;
-            applied.Add(ToReplicaWrite(request.Operation, request.Items[i], results[i].Version) with { ItemIndex = i });
-        }
-
-        return applied;
-    }
 
     /// <summary>A write that one replica has not stored.</summary>
     /// <param name="Write">The write.</param>

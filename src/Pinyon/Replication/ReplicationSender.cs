@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
 using System.Text;
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
@@ -45,7 +46,7 @@ internal sealed class ReplicationSender(
     private readonly CancellationTokenSource _disposed = new();
 
     /// <summary>The large collections that are being sent, and the results that their receivers will return.</summary>
-    private readonly ConcurrentDictionary<(string Member, CacheKey Key), Task<PeerResult?>> _transfers = new();
+    private readonly ConcurrentDictionary<(string Member, CacheKey Key), Task<ReplicaResult?>> _transfers = new();
     private int _transferCount;
     private volatile ReplicaCounts _counts = new(options.ReplicaCount);
 
@@ -71,12 +72,14 @@ internal sealed class ReplicationSender(
     /// Returns true if a write must be retried, because the member did not reply, is not ready for it, or still
     /// lacks the entry.
     /// </summary>
-    public static bool NeedsRetry(PeerResult? result) =>
+    public static bool NeedsRetry(ReplicaResult? result) =>
         result is null or { Status: PeerStatus.Busy or PeerStatus.Refused or PeerStatus.NotFound };
 
     /// <summary>Returns whether a member receives the group's writes to a slot.</summary>
-    public bool IsRecipient(PeerSlots peer, int slot) =>
-        peer.Outgoing[Counts.GetCount(peer.Member.Name)].Contains(slot);
+    public bool IsRecipient(PeerSlots peer, int slot) => GetSlots(peer).Contains(slot);
+
+    /// <summary>Returns the slots whose writes to this group a member receives.</summary>
+    public SlotSet GetSlots(PeerSlots peer) => peer.Outgoing[Counts.GetCount(peer.Member.Name)];
 
     /// <summary>Returns whether a large collection of a slot is being sent to a member.</summary>
     public bool IsSendingCollection(string member, int slot) =>
@@ -97,9 +100,11 @@ internal sealed class ReplicationSender(
     /// <param name="writes">The writes.</param>
     /// <param name="writerDeadline">The time until which a writer waits for all calls, or null if none waits.</param>
     /// <returns>One result for each write, which is null if there was no reply in time.</returns>
-    public async Task<PeerResult?[]> ReplicateAsync(MemberLink link, ReplicaWrite[] writes, Deadline? writerDeadline)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    public async ValueTask<ReplicaResult?[]> ReplicateAsync(
+        MemberLink link, ReplicaWrite[] writes, Deadline? writerDeadline)
     {
-        var results = new PeerResult?[writes.Length];
+        var results = new ReplicaResult?[writes.Length];
         CancellationToken cancellationToken = writerDeadline is null ? _disposed.Token : CancellationToken.None;
         try
         {
@@ -110,22 +115,22 @@ internal sealed class ReplicationSender(
                 if (items.Length > 0)
                 {
                     PeerReply reply = await SendItemsAsync(link, items, writerDeadline, cancellationToken);
-                    for (int i = 0; i < items.Length; i++) results[next + i] = reply.Results[i];
+                    for (int i = 0; i < items.Length; i++) results[next + i] = ReplicaResult.From(reply, i);
                     next += items.Length;
                 }
                 else
                 {
-                    results[next++] = new PeerResult(PeerStatus.NotFound);
+                    results[next++] = new ReplicaResult(PeerStatus.NotFound);
                 }
             }
 
             // 2. Send the entries that the member still lacks one by one. That covers a key's other writes too.
-            Dictionary<CacheKey, PeerResult>? resent = null;
+            Dictionary<CacheKey, ReplicaResult>? resent = null;
             for (int i = 0; i < writes.Length && link.State is not LinkState.Down; i++)
             {
                 if (results[i] is not { Status: PeerStatus.NotFound } missing) continue;
                 resent ??= [];
-                results[i] = resent.TryGetValue(writes[i].Key, out PeerResult last) && last.Version >= writes[i].Version
+                results[i] = resent.TryGetValue(writes[i].Key, out var last) && last.Version >= writes[i].Version
                     ? last
                     : await SendMissingAsync(link, writes[i], missing.Version, writerDeadline, cancellationToken);
                 if (results[i] is { Status: PeerStatus.Stored } stored) resent[writes[i].Key] = stored;
@@ -136,7 +141,7 @@ internal sealed class ReplicationSender(
             // The results received before the failure remain valid, and the others stay null.
         }
 
-        foreach (ref readonly PeerResult? result in results.AsSpan()) Count(result);
+        foreach (ref readonly ReplicaResult? result in results.AsSpan()) Count(result);
         return results;
     }
 
@@ -149,7 +154,7 @@ internal sealed class ReplicationSender(
         if (needed.Length == 0 || views.Current.FindLink(member) is not { } link) return needed;
         try
         {
-            PeerResult?[] results = await ReplicateAsync(link, needed, writerDeadline: null);
+            ReplicaResult?[] results = await ReplicateAsync(link, needed, writerDeadline: null);
             return Array.Exists(results, NeedsRetry) ? [.. needed.Where((_, i) => NeedsRetry(results[i]))] : [];
         }
         catch (Exception exception) when (exception is OperationCanceledException or ObjectDisposedException)
@@ -196,7 +201,7 @@ internal sealed class ReplicationSender(
     public void Dispose() => _disposed.Cancel();
 
     /// <summary>Adds one result of a call to the replication counters.</summary>
-    public void Count(in PeerResult? result)
+    private void Count(in ReplicaResult? result)
     {
         if (result?.Status is PeerStatus.Stored) Replicated.Add(1);
         else if (!NeedsRetry(result) && result?.Status is not PeerStatus.ConditionFailed) Skipped.Add(1);
@@ -208,13 +213,13 @@ internal sealed class ReplicationSender(
             link, PeerOperation.Replicate, items, writerDeadline?.Remaining ?? BackgroundTimeout, cancellationToken);
 
     // Sends the patches that follow the member's version if possible, and otherwise the whole state.
-    private async Task<PeerResult?> SendMissingAsync(
+    private async Task<ReplicaResult?> SendMissingAsync(
         MemberLink link, ReplicaWrite write, ulong memberVersion, Deadline? deadline, CancellationToken cancellation)
     {
         if (await SendPatchesAsync(link, write, memberVersion, deadline, cancellation) is { } patched) return patched;
         if (entries.TryRead(write, out PeerItem item))
         {
-            return (await SendItemsAsync(link, [item], deadline, cancellation)).Results[0];
+            return ReplicaResult.From(await SendItemsAsync(link, [item], deadline, cancellation));
         }
 
         return entries.IsCollection(write.Key)
@@ -223,12 +228,12 @@ internal sealed class ReplicationSender(
     }
 
     // Returns null if the member needs the whole value.
-    private async Task<PeerResult?> SendPatchesAsync(
+    private async Task<ReplicaResult?> SendPatchesAsync(
         MemberLink link, ReplicaWrite write, ulong memberVersion, Deadline? deadline, CancellationToken cancellation)
     {
         if (memberVersion == 0) return null;
         if (entries.ReadPatches(write, link.Member.Name, memberVersion) is not { } patches) return null;
-        PeerResult result = (await SendItemsAsync(link, [patches], deadline, cancellation)).Results[0];
+        var result = ReplicaResult.From(await SendItemsAsync(link, [patches], deadline, cancellation));
         return result.Status is PeerStatus.NotFound ? null : result;
     }
 
@@ -237,13 +242,13 @@ internal sealed class ReplicationSender(
     // that follow it. Writers wait for the transfer, which slows them down so that the log retains those patches.
     //
     // Returns null if the deadline has passed or the transfer has failed.
-    private async Task<PeerResult?> SendCollectionAsync(
+    private async Task<ReplicaResult?> SendCollectionAsync(
         MemberLink link, ReplicaWrite write, Deadline? deadline, CancellationToken cancellation)
     {
         while (deadline?.Remaining != TimeSpan.Zero)
         {
-            Task<PeerResult?> transfer = GetOrStartTransfer(link, write, out bool isStarted);
-            PeerResult? result;
+            Task<ReplicaResult?> transfer = GetOrStartTransfer(link, write, out bool isStarted);
+            ReplicaResult? result;
             try
             {
                 TimeSpan timeout = deadline?.Remaining ?? Timeout.InfiniteTimeSpan;
@@ -267,11 +272,11 @@ internal sealed class ReplicationSender(
         return null;
     }
 
-    private Task<PeerResult?> GetOrStartTransfer(MemberLink link, ReplicaWrite write, out bool isStarted)
+    private Task<ReplicaResult?> GetOrStartTransfer(MemberLink link, ReplicaWrite write, out bool isStarted)
     {
-        var completion = new TaskCompletionSource<PeerResult?>();
+        var completion = new TaskCompletionSource<ReplicaResult?>();
         (string Member, CacheKey Key) id = (link.Member.Name, write.Key.Copy());
-        Task<PeerResult?> transfer = _transfers.GetOrAdd(id, completion.Task);
+        Task<ReplicaResult?> transfer = _transfers.GetOrAdd(id, completion.Task);
         isStarted = transfer == completion.Task;
         if (!isStarted) return transfer;
 
@@ -281,7 +286,7 @@ internal sealed class ReplicationSender(
 
         async Task TransferAsync()
         {
-            PeerResult? result = null;
+            ReplicaResult? result = null;
             try
             {
                 result = await SendLargeValueAsync(link, write with { Key = id.Key }, null, _disposed.Token);
@@ -314,7 +319,7 @@ internal sealed class ReplicationSender(
     // after a delay. No member waits for another while it holds a pin.
     //
     // Returns the result of the last attempt, or null if this node could not pin the value in time.
-    private async Task<PeerResult?> SendLargeValueAsync(
+    private async Task<ReplicaResult?> SendLargeValueAsync(
         MemberLink link, ReplicaWrite write, Deadline? writerDeadline, CancellationToken cancellationToken)
     {
         Deadline deadline = writerDeadline ?? Deadline.After(BackgroundTimeout, node.TimeProvider);
@@ -323,11 +328,11 @@ internal sealed class ReplicationSender(
             if (await entries.OpenAsync(write, deadline.Remaining, cancellationToken) is not { } item) return null;
             TimeSpan timeout = deadline.Remaining;
             if (writerDeadline is null) timeout += TimeSpan.FromSeconds(item.Length / MinBackgroundBytesPerSecond);
-            PeerResult result;
+            ReplicaResult result;
             using (item.Stream)
             {
                 PeerReply reply = await CallAsync(link, PeerOperation.Replicate, [item], timeout, cancellationToken);
-                result = reply.Results[0];
+                result = ReplicaResult.From(reply);
             }
 
             if (result.Status is not PeerStatus.Busy || deadline.Remaining == TimeSpan.Zero) return result;

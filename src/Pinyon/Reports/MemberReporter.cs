@@ -95,7 +95,7 @@ internal sealed class MemberReporter(
 
     /// <summary>Answers another member's <see cref="PeerOperation.GetReport"/> request.</summary>
     /// <returns>The single result, and its reservation in <paramref name="budget"/>.</returns>
-    public async ValueTask<(PeerResult[] Results, BudgetReservation Share)> HandleAsync(
+    public async ValueTask<OperationResults> HandleAsync(
         PeerRequest request, MessageBudget budget, CancellationToken cancellationToken)
     {
         long receivedAt = node.TimeProvider.GetTimestamp();
@@ -113,15 +113,15 @@ internal sealed class MemberReporter(
 
             BudgetReservation? share = await budget.ReserveAsync(json.Length, request.BudgetTimeout, cancellationToken);
             if (share is null) return Refuse(PeerStatus.Busy);
-            return ([new PeerResult(PeerStatus.Found, json)], share);
+            return new([new PeerResult(PeerStatus.Found, json)], share);
         }
         finally
         {
             Interlocked.Decrement(ref _activeRequests);
         }
 
-        static (PeerResult[], BudgetReservation) Refuse(PeerStatus status) =>
-            ([new PeerResult(status)], BudgetReservation.None);
+        static OperationResults Refuse(PeerStatus status) =>
+            new(new PeerResult(status));
     }
 
     private GroupReport[] CreateGroupReports(bool diagnose)

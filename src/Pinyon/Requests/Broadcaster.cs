@@ -165,7 +165,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     {
         PeerHeader header = request.Header with { NotAfter = ulong.MaxValue };
         Task<PeerResult[]> local =
-            localGroup.Writes.WriteAsync(request with { Header = header }, cancellationToken).AsTask();
+            localGroup.Executor.ExecuteAsync(request with { Header = header }, cancellationToken).AsTask();
         await Task.WhenAll(
             SendToAllAsync(request, round, deadline, cancellationToken),
             SendToUnlistedOwnersAsync(request, round, cancellationToken));

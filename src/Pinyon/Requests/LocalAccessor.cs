@@ -72,20 +72,22 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         key.CopyTo(keyBytes);
         var cacheKey = new CacheKey(keyBytes.AsMemory(0, key.Length));
         PeerItem item = options with { Key = cacheKey.WithHashTags(group.UsesHashTags) };
-        bool isDone = group.Writes.TryWrite(new KeyWrite(PeerOperation.Set, item, value), out result);
+        var write = new KeyWrite(PeerOperation.Set, item, value);
+        bool isDone = group.Executor.TryWrite(write, mayWait: false, out ValueTask<PeerResult> completed);
+        if (completed.IsCompleted) result = completed.Result;
         ArrayPool<byte>.Shared.Return(keyBytes);
         return isDone;
     }
 
     /// <summary>Starts a set, delete or update that has to await nothing but the key's replicas.</summary>
-    /// <inheritdoc cref="WritePipeline.TryStartWrite" path="/returns"/>
+    /// <inheritdoc cref="OperationExecutor.TryWrite" path="/returns"/>
     public bool TryStartWrite(PeerOperation operation, in PeerItem item, out ValueTask<PeerResult> write)
     {
         write = default;
         if (!CanWrite(operation, item)) return false;
 
         PeerItem slotted = item with { Key = item.Key.WithHashTags(group.UsesHashTags) };
-        return group.Writes.TryStartWrite(operation, slotted, out write);
+        return group.Executor.TryWrite(new KeyWrite(operation, slotted, item.Value.Span), mayWait: true, out write);
     }
 
     // An update that returns the old value is excluded, because that value can be a stream.

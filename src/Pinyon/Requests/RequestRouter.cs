@@ -44,7 +44,7 @@ internal sealed class RequestRouter(
     private readonly NearCacheCoordinator? _nearCache = localGroup.NearCache;
     private readonly PeerRequestSender _sender =
         new(localGroup.Name, localGroup.Counters, localGroup.NearCache, reassemblyBudget, views, node);
-    private readonly LocalRequestHandler _localHandler = new(localGroup, views, node);
+    private readonly LocalRequestHandler _localHandler = new(localGroup, node);
     private readonly FailoverPolicy _failover = new(views, node);
 
     public LocalGroup LocalGroup { get; } = localGroup;

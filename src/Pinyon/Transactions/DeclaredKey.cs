@@ -8,9 +8,6 @@ internal struct DeclaredKey(CacheKey key)
 {
     public readonly CacheKey Key = key;
 
-    /// <summary>The epoch at which a local transaction entered the write barrier of the key's slot.</summary>
-    public int Epoch { get; set; }
-
     /// <summary>The version of the last write, or 0 if the transaction has not written the key.</summary>
     public ulong Version { get; set; }
 

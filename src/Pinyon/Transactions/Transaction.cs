@@ -47,6 +47,9 @@ internal sealed class Transaction : ITransactionView, IDisposable
 
     public bool IsReadOnly { get; private set; }
 
+    /// <summary>The state that the host needs to end a transaction that <see cref="TryBegin"/> has begun.</summary>
+    public object? HostState { get; set; }
+
     /// <inheritdoc cref="PeerTransaction.MaxCopiedBytes"/>
     public int MaxCopiedBytes { get; set; }
 

@@ -49,7 +49,6 @@ public sealed class SlotWriteBarrierTests
         _barrier.Exit(Slot, before);
 
         await closed;
-        _barrier.IsCurrentEpoch(Slot, after).ShouldBeTrue();
         _barrier.Exit(Slot, after);
     }
 
@@ -73,20 +72,7 @@ public sealed class SlotWriteBarrierTests
 
         _barrier.DrainAsync(Moved).IsCompletedSuccessfully.ShouldBeTrue();
 
-        _barrier.IsCurrentEpoch(Slot + 1, epoch).ShouldBeTrue();
         _barrier.Exit(Slot + 1, epoch);
-    }
-
-    [Fact]
-    public void IsOpen_OfAWriteThatEnteredBefore_IsFalseFromTheCloseOn()
-    {
-        int epoch = _barrier.Enter(Slot);
-        _barrier.IsCurrentEpoch(Slot, epoch).ShouldBeTrue();
-
-        _ = _barrier.DrainAsync(Moved);
-
-        _barrier.IsCurrentEpoch(Slot, epoch).ShouldBeFalse();
-        _barrier.Exit(Slot, epoch);
     }
 
     [Fact]

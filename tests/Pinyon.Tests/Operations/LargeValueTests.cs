@@ -1,6 +1,6 @@
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
-using Pinyon.Operations.Inbound;
+using Pinyon.Operations;
 
 namespace Pinyon.Tests.Operations;
 
@@ -144,8 +144,8 @@ public sealed class LargeValueTests : IAsyncDisposable
         PeerReply reply = await SendAsync(Get([.. Enumerable.Repeat("k", 100)]));
 
         int found = reply.Results.Count(result => result.Status is PeerStatus.Found);
-        found.ShouldBe((PeerReadHandler.MaxReplyBytes / 60_000) + 1);
-        Budget.Statistics.Bytes.ShouldBeInRange(PeerReadHandler.MaxReplyBytes, PeerReadHandler.MaxReplyBytes + 60_000);
+        found.ShouldBe((Caller.MaxPeerReplyBytes / 60_000) + 1);
+        Budget.Statistics.Bytes.ShouldBeInRange(Caller.MaxPeerReplyBytes, Caller.MaxPeerReplyBytes + 60_000);
         reply.Dispose();
         Budget.Statistics.Bytes.ShouldBe(0);
     }

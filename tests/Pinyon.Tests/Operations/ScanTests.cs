@@ -225,7 +225,7 @@ public sealed class ScanTests : IAsyncDisposable
             .Where(key => _cluster["a"].GetOwner(key).Name == "b").Take(Count)];
         keys.Length.ShouldBe(Count);
         var header = new PeerHeader(_cluster["b"].RingChecksum, 0, IsRedirected: false, NotAfter: ulong.MaxValue);
-        await _cluster["b"].GetLocalGroup("default").Writes.WriteAsync(new PeerRequest(
+        await _cluster["b"].GetLocalGroup("default").Executor.ExecuteAsync(new PeerRequest(
             PeerOperation.Set, "default", header, [.. keys.Select(key => new PeerItem(key))]), Cancellation);
 
         (await On("a").CountAsync(Cancellation)).ShouldBe(Count);

@@ -16,7 +16,7 @@ internal sealed class SlotWriteBarrier
     //   enter: count the write in the slot's epoch
     //   check that the current view serves the slot    publish the new view
     //   invalidate near caches                         drain: start a new epoch in each lost slot,
-    //   under the key's lock: is the epoch unchanged?         then wait for the previous epoch's writes
+    //   under the key's lock: is the slot still served?       then wait for the previous epoch's writes
     //     yes: apply, replicate, acknowledge
     //     no:  reply `moved`
     //   exit: decrement the count ───────────────────► the slot's entries may now be migrated or dropped
@@ -42,15 +42,9 @@ internal sealed class SlotWriteBarrier
     /// <see cref="Exit"/> exactly once when the write finishes.
     /// </summary>
     /// <returns>
-    /// The slot's current epoch, to be passed to <see cref="IsCurrentEpoch"/> and <see cref="Exit"/>.
+    /// The slot's current epoch, to be passed to <see cref="Exit"/>.
     /// </returns>
     public int Enter(int slot) => GetEpoch(Interlocked.Increment(ref _slots[slot]));
-
-    /// <summary>
-    /// Returns true if this node has not given up the slot since <see cref="Enter"/> returned <paramref name="epoch"/>
-    /// to a write. Call this while holding the key's lock.
-    /// </summary>
-    public bool IsCurrentEpoch(int slot, int epoch) => GetEpoch(Volatile.Read(ref _slots[slot])) == epoch;
 
     /// <summary>Unregisters an in-flight write after it has been acknowledged or rejected.</summary>
     public void Exit(int slot, int epoch)
@@ -59,6 +53,7 @@ internal sealed class SlotWriteBarrier
         ulong seen = Volatile.Read(ref word);
         while (GetEpoch(seen) == epoch)
         {
+            Invariant.Assert((uint)seen > 0, "Only a write that has entered the barrier exits it.");
             ulong found = Interlocked.CompareExchange(ref word, seen - 1, seen);
             if (found == seen) return;
             seen = found;

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Groups;
@@ -35,9 +36,6 @@ internal sealed class PeerRequestHandler(
     /// </summary>
     private const string UnknownGroup = "unknown";
 
-    private readonly PeerReadHandler _readHandler = new(budget, node);
-    private readonly PeerTransactionHandler _transactionHandler = new(budget);
-
     public required PubSubService Channels { get; init; }
 
     public required KeyEventHub KeyEvents { get; init; }
@@ -56,6 +54,7 @@ internal sealed class PeerRequestHandler(
         if (groups.FindOrCreate(watermarks.Group) is not null) node.Watermarks.Raise(watermarks);
     }
 
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     public async ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
     {
         // Resolve the view and the group once for the whole request.
@@ -63,7 +62,6 @@ internal sealed class PeerRequestHandler(
         LocalGroup? group = groups.Find(request.Group)
             ?? (request.Operation.NeedsStorage() ? groups.FindOrCreate(request.Group) : null);
         group?.AssignSlots(request.Items);
-        if (request.Header.FallbackRank > 0) group?.PrepareFallback(request.Items);
         node.Counters.PeerRequests.Add(1);
         using RequestMeasurement? watch = node.Meter.StartPeerRequest(
             request.Operation, group?.Name ?? UnknownGroup, request.Header.TraceParent);
@@ -75,38 +73,9 @@ internal sealed class PeerRequestHandler(
 
         GrantedLease? readLease = view.FindReadLease(request.Header);
         views.ReadLeases.BeginRequest(readLease, request);
-        (PeerResult[] results, BudgetReservation share) = request.Operation switch
-        {
-            PeerOperation.RenewReadLease => ([], BudgetReservation.None),
-            PeerOperation.ProbeMembers =>
-                (FallbackWritePolicy.StartProbingMembers(view, request), BudgetReservation.None),
-            PeerOperation.ExchangeSlotStatus => ([await slots.HandleAsync(request)], BudgetReservation.None),
-            PeerOperation.Publish => (await Channels.HandleAsync(request), BudgetReservation.None),
-            PeerOperation.CountSubscribers => (Channels.Collector.HandleCount(request), BudgetReservation.None),
-            PeerOperation.ListSubscriptions =>
-                await Channels.Collector.HandleListAsync(request, budget, cancellationToken),
-            PeerOperation.WatchKeys => (KeyEvents.HandleWatches(request), BudgetReservation.None),
-            PeerOperation.ReportChanges => (KeyEvents.Watcher.Handle(group, request), BudgetReservation.None),
-            PeerOperation.GetReport => await Reporter.HandleAsync(request, budget, cancellationToken),
-            _ when group is null => (HandleUnknownGroup(view, request), BudgetReservation.None),
-            PeerOperation.Get or PeerOperation.Load =>
-                await _readHandler.HandleAsync(group, view, request, readLease, cancellationToken),
-            PeerOperation.Invalidate => (InvalidateNearCache(group, request), BudgetReservation.None),
-            PeerOperation.AnnounceRemoval =>
-                ([new PeerResult(group.Invalidator.Announce(request.Items[0]))], BudgetReservation.None),
-            PeerOperation.ReportReads => (group.ReceiveReadReport(request), BudgetReservation.None),
-            PeerOperation.DropEntries => ([await group.DropEntriesAsync(request)], BudgetReservation.None),
-            PeerOperation.Explain or PeerOperation.Touch =>
-                await ReadMetadataAsync(group, view, request, cancellationToken),
-            PeerOperation.Scan => await ScanAsync(group, request, cancellationToken),
-            _ when request.Operation.IsTransaction() =>
-                await _transactionHandler.HandleAsync(group, request, cancellationToken),
-            _ when request.Operation.IsLoadLeaseOperation() =>
-                (await group.LoadLeases.HandleAsync(request, cancellationToken), BudgetReservation.None),
-            _ when request.Operation.IsBroadcast() =>
-                (await ClearAsync(group, request, cancellationToken), BudgetReservation.None),
-            _ => (await group.Writes.WriteAsync(request, cancellationToken), BudgetReservation.None),
-        };
+        (PeerResult[] results, BudgetReservation share) = group is not null && IsForExecutor(request.Operation)
+            ? await ExecuteAsync(group, request, readLease, cancellationToken)
+            : await HandleControlMessageAsync(group, view, request, cancellationToken);
 
         // Let the invalidations of a write reach the sender's tracking clients before the write's reply does.
         if (KeyEvents.Grantor.IsActive && request.Operation.IsWrite() && !request.Operation.IsUrgent())
@@ -126,6 +95,40 @@ internal sealed class PeerRequestHandler(
         };
     }
 
+    private static bool IsForExecutor(PeerOperation operation) => operation.NeedsStorage() && !operation.IsBroadcast();
+
+    private ValueTask<OperationResults> ExecuteAsync(
+        LocalGroup group, PeerRequest request, GrantedLease? readLease, CancellationToken cancellationToken)
+    {
+        if (request.Operation is PeerOperation.Get or PeerOperation.Load)
+        {
+            group.Counters.Gets.Add(request.Items.Length);
+            group.Counters.ServerRequests.Add(request.Items.Length);
+        }
+
+        return group.Executor.ExecuteAsync(request, new(budget, StreamsLargeValue: true, readLease), cancellationToken);
+    }
+
+    private async ValueTask<OperationResults> HandleControlMessageAsync(
+        LocalGroup? group, ClusterView view, PeerRequest request, CancellationToken token) => request.Operation switch
+        {
+            PeerOperation.RenewReadLease => new([]),
+            PeerOperation.ProbeMembers => new(FallbackWritePolicy.StartProbingMembers(view, request)),
+            PeerOperation.ExchangeSlotStatus => new(await slots.HandleAsync(request)),
+            PeerOperation.Publish => new(await Channels.HandleAsync(request)),
+            PeerOperation.CountSubscribers => new(Channels.Collector.HandleCount(request)),
+            PeerOperation.ListSubscriptions => await Channels.Collector.HandleListAsync(request, budget, token),
+            PeerOperation.WatchKeys => new(KeyEvents.HandleWatches(request)),
+            PeerOperation.ReportChanges => new(KeyEvents.Watcher.Handle(group, request)),
+            PeerOperation.GetReport => await Reporter.HandleAsync(request, budget, token),
+            _ when group is null => new(HandleUnknownGroup(view, request)),
+            PeerOperation.Invalidate => new(InvalidateNearCache(group, request)),
+            PeerOperation.AnnounceRemoval => new(new PeerResult(group.Invalidator.Announce(request.Items[0]))),
+            PeerOperation.ReportReads => new(group.ReceiveReadReport(request)),
+            PeerOperation.DropEntries => new(await group.DropEntriesAsync(request)),
+            _ => new(await ClearAsync(group, request, token)),
+        };
+
     // Builds the results for a request that names a group that this node cannot store. A key that another member owns
     // gets a redirect instead of "no such group", because that member may have the group.
     private PeerResult[] HandleUnknownGroup(ClusterView view, PeerRequest request) =>
@@ -144,55 +147,8 @@ internal sealed class PeerRequestHandler(
     private async ValueTask<PeerResult[]> ClearAsync(
         LocalGroup group, PeerRequest request, CancellationToken cancellationToken)
     {
-        PeerResult[] results = await group.Writes.WriteAsync(request, cancellationToken);
+        PeerResult[] results = await group.Executor.ExecuteAsync(request, cancellationToken);
         return [await new Broadcaster(group, views, node).RelayIfNeededAsync(request, results[0], cancellationToken)];
-    }
-
-    // Serves an explain or touch request. An explain result lists the members that cache the key and can be large, so
-    // the reply is limited in size and counted against the memory budget for replies.
-    private async ValueTask<(PeerResult[] Results, BudgetReservation Share)> ReadMetadataAsync(
-        LocalGroup group, ClusterView view, PeerRequest request, CancellationToken cancellationToken)
-    {
-        var results = new PeerResult[request.Items.Length];
-        long bytes = 0;
-        for (int i = 0; i < results.Length; i++)
-        {
-            CacheKey key = request.Items[i].Key;
-            if (IsMoved(view, request, key, out PeerResult moved))
-            {
-                results[i] = moved;
-            }
-            else if (bytes >= PeerReadHandler.MaxReplyBytes)
-            {
-                results[i] = new PeerResult(PeerStatus.NotSent);
-            }
-            else
-            {
-                results[i] = request.Operation is PeerOperation.Touch ? group.Touch(key) : group.Explain(key);
-            }
-
-            bytes += results[i].Bytes + (results[i].ContentType?.Length ?? 0);
-            if (BatchYield.IsDueAfter(i) && await BatchYield.YieldAsync(cancellationToken))
-            {
-                throw new OperationCanceledException(cancellationToken);
-            }
-        }
-
-        return await budget.ReserveAsync(bytes, request.BudgetTimeout, cancellationToken) is { } share
-            ? (results, share)
-            : ([.. results.Select(_ => new PeerResult(PeerStatus.Busy))], BudgetReservation.None);
-    }
-
-    private async ValueTask<(PeerResult[] Results, BudgetReservation Share)> ScanAsync(
-        LocalGroup group, PeerRequest request, CancellationToken cancellationToken)
-    {
-        PeerResult result = await group.Scans.HandleAsync(request);
-        if (result.Page is not { } page) return ([result], BudgetReservation.None);
-
-        long bytes = page.Keys.Sum(static key => (long)key.Length) + page.Entries.Sum(static entry => entry.Bytes);
-        return await budget.ReserveAsync(bytes, request.BudgetTimeout, cancellationToken) is { } share
-            ? ([result], share)
-            : ([new PeerResult(PeerStatus.Busy)], BudgetReservation.None);
     }
 
     private bool IsMoved(ClusterView view, PeerRequest request, in CacheKey key, out PeerResult moved)

@@ -5,20 +5,18 @@ using Pinyon.Messages;
 using Pinyon.Messages.Budget;
 using Pinyon.NearCaching.Leases;
 
-namespace Pinyon.Operations.Inbound;
+namespace Pinyon.Operations;
 
-/// <summary>Serves get and load requests from other members, and bounds the memory that each reply uses.</summary>
-/// <param name="budget">The message budget from which a reply's bytes are reserved before values are copied.</param>
+/// <summary>Serves a group's get and load requests, and bounds the memory of a reply to another member.</summary>
+/// <param name="group">The group to read from.</param>
+/// <param name="views">The source of the current cluster view.</param>
 /// <param name="node">The node's shared clocks and counters.</param>
-internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
+internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeContext node)
 {
     // The size of a reply is bounded, however large the values are. Values are copied into the reply until it is full.
     // The remaining items get the status "not sent", and the requesting member asks for them again. A value that is too
     // large to copy is streamed from the store, but only if it is the first item. Every reply therefore answers at
     // least its first item, so repeated requests always make progress.
-
-    /// <summary>The number of value bytes after which a reply is full and takes no further values.</summary>
-    public const int MaxReplyBytes = 4 << 20;
 
     /// <summary>The size of the largest value that is copied into a reply to a batch, in bytes.</summary>
     private const int MaxBatchValueBytes = 1 << 20;
@@ -27,46 +25,35 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
     /// Looks up the requested keys, loads the missing keys if the request is a load, and returns the results with the
     /// message budget that they occupy.
     /// </summary>
-    /// <param name="group">The group to read from.</param>
-    /// <param name="view">The cluster view that decides which slots this node serves.</param>
-    /// <param name="request">A get or load request.</param>
-    /// <param name="readLease">
-    /// The sender's read lease, or null if the sender must not put the results in its near cache.
-    /// </param>
-    /// <param name="cancellationToken">Cancels waiting for loads and for the message budget.</param>
-    public async ValueTask<(PeerResult[] Results, BudgetReservation Share)> HandleAsync(
-        LocalGroup group,
-        ClusterView view,
-        PeerRequest request,
-        GrantedLease? readLease,
-        CancellationToken cancellationToken)
+    public async ValueTask<OperationResults> HandleAsync(
+        PeerRequest request, Caller caller, CancellationToken cancellationToken)
     {
-        group.Counters.Gets.Add(request.Items.Length);
-        group.Counters.ServerRequests.Add(request.Items.Length);
-        var reply = new ReplyBuilder(request.Items.Length);
+        ClusterView view = views.Current;
+        GrantedLease? readLease = caller.ReadLease;
+        var reply = new ReplyBuilder(request.Items.Length, caller.MaxReplyBytes);
         BudgetReservation share = BudgetReservation.None;
         try
         {
             // 1. Look up the keys in the local store. If the reply is about to grow beyond a small size, first reserve
             //    memory for it in the message budget, which limits the total size of large replies.
-            int maxReplyBytes = MessageBudget.MaxUncountedBytes;
-            int maxValueBytes = PeerResult.MaxInlineValueLength;
+            long maxReplyBytes = caller.Budget is null ? long.MaxValue : MessageBudget.MaxUncountedBytes;
+            int maxValueBytes = caller.StreamsLargeValue ? PeerResult.MaxInlineValueLength : int.MaxValue;
             bool mayReserveBudget = request.Items.Length > 1;
             while (reply.NextIndex < reply.Results.Length)
             {
                 group.Prefetcher.Advance(request.Items, reply.NextIndex);
                 PeerResult? result = reply.Bytes > maxReplyBytes
                     ? new PeerResult(PeerStatus.NotSent)
-                    : Lookup(group, view, request, readLease, reply.NextIndex, maxValueBytes);
+                    : Lookup(view, request, readLease, reply.NextIndex, maxValueBytes);
                 if (mayReserveBudget && result is { Status: PeerStatus.NotSent })
                 {
                     mayReserveBudget = false;
-                    share = await budget.ReserveAsync(
-                        MaxReplyBytes + MaxBatchValueBytes, request.BudgetTimeout, cancellationToken)
+                    share = await caller.ReserveAsync(
+                        Caller.MaxPeerReplyBytes + MaxBatchValueBytes, request.BudgetTimeout, cancellationToken)
                         ?? share;
                     if (share != BudgetReservation.None)
                     {
-                        maxReplyBytes = MaxReplyBytes;
+                        maxReplyBytes = caller.MaxReplyBytes;
                         maxValueBytes = MaxBatchValueBytes;
                     }
 
@@ -85,9 +72,9 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
             //    in its node's near cache, which is a separate cache.
             if (reply.Results[0].Status is PeerStatus.NotSent)
             {
-                bool isGranted = request.Items[0].IsForL1 && TryGrant(group, readLease, request.Items[0]);
+                bool isGranted = request.Items[0].IsForL1 && TryGrant(readLease, request.Items[0]);
                 EntryLookupResult lookup = group.Open(request.Items[0]);
-                reply.SetFirst(ToResult(group, request, request.Items[0].Key, lookup, isGranted));
+                reply.SetFirst(ToResult(request, request.Items[0].Key, lookup, isGranted));
             }
 
             // 3. Load the missing keys. Count the loaded values against the memory budget for replies until this reply
@@ -96,13 +83,13 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
             {
                 if (request.Header.FallbackRank > 0) FallbackWritePolicy.StartProbingPredecessors(view, request);
                 share.Dispose();
-                reply.AddLoaded(request.Items, missing, await LoadAsync(group, request, missing, cancellationToken));
-                share = await budget.ReserveAsync(reply.Bytes, request.BudgetTimeout, cancellationToken)
+                reply.AddLoaded(request.Items, missing, await LoadAsync(request, missing, cancellationToken));
+                share = await caller.ReserveAsync(reply.Bytes, request.BudgetTimeout, cancellationToken)
                     ?? reply.RejectValues();
             }
 
             share.ShrinkTo(reply.Bytes);
-            return (reply.Results, share);
+            return new(reply.Results, share);
         }
         catch
         {
@@ -114,15 +101,15 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
     // Loads all missing keys in one call, so that a batch loader receives them together. The keys are always loaded on
     // this node and never requested from another member, so two members that each consider the other to be the owner
     // cannot deadlock.
-    private static ValueTask<LoadOutcome[]> LoadAsync(
-        LocalGroup group, PeerRequest request, List<int> indexes, CancellationToken cancellationToken) =>
+    private ValueTask<LoadOutcome[]> LoadAsync(
+        PeerRequest request, List<int> indexes, CancellationToken cancellationToken) =>
         group.LoadAsync(
             [.. indexes.Select(index => request.Items[index])],
             TimeSpan.FromMilliseconds(Math.Min(request.Header.WaitMilliseconds, int.MaxValue)),
             cancellationToken);
 
     private PeerResult? Lookup(
-        LocalGroup group, ClusterView view, PeerRequest request, GrantedLease? readLease, int index, int maxValueBytes)
+        ClusterView view, PeerRequest request, GrantedLease? readLease, int index, int maxValueBytes)
     {
         ref readonly PeerItem item = ref request.Items[index];
         CacheKey key = item.Key;
@@ -134,31 +121,31 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
 
         // If the requester may cache this key, record that before reading the store. A concurrent write is then certain
         // to find the record and invalidate the requester's copy (see TrackingTable).
-        bool isGranted = TryGrant(group, readLease, item);
-        if (group.CheckUnchanged(item) is { } unchanged) return WithGrant(group, key, unchanged, isGranted);
-        return ToResult(group, request, key, group.LookupWithinLimit(item, maxValueBytes), isGranted);
+        bool isGranted = TryGrant(readLease, item);
+        if (group.CheckUnchanged(item) is { } unchanged) return WithGrant(key, unchanged, isGranted);
+        return ToResult(request, key, group.LookupWithinLimit(item, maxValueBytes), isGranted);
     }
 
-    private static bool TryGrant(LocalGroup group, GrantedLease? readLease, in PeerItem item) =>
+    private bool TryGrant(GrantedLease? readLease, in PeerItem item) =>
         readLease is not null && group.NearCache is not null
         && group.NearCache.TryGrant(readLease, item.Key, isForL1: item.IsForL1 && group.Contains(item.Key));
 
-    private static PeerResult WithGrant(LocalGroup group, in CacheKey key, in PeerResult result, bool isGranted) =>
+    private PeerResult WithGrant(in CacheKey key, in PeerResult result, bool isGranted) =>
         isGranted ? group.AddTags(key, result) : result with { NearCacheMilliseconds = 0 };
 
     /// <summary>Returns the result of a lookup, or null if this node must load the key.</summary>
-    private static PeerResult? ToResult(
-        LocalGroup group, PeerRequest request, in CacheKey key, in EntryLookupResult lookup, bool isGranted)
+    private PeerResult? ToResult(
+        PeerRequest request, in CacheKey key, in EntryLookupResult lookup, bool isGranted)
     {
         bool needsLoad = lookup.IsMissing && request.Operation is PeerOperation.Load;
-        if (!needsLoad) return WithGrant(group, key, PeerResultMapper.ToResult(lookup), isGranted);
+        if (!needsLoad) return WithGrant(key, PeerResultMapper.ToResult(lookup), isGranted);
         return group.HasLoader ? null : new PeerResult(PeerStatus.NotFound) { IsNotLoaded = true };
     }
 
     /// <summary>
     /// Collects the results for one read request, and tracks their size and the keys that must be loaded.
     /// </summary>
-    private sealed class ReplyBuilder(int count)
+    private sealed class ReplyBuilder(int count, long maxBytes)
     {
         public PeerResult[] Results { get; } = new PeerResult[count];
 
@@ -208,7 +195,7 @@ internal sealed class PeerReadHandler(MessageBudget budget, NodeContext node)
         {
             for (int i = 0; i < loaded.Length; i++)
             {
-                bool isFull = indexes[i] > 0 && Bytes > MaxReplyBytes;
+                bool isFull = indexes[i] > 0 && Bytes > maxBytes;
                 PeerResult result = PeerResultMapper.ToResult(loaded[i]).Trim(items[indexes[i]].ReadOptions);
                 Set(indexes[i], isFull ? new PeerResult(PeerStatus.NotSent) : result);
             }

@@ -1,0 +1,252 @@
+using System.Runtime.CompilerServices;
+using Pinyon.Cluster;
+using Pinyon.Loading;
+using Pinyon.Messages;
+using Pinyon.Messages.Budget;
+using Pinyon.Replication;
+
+namespace Pinyon.Operations;
+
+/// <summary>
+/// Executes the operations on a group's keys on this node, for local callers and for other members alike. An operation
+/// completes synchronously unless it must wait for a loader, a near cache, a replica or memory.
+/// </summary>
+/// <param name="group">The group.</param>
+/// <param name="valueReceiver">Receives large values into the store.</param>
+/// <param name="views">The source of the current cluster view and the write barrier.</param>
+/// <param name="node">The node's shared counters and state.</param>
+internal sealed class OperationExecutor(
+    LocalGroup group, WriteValueReceiver valueReceiver, ViewPublisher views, NodeContext node)
+{
+    private readonly ReadHandler _reads = new(group, views, node);
+
+    /// <summary>Executes a request by its row in <see cref="PeerOperations"/>.</summary>
+    /// <returns>One result per item, which is a redirect if this node does not serve the item's key.</returns>
+    /// <exception cref="OperationCanceledException">The caller cancelled. Writes may have been applied.</exception>
+    public ValueTask<OperationResults> ExecuteAsync(PeerRequest request, Caller caller, CancellationToken cancellation)
+    {
+        if (request.Header.FallbackRank > 0) group.PrepareFallback(request.Items);
+        return request.Operation switch
+        {
+            PeerOperation.Get or PeerOperation.Load => _reads.HandleAsync(request, caller, cancellation),
+            _ when request.Operation.IsLoadLeaseOperation() => ManageLoadLeasesAsync(request, cancellation),
+            _ => RunAsync(request, caller, cancellation),
+        };
+    }
+
+    /// <summary>Executes a request whose results need no budget, such as this node's part of a clear.</summary>
+    public async ValueTask<PeerResult[]> ExecuteAsync(PeerRequest request, CancellationToken cancellation) =>
+        (await ExecuteAsync(request, caller: default, cancellation)).Results;
+
+    /// <summary>Executes a local caller's write of one key without a request, if steps 1 and 2 need no wait.</summary>
+    /// <param name="write">A set, delete or update.</param>
+    /// <param name="mayWait">Whether the write may wait for replicas. The key must then outlive the call.</param>
+    /// <param name="result">The result, which is incomplete only while an applied write waits for replicas.</param>
+    /// <returns>False if the write needs a request. Nothing has then changed.</returns>
+    public bool TryWrite(in KeyWrite write, bool mayWait, out ValueTask<PeerResult> result)
+    {
+        result = default;
+        CacheKey key = write.Item.Key;
+        if (!views.Current.IsServing(key.Slot)) return false;
+
+        var sequence = WriteSequence.Begin(group, views);
+        try
+        {
+            if (!sequence.TryAdmit(new(in key), write.Operation.DependsOnEntry(write.Item), out _)) return false;
+            bool awaitsReplicas = sequence.AwaitsReplicas;
+            if ((awaitsReplicas && !mayWait) || !sequence.TryInvalidate()) return false;
+
+            PeerResult applied = Apply(write, sequence, index: 0);
+            result = awaitsReplicas ? ReplicateAndEndAsync(sequence, [applied]) : new(applied);
+            if (awaitsReplicas) sequence = null;
+            return true;
+        }
+        finally
+        {
+            sequence?.Dispose();
+        }
+    }
+
+    /// <summary>Executes a write request in the steps of <see cref="WriteSequence"/>.</summary>
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<PeerResult[]> WriteAsync(
+        PeerRequest request, long maxReplyBytes, CancellationToken cancellationToken)
+    {
+        // 0. As a fallback node, ping the owner to see whether it is really down. Receive a large value into the store
+        //    now, because the later steps delay other operations, and so must not wait for a slow sender.
+        if (request.Header.FallbackRank > 0) await FallbackWritePolicy.ProbePredecessorsAsync(views.Current, request);
+        using ReceivedValue? received = request.Items is [{ Stream: not null }]
+            ? await valueReceiver.ReceiveAsync(request, cancellationToken)
+            : null;
+        if (received?.Rejection is { } rejection) return [rejection];
+        request = received?.Request ?? request;
+
+        // 1. Admit the items. Each of the others gets a redirect or a refusal.
+        using var sequence = WriteSequence.Begin(group, views);
+        var results = new PeerResult[request.Items.Length];
+        bool[]? isRefused = Admit(request, sequence, results);
+
+        // 2. Invalidate near caches.
+        await sequence.InvalidateAsync(request);
+
+        // 3. Apply each item, unless its deadline has passed or its slot has moved meanwhile.
+        long replyBytes = 0;
+        bool isCancelled = false;
+        for (int i = 0; i < results.Length && !isCancelled; i++)
+        {
+            group.Prefetcher.Advance(request.Items, i);
+            if (isRefused?[i] is true) continue;
+            results[i] = replyBytes < maxReplyBytes ? Apply(request, i, sequence, received) : new(PeerStatus.NotSent);
+            replyBytes += results[i].Value.Length;
+            if (BatchYield.IsDueAfter(i)) isCancelled = await BatchYield.YieldAsync(cancellationToken);
+        }
+
+        // 4. Replicate. First release the store memory that was reserved for receiving a large value. Otherwise two
+        //    owners that replicate large values to each other could each wait for the other's reservation.
+        received?.Dispose();
+        await sequence.ReplicateAsync(results);
+
+        // 5. End the sequence, and acknowledge.
+        if (isCancelled) cancellationToken.ThrowIfCancellationRequested();
+        return results;
+    }
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private static async ValueTask<PeerResult> ReplicateAndEndAsync(WriteSequence sequence, PeerResult[] results)
+    {
+        using (sequence) await sequence.ReplicateAsync(results);
+        return results[0];
+    }
+
+    private static long CountBytes(in PeerResult result) =>
+        result.Value.Length + (result.Detail?.Bytes ?? 0) + (result.ContentType?.Length ?? 0);
+
+    // Replaces the results for which the message budget has no space. A write must not be reported as not applied.
+    private static BudgetReservation DropValues(PeerOperation operation, PeerResult[] results)
+    {
+        foreach (ref PeerResult result in results.AsSpan())
+        {
+            if (result.Status is PeerStatus.Executed) result = new PeerResult(PeerStatus.ResultTooLarge);
+            else if (!operation.IsWrite()) result = new PeerResult(PeerStatus.Busy);
+        }
+
+        return BudgetReservation.None;
+    }
+
+    private async ValueTask<OperationResults> ManageLoadLeasesAsync(PeerRequest request, CancellationToken token) =>
+        new(await group.LoadLeases.HandleAsync(request, token));
+
+    // Runs a request, and reserves the memory of its results: an estimate first, because a procedure cannot wait.
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<OperationResults> RunAsync(PeerRequest request, Caller caller, CancellationToken token)
+    {
+        long estimate = caller.Budget is null ? 0 : group.Transactions.EstimateReplyBytes(request);
+        using BudgetReservation? reservation = await caller.ReserveAsync(estimate, request.BudgetTimeout, token);
+        if (reservation is null) return new([.. request.Items.Select(static _ => new PeerResult(PeerStatus.Busy))]);
+
+        PeerResult[] results = request.Operation switch
+        {
+            PeerOperation.Scan => [await group.Scans.HandleAsync(request)],
+            _ when request.Operation.IsWrite() => await WriteAsync(request, caller.MaxReplyBytes, token),
+            _ => await InspectAsync(request, caller.MaxReplyBytes, token),
+        };
+
+        long bytes = 0;
+        for (int i = 0; i < results.Length; i++) bytes += CountBytes(results[i]);
+        if (bytes <= MessageBudget.MaxUncountedBytes) return new(results);
+        reservation.ShrinkTo(bytes);
+        if (bytes <= estimate) return new(results, reservation.Transfer());
+
+        reservation.Dispose();
+        BudgetReservation? larger = await caller.ReserveAsync(bytes, request.BudgetTimeout, token);
+        return new(results, larger ?? DropValues(request.Operation, results));
+    }
+
+    // Runs read-only transactions, or reads the metadata of keys.
+    private async ValueTask<PeerResult[]> InspectAsync(PeerRequest request, long maxReplyBytes, CancellationToken token)
+    {
+        var results = new PeerResult[request.Items.Length];
+        long replyBytes = 0;
+        for (int i = 0; i < results.Length; i++)
+        {
+            results[i] = replyBytes < maxReplyBytes ? Inspect(request, request.Items[i]) : new(PeerStatus.NotSent);
+            Count(results[i].Status);
+            replyBytes += CountBytes(results[i]);
+            if (BatchYield.IsDueAfter(i) && await BatchYield.YieldAsync(token)) token.ThrowIfCancellationRequested();
+        }
+
+        return results;
+    }
+
+    private PeerResult Inspect(PeerRequest request, in PeerItem item)
+    {
+        if (item.Transaction is not null) return group.Transactions.Run(request, item, sequence: null);
+        if (views.Current.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved)) return moved;
+        return request.Operation is PeerOperation.Touch ? group.Touch(item.Key) : group.Explain(item.Key);
+    }
+
+    // Returns which items are refused, or null if none is.
+    private bool[]? Admit(PeerRequest request, WriteSequence sequence, PeerResult[] results)
+    {
+        bool[]? isRefused = null;
+        for (int i = 0; i < results.Length && !request.Operation.IsBroadcast(); i++)
+        {
+            ref readonly PeerItem item = ref request.Items[i];
+            CacheKey key = item.Key;
+            ReadOnlySpan<CacheKey> keys = item.Transaction?.Keys ?? new ReadOnlySpan<CacheKey>(in key);
+            if (request.Operation is PeerOperation.Replicate)
+            {
+                sequence.AdmitCopy(key);
+            }
+            else if (!sequence.TryAdmit(keys, request.Operation.DependsOnEntry(item), out ClusterView view))
+            {
+                bool hasSeveralOwners = view.IsServing(key.Slot) && !view.IsServingAll(keys);
+                results[i] = hasSeveralOwners
+                    ? new PeerResult(PeerStatus.SeveralOwners)
+                    : FallbackWritePolicy.CreateRefusal(view, request, key.Slot);
+                Count(results[i].Status);
+                (isRefused ??= new bool[results.Length])[i] = true;
+            }
+        }
+
+        return isRefused;
+    }
+
+    private PeerResult Apply(PeerRequest request, int index, WriteSequence sequence, ReceivedValue? received)
+    {
+        ref readonly PeerItem item = ref request.Items[index];
+        var write = new KeyWrite(request.Operation, item, item.Value.Span)
+        {
+            Request = request,
+            Received = received?.Uncommitted,
+        };
+        PeerResult result = item.Transaction is null
+            ? Apply(write, sequence, index)
+            : group.Transactions.Run(request, item, sequence);
+        Count(result.Status);
+        return result;
+    }
+
+    private PeerResult Apply(in KeyWrite write, WriteSequence sequence, int index)
+    {
+        ref readonly PeerItem item = ref write.Item;
+        PeerResult result = group.KeyWriter.Apply(write);
+        if (write.Operation is PeerOperation.SetWithLoadLease && result.Status is PeerStatus.Stored)
+        {
+            group.Replicas.ReplicateLoads([new Flight(item.Key, result.Version) { IsStored = true }]);
+        }
+        else if (write.Operation.IsForOwner() && write.Operation.IsApplied(result.Status))
+        {
+            bool isRemoval = write.Operation is PeerOperation.Delete || item.Update?.Has(UpdateTraits.Removes) is true;
+            sequence.Record(new ReplicaWrite(item.Key, result.Version, isRemoval, index));
+        }
+
+        return result;
+    }
+
+    private void Count(PeerStatus status)
+    {
+        if (status is PeerStatus.DeadlineExceeded) node.Counters.WritesPastDeadline.Add(1);
+        if (status is PeerStatus.Moved) node.Counters.Redirects.Add(1);
+    }
+}

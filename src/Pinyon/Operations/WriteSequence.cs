@@ -1,0 +1,175 @@
+using System.Collections.Concurrent;
+using System.Runtime.InteropServices;
+using Pinyon.Cluster;
+using Pinyon.Messages;
+using Pinyon.NearCaching;
+using Pinyon.Replication;
+
+namespace Pinyon.Operations;
+
+/// <summary>
+/// The steps that every write takes at the owner, whether it is a set, an update, a transaction or a replicated entry,
+/// and whether its caller is local or another member. Each step is taken for all keys before the next step.
+/// </summary>
+/// <remarks>Instances are pooled, and must not be used after disposal. Not thread-safe.</remarks>
+internal sealed class WriteSequence : IDisposable
+{
+    //   1 admit        keep the keys' slots from migrating, and check that this node owns them
+    //   2 invalidate   remove the keys from other members' near caches, and keep them out
+    //   3 apply        the caller changes the store under the key locks, and records each change
+    //   4 replicate    send the changes to the replicas, and to the target of a migration
+    //   5 end          let the keys be cached and migrated again; the caller then acknowledges the write
+    //
+    // Only steps 2 and 4 can wait, and most writes wait for neither. A caller that cannot wait, because its arguments
+    // are spans, finds that out before step 3, and then disposes the sequence without having changed anything.
+
+    private const int MaxPooledSequences = 256;
+    private const int MaxPooledKeys = 128;
+
+    // A write that waits ends on another thread than it began on, so a spare instance per thread is not enough.
+    private static readonly ConcurrentQueue<WriteSequence> Pool = new();
+
+    [ThreadStatic]
+    private static WriteSequence? _spare;
+
+    private readonly List<(CacheKey Key, int? Epoch)> _keys = [];
+    private readonly List<ReplicaWrite> _changes = [];
+    private LocalGroup _group = null!;
+    private ViewPublisher _views = null!;
+
+    // The first _unleasedKeys keys were in no near cache. _invalidation covers the other keys.
+    private int _unleasedKeys;
+    private NearCacheWriteScope _invalidation;
+    private bool _mayApply;
+
+    private WriteSequence()
+    {
+    }
+
+    /// <summary>Whether step 4 would wait for another member.</summary>
+    public bool AwaitsReplicas
+    {
+        get
+        {
+            if (!_group.Replicas.HasRecipients) return false;
+            foreach ((CacheKey key, _) in Keys)
+            {
+                if (_group.Replicas.MustWait(key.Slot)) return true;
+            }
+
+            return false;
+        }
+    }
+
+    private Span<(CacheKey Key, int? Epoch)> Keys => CollectionsMarshal.AsSpan(_keys);
+
+    public static WriteSequence Begin(LocalGroup group, ViewPublisher views)
+    {
+        WriteSequence sequence = _spare ?? (Pool.TryDequeue(out WriteSequence? pooled) ? pooled : new());
+        _spare = null;
+        sequence._group = group;
+        sequence._views = views;
+        return sequence;
+    }
+
+    /// <summary>Step 1: admits the keys of one item, either all or none.</summary>
+    /// <param name="keys">The keys.</param>
+    /// <param name="dependsOnEntry">Whether the write is conditional or an update.</param>
+    /// <param name="view">The view that has decided, from which the caller can create a redirect.</param>
+    public bool TryAdmit(ReadOnlySpan<CacheKey> keys, bool dependsOnEntry, out ClusterView view)
+    {
+        Invariant.Assert(!_mayApply, "All keys are admitted before near caches are invalidated.");
+        int first = _keys.Count;
+        foreach (ref readonly CacheKey key in keys) _keys.Add((key, _views.WriteBarrier.Enter(key.Slot)));
+
+        // Read the view only after entering the barrier. A concurrent view change is then either visible here, or
+        // waits for this write to end.
+        view = _views.Current;
+        if (view.IsServingAll(keys) && !(dependsOnEntry && view.Coordinator!.IsResuming())) return true;
+
+        ExitBarrier(first);
+        return false;
+    }
+
+    /// <summary>Step 1 for an entry that another member replicates to this node, which need not own the key.</summary>
+    public void AdmitCopy(in CacheKey key) => _keys.Add((key, null));
+
+    /// <summary>Step 2, as far as it needs no message. Returns false if a member has a key in its near cache.</summary>
+    public bool TryInvalidate()
+    {
+        if (_group.NearCache?.Invalidator is not { } invalidator) return _mayApply = true;
+        while (_unleasedKeys < _keys.Count && invalidator.TryBeginWrite(Keys[_unleasedKeys].Key)) _unleasedKeys++;
+        return _mayApply = _unleasedKeys == _keys.Count;
+    }
+
+    /// <summary>Step 2. If a member does not reply, waits until that member's read lease has expired.</summary>
+    public ValueTask InvalidateAsync(PeerRequest request) =>
+        TryInvalidate() && !request.Operation.IsBroadcast() ? default : SendInvalidationsAsync(request);
+
+    /// <summary>Step 3: records a change that the caller has applied as the key's owner.</summary>
+    public void Record(in ReplicaWrite change)
+    {
+        Invariant.Assert(_mayApply, "A write is applied only after its near-cache entries were invalidated.");
+        if (_group.Replicas.HasRecipients) _changes.Add(change);
+    }
+
+    /// <summary>Step 4. Completes when every awaited replica has stored the changes or has timed out.</summary>
+    /// <inheritdoc cref="GroupReplicator.ReplicateAsync"/>
+    public ValueTask ReplicateAsync(PeerResult[] results) =>
+        _changes.Count == 0 ? default : _group.Replicas.ReplicateAsync(_changes, results);
+
+    /// <summary>Step 5. Without step 4, the changes are replicated in the background.</summary>
+    public void Dispose()
+    {
+        Invariant.Assert(_group is not null, "A write ends once.");
+        try
+        {
+            foreach (ReplicaWrite change in CollectionsMarshal.AsSpan(_changes))
+            {
+                _group.Replicas.ForwardToReplicas(change);
+            }
+        }
+        finally
+        {
+            _invalidation.Dispose();
+            foreach ((CacheKey key, _) in Keys[.._unleasedKeys]) _group.NearCache!.Invalidator.EndWrite(key);
+            ExitBarrier(first: 0);
+        }
+
+        ReturnToPool();
+    }
+
+    private async ValueTask SendInvalidationsAsync(PeerRequest request)
+    {
+        if (_group.NearCache is not { } nearCache) return;
+        PeerItem[] keys = [.. _keys.Skip(_unleasedKeys).Select(static each => new PeerItem(each.Key))];
+        _invalidation = request.Operation.IsBroadcast()
+            ? await nearCache.BeginBroadcastWriteAsync(request.Items)
+            : await nearCache.Invalidator.BeginWriteAsync(keys);
+        _mayApply = true;
+    }
+
+    private void ExitBarrier(int first)
+    {
+        foreach ((CacheKey key, int? epoch) in Keys[first..])
+        {
+            if (epoch is { } entered) _views.WriteBarrier.Exit(key.Slot, entered);
+        }
+
+        CollectionsMarshal.SetCount(_keys, first);
+    }
+
+    private void ReturnToPool()
+    {
+        _changes.Clear();
+        _group = null!;
+        _views = null!;
+        _unleasedKeys = 0;
+        _invalidation = default;
+        _mayApply = false;
+        if (_keys.Capacity > MaxPooledKeys) return;
+
+        if (_spare is null) _spare = this;
+        else if (Pool.Count < MaxPooledSequences) Pool.Enqueue(this);
+    }
+}
