@@ -101,6 +101,9 @@ internal sealed class IncomingTransfer : ValueStream
         await WaitForAsync((int)Math.Min(Length, MinWindowBytes), CancellationToken.None);
     }
 
+    /// <summary>Exempts the time until the next read from the budget's check for stalled transfers.</summary>
+    public void AllowPause() => _reservation.MarkProgressing();
+
     /// <summary>Reserves memory for the whole message, and reads it into a new array.</summary>
     /// <returns>The message, and the reservation that the caller must dispose.</returns>
     /// <inheritdoc cref="OpenAsync"/>

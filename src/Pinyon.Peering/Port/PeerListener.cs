@@ -125,14 +125,20 @@ internal sealed class PeerListener : IAsyncDisposable
     public int CountConnections(bool isTunneled) =>
         _peerConnections.ToArray().Count(connection => connection.IsTunneled == isTunneled);
 
-    /// <summary>Stops accepting connections, and closes each connection once its large replies are delivered.</summary>
-    /// <param name="cancellationToken">Closes the remaining connections at once.</param>
+    /// <summary>Delivers the large replies in progress, and then closes the port and all connections.</summary>
+    /// <param name="cancellationToken">Ends the wait for the replies.</param>
     public async Task StopAsync(CancellationToken cancellationToken)
     {
+        // Keep listening meanwhile, because a refused connection tells members that no write can be applied any more.
+        await Task.WhenAll(_peerConnections.ToArray().Select(static connection => connection.DrainAsync()))
+            .WaitAsync(cancellationToken)
+            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         _closing.Set();
         _listenSocket.Dispose(); // Ends the thread's wait for a connection.
         await _closed.Task;
-        await Task.WhenAll(_peerConnections.ToArray().Select(connection => connection.StopAsync(cancellationToken)));
+        ServerConnectionDriver[] connections = _peerConnections.ToArray();
+        Array.ForEach(connections, static connection => connection.Dispose());
+        await Task.WhenAll(connections.Select(static connection => connection.Completion));
     }
 
     public ValueTask DisposeAsync() => new(StopAsync(new CancellationToken(canceled: true)));

@@ -14,13 +14,18 @@ internal sealed class ByteBuffer(BufferBudget? budget, int maxOverdraftBytes = 0
     /// <summary>The largest capacity that is not counted. The connection limit bounds these buffers.</summary>
     public const int MaxUncountedBytes = 32 << 10;
 
+    /// <summary>The largest capacity of which the pool retains enough arrays for several busy connections.</summary>
+    public const int MaxMediumBytes = 128 << 10;
+
     private const int MinCapacity = 4 << 10;
     private const int MaxCapacity = 1 << 30;
     private const int MaxSharedPoolBytes = MaxUncountedBytes;
-    private const int MaxPooledBytes = 1 << 20;
+    public const int MaxPooledBytes = 1 << 20;
 
     /// <summary>The pool for larger arrays, of which the shared pool would retain too many for a small heap.</summary>
     private static readonly ArrayPool<byte> LargePool = ArrayPool<byte>.Create(MaxPooledBytes, maxArraysPerBucket: 2);
+
+    private static readonly ArrayPool<byte> MediumPool = ArrayPool<byte>.Create(MaxMediumBytes, maxArraysPerBucket: 16);
 
     private byte[] _array = [];
     private int _capacity;
@@ -129,7 +134,8 @@ internal sealed class ByteBuffer(BufferBudget? budget, int maxOverdraftBytes = 0
     private static ArrayPool<byte>? GetPool(int capacity) => capacity switch
     {
         0 or > MaxPooledBytes => null,
-        > MaxSharedPoolBytes => LargePool,
+        > MaxMediumBytes => LargePool,
+        > MaxSharedPoolBytes => MediumPool,
         _ => ArrayPool<byte>.Shared,
     };
 

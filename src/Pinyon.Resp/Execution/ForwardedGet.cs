@@ -17,16 +17,19 @@ internal sealed class ForwardedGet(DataCommand row, StoredCommand stored, bool i
 {
     private readonly CacheKey _key = new(stored[1]);
     private int _index;
+    private bool _isInBatch;
 
     public override void AddTo(Pipeline pipeline)
     {
-        if (!isMissing) _index = pipeline.Batch.Add(PeerOperation.Load, new PeerItem(_key));
+        // A lone GET stays outside the batch, which would ask for the length of a large value before the value.
+        _isInBatch = !isMissing && !pipeline.HasOneCommand;
+        if (_isInBatch) _index = pipeline.Batch.Add(PeerOperation.Load, new PeerItem(_key));
     }
 
     public override ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
     {
         // Most GETs have been answered together with the first command of their pipeline.
-        if (isMissing || !pipeline.Batch.IsFinished(_index)) return RunAndWriteReplyAsync(pipeline, output);
+        if (!_isInBatch || !pipeline.Batch.IsFinished(_index)) return RunAndWriteReplyAsync(pipeline, output);
 
         ValueTask write = ValueReplies.WriteAsync(pipeline, pipeline.Batch[_index], isOtherTypeAnError: true, output);
         pipeline.Batch.Release(_index);
@@ -37,22 +40,25 @@ internal sealed class ForwardedGet(DataCommand row, StoredCommand stored, bool i
     {
         try
         {
-            ItemOutcome outcome = isMissing
-                ? new ItemOutcome(new PeerResult(PeerStatus.NotFound))
-                : await pipeline.GetOutcomeAsync(_index, PeerOperation.Load, new PeerItem(_key));
+            var outcome = new ItemOutcome(new PeerResult(PeerStatus.NotFound));
+            if (_isInBatch) outcome = await pipeline.GetOutcomeAsync(_index, PeerOperation.Load, new PeerItem(_key));
+            else if (!isMissing) outcome = await ReadAloneAsync(pipeline);
+
             if (outcome is { Error: null, Result.Status: PeerStatus.NotFound } && await WaitForValueAsync(pipeline))
             {
-                outcome = await pipeline.Batch.ReadAloneAsync(
-                    PeerOperation.Load, new PeerItem(_key), pipeline.Session.Closed);
+                outcome = await ReadAloneAsync(pipeline);
             }
 
             await ValueReplies.WriteAsync(pipeline, outcome, isOtherTypeAnError: true, output);
         }
         finally
         {
-            if (!isMissing) pipeline.Batch.Release(_index);
+            if (_isInBatch) pipeline.Batch.Release(_index);
         }
     }
+
+    private ValueTask<ItemOutcome> ReadAloneAsync(Pipeline pipeline) =>
+        pipeline.Batch.ReadAloneAsync(PeerOperation.Load, new PeerItem(_key), pipeline.Session.Closed);
 
     private ValueTask<bool> WaitForValueAsync(Pipeline pipeline) => pipeline.Batch.HoldsMisses
         ? pipeline.Session.Features.GetOrAdd<StampedeGuard>()

@@ -14,8 +14,12 @@ internal sealed class ForwardedSet(DataCommand row, StoredCommand stored, int va
 {
     private int _index;
 
-    public override void AddTo(Pipeline pipeline) => _index = pipeline.Batch.Add(
-        PeerOperation.Set, new PeerItem(new CacheKey(Stored[1]), Stored[valueIndex], TimeToLive: timeToLive));
+    public override void AddTo(Pipeline pipeline)
+    {
+        // A large command is in a pooled buffer, which its key may outlive.
+        var key = new CacheKey(Stored.Encoded.Length > Pipeline.MaxCommandBytes ? Stored[1].ToArray() : Stored[1]);
+        _index = pipeline.Batch.Add(PeerOperation.Set, new PeerItem(key, Stored[valueIndex], TimeToLive: timeToLive));
+    }
 
     public override async ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
     {

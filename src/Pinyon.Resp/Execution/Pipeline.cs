@@ -45,6 +45,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     private readonly List<ForwardedCommand> _commands = [];
     private List<Task>? _prerequisites;
     private OrderedBatch? _batch;
+    private ByteBuffer? _largeSet;
     private int _keyCount;
     private long _commandBytes;
     private bool _hasUnboundedReply;
@@ -56,6 +57,12 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     public CacheGroup Group => group;
 
     public RespProcedure Procedure => procedure;
+
+    /// <summary>Whether the pipeline has a single command, which therefore needs no ordering.</summary>
+    public bool HasOneCommand => _commands.Count == 1;
+
+    /// <summary>Whether so little of the buffer budget is used that memory may be spent on speed.</summary>
+    public bool HasSpareMemory => session.Server.Buffers.UsedBytes < session.Server.Buffers.MaxBytes / BudgetDivisor;
 
     /// <summary>The batch of the commands. It exists once <see cref="RunAsync"/> has been called.</summary>
     public OrderedBatch Batch => _batch!;
@@ -82,7 +89,9 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     /// <param name="isMissing">Whether the command is a GET that has already missed.</param>
     public void Add(DataCommand command, CommandArguments arguments, long startedAt, bool isMissing)
     {
-        StoredCommand stored = session.Store(arguments);
+        StoredCommand stored = IsLargeSet(command, arguments)
+            ? arguments.CopyTo(_largeSet = new ByteBuffer(budget: null))
+            : session.Store(arguments);
         ForwardedCommand forwarded = command.Route switch
         {
             DataRoute.Get => new ForwardedGet(command, stored, isMissing),
@@ -130,6 +139,8 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
 
             recorder.Record(command.Row, command.Stored.Arguments, command.StartedAt, output.ErrorCount != errorCount);
         }
+
+        _largeSet?.Clear();
     }
 
     /// <summary>Replaces <see cref="Batch"/>, whose operations must all have been released.</summary>
@@ -167,6 +178,12 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         _reservedBytes = 0;
     }
 
+    // Nothing refers to the value of a plain SET after its reply, so a pooled copy can replace a large-object array.
+    private static bool IsLargeSet(DataCommand command, CommandArguments arguments) =>
+        arguments.Encoded.Length is > MaxCommandBytes and <= ByteBuffer.MaxPooledBytes
+        && command.Route is DataRoute.Set
+        && SetOptions.TryParsePlain(command, arguments, out _, out _);
+
     private static bool HasUnboundedReply(DataCommand command, CommandArguments arguments)
     {
         if (!command.ReturnsValue || command.GetKind(arguments) is not TransactionKind.Update) return false;
@@ -193,8 +210,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     {
         if (_isFullSized) return true;
 
-        BufferBudget budget = session.Server.Buffers;
-        _isFullSized = budget.UsedBytes < budget.MaxBytes / BudgetDivisor && budget.TryReserve(MaxValueBytes);
+        _isFullSized = HasSpareMemory && session.Server.Buffers.TryReserve(MaxValueBytes);
         if (_isFullSized) _reservedBytes += MaxValueBytes;
         return _isFullSized;
     }

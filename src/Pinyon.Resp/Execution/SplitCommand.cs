@@ -39,9 +39,10 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
         bool isOneLargePart = joinsKeys && KeyCount > MaxKeysPerStep && (_hasOneSlot ??= HasOneSlot(group));
         int stepKeys = isOneLargePart ? pipeline.Session.Server.Options.MaxTransactionKeys : MaxKeysPerStep;
         int end = Math.Min(KeyCount, _nextKey + stepKeys);
-        Dictionary<int, Part>? partsBySlot = joinsKeys ? [] : null;
+        Dictionary<int, Part>? partsBySlot = joinsKeys ? new(Math.Min(KeyCount, MaxKeysPerStep)) : null;
         Parts.Clear();
         Keys.Clear();
+        Keys.EnsureCapacity(end - _nextKey);
         for (; _nextKey < end; _nextKey++)
         {
             CacheKey key = GetKey(group, _nextKey);

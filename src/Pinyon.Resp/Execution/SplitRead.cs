@@ -53,7 +53,17 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
         }
     }
 
-    private async ValueTask WriteValueAsync(Pipeline pipeline, CacheKey key, Part part, RespWriter output)
+    private ValueTask WriteValueAsync(Pipeline pipeline, CacheKey key, Part part, RespWriter output)
+    {
+        OrderedBatch batch = pipeline.Batch;
+        if (part.IsTransaction || !batch.IsFinished(part.Index)) return ReadAndWriteAsync(pipeline, key, part, output);
+
+        ValueTask write = ValueReplies.WriteAsync(pipeline, batch[part.Index], isOtherTypeAnError: false, output);
+        batch.Release(part.Index);
+        return write;
+    }
+
+    private async ValueTask ReadAndWriteAsync(Pipeline pipeline, CacheKey key, Part part, RespWriter output)
     {
         ItemOutcome outcome;
         try

@@ -12,6 +12,9 @@ internal static class ValueReplies
     /// <summary>The length to which a chunk fills the output. It leaves space for a line end and a header.</summary>
     private const int ChunkBytes = ByteBuffer.MaxUncountedBytes - 64;
 
+    /// <summary>Replaces <see cref="ChunkBytes"/> while memory is plentiful, which saves socket writes.</summary>
+    private const int LargeChunkBytes = ByteBuffer.MaxMediumBytes - 64;
+
     private const int MinChunkBytes = ChunkBytes - RespConnection.FlushBytes;
 
     /// <summary>Writes a value, nil or an error, and disposes the outcome's stream.</summary>
@@ -83,17 +86,23 @@ internal static class ValueReplies
         while (stream is not null && stream.Position < stream.Length)
         {
             int length = await MakeRoomAsync(pipeline.Session, output);
-            output.Advance(await ReadChunkAsync(pipeline, stream, output.GetMemory(length)[..length]));
+            int largeLength = LargeChunkBytes - output.Length;
+            bool mayGrow = largeLength > length && pipeline.HasSpareMemory;
+            if (mayGrow && output.Buffer.TryEnsureFree(largeLength)) length = largeLength;
+
+            length = (int)Math.Min(length, stream.Length - stream.Position);
+            await ReadChunkAsync(pipeline, stream, output.GetMemory(length)[..length]);
+            output.Advance(length);
         }
 
         output.WriteLineEnd();
     }
 
-    private static async ValueTask<int> ReadChunkAsync(Pipeline pipeline, ValueStream stream, Memory<byte> buffer)
+    private static async ValueTask ReadChunkAsync(Pipeline pipeline, ValueStream stream, Memory<byte> buffer)
     {
         try
         {
-            return await stream.ReadAsync(buffer, pipeline.Session.Closed);
+            await stream.FillAsync(buffer, pipeline.Session.Closed);
         }
         catch (Exception exception) when (exception is IOException or PeerException or CacheException)
         {

@@ -17,7 +17,7 @@ namespace Pinyon.Operations;
 /// for local callers and other members alike.
 /// </summary>
 /// <remarks>
-/// The read methods assume that the caller has already checked that this node serves the key. <see cref="Writes"/>
+/// The read methods assume that the caller has already checked that this node serves the key. <see cref="Executor"/>
 /// checks ownership itself, because the cluster view can change while a write is waiting.
 /// </remarks>
 internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
@@ -190,7 +190,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
 
     public BatchPrefetcher Prefetcher => new(_store);
 
-    /// <summary>Applies the writes that have passed the first steps of <see cref="Writes"/>.</summary>
+    /// <summary>Applies the writes that have passed the first steps of <see cref="Executor"/>.</summary>
     public KeyWriter KeyWriter { get; }
 
     /// <summary>The locks of the group's keys.</summary>

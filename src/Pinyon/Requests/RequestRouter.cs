@@ -218,7 +218,7 @@ internal sealed class RequestRouter(
 
         // 1. Serve the keys that are in the near cache, and send all other items to their owners in parallel.
         await SendBatchesAsync(call, PlanFirstAttempt(call), cancellationToken);
-        if (call.IsAnsweredByOwners()) return call.Outcomes;
+        if (call.IsAnsweredByOwners(LocalGroup.HasLoader)) return call.Outcomes;
 
         // 2. Retry the items that were redirected to another member, or whose member was unreachable.
         await ResolveRemainingAsync(call, cancellationToken);
@@ -267,7 +267,7 @@ internal sealed class RequestRouter(
             await _localHandler.HandleAsync(call, RoutedRequest.CreateSingleBatch(target), cancellationToken);
         }
 
-        if (!call.IsFound(0)) await ResolveRemainingAsync(call, cancellationToken);
+        if (!call.IsAnsweredByOwners(LocalGroup.HasLoader)) await ResolveRemainingAsync(call, cancellationToken);
         ItemOutcome outcome = call.Outcomes[0];
         if (outcome.IsFallbackRead(call.Operation)) LocalGroup.Replicas.FallbackReads.Add(1);
         return outcome.Error is { } error ? throw error : convertResult(outcome.Result);

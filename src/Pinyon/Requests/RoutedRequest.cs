@@ -106,16 +106,16 @@ internal sealed record RoutedRequest(
     /// <summary>Raises <see cref="WritesExpireAt"/> for a write attempt that is about to be sent.</summary>
     public void RecordWriteAttempt(long expiresAt) => Atomic.Raise(ref _writesExpireAt, expiresAt);
 
-    public bool IsFound(int index) =>
-        Outcomes[index] is { Error: null, Result.Status: PeerStatus.Found or PeerStatus.Unchanged };
-
-    /// <summary>Returns true if each item is a hit, a final miss or a stored value at its owner.</summary>
-    public bool IsAnsweredByOwners()
+    /// <summary>Returns true if each item is a hit, a final miss or a success at its owner.</summary>
+    /// <param name="hasLoader">Whether this node can load a key for which the owner has no loader.</param>
+    public bool IsAnsweredByOwners(bool hasLoader)
     {
         foreach (ref readonly ItemOutcome outcome in Outcomes.AsSpan())
         {
-            bool isFinal = outcome.Result.Status is PeerStatus.Found or PeerStatus.NotFound or PeerStatus.Stored;
-            if (!isFinal || outcome is not { Error: null, Rank: 0, Result.IsNotLoaded: false }) return false;
+            bool isFinal = outcome.Result.Status is PeerStatus.Found or PeerStatus.Unchanged or PeerStatus.NotFound
+                or PeerStatus.Stored or PeerStatus.Executed;
+            if (!isFinal || outcome is not { Error: null, Rank: 0 }) return false;
+            if (hasLoader && outcome.Result.IsNotLoaded) return false;
         }
 
         return true;

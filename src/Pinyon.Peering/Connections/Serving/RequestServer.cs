@@ -157,6 +157,7 @@ internal sealed class RequestServer(Multiplexer connection, PeerPortContext cont
             if (request is not null)
             {
                 await transfer.OpenAsync(budget, deadline.Remaining);
+                transfer.AllowPause(); // The handler may wait for store memory, with a timeout of its own.
             }
             else
             {

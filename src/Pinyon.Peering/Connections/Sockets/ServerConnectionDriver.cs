@@ -48,15 +48,8 @@ internal sealed class ServerConnectionDriver : IDisposable
     /// <summary>Starts the thread that reads and handles requests. Throws if no thread can be created.</summary>
     public void Start() => StartThread(Serve, _ => EndReading());
 
-    /// <summary>Delivers the large replies in progress, closes the connection and waits for its thread.</summary>
-    /// <param name="cancellationToken">Ends the wait for the replies.</param>
-    public async Task StopAsync(CancellationToken cancellationToken)
-    {
-        await _connection.DrainAsync().WaitAsync(cancellationToken)
-            .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
-        Dispose();
-        await Completion;
-    }
+    /// <inheritdoc cref="ServerConnection.DrainAsync"/>
+    public Task DrainAsync() => _connection.DrainAsync();
 
     /// <summary>Closes the connection. The reading thread exits shortly afterwards.</summary>
     public void Dispose() => _connection.Dispose();
