@@ -137,6 +137,7 @@ internal sealed class ClientConnection
             else if (!Multiplexer.Dispatch(frame, message, complete))
             {
                 Close(PeerFailure.InvalidMessage, "it has violated flow control");
+                return;
             }
         }
 

@@ -260,7 +260,8 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     private bool TryBeginSendingLocked(FrameType type)
     {
         if (_isSending || ShouldCoalesceLocked(type)) return false;
-        return _isSending = true;
+        _isSending = true;
+        return true;
     }
 
     // Returns whether to delay the frame that was just added, in order to send it in one socket write with the next

@@ -252,9 +252,12 @@ internal sealed class IncomingTransfer : ValueStream
             _waiter = waiter = new Waiter(bytes, IsBlocking);
         }
 
-        if (!await waiter.Task.CompletesWithinAsync(ProgressTimeout, _connection.Time, cancellationToken))
+        int expectedBytes = 0;
+        while (!await waiter.Task.CompletesWithinAsync(ProgressTimeout, _connection.Time, cancellationToken))
         {
-            Abort(PeerFailure.TimedOut, $"less than {bytes} bytes arrived in {ProgressTimeout.TotalSeconds} s");
+            expectedBytes = Math.Min(expectedBytes + MinProgressBytes, bytes);
+            if (_flow.BufferedBytes >= expectedBytes) continue;
+            Abort(PeerFailure.TimedOut, $"less than {MinProgressBytes} bytes moved in {ProgressTimeout.Seconds} s");
         }
 
         if (Volatile.Read(ref _failure) is not { } failure) return;

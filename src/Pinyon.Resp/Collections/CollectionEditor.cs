@@ -26,7 +26,7 @@ internal sealed class CollectionEditor : IDisposable
     // grows by an eighth at a time, and is rewritten when less than a quarter of it is in use.
 
     private const byte PackedFormat = 0;
-    private const byte PagedFormat = 1;
+    private const byte PagedFormat = 2;
     private const int MaxLevel = 16;
     private const int HashBits = 32;
 

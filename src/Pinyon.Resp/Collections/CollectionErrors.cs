@@ -11,6 +11,9 @@ internal static class CollectionErrors
     public static CacheException Evicted() =>
         new(CacheFailure.Busy, "The key expired or was evicted while the command was reading it.");
 
+    public static CacheException ReplacedDuringScan() =>
+        new(CacheFailure.Busy, "The collection was replaced repeatedly during the scan. Scan with a larger COUNT.");
+
     public static CacheException TooLarge(int maxLength) => new(
         CacheFailure.TooLarge,
         $"A collection can have at most {maxLength} bytes. Divide it among several keys. "

@@ -54,7 +54,10 @@ internal sealed class ItemTree(CollectionEditor editor)
     /// <summary>Throws if a stored node should have been split, because searches within a node are linear.</summary>
     public static void CheckSize(TreeNode node)
     {
-        bool isTooLarge = node.IsLeaf ? ExceedsRootLeaf(node) : node.Length > ExtentAllocator.PageLength;
+        // A few items of any length can share a leaf, because a leaf is never split between equal hashes.
+        bool isTooLarge = node.IsLeaf
+            ? node is { Length: > MaxRootLeafLength, Count: > MaxLargeRootItems }
+            : node.Length > ExtentAllocator.PageLength;
         if (isTooLarge) throw CollectionErrors.Malformed();
     }
 
@@ -138,20 +141,26 @@ internal sealed class ItemTree(CollectionEditor editor)
 
     /// <summary>Returns whole leaves of a tree that is ordered by hash, with at least the given count.</summary>
     /// <param name="cursor">
-    /// The next hash and a fingerprint of the hashes' seed, which together fit a Lua number; 0 at the start and end.
+    /// The next hash, a fingerprint of the seed and a restart count, which fit a Lua number; 0 at the start and end.
     /// The scan starts over if the collection has been replaced by one with another seed, and thus another order.
     /// </param>
     /// <param name="minCount">The number of items to return if that many are left.</param>
     public ItemRange Scan(scoped ref ulong cursor, int minCount)
     {
-        const ulong Fingerprints = 1 << 20;
+        const ulong Fingerprints = 1 << 17;
+        const ulong MaxPasses = 8;
         ulong fingerprint = Root.IsLeaf ? 0 : editor.GetHash([]) % Fingerprints;
-        int start = cursor % Fingerprints == fingerprint ? CountItemsBefore(FindLeaf(cursor / Fingerprints)) : 0;
+        (ulong position, ulong restarts) = Math.DivRem(cursor, MaxPasses);
+        bool isSameOrder = position % Fingerprints == fingerprint;
+        bool startsOver = !isSameOrder && position >= Fingerprints && !Root.IsLeaf;
+        if (startsOver && ++restarts == MaxPasses) throw CollectionErrors.ReplacedDuringScan();
+
+        int start = isSameOrder ? CountItemsBefore(FindLeaf(position / Fingerprints)) : 0;
         TreeNode last = Seek((int)Math.Min(Count, start + Math.Max(minCount, 1) - 1L)).Leaf;
         TreeNode node = last;
         while (node.Parent is { } parent && node.Index == parent.Children.Count - 1) node = parent;
         ulong nextHash = node.Parent?.References[node.Index + 1].SortKey ?? 0;
-        cursor = nextHash == 0 ? 0 : (nextHash * Fingerprints) + fingerprint;
+        cursor = nextHash == 0 ? 0 : (((nextHash * Fingerprints) + fingerprint) * MaxPasses) + restarts;
         return new ItemRange(this, start, CountItemsBefore(last) + last.Count - start);
     }
 

@@ -33,7 +33,9 @@ internal sealed class PeerException(PeerFailure failure, string message, Excepti
     /// </summary>
     public bool WasNeverSent { get; init; }
 
-    /// <summary>How long sending a large request took. The peer postpones a write's deadline by less.</summary>
+    /// <summary>
+    /// How long sending a large request took. The peer may apply the write up to this much later than its deadline.
+    /// </summary>
     public TimeSpan UploadTime { get; init; }
 
     /// <summary>Whether the peer has replied, but is still starting and has not joined the cluster.</summary>

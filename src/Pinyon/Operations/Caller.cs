@@ -12,9 +12,13 @@ internal readonly record struct Caller(MessageBudget? Budget, bool StreamsLargeV
     /// <summary>The number of value bytes after which a reply to another member takes no further values.</summary>
     public const int MaxPeerReplyBytes = 4 << 20;
 
-    public long MaxReplyBytes => Budget is null ? long.MaxValue : MaxPeerReplyBytes;
+    public bool IsLocal => Budget is null;
+
+    public long MaxReplyBytes => IsLocal ? long.MaxValue : MaxPeerReplyBytes;
 
     /// <summary>Reserves memory for a reply. Returns null if the wait timed out.</summary>
     public ValueTask<BudgetReservation?> ReserveAsync(long bytes, TimeSpan timeout, CancellationToken cancellation) =>
-        Budget is null ? new(BudgetReservation.None) : Budget.ReserveAsync(bytes, timeout, cancellation);
+        Budget is null || bytes <= MessageBudget.MaxUncountedBytes
+            ? new(BudgetReservation.None)
+            : Budget.ReserveAsync(bytes, timeout, cancellation);
 }

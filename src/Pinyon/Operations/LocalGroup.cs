@@ -185,7 +185,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
 
     public GroupCounters Counters { get; } = new();
 
-    /// <summary>The pipeline through which every write passes, unless it is part of a transaction.</summary>
+    /// <summary>Executes the requests of local callers and of other members.</summary>
     public OperationExecutor Executor { get; }
 
     public BatchPrefetcher Prefetcher => new(_store);

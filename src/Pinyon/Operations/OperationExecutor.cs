@@ -57,7 +57,7 @@ internal sealed class OperationExecutor(
             if ((awaitsReplicas && !mayWait) || !sequence.TryInvalidate()) return false;
 
             PeerResult applied = Apply(write, sequence, index: 0);
-            result = awaitsReplicas ? ReplicateAndEndAsync(sequence, [applied]) : new(applied);
+            result = awaitsReplicas ? sequence.ReplicateAndEndAsync(applied) : new(applied);
             if (awaitsReplicas) sequence = null;
             return true;
         }
@@ -111,13 +111,6 @@ internal sealed class OperationExecutor(
         return results;
     }
 
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private static async ValueTask<PeerResult> ReplicateAndEndAsync(WriteSequence sequence, PeerResult[] results)
-    {
-        using (sequence) await sequence.ReplicateAsync(results);
-        return results[0];
-    }
-
     private static long CountBytes(in PeerResult result) =>
         result.Value.Length + (result.Detail?.Bytes ?? 0) + (result.ContentType?.Length ?? 0);
 
@@ -140,7 +133,7 @@ internal sealed class OperationExecutor(
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
     private async ValueTask<OperationResults> RunAsync(PeerRequest request, Caller caller, CancellationToken token)
     {
-        long estimate = caller.Budget is null ? 0 : group.Transactions.EstimateReplyBytes(request);
+        long estimate = caller.IsLocal ? 0 : group.Transactions.EstimateReplyBytes(request);
         using BudgetReservation? reservation = await caller.ReserveAsync(estimate, request.BudgetTimeout, token);
         if (reservation is null) return new([.. request.Items.Select(static _ => new PeerResult(PeerStatus.Busy))]);
 

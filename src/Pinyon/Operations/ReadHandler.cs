@@ -3,7 +3,6 @@ using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Messages.Budget;
-using Pinyon.NearCaching.Leases;
 
 namespace Pinyon.Operations;
 
@@ -29,14 +28,13 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         PeerRequest request, Caller caller, CancellationToken cancellationToken)
     {
         ClusterView view = views.Current;
-        GrantedLease? readLease = caller.ReadLease;
         var reply = new ReplyBuilder(request.Items.Length, caller.MaxReplyBytes);
         BudgetReservation share = BudgetReservation.None;
         try
         {
             // 1. Look up the keys in the local store. If the reply is about to grow beyond a small size, first reserve
             //    memory for it in the message budget, which limits the total size of large replies.
-            long maxReplyBytes = caller.Budget is null ? long.MaxValue : MessageBudget.MaxUncountedBytes;
+            long maxReplyBytes = caller.IsLocal ? long.MaxValue : MessageBudget.MaxUncountedBytes;
             int maxValueBytes = caller.StreamsLargeValue ? PeerResult.MaxInlineValueLength : int.MaxValue;
             bool mayReserveBudget = request.Items.Length > 1;
             while (reply.NextIndex < reply.Results.Length)
@@ -44,7 +42,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
                 group.Prefetcher.Advance(request.Items, reply.NextIndex);
                 PeerResult? result = reply.Bytes > maxReplyBytes
                     ? new PeerResult(PeerStatus.NotSent)
-                    : Lookup(view, request, readLease, reply.NextIndex, maxValueBytes);
+                    : Lookup(view, request, caller, reply.NextIndex, maxValueBytes);
                 if (mayReserveBudget && result is { Status: PeerStatus.NotSent })
                 {
                     mayReserveBudget = false;
@@ -72,9 +70,9 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             //    in its node's near cache, which is a separate cache.
             if (reply.Results[0].Status is PeerStatus.NotSent)
             {
-                bool isGranted = request.Items[0].IsForL1 && TryGrant(readLease, request.Items[0]);
+                bool isGranted = request.Items[0].IsForL1 && TryGrant(caller, request.Items[0]);
                 EntryLookupResult lookup = group.Open(request.Items[0]);
-                reply.SetFirst(ToResult(request, request.Items[0].Key, lookup, isGranted));
+                reply.SetFirst(ToResult(caller, request, request.Items[0].Key, lookup, isGranted));
             }
 
             // 3. Load the missing keys. Count the loaded values against the memory budget for replies until this reply
@@ -109,7 +107,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             cancellationToken);
 
     private PeerResult? Lookup(
-        ClusterView view, PeerRequest request, GrantedLease? readLease, int index, int maxValueBytes)
+        ClusterView view, PeerRequest request, Caller caller, int index, int maxValueBytes)
     {
         ref readonly PeerItem item = ref request.Items[index];
         CacheKey key = item.Key;
@@ -121,24 +119,28 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
 
         // If the requester may cache this key, record that before reading the store. A concurrent write is then certain
         // to find the record and invalidate the requester's copy (see TrackingTable).
-        bool isGranted = TryGrant(readLease, item);
-        if (group.CheckUnchanged(item) is { } unchanged) return WithGrant(key, unchanged, isGranted);
-        return ToResult(request, key, group.LookupWithinLimit(item, maxValueBytes), isGranted);
+        bool isGranted = TryGrant(caller, item);
+        if (group.CheckUnchanged(item) is { } unchanged) return WithGrant(caller, key, unchanged, isGranted);
+        return ToResult(caller, request, key, group.LookupWithinLimit(item, maxValueBytes), isGranted);
     }
 
-    private bool TryGrant(GrantedLease? readLease, in PeerItem item) =>
-        readLease is not null && group.NearCache is not null
+    private bool TryGrant(Caller caller, in PeerItem item) =>
+        caller.ReadLease is { } readLease && group.NearCache is not null
         && group.NearCache.TryGrant(readLease, item.Key, isForL1: item.IsForL1 && group.Contains(item.Key));
 
-    private PeerResult WithGrant(in CacheKey key, in PeerResult result, bool isGranted) =>
-        isGranted ? group.AddTags(key, result) : result with { NearCacheMilliseconds = 0 };
+    // A caller on this node needs no grant for its L1 cache, because it sees the key's changes directly.
+    private PeerResult WithGrant(Caller caller, in CacheKey key, in PeerResult result, bool isGranted)
+    {
+        if (caller.IsLocal) return result;
+        return isGranted ? group.AddTags(key, result) : result with { NearCacheMilliseconds = 0 };
+    }
 
     /// <summary>Returns the result of a lookup, or null if this node must load the key.</summary>
     private PeerResult? ToResult(
-        PeerRequest request, in CacheKey key, in EntryLookupResult lookup, bool isGranted)
+        Caller caller, PeerRequest request, in CacheKey key, in EntryLookupResult lookup, bool isGranted)
     {
         bool needsLoad = lookup.IsMissing && request.Operation is PeerOperation.Load;
-        if (!needsLoad) return WithGrant(key, PeerResultMapper.ToResult(lookup), isGranted);
+        if (!needsLoad) return WithGrant(caller, key, PeerResultMapper.ToResult(lookup), isGranted);
         return group.HasLoader ? null : new PeerResult(PeerStatus.NotFound) { IsNotLoaded = true };
     }
 

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using System.Runtime.CompilerServices;
 using System.Runtime.InteropServices;
 using Pinyon.Cluster;
 using Pinyon.Messages;
@@ -34,6 +35,8 @@ internal sealed class WriteSequence : IDisposable
 
     private readonly List<(CacheKey Key, int? Epoch)> _keys = [];
     private readonly List<ReplicaWrite> _changes = [];
+    private readonly List<ReplicaCall> _calls = [];
+    private readonly PeerResult[] _onlyResult = new PeerResult[1];
     private LocalGroup _group = null!;
     private ViewPublisher _views = null!;
 
@@ -97,9 +100,13 @@ internal sealed class WriteSequence : IDisposable
     /// <summary>Step 2, as far as it needs no message. Returns false if a member has a key in its near cache.</summary>
     public bool TryInvalidate()
     {
-        if (_group.NearCache?.Invalidator is not { } invalidator) return _mayApply = true;
-        while (_unleasedKeys < _keys.Count && invalidator.TryBeginWrite(Keys[_unleasedKeys].Key)) _unleasedKeys++;
-        return _mayApply = _unleasedKeys == _keys.Count;
+        for (; _group.NearCache is { } nearCache && _unleasedKeys < _keys.Count; _unleasedKeys++)
+        {
+            if (!nearCache.Invalidator.TryBeginWrite(Keys[_unleasedKeys].Key)) return false;
+        }
+
+        _mayApply = true;
+        return true;
     }
 
     /// <summary>Step 2. If a member does not reply, waits until that member's read lease has expired.</summary>
@@ -114,9 +121,16 @@ internal sealed class WriteSequence : IDisposable
     }
 
     /// <summary>Step 4. Completes when every awaited replica has stored the changes or has timed out.</summary>
-    /// <inheritdoc cref="GroupReplicator.ReplicateAsync"/>
-    public ValueTask ReplicateAsync(PeerResult[] results) =>
-        _changes.Count == 0 ? default : _group.Replicas.ReplicateAsync(_changes, results);
+    /// <param name="results">The results of the items. The version of a reissued write is updated here.</param>
+    public ValueTask<PeerResult> ReplicateAsync(PeerResult[] results) =>
+        _changes.Count == 0 ? default : ReplicateAsync(results, endsSequence: false);
+
+    /// <summary>Steps 4 and 5 for the write of one key. Returns <paramref name="result"/> with its version.</summary>
+    public ValueTask<PeerResult> ReplicateAndEndAsync(in PeerResult result)
+    {
+        _onlyResult[0] = result;
+        return ReplicateAsync(_onlyResult, endsSequence: true);
+    }
 
     /// <summary>Step 5. Without step 4, the changes are replicated in the background.</summary>
     public void Dispose()
@@ -137,6 +151,23 @@ internal sealed class WriteSequence : IDisposable
         }
 
         ReturnToPool();
+    }
+
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
+    private async ValueTask<PeerResult> ReplicateAsync(PeerResult[] results, bool endsSequence)
+    {
+        using WriteSequence? ending = endsSequence ? this : null;
+        GroupReplicator replicas = _group.Replicas;
+        Deadline deadline = replicas.CreateDeadline();
+        while (_changes.Count > 0)
+        {
+            int callCount = replicas.StartCalls(_changes, _calls, deadline);
+            for (int i = 0; i < callCount; i++) await _calls[i].Completion;
+            _changes.Clear();
+            await replicas.PlanRetriesAsync(_calls, _changes, results, deadline);
+        }
+
+        return results[0];
     }
 
     private async ValueTask SendInvalidationsAsync(PeerRequest request)
@@ -161,6 +192,8 @@ internal sealed class WriteSequence : IDisposable
 
     private void ReturnToPool()
     {
+        // After an exception in step 4, a call may still be running.
+        if (_changes.Count > 0) _calls.Clear();
         _changes.Clear();
         _group = null!;
         _views = null!;

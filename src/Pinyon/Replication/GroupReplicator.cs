@@ -1,4 +1,4 @@
-using System.Runtime.CompilerServices;
+using System.Diagnostics.CodeAnalysis;
 using System.Runtime.InteropServices;
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
@@ -99,71 +99,87 @@ internal sealed class GroupReplicator(
         return false;
     }
 
-    /// <summary>Replicates applied writes. Completes when every replica has stored them or timed out.</summary>
-    /// <param name="writes">The writes. The list is empty afterwards.</param>
+    /// <summary>Returns the time until which a write that starts now waits for its replicas.</summary>
+    public Deadline CreateDeadline() => Deadline.After(timeout, node.TimeProvider);
+
+    /// <summary>Sends writes to the members that they must wait for, and queues them for other recipients.</summary>
+    /// <param name="writes">The applied writes.</param>
+    /// <param name="calls">Receives the calls. Its elements are reused, and must have no writes.</param>
+    /// <param name="deadline">The time until which the writer waits.</param>
+    /// <returns>The number of started calls. Await them, and then call <see cref="PlanRetriesAsync"/>.</returns>
+    [SuppressMessage("Reliability", "CA2012", Justification = "The caller awaits each call exactly once.")]
+    public int StartCalls(List<ReplicaWrite> writes, List<ReplicaCall> calls, Deadline deadline)
+    {
+        ClusterView view = views.Current;
+        int callCount = 0;
+        foreach (PeerSlots peer in view.States.Recipients)
+        {
+            if (callCount == calls.Count) calls.Add(new ReplicaCall());
+            ReplicaCall call = calls[callCount];
+            MemberLink? link = view.FindLink(peer.Member.Name);
+            SlotSet slots = Sender.GetSlots(peer);
+            foreach (ref readonly ReplicaWrite write in CollectionsMarshal.AsSpan(writes))
+            {
+                if (!slots.Contains(write.Key.Slot)) continue;
+                if (link is not null && IsAwaited(peer, write.Key.Slot)) call.Writes.Add(write);
+                else Mark(peer, write);
+            }
+
+            if (call.Writes.Count == 0) continue;
+            call.Member = peer.Member.Name;
+            call.Completion = Sender.ReplicateAsync(link!, call, deadline);
+            callCount++;
+        }
+
+        return callCount;
+    }
+
+    /// <summary>Finds the writes that must be sent again, and completes when they may be sent.</summary>
+    /// <param name="calls">The completed calls, which are emptied.</param>
+    /// <param name="retries">Receives the writes.</param>
     /// <param name="results">
     /// The results that <see cref="ReplicaWrite.ItemIndex"/> refers to. If a replica had a higher version, the write is
     /// reissued above that version, and its result is updated.
     /// </param>
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
-    public async ValueTask ReplicateAsync(List<ReplicaWrite> writes, PeerResult[] results)
+    /// <param name="deadline">The time until which the writer waits.</param>
+    public Task PlanRetriesAsync(
+        List<ReplicaCall> calls, List<ReplicaWrite> retries, PeerResult[] results, Deadline deadline)
     {
-        var deadline = Deadline.After(timeout, node.TimeProvider);
-        while (writes.Count > 0)
+        List<Rejection>? rejections = null;
+        foreach (ReplicaCall call in calls) TakeRejections(call, deadline, ref rejections);
+        if (rejections is null) return Task.CompletedTask;
+
+        foreach (IGrouping<ReplicaWrite, Rejection> ofWrite in rejections.GroupBy(static each => each.Write))
         {
-            List<Rejection>? rejections = await SendAsync(views.Current, recipient: 0, writes, deadline);
-            writes.Clear();
-            if (rejections is null) return;
-
-            foreach (IGrouping<ReplicaWrite, Rejection> ofWrite in rejections.GroupBy(static each => each.Write))
-            {
-                ReplicaWrite retry = Reissue(ofWrite.Key, ofWrite.Max(each => each.ConflictingVersion), results);
-                if (retry != ofWrite.Key || ofWrite.Any(each => each.IsRefusal)) writes.Add(retry);
-            }
-
-            if (rejections.Exists(each => each.IsRefusal)) await Task.Delay(RefusalRetryDelay, node.TimeProvider);
+            ReplicaWrite retry = Reissue(ofWrite.Key, ofWrite.Max(each => each.ConflictingVersion), results);
+            if (retry != ofWrite.Key || ofWrite.Any(each => each.IsRefusal)) retries.Add(retry);
         }
+
+        bool isRefused = rejections.Exists(each => each.IsRefusal);
+        return isRefused ? Task.Delay(RefusalRetryDelay, node.TimeProvider) : Task.CompletedTask;
     }
 
-    // Sends the writes to the recipients from the given index on, all at once. Returns the writes that must be sent
-    // again, or null. A member gets the other writes that it lacks through its stream.
-    private ValueTask<List<Rejection>?> SendAsync(
-        ClusterView view, int recipient, List<ReplicaWrite> writes, Deadline deadline)
+    // The member gets the writes that it lacks for any other reason through its stream.
+    private void TakeRejections(ReplicaCall call, Deadline deadline, ref List<Rejection>? rejections)
     {
-        for (; recipient < view.States.Recipients.Length; recipient++)
+        for (int i = 0; i < call.Writes.Count; i++)
         {
-            ReplicaWrite[] awaited = SelectOrMark(view, view.States.Recipients[recipient], writes);
-            if (awaited.Length > 0) return SendAsync(view, recipient, awaited, writes, deadline);
-        }
-
-        return default;
-    }
-
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    private async ValueTask<List<Rejection>?> SendAsync(
-        ClusterView view, int recipient, ReplicaWrite[] awaited, List<ReplicaWrite> writes, Deadline deadline)
-    {
-        string name = view.States.Recipients[recipient].Member.Name;
-        ValueTask<ReplicaResult?[]> call = Sender.ReplicateAsync(view.FindLink(name)!, awaited, deadline);
-        List<Rejection>? rejections = await SendAsync(view, recipient + 1, writes, deadline);
-        ReplicaResult?[] results = await call;
-        for (int i = 0; i < results.Length; i++)
-        {
-            if (results[i] is { Status: PeerStatus.ConditionFailed } conflict)
+            ReplicaResult? result = call.Results[i];
+            if (result is { Status: PeerStatus.ConditionFailed } conflict)
             {
-                (rejections ??= []).Add(new Rejection(awaited[i], conflict.Version));
+                (rejections ??= []).Add(new Rejection(call.Writes[i], conflict.Version));
             }
-            else if (results[i]?.Status is PeerStatus.Refused && RetriesRefusal(name, deadline))
+            else if (result?.Status is PeerStatus.Refused && RetriesRefusal(call.Member, deadline))
             {
-                (rejections ??= []).Add(new Rejection(awaited[i], IsRefusal: true));
+                (rejections ??= []).Add(new Rejection(call.Writes[i], IsRefusal: true));
             }
-            else if (ReplicationSender.NeedsRetry(results[i]))
+            else if (ReplicationSender.NeedsRetry(result))
             {
-                Skip(name, awaited[i]);
+                Skip(call.Member, call.Writes[i]);
             }
         }
 
-        return rejections;
+        call.Writes.Clear();
     }
 
     private bool RetriesRefusal(string member, Deadline deadline)
@@ -171,24 +187,6 @@ internal sealed class GroupReplicator(
         TimeSpan remaining = deadline.Remaining;
         bool isEarly = remaining > TimeSpan.Zero && timeout - remaining < RefusalTimeout;
         return isEarly && Sender.FindStream(member) is { IsEmpty: true };
-    }
-
-    // Returns the writes that must wait for a member, and queues its other writes in its stream.
-    private ReplicaWrite[] SelectOrMark(ClusterView view, PeerSlots peer, List<ReplicaWrite> writes)
-    {
-        SlotSet slots = Sender.GetSlots(peer);
-        bool hasLink = view.FindLink(peer.Member.Name) is not null;
-        ReplicaWrite[]? awaited = null;
-        int count = 0;
-        foreach (ref readonly ReplicaWrite write in CollectionsMarshal.AsSpan(writes))
-        {
-            if (!slots.Contains(write.Key.Slot)) continue;
-            bool isAwaited = hasLink && IsAwaited(peer, write.Key.Slot);
-            if (isAwaited) (awaited ??= new ReplicaWrite[writes.Count])[count++] = write;
-            else Mark(peer, write);
-        }
-
-        return count == writes.Count ? awaited! : awaited.AsSpan(0, count).ToArray();
     }
 
     // Even without WaitForReplicas, writers wait while a member's stream is backed up, so that it does not overflow.

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Runtime.CompilerServices;
+using System.Runtime.InteropServices;
 using System.Text;
 using Pinyon.Cluster;
 using Pinyon.Cluster.Slots;
@@ -97,21 +98,22 @@ internal sealed class ReplicationSender(
 
     /// <summary>Sends writes to a member, in calls of a few megabytes each.</summary>
     /// <param name="link">The link to the member.</param>
-    /// <param name="writes">The writes.</param>
+    /// <param name="call">Has the writes, and receives the results.</param>
     /// <param name="writerDeadline">The time until which a writer waits for all calls, or null if none waits.</param>
-    /// <returns>One result for each write, which is null if there was no reply in time.</returns>
-    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<ReplicaResult?[]> ReplicateAsync(
-        MemberLink link, ReplicaWrite[] writes, Deadline? writerDeadline)
+    [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder))]
+    public async ValueTask ReplicateAsync(MemberLink link, ReplicaCall call, Deadline? writerDeadline)
     {
-        var results = new ReplicaResult?[writes.Length];
+        List<ReplicaWrite> writes = call.Writes;
+        List<ReplicaResult?> results = call.Results;
+        CollectionsMarshal.SetCount(results, writes.Count);
+        CollectionsMarshal.AsSpan(results).Clear();
         CancellationToken cancellationToken = writerDeadline is null ? _disposed.Token : CancellationToken.None;
         try
         {
             // 1. Send batches of small values and patches, and leave out the large values.
-            for (int next = 0; next < writes.Length && link.State is not LinkState.Down;)
+            for (int next = 0; next < writes.Count && link.State is not LinkState.Down;)
             {
-                PeerItem[] items = ReadBatch(link.Member.Name, writes.AsSpan(next));
+                PeerItem[] items = ReadBatch(link.Member.Name, CollectionsMarshal.AsSpan(writes)[next..]);
                 if (items.Length > 0)
                 {
                     PeerReply reply = await SendItemsAsync(link, items, writerDeadline, cancellationToken);
@@ -126,7 +128,7 @@ internal sealed class ReplicationSender(
 
             // 2. Send the entries that the member still lacks one by one. That covers a key's other writes too.
             Dictionary<CacheKey, ReplicaResult>? resent = null;
-            for (int i = 0; i < writes.Length && link.State is not LinkState.Down; i++)
+            for (int i = 0; i < writes.Count && link.State is not LinkState.Down; i++)
             {
                 if (results[i] is not { Status: PeerStatus.NotFound } missing) continue;
                 resent ??= [];
@@ -141,28 +143,27 @@ internal sealed class ReplicationSender(
             // The results received before the failure remain valid, and the others stay null.
         }
 
-        foreach (ref readonly ReplicaResult? result in results.AsSpan()) Count(result);
-        return results;
+        foreach (ReplicaResult? result in results) Count(result);
     }
 
     /// <inheritdoc/>
     public async Task<IReadOnlyList<ReplicaWrite>> SendAsync(string member, IReadOnlyList<ReplicaWrite> writes)
     {
         SlotSet slots = IsDisposed ? SlotSet.Empty : GetSlotsReplicatedTo(member);
-        ReplicaWrite[] needed = writes as ReplicaWrite[] ?? [.. writes];
-        if (!Array.TrueForAll(needed, IsNeeded)) needed = Array.FindAll(needed, IsNeeded);
-        if (needed.Length == 0 || views.Current.FindLink(member) is not { } link) return needed;
+        var call = new ReplicaCall();
+        List<ReplicaWrite> needed = call.Writes;
+        needed.AddRange(writes);
+        needed.RemoveAll(write => !slots.Contains(write.Key.Slot));
+        if (needed.Count == 0 || views.Current.FindLink(member) is not { } link) return needed;
         try
         {
-            ReplicaResult?[] results = await ReplicateAsync(link, needed, writerDeadline: null);
-            return Array.Exists(results, NeedsRetry) ? [.. needed.Where((_, i) => NeedsRetry(results[i]))] : [];
+            await ReplicateAsync(link, call, writerDeadline: null);
+            return call.Results.Exists(NeedsRetry) ? [.. needed.Where((_, i) => NeedsRetry(call.Results[i]))] : [];
         }
         catch (Exception exception) when (exception is OperationCanceledException or ObjectDisposedException)
         {
             return needed; // The link was closed, or the group is being disposed.
         }
-
-        bool IsNeeded(ReplicaWrite write) => slots.Contains(write.Key.Slot);
     }
 
     /// <summary>

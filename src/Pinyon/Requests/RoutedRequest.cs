@@ -31,6 +31,7 @@ internal sealed record RoutedRequest(
     private HashSet<Member>? _unknownMembers;
     private ImmutableHashSet<Member> _unreachableMembers = [];
     private long _writesExpireAt;
+    private long _longestUploadTime;
 
     /// <summary>The shared list of item indexes for a request that has a single item.</summary>
     public static List<int> SingleIndex { get; } = [0];
@@ -56,7 +57,7 @@ internal sealed record RoutedRequest(
     /// The time after which members reject all write attempts that this request has sent so far, in milliseconds on
     /// this node's monotonic clock.
     /// </summary>
-    public long WritesExpireAt => Volatile.Read(ref _writesExpireAt);
+    public long WritesExpireAt => Volatile.Read(ref _writesExpireAt) + Volatile.Read(ref _longestUploadTime);
 
     /// <summary>
     /// For a single-key read by an in-process (L1) cache: the read lease, which is the owner's time-limited permission
@@ -218,7 +219,8 @@ internal sealed record RoutedRequest(
             ImmutableInterlocked.Update(ref _unreachableMembers, members => members.Add(unknownMember));
         }
 
-        RecordWriteAttempt(WritesExpireAt + (long)Math.Ceiling(exception.UploadTime.TotalMilliseconds));
+        long uploadTime = exception.WasNeverSent ? 0 : (long)Math.Ceiling(exception.UploadTime.TotalMilliseconds);
+        Atomic.Raise(ref _longestUploadTime, uploadTime);
         foreach (int index in indexes)
         {
             CacheException error = FailureMapper.ToException(exception, Operation, Items[index]);

@@ -40,8 +40,9 @@ internal sealed class ExpirationHoldTable
     {
         lock (_lock)
         {
-            if (_holds.TryGetValue(id, out var hold)) return hold.Time;
-            if (_holds.Count == MaxHolds) End(_holds.MinBy(static each => each.Value.Time).Key);
+            bool isKnown = _holds.TryGetValue(id, out var hold);
+            if (isKnown && now - hold.Time < MaxDuration.TotalMilliseconds) return hold.Time;
+            if (!isKnown && _holds.Count == MaxHolds) End(_holds.MinBy(static each => each.Value.Time).Key);
             _holds[id] = (now, new BitArray(BitsPerHold));
             _isEmpty = false;
             return now;

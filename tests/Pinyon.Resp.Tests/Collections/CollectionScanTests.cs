@@ -30,4 +30,19 @@ public sealed class CollectionScanTests
 
             missing.ShouldBeEmpty();
         });
+
+    [Fact]
+    public void Scan_OfASetThatIsReplacedAfterEachPage_EndsWithAnError() => RespCluster.Run(1, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        string cursor = "0";
+        for (int page = 0; ; page++)
+        {
+            page.ShouldBeLessThan(12);
+            await client.PipelineAsync("DEL s", $"SADD s {Others}");
+            RespReply reply = await client.RequestAsync("SSCAN", "s", cursor);
+            if (reply.ToString().Contains("replaced repeatedly", StringComparison.Ordinal)) break;
+            cursor = reply.Items[0].Text;
+        }
+    });
 }

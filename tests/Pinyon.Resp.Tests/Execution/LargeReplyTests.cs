@@ -5,6 +5,29 @@ namespace Pinyon.Resp.Tests.Execution;
 /// <summary>Tests that large and unread replies are complete, in order and bounded.</summary>
 public sealed class LargeReplyTests
 {
+    [Fact]
+    public void Get_OfAnotherMembersLargeValue_TakesOneRoundTrip() => Run(_ => { }, async cluster =>
+    {
+        string key = cluster.KeyOwnedBy(1);
+        await cluster.Connect().CallAsync("SET", key, CreateBytes(100_000));
+
+        (await cluster.CountRoundTripsAsync($"GET {key}")).RoundTrips.ShouldBe(1);
+    });
+
+    [Fact]
+    public void Sets_OfLargeValuesFromManyClients_StoreTheirOwnBytes() => Run(_ => { }, async cluster =>
+    {
+        await Task.WhenAll(Enumerable.Range(0, 20).Select(async seed =>
+        {
+            TestClient client = cluster.Connect();
+            await client.CallAsync("SET", $"first{seed}", CreateBytes(100_000, seed));
+            await client.CallAsync("SET", $"second{seed}", new byte[100_000]);
+
+            RespReply reply = await client.RequestAsync("GET", $"first{seed}");
+            reply.Bytes.AsSpan().SequenceEqual(CreateBytes(100_000, seed)).ShouldBeTrue();
+        }));
+    });
+
     [Theory]
     [InlineData(0, 50_000)]
     [InlineData(1, 50_000)]

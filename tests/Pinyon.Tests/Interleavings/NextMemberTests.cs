@@ -26,15 +26,17 @@ public sealed class NextMemberTests : IAsyncDisposable
     });
 
     [Fact]
-    public void LargeWrite_ThatAFrozenOwnerMayStillApply_IsNotRetried() => _cluster.Run(async () =>
+    public void LargeWrite_ToAFrozenOwner_FailsOverAndUndoesNoLaterWrite() => _cluster.Run(async () =>
     {
         await _cluster.SetAsync(_cluster.Replica, "old");
         _cluster.Set(_cluster.Owner, InProcessLinkState.Held);
 
-        // The transfer of this value may take the whole request timeout, so no time for a safe retry remains.
-        await Assert.ThrowsAsync<CacheException>(() => _cluster.SetAsync(_cluster.Replica, new string('x', 2 << 20)));
+        await _cluster.SetAsync(_cluster.Replica, new string('x', 2 << 20));
+        await _cluster.SetAsync(_cluster.Replica, "later");
+        _cluster.Set(_cluster.Owner, InProcessLinkState.Up);
+        await Task.Delay(TimeSpan.FromSeconds(3), _cluster.Time, TestContext.Current.CancellationToken);
 
-        (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBe("old");
+        (await _cluster.GetAsync(_cluster.Owner)).ShouldBe("later");
     });
 
     [Fact]
