@@ -289,7 +289,7 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
                     ReadOnlyMemory<byte> block = buffer[i];
                     for (int offset = 0; offset < block.Length; offset += MaxWriteBytes)
                     {
-                        await WriteWithTimeoutAsync(block[offset..]);
+                        await new InlineAwaiter(WriteWithTimeoutAsync(block[offset..]));
                     }
                 }
 
@@ -315,11 +315,8 @@ internal sealed class FrameWriter(Action<Exception> onError, TimeProvider time) 
     /// Writes up to <see cref="MaxWriteBytes"/> bytes from the start of <paramref name="bytes"/>. Starts a timeout only
     /// if the write does not complete synchronously.
     /// </summary>
-    private ValueTask WriteWithTimeoutAsync(ReadOnlyMemory<byte> bytes)
-    {
-        ValueTask write = _stream!.WriteAsync(bytes[..Math.Min(bytes.Length, MaxWriteBytes)]);
-        return write.IsCompleted ? write : new ValueTask(write.AsTask().WaitAsync(WriteTimeout, time));
-    }
+    private Task WriteWithTimeoutAsync(ReadOnlyMemory<byte> bytes) =>
+        _stream!.WriteAsync(bytes[..Math.Min(bytes.Length, MaxWriteBytes)]).AsTask().WaitAsync(WriteTimeout, time);
 
     // Returns the frames for the next write, or ends the sending if there are none.
     private FrameBuffer? SwapBuffers()

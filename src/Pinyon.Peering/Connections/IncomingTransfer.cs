@@ -257,7 +257,7 @@ internal sealed class IncomingTransfer : ValueStream
         {
             expectedBytes = Math.Min(expectedBytes + MinProgressBytes, bytes);
             if (_flow.BufferedBytes >= expectedBytes) continue;
-            Abort(PeerFailure.TimedOut, $"less than {MinProgressBytes} bytes moved in {ProgressTimeout.Seconds} s");
+            Abort(PeerFailure.TimedOut, $"less than {MinProgressBytes} bytes arrived in {ProgressTimeout.Seconds} s");
         }
 
         if (Volatile.Read(ref _failure) is not { } failure) return;

@@ -28,6 +28,9 @@ internal sealed class PendingRequest(PendingRequests owner) : IValueTaskSource<P
     /// <inheritdoc/>
     public bool IsBlocking { get; set; }
 
+    /// <summary>The gate that the reply must pass, if the handler of another request has sent this one.</summary>
+    public CompletionGate? Gate { get; set; }
+
     /// <summary>Cancels the request when <paramref name="cancellationToken"/> is cancelled.</summary>
     public void RegisterCancellation(CancellationToken cancellationToken) =>
         _cancellationRegistration = cancellationToken.UnsafeRegister(

@@ -65,6 +65,7 @@ internal sealed class RequestClient
         }
 
         bool isBlocking = pending.IsBlocking = SynchronizationContext.Current is BlockingCall;
+        pending.Gate = request.Operation.IsUrgent() && !isBlocking ? CompletionGate.Current : null;
         pending.RegisterCancellation(cancellationToken);
         bool isSmall = MayFitInFrame(request)
             && _writer.TryAdd(pending.Id, FrameType.Request, request, RequestCodec.Write, FrameHeader.MaxSmallLength);
@@ -94,7 +95,7 @@ internal sealed class RequestClient
             pending.SetOutcome(reply, Validate(pending.Request!, reply, error));
         }
 
-        if (pending is not null) complete(pending);
+        if (pending is not null && pending.Gate?.TryHold(pending) is not true) complete(pending);
     }
 
     /// <summary>Starts receiving a large reply, and takes ownership of its transfer.</summary>

@@ -41,7 +41,7 @@ public sealed class FullCacheSessionTests(ITestOutputHelper output)
         var writers = Task.WhenAll(php, WriteEntriesAsync(database, cache));
         List<double> missRatios = [];
         while (!writers.IsCompleted) missRatios.Add(await RequestPagesAsync(database));
-        await writers;
+        await writers.WaitAsync(TestContext.Current.CancellationToken);
 
         // Without the second node, half of the keys are read from their replicas.
         if (nodes > 1) await cluster.KillNodeAsync(1);

@@ -59,7 +59,7 @@ public sealed class PollingSocketStreamTests
         connection.Open(stream);
         while (!connection.IsClosed)
         {
-            connection.Receive(stream.Read(connection.ReceiveBuffer.Span), static call => Task.Run(call.Complete));
+            connection.Receive(stream.Read(connection.ReceiveBuffer.Span), static call => _ = Task.Run(call.Complete));
         }
     }
 

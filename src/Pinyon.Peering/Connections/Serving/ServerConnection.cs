@@ -172,12 +172,15 @@ internal sealed class ServerConnection : IDisposable
             {
                 FrameReadStatus read = _reader.Read(out FrameHeader frame, out ReadOnlyMemory<byte> message);
                 if (read is not FrameReadStatus.Complete || Volatile.Read(ref _isClosed) != 0) return read;
+                CompletionGate.EnterHandler();
                 ProcessFrame(frame, message);
+                CompletionGate.ExitHandler();
                 if (Runner.IsThreadReplaced) return read;
             }
         }
         finally
         {
+            CompletionGate.ExitHandler();
             _coalescer.Flush();
         }
     }
