@@ -159,12 +159,12 @@ internal sealed class WriteSequence : IDisposable
         using WriteSequence? ending = endsSequence ? this : null;
         GroupReplicator replicas = _group.Replicas;
         Deadline deadline = replicas.CreateDeadline();
-        while (_changes.Count > 0)
+        for (int attempt = 1; _changes.Count > 0; attempt++)
         {
             int callCount = replicas.StartCalls(_changes, _calls, deadline);
             for (int i = 0; i < callCount; i++) await _calls[i].Completion;
             _changes.Clear();
-            await replicas.PlanRetriesAsync(_calls, _changes, results, deadline);
+            await replicas.PlanRetriesAsync(_calls, _changes, results, deadline, attempt);
         }
 
         return results[0];

@@ -142,8 +142,9 @@ internal sealed class GroupReplicator(
     /// reissued above that version, and its result is updated.
     /// </param>
     /// <param name="deadline">The time until which the writer waits.</param>
+    /// <param name="attempt">The number of the attempt that the calls belong to, starting at 1.</param>
     public Task PlanRetriesAsync(
-        List<ReplicaCall> calls, List<ReplicaWrite> retries, PeerResult[] results, Deadline deadline)
+        List<ReplicaCall> calls, List<ReplicaWrite> retries, PeerResult[] results, Deadline deadline, int attempt)
     {
         List<Rejection>? rejections = null;
         foreach (ReplicaCall call in calls) TakeRejections(call, deadline, ref rejections);
@@ -155,8 +156,9 @@ internal sealed class GroupReplicator(
             if (retry != ofWrite.Key || ofWrite.Any(each => each.IsRefusal)) retries.Add(retry);
         }
 
-        bool isRefused = rejections.Exists(each => each.IsRefusal);
-        return isRefused ? Task.Delay(RefusalRetryDelay, node.TimeProvider) : Task.CompletedTask;
+        // The first retry is immediate, because a refusal may only have revealed that the replica's clock is ahead.
+        bool mustPause = attempt > 1 && rejections.Exists(each => each.IsRefusal);
+        return mustPause ? Task.Delay(RefusalRetryDelay, node.TimeProvider) : Task.CompletedTask;
     }
 
     // The member gets the writes that it lacks for any other reason through its stream.
