@@ -11,19 +11,26 @@ internal static class ConditionEvaluator
     /// <param name="version">
     /// The version of the key's current, unexpired entry, or null if the key has no entry.
     /// </param>
-    public static bool IsMet(scoped in WriteOptions options, ulong? version) => options.When switch
-    {
-        Condition.Always => true,
-        Condition.IfAbsent => version is null,
-        Condition.IfPresent => version is not null,
-        Condition.IfVersion => version == options.ExpectedVersion,
-        _ => version is null || options.Version > version,
-    };
+    /// <param name="isRemoval">Whether the operation removes the key.</param>
+    public static bool IsMet(scoped in WriteOptions options, ulong? version, bool isRemoval = false) =>
+        options.When switch
+        {
+            Condition.Always => true,
+            Condition.IfAbsent => version is null,
+            Condition.IfPresent => version is not null,
+            Condition.IfVersion => version == options.ExpectedVersion,
+            _ => Merge(options, version, isRemoval) is MergeRule.Decision.Replace,
+        };
 
-    /// <summary>
-    /// Returns whether the condition is <see cref="Condition.IfNewer"/> and the new version equals the current version.
-    /// The caller must then break the tie.
-    /// </summary>
-    public static bool IsTie(scoped in WriteOptions options, ulong? version) =>
-        options.When == Condition.IfNewer && options.Version == version;
+    /// <summary>Returns whether only a comparison of the values can decide a write.</summary>
+    public static bool IsTie(scoped in WriteOptions options, ulong? version) => options.When == Condition.IfNewer
+        && Merge(options, version, isRemoval: false) is MergeRule.Decision.CompareValues;
+
+    /// <summary>Returns whether a key's removal at the given version supersedes a write or another removal.</summary>
+    public static bool IsSuperseded(scoped in WriteOptions options, ulong removalVersion, bool isRemoval) =>
+        MergeRule.Decide(new(removalVersion, IsRemoval: true), new(options.Version, isRemoval))
+            is MergeRule.Decision.Keep;
+
+    private static MergeRule.Decision Merge(scoped in WriteOptions options, ulong? version, bool isRemoval) =>
+        MergeRule.Decide(version is { } stored ? new(stored) : null, new(options.Version, isRemoval));
 }

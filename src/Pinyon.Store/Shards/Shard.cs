@@ -121,7 +121,7 @@ internal sealed class Shard : IDisposable
             uint entry = _registry.Find(key, now);
             if (_preconditions.ExcludeTombstone(entry) == 0) return RemoveAbsentLocked(entry, key, in options, now);
             ulong version = _memory.Version(entry);
-            if (!ConditionEvaluator.IsMet(in options, version) && !ConditionEvaluator.IsTie(in options, version))
+            if (!ConditionEvaluator.IsMet(in options, version, isRemoval: true))
             {
                 return new(WriteStatus.ConditionFailed, version);
             }
@@ -306,8 +306,7 @@ internal sealed class Shard : IDisposable
         if (tombstone != 0)
         {
             ulong version = _memory.Version(tombstone);
-            bool isOlder = options.Version < version;
-            if (isOlder)
+            if (ConditionEvaluator.IsSuperseded(in options, version, isRemoval: true))
             {
                 return options.When == Condition.IfNewer ? new(WriteStatus.ConditionFailed, version) : notFound;
             }

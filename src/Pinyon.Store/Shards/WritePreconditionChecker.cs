@@ -36,7 +36,7 @@ internal sealed class WritePreconditionChecker(EntryRegistry registry)
         if (options.When == Condition.IfNewer)
         {
             ulong removalVersion = GetRemovalVersion(key, existing, options.ExpectedVersion);
-            if (removalVersion != 0 && options.Version <= removalVersion)
+            if (removalVersion != 0 && ConditionEvaluator.IsSuperseded(in options, removalVersion, isRemoval: false))
             {
                 return new(WriteStatus.ConditionFailed, Math.Max(removalVersion, GetVersion(existing) ?? 0));
             }

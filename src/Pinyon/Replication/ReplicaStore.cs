@@ -20,7 +20,7 @@ internal sealed class ReplicaStore(
     MonotonicTime time)
 {
     // Replication is state-based. The owner sends the entry as it is at the time of sending, not the caller's
-    // operation. States can arrive twice, late or out of order, and the highest version wins:
+    // operation. States can arrive twice, late or out of order, and the highest version wins (see MergeRule):
     //
     //   owner                                       replica
     //   x = 1, version 7   ──────────┐

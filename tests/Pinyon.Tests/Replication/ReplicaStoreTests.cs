@@ -14,7 +14,7 @@ public sealed class ReplicaStoreTests : IDisposable
 {
     private const int Largest = 100;
 
-    private readonly EntryStore _store = new(new StoreOptions { BudgetBytes = 1 << 20, MaxValueBytes = Largest });
+    private readonly EntryStore _store = new(new StoreOptions { BudgetBytes = 16 << 20, MaxValueBytes = Largest });
     private readonly FakeTimeProvider _time = new();
     private readonly HybridClock _clock;
     private readonly ReplicaStore _entries;
@@ -66,6 +66,36 @@ public sealed class ReplicaStoreTests : IDisposable
         Value.ShouldBe(winner);
         bool isRefused = first is null;
         taken.Status.ShouldBe(isRefused ? PeerStatus.ConditionFailed : PeerStatus.Stored);
+    }
+
+    [Fact]
+    public void Receive_AnyFourStatesInAnyOrderWithRepetitions_KeepsTheHighest()
+    {
+        // In ascending order: provisional loads first, then by version, then a removal above the greatest value.
+        (ulong Version, string? Value, bool IsProvisional)[] states =
+        [
+            (5, "early load", true), (9, "late load", true),
+            (6, "b", false), (6, "c", false), (6, null, false),
+            (7, "a", false), (7, "ab", false), (7, null, false),
+        ];
+        int[] ranks = [.. Enumerable.Range(0, states.Length)];
+        IEnumerable<int[]> orders =
+            from a in ranks from b in ranks from c in ranks from d in ranks select new[] { a, b, c, d };
+
+        foreach (int[] order in orders)
+        {
+            string key = string.Concat(order);
+            foreach ((ulong version, string? value, bool isProvisional) in order.Select(rank => states[rank]))
+            {
+                var item = new PeerItem(key, Encoding.ASCII.GetBytes(value ?? ""), TimeToLive: 1000)
+                {
+                    State = new PeerEntryState(version) { IsRemoved = value is null, IsProvisional = isProvisional },
+                };
+                if (_entries.ResolveProvisional(item)) _entries.Apply(item, ulong.MaxValue, received: null, out _);
+            }
+
+            Encoding.ASCII.GetString(_reader.Lookup(key).Value.Span).ShouldBe(states[order.Max()].Value ?? "", key);
+        }
     }
 
     [Fact]
