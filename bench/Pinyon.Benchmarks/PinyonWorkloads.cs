@@ -1,3 +1,4 @@
+using System.Buffers;
 using Microsoft.Extensions.Caching.Distributed;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
@@ -6,9 +7,6 @@ using Microsoft.Extensions.Hosting;
 namespace Pinyon.Benchmarks;
 
 /// <summary>The workloads of an application that embeds a Pinyon node.</summary>
-/// <remarks>
-/// PRERELEASE_API selects the names from before version 0.1.0, for a paired comparison with such a baseline.
-/// </remarks>
 internal sealed class PinyonWorkloads(IServiceProvider services, string nodeName)
 {
     /// <summary>The group of <see cref="IDistributedCache"/>. It has no near cache, so gets reach the owner.</summary>
@@ -38,11 +36,11 @@ internal sealed class PinyonWorkloads(IServiceProvider services, string nodeName
             .AddHybridCache()
             .AddDistributedCache()
             .AddGroup(LocalGroup)
-#if PRERELEASE_API
-            .AddGroup(RemoteGroup, group => group with { HotCopies = false });
-#else
-            .AddGroup(RemoteGroup, group => group.EnableNearCache = false);
-#endif
+            .AddGroup(RemoteGroup, group =>
+            {
+                group.EnableNearCache = false;
+                group.ReplicaCount = 0;
+            });
         using IHost host = builder.Build();
         await host.StartAsync();
 
@@ -69,16 +67,13 @@ internal sealed class PinyonWorkloads(IServiceProvider services, string nodeName
             name, services.GetRequiredService<IDistributedCache>(), RemoteKeys),
         "peer" => await CreateGetsAsync(RemoteGroup, RemoteKeys),
         "local" => await CreateGetsAsync(LocalGroup, LocalKeys),
+        "prepared" => await CreatePreparedGetsAsync(),
         _ => throw new ArgumentException($"Unknown workload '{name}'.", nameof(name)),
     };
 
     private async Task<Workload> CreateGetsAsync(string groupName, IEnumerable<string> allKeys)
     {
-#if PRERELEASE_API
-        var group = _node.Group(groupName);
-#else
         CacheGroup group = _node.GetGroup(groupName);
-#endif
         string[] keys = [.. allKeys.Take(Keys.Count)];
         foreach (string key in keys)
         {
@@ -88,9 +83,18 @@ internal sealed class PinyonWorkloads(IServiceProvider services, string nodeName
         return Workload.Create(keys, key => group.GetAsync(key));
     }
 
-#if PRERELEASE_API
-    private bool IsLocal(string key) => _node.OwnerOf(key).Name == nodeName;
-#else
+    private async Task<Workload> CreatePreparedGetsAsync()
+    {
+        await CreateGetsAsync(LocalGroup, LocalKeys);
+        CacheGroup group = _node.GetGroup(LocalGroup);
+        CacheKey[] keys = [.. LocalKeys.Take(Keys.Count)];
+        var buffer = new ArrayBufferWriter<byte>(Keys.ValueBytes);
+        return Workload.Create(keys, key =>
+        {
+            buffer.ResetWrittenCount();
+            return group.TryGetAsync(key, buffer);
+        });
+    }
+
     private bool IsLocal(string key) => _node.GetOwner(key).Name == nodeName;
-#endif
 }

@@ -11,7 +11,7 @@ internal sealed class Workload
     private Workload(Func<Round, uint, Task<List<long>>> runCaller) => _runCaller = runCaller;
 
     /// <summary>Creates a workload that passes a random one of <paramref name="keys"/> to each operation.</summary>
-    /// <remarks>A null result is a cache miss. It fails the workload, because a miss is faster than a hit.</remarks>
+    /// <remarks>Null or false is a cache miss. It fails the workload, because a miss is faster than a hit.</remarks>
     public static Workload Create<TKey, TResult>(TKey[] keys, Func<TKey, ValueTask<TResult>> operation) =>
         new((round, seed) => RunCallerAsync(keys, operation, round, seed));
 
@@ -65,7 +65,7 @@ internal sealed class Workload
             // A linear congruential generator costs far less than the operation; Random does not.
             random = (random * 1664525) + 1013904223;
             TKey key = keys[(random * (ulong)keys.Length) >> 32];
-            if (await operation(key) is null) throw new InvalidOperationException($"The key {key} is missing.");
+            if (await operation(key) is null or false) throw new InvalidOperationException($"Key {key} is missing.");
         }
 
         return random;

@@ -20,6 +20,7 @@ import join
 import memory
 import page
 import paired
+import proxy
 import resp
 import resp_collections
 import resp_servers
@@ -34,6 +35,7 @@ SECTIONS = {
     "dump": (command.measure_dump, ["time"]),
     "peers": (speed.measure_peers, ["go"]),
     "resp": (resp.measure, ["redis-server", "redis-benchmark", "taskset"]),
+    "proxy": (proxy.measure, ["redis-server", "redis-benchmark", "nutcracker", "taskset"]),
     "collections": (resp_collections.measure, ["redis-server", "taskset", "ss"]),
     "redis": (speed.measure_redis, ["redis-server"]),
     "memory": (memory.measure, ["redis-server"]),
@@ -91,7 +93,7 @@ def measure(names, plan, results_directory, build):
         names = [name for name in names if name != "eviction"]
     if build:
         builds.build_current()
-        if "join" in names:
+        if {"join", "proxy"} & set(names):
             builds.build_native()
         elif {"command", "dump"} & set(names):
             builds.build_command()

@@ -10,6 +10,7 @@ import command
 import failover
 import join
 import page_update
+import proxy
 import resp
 import resp_collections
 import speed
@@ -196,8 +197,11 @@ def render_redis(page, data):
         Redis implementation and a local redis-server without persistence. All keys belong to the other process, and
         Pinyon's near cache is off. The figures include the .NET client library, so they do not show the limit of
         Redis itself. Redis runs commands on one thread, whereas Pinyon may use every core. Over a real network, the
-        round trip would dominate the latency of both.""")
+        round trip would dominate the latency of both. Neither cache has a replica here, although
+        `AddDistributedCache` has one by default.""")
     render_remote(page, data, "redis", "IDistributedCache")
+    for case, at_most in (("get of 100 KB, 8 callers", 1), ("set, 32 callers", 0.7)):
+        page.aim(f"CPU of `IDistributedCache` {case} ÷ Redis", data[case][PINYON], data[case]["Redis"], "cpu", at_most)
 
 
 def render_resp(page, data):
@@ -228,6 +232,29 @@ def render_resp(page, data):
             page.compare_rounds(f"Redis protocol, {case}, three nodes: CPU", subjects, "cpu", duration,
                                 pinyon=resp.THREE_NODES)
             page.aim(f"CPU of {case}, on three nodes ÷ {best}", subjects[resp.THREE_NODES], subjects[best], "cpu", 2)
+
+
+def render_proxy(page, data):
+    page.prose(f"""
+        A proxy is the usual way to give a plain Redis client a cluster. Here it is twemproxy with three servers of
+        {data["redis"]}. Pinyon is the native executable with its near cache off, and all clients connect to one node.
+        The table shows the CPU time per request of all server processes, which share one core. `redis-benchmark` has
+        another core and {resp.CONNECTIONS} connections, or {proxy.LARGE_CONNECTIONS} for values above 64 KB.""")
+    cpu = {case: medians(subjects, "cpu") for case, subjects in data["cases"].items()}
+    names = [resp.THREE_NODES, proxy.PROXY, proxy.REPLICATED, proxy.ONE_NODE, proxy.REDIS]
+    page.table(["Case", *names], [
+        [case, *(duration(times[name]) if name in times else "" for name in names)] for case, times in cpu.items()])
+    for case, subjects in data["cases"].items():
+        aims, cluster = proxy.CASES[case], subjects[resp.THREE_NODES]
+        pair = {PINYON: cluster, "Redis behind twemproxy": subjects[proxy.PROXY]}
+        page.compare_rounds(f"Cluster for plain clients, {case}: CPU", pair, "cpu", duration)
+        page.aim(f"CPU of {case}, three native nodes ÷ proxy", cluster, subjects[proxy.PROXY], "cpu", aims.cluster_aim)
+        if aims.replica_aim:
+            page.aim(f"CPU of {case}, with a replica ÷ without", subjects[proxy.REPLICATED], cluster, "cpu",
+                     aims.replica_aim)
+        if aims.one_node_aim:
+            page.aim(f"CPU of {case}, one native node ÷ {data['redis']}", subjects[proxy.ONE_NODE],
+                     subjects[proxy.REDIS], "cpu", aims.one_node_aim)
 
 
 def render_collections(page, data):
@@ -289,7 +316,7 @@ def render_large_collections(page, commands):
         the key: all to one large collection, or {resp_collections.ADDED_PER_KEY} to each of several small ones. Owner
         and replica share one core, and their CPU time is added up. It includes the system calls of a request without
         pipelining, which do not depend on the size. The bytes are all that the replica receives over TCP, per
-        member.""")
+        member. Pinyon waits for its replica, so the other servers get `WAIT 1 0` with each write.""")
     page.table(["Command", "Server", "Members", "CPU per member", "Replicated per member"], [
         [name, server, f"{int(members):,}", duration(median(samples, "cpu")), size(median(samples, "replicated"))]
         for name, sizes in commands.items() for members, servers in sizes.items()
@@ -368,7 +395,7 @@ def render_local(page, data):
         others store and return a reference, and the dictionary has neither eviction nor expiration. The entries fit
         in the processor's caches, and only the inserts run against a full store. The times include the benchmark
         loop. The gets on two threads use nine times as many keys, which nearly fill the store, and a dictionary that
-        copies each value too.""")
+        copies each value too. With a prepared key, the node neither encodes a string nor allocates the value.""")
     times = render_in_process(page, data, "local")
     for other in ("MemoryCache", "groupcache"):
         page.compare("Local get", times["get"]["Pinyon node"], {other: times["get"][other]}, duration)
@@ -489,6 +516,7 @@ SECTIONS = {
     "dump": ("Dump, load and slot migration", render_dump),
     "peers": ("Peer gets and groupcache", render_peers),
     "resp": ("The Redis protocol", render_resp),
+    "proxy": ("Three nodes and Redis behind a proxy", render_proxy),
     "collections": ("Collections and scripts", render_collections),
     "redis": ("IDistributedCache and Redis", render_redis),
     "memory": ("Memory", render_memory),

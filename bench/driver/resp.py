@@ -37,7 +37,8 @@ def measure(plan):
         cases = {}
         for case, (command, depth) in CASES.items():
             servers = single_servers | ({THREE_NODES: three_nodes} if depth > 1 else {})
-            subjects = {name: redis_benchmark(server, command, depth, client_core) for name, server in servers.items()}
+            subjects = {name: redis_benchmark(server, ("-t", command), depth, client_core)
+                        for name, server in servers.items()}
             if depth > 1:
                 # On one core, the JIT compiler needs several seconds to optimize the hot paths of a process.
                 for name, server in servers.items():
@@ -47,13 +48,13 @@ def measure(plan):
         return {"cases": cases, "near_cache_share": near_cache_share(three_nodes)}
 
 
-def redis_benchmark(server, command, depth, core):
+def redis_benchmark(server, command, depth, core, connections=CONNECTIONS, value_bytes=VALUE_BYTES, keys=KEY_COUNT):
     """Returns a function that runs redis-benchmark for about some seconds, and measures the server's CPU time."""
     def run(requests):
         cpu_before = cpu_seconds(server.processes)
         output = subprocess.run(
-            ["taskset", "-c", str(core), "redis-benchmark", "-p", str(server.port), "-t", command, "-P", str(depth),
-             "-n", str(requests), "-c", str(CONNECTIONS), "-d", str(VALUE_BYTES), "-r", str(KEY_COUNT), "--csv"],
+            ["taskset", "-c", str(core), "redis-benchmark", "-p", str(server.port), "--csv", "-P", str(depth),
+             "-n", str(requests), "-c", str(connections), "-d", str(value_bytes), "-r", str(keys), *command],
             capture_output=True, text=True, timeout=TIMEOUT_SECONDS)
         cpu = cpu_seconds(server.processes) - cpu_before
         if output.returncode != 0:  # redis-benchmark exits at the first error reply.
@@ -62,7 +63,7 @@ def redis_benchmark(server, command, depth, core):
         return {"rate": float(report["rps"]), "cpu": cpu / requests, "p99": float(report["p99_latency_ms"]) / 1e3}
 
     # redis-benchmark takes a number of requests, so each run is sized by the rate of the previous one.
-    requests_in_flight = CONNECTIONS * depth
+    requests_in_flight = connections * depth
     rate = run(20 * requests_in_flight)["rate"]
 
     def measure_for(seconds):

@@ -202,10 +202,13 @@ def measure_replicated(plan):
                         fill.send_over(own)
                 pairs = list(itertools.product(range(members, members + ADDED_PER_PASS // key_count), keys))
                 remove = Commands((encode(removal, key, MEMBER_FORMAT % n) for n, key in pairs), rb":[01]\r\n")
-                add = Commands((add_command(name, key, [number]) for number, key in pairs), ONE, depth=1)
+                writes = [add_command(name, key, [number]) for number, key in pairs]
+                add = Commands(writes, ONE, depth=1)
+                add_and_wait = Commands((write + encode(b"WAIT", b"1", b"0") for write in writes), ONE * 2, depth=1)
                 repeat(pinyon, sockets[0], remove, add)(plan.seconds(2 if results else 5))  # For the JIT compiler.
                 for server, own in zip(servers, sockets):
-                    subjects[members, server.name] = repeat(server, own, remove, add, is_replicated=True)
+                    measured = add if server is pinyon else add_and_wait
+                    subjects[members, server.name] = repeat(server, own, remove, measured, is_replicated=True)
             for (members, server), samples in interleave(plan, f"{name} with a replica", subjects, 0, 0).items():
                 results.setdefault(name, {}).setdefault(members, {})[server] = samples
     return results

@@ -139,6 +139,7 @@ def measure_local(plan):
         cases = {
             "get": {
                 "Pinyon node": node.in_process("local-get"),
+                "Pinyon node, prepared key and buffer": node.in_process("prepared-get"),
                 "Pinyon store alone": isolated("store-get"),
                 "groupcache": groupcache.in_process("local-get"),
                 "MemoryCache": isolated("memorycache-get"),

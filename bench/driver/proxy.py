@@ -1,0 +1,88 @@
+"""The proxy section: the CPU time of a cluster for plain Redis clients, beside Redis servers behind twemproxy."""
+
+import os
+from dataclasses import dataclass
+from pathlib import Path
+
+from builds import NATIVE
+from processes import Processes, free_ports, wait_until_ready
+from resp import CONNECTIONS, KEY_FORMAT, PIPELINE, THREE_NODES, VALUE_BYTES, redis_benchmark
+from resp_collections import Commands, encode
+from resp_servers import Server, read_name, start_other, start_pinyon
+from rounds import interleave
+
+PROXY, REDIS, ONE_NODE, REPLICATED = "Proxy", "One Redis", "Pinyon, one node", "Pinyon, three nodes, one replica"
+LARGE_CONNECTIONS = 8
+MAX_KEYS = 10_000
+MAX_STORED_BYTES = 32 << 20
+KEY = "key:__rand_int__"
+
+
+@dataclass(frozen=True)
+class Case:
+    """The arguments of redis-benchmark, and the aims: the highest CPU time relative to the respective reference."""
+
+    command: tuple
+    depth: int = 1
+    value_bytes: int = VALUE_BYTES
+    cluster_aim: float = 1.0
+    replica_aim: float = None
+    one_node_aim: float = None
+
+
+GET, SET = ("-t", "get"), ("-t", "set")
+HSET = ("hset", "hash:__rand_int__", "a", "1", "b", "2", "c", "__rand_int__")
+CASES = {
+    f"GET, pipeline {PIPELINE}": Case(GET, PIPELINE, cluster_aim=0.5),
+    f"SET, pipeline {PIPELINE}": Case(SET, PIPELINE, cluster_aim=0.5, replica_aim=1.8),
+    "GET, no pipeline": Case(GET),
+    "MGET of 20": Case(("mget", *[KEY] * 20), one_node_aim=1.1),
+    f"HSET of three fields, pipeline {PIPELINE}": Case(HSET, PIPELINE, one_node_aim=1.1),
+    "GET of 8 KB": Case(GET, value_bytes=8 << 10),
+    "SET of 8 KB": Case(SET, value_bytes=8 << 10),
+    "GET of 100 KB": Case(GET, value_bytes=100 << 10, one_node_aim=1.1),
+    "SET of 100 KB": Case(SET, value_bytes=100 << 10, replica_aim=1.8),
+    "GET of 1 MB": Case(GET, value_bytes=1 << 20),
+    "SET of 1 MB": Case(SET, value_bytes=1 << 20),
+}
+
+
+def measure(plan):
+    cores = sorted(os.sched_getaffinity(0))
+    *_, redis = (program for program in plan.resp_servers if read_name(program).startswith("Redis"))
+    with Processes(core=cores[0]) as processes:
+        def start_nodes(count, replicas):
+            group = f"default;near-cache=off;replicas={replicas}"
+            return start_pinyon(processes, count, "--groups", group, build=NATIVE)
+
+        cluster = {THREE_NODES: start_nodes(3, replicas=0), PROXY: start_proxy(processes, redis)}
+        replicated = {REPLICATED: start_nodes(3, replicas=1)}
+        single = {ONE_NODE: start_nodes(1, replicas=0), REDIS: start_other(processes, redis)}
+        cases = {}
+        for name, case in CASES.items():
+            servers = cluster | (replicated if case.replica_aim else {}) | (single if case.one_node_aim else {})
+            subjects = {label: prepare(server, case, cores[-1]) for label, server in servers.items()}
+            cases[name] = interleave(plan, name, subjects, warmup=0.4, seconds=0.5)
+        return {"redis": read_name(redis), "cases": cases}
+
+
+def prepare(server, case, core):
+    """Stores the values of a case, and returns the function that measures it."""
+    keys, value = min(MAX_KEYS, MAX_STORED_BYTES // case.value_bytes), b"x" * case.value_bytes
+    Commands((encode(b"SET", KEY_FORMAT % number, value) for number in range(keys)), rb"\+OK\r\n").send(server)
+    connections = LARGE_CONNECTIONS if case.value_bytes > 64 << 10 else CONNECTIONS
+    return redis_benchmark(server, case.command, case.depth, core, connections, case.value_bytes, keys)
+
+
+def start_proxy(processes, redis):
+    """Starts three Redis servers behind twemproxy, which has its default buffer size."""
+    backends = [start_other(processes, redis) for _ in range(3)]
+    port, statistics_port = free_ports(2)
+    lines = ["cache:", f"  listen: 127.0.0.1:{port}", "  redis: true", "  hash: murmur", "  servers:",
+             *(f"   - 127.0.0.1:{backend.port}:1" for backend in backends)]
+    configuration = Path(processes.directory.name, "proxy.yml")
+    configuration.write_text("\n".join(lines) + "\n")
+    process = processes.start("nutcracker", "-c", configuration, "-a", "127.0.0.1", "-s", statistics_port)
+    server = Server(PROXY, [process, *(backend.processes[0] for backend in backends)], port)
+    wait_until_ready(process, lambda: server.connect().close())
+    return server
