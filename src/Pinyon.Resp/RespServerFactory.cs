@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Pinyon.Reports;
 using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Commands;
 using Pinyon.Resp.Connections;
@@ -59,9 +60,9 @@ internal static class RespServerFactory
         server.Features.Set(new CommandMonitor(Commands, time));
         server.Features.Set(new InfoCounters(server));
 
-        ClientAddressDirectory addresses = server.Features.Set(new ClientAddressDirectory(node, time));
+        ClientAddressDirectory addresses = node.ClientAddresses;
         node.Reporter.AddSource(addresses);
-        server.Features.Set(new ClusterRedirector(node, addresses));
+        server.Features.Set(new ClusterRedirector(addresses));
         return server;
     }
 

@@ -753,22 +753,20 @@ public sealed class CacheGroup
     internal Transaction CreateTransaction(TransactionKind kind) =>
         Transaction.Create(_router.LocalGroup.Transactions, isReadOnly: kind is TransactionKind.ReadOnly);
 
-    /// <summary>Runs a registered procedure at the owner of a transaction's keys.</summary>
-    /// <returns>The procedure's result, or a status that says why there is none.</returns>
-    /// <exception cref="CacheException">The request did not reach the owner, or its reply was lost.</exception>
-    internal ValueTask<PeerResult> TransactAsync(
-        TransactionKind kind,
-        PeerTransaction transaction,
-        ReadOnlyMemory<byte> argument,
-        CancellationToken cancellationToken) =>
-        _router.ExecuteAsync(
-            _router.CreateRequest(kind.ToOperation(), [transaction.ToItem(argument)]), cancellationToken);
+    /// <summary>Runs procedures of one kind that write different keys, with one request to each owner.</summary>
+    /// <remarks>The calls cannot be cancelled, which would leave it unknown which of them have run.</remarks>
+    /// <returns>The outcome of each call, in the order of <paramref name="calls"/>.</returns>
+    internal ValueTask<ItemOutcome[]> TransactAsync(ProcedureCall[] calls) => calls.Length == 0
+        ? new([])
+        : _router.ExecuteAsync(
+            calls[0].Kind.ToOperation(), Array.ConvertAll(calls, static call => call.ToItem()), CancellationToken.None);
 
-    /// <summary>Runs several transactions that write different keys, with one request to each owner.</summary>
-    /// <returns>The result, status or error of each transaction, in the order of <paramref name="items"/>.</returns>
-    internal ValueTask<ItemOutcome[]> TransactAsync(
-        TransactionKind kind, PeerItem[] items, CancellationToken cancellationToken) =>
-        _router.ExecuteAsync(kind.ToOperation(), items, cancellationToken);
+    /// <summary>Runs a registered procedure at the owner of its keys.</summary>
+    internal async ValueTask<ItemOutcome> TransactAsync(ProcedureCall call) => (await TransactAsync([call]))[0];
+
+    /// <inheritdoc cref="RequestRouter.LoadAtOwnerAsync"/>
+    internal ValueTask<ItemOutcome> LoadAtOwnerAsync(CacheKey key, CancellationToken cancellationToken) =>
+        _router.LoadAtOwnerAsync(key, cancellationToken);
 
     /// <summary>Returns the slot that <paramref name="key"/> has in this group.</summary>
     internal int GetSlot(in CacheKey key) => key.WithHashTags(_router.LocalGroup.UsesHashTags).Slot;

@@ -268,6 +268,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
 
     internal ViewPublisher Views => _views;
 
+    /// <summary>The addresses at which cluster-aware Redis clients reach the members.</summary>
+    internal ClientAddressDirectory ClientAddresses => field ??= new(_views, Reports, _node);
+
     internal ReplicationContext Replication { get; }
 
     /// <summary>The publish/subscribe service that broadcasts messages to all members.</summary>

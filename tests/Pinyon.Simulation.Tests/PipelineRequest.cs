@@ -35,10 +35,7 @@ internal sealed class PipelineRequest(
         foreach (Command command in routed) batch.Add(command.PeerOperation, command.Item);
         foreach ((int index, Command command) in routed.Index())
         {
-            await batch.RunUntilAsync(index, CancellationToken.None);
-            ItemOutcome outcome = batch[index].Result.OmittedLength > 0
-                ? await batch.ReadAloneAsync(command.PeerOperation, command.Item, CancellationToken.None)
-                : batch[index];
+            ItemOutcome outcome = await batch.GetOutcomeAsync(index, CancellationToken.None);
             Record(command, outcome, later: routed[(index + 1)..]);
             batch.Release(index);
         }
@@ -99,12 +96,16 @@ internal sealed class PipelineRequest(
     private bool TryRunLocally(Command command)
     {
         PeerItem item = command.Item;
-        PeerResult result = default;
-        bool hasRun = item.Transaction is null
-            ? command.PeerOperation is PeerOperation.Set
-                && Group.Local.TrySet(item.Key.Bytes.Span, item.Value.Span, options: default, out result)
-            : TryRunTransaction(command, out result);
-        if (hasRun) Record(command, FailureMapper.ResolveStatus(new ItemOutcome(result)), later: []);
+        ItemOutcome outcome = default;
+        bool hasRun = command.PeerOperation is PeerOperation.Set
+            && Group.Local.TrySet(item.Key.Bytes.Span, item.Value.Span, timeToLive: 0, out outcome);
+        if (item.Transaction is not null && TryRunTransaction(command, out PeerResult result))
+        {
+            hasRun = true;
+            outcome = FailureMapper.ResolveStatus(new ItemOutcome(result));
+        }
+
+        if (hasRun) Record(command, outcome, later: []);
         return hasRun;
     }
 

@@ -48,8 +48,8 @@ internal static class DetailCodecs
         [75] = new EntryTagsCodec(),
     }.ToFrozenDictionary();
 
-    private static readonly FrozenDictionary<Type, KeyValuePair<byte, DetailCodec>> RowsByType =
-        Table.ToFrozenDictionary(static row => row.Value.DetailType);
+    private static readonly FrozenDictionary<nint, KeyValuePair<byte, DetailCodec>> RowsByTypeHandle =
+        Table.ToFrozenDictionary(static row => row.Value.DetailType.TypeHandle.Value);
 
     /// <summary>Returns the encoded size of a detail in bytes, or zero for null.</summary>
     public static int SizeOf(PeerDetail? detail)
@@ -62,7 +62,7 @@ internal static class DetailCodecs
 
     public static void Write(PeerDetail detail, ref MessageWriter message)
     {
-        (byte code, DetailCodec codec) = RowsByType[detail.GetType()];
+        (byte code, DetailCodec codec) = RowsByTypeHandle[Type.GetTypeHandle(detail).Value];
         message.Write(code);
         codec.WriteDetail(detail, ref message);
     }

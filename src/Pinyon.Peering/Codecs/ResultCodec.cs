@@ -1,3 +1,4 @@
+using System.Buffers;
 using Pinyon.Messages;
 
 namespace Pinyon.Peering.Codecs;
@@ -22,6 +23,10 @@ internal static class ResultCodec
 
     /// <summary>The encoded size in bytes of a result that has only a status.</summary>
     public const int MinSize = 1 + sizeof(ushort);
+
+    /// <summary>The valid statuses. A lookup is faster than <c>Enum.IsDefined</c> in a native executable.</summary>
+    private static readonly SearchValues<byte> Statuses =
+        SearchValues.Create([.. Enum.GetValues<PeerStatus>().Select(static status => (byte)status)]);
 
     [Flags]
     private enum Fields : ushort
@@ -100,7 +105,7 @@ internal static class ResultCodec
         var status = (PeerStatus)message.ReadByte();
         var fields = (Fields)message.ReadUInt16();
         if (message.IsMalformed) return ProtocolError.Malformed;
-        if (!Enum.IsDefined(status)) return ProtocolError.UnknownStatus;
+        if (!Statuses.Contains((byte)status)) return ProtocolError.UnknownStatus;
         if (!Fields.All.HasFlag(fields)) return ProtocolError.Unsupported;
 
         // Do not reorder the arguments and initializers below. Each one reads the next field from the message, so their

@@ -1,4 +1,4 @@
-using Pinyon.Cluster;
+using Pinyon.Reports;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Routing;
@@ -11,7 +11,7 @@ namespace Pinyon.Resp.Cluster;
 /// leaving node has migrated the slot. If clients cannot use that member, this node executes the command itself, by
 /// forwarding or failing over. Members that disagree about who is down therefore cannot send a client in a circle.
 /// </remarks>
-internal sealed class ClusterRedirector(PinyonNode node, ClientAddressDirectory addresses)
+internal sealed class ClusterRedirector(ClientAddressDirectory addresses)
 {
     /// <summary>Checks a command before it is executed or queued in a transaction.</summary>
     /// <returns>An error such as MOVED or CROSSSLOT, or null if this node is to execute the command.</returns>
@@ -30,16 +30,6 @@ internal sealed class ClusterRedirector(PinyonNode node, ClientAddressDirectory 
             }
         }
 
-        return FindOtherOwner(slot) is { } link && addresses.Find(link) is { } address
-            ? $"MOVED {slot} {ClusterNode.Format(address)}"
-            : null;
-    }
-
-    private MemberLink? FindOtherOwner(int slot)
-    {
-        ClusterView view = node.View;
-        if (view.IsServing(slot)) return null;
-        if (view.GetOwnerLink(slot) is { } assigned) return assigned;
-        return node.IsLeaving ? view.FindLink(view.GetCurrentOwner(slot).Name) : null;
+        return addresses.FindOtherOwner(slot) is { } address ? $"MOVED {slot} {ClusterNode.Format(address)}" : null;
     }
 }

@@ -1,4 +1,4 @@
-using Pinyon.Cluster;
+using Pinyon.Reports;
 using Pinyon.Routing;
 
 namespace Pinyon.Resp.Cluster;
@@ -19,20 +19,19 @@ internal sealed class SlotMap
     /// <summary>The nodes at which slots can be announced. There is at least one.</summary>
     private readonly ClusterNode[] _candidates;
 
-    public SlotMap(PinyonNode node, ClientAddressDirectory addresses)
+    public SlotMap(PinyonNode node)
     {
-        ClusterView view = node.View;
-        _slots = view.Slots;
-        Self = new ClusterNode(view.Self.Name, addresses.OwnAddress);
-        _members = [.. view.Members.Select(member => FindNode(member.Name))];
+        (_slots, HostPort?[] addresses) = node.ClientAddresses.List();
+        Self = new ClusterNode(node.Self.Name, node.ClientAddresses.OwnAddress);
+        _members = [.. _slots.Members.Members.Zip(addresses, ToNode)];
         ClusterNode[] usable = [.. _members.OfType<ClusterNode>()];
         _candidates = usable.Length > 0 ? usable : [Self];
         Nodes = [.. usable.Union([Self])];
 
-        ClusterNode? FindNode(string name)
+        ClusterNode? ToNode(Member member, HostPort? address)
         {
-            if (view.FindLink(name) is not { } link) return node.IsLeaving ? null : Self;
-            return addresses.Find(link) is { } address ? new ClusterNode(name, address) : null;
+            if (address is null) return null;
+            return member.Name == Self.Name ? Self : new ClusterNode(member.Name, address.Value);
         }
     }
 
@@ -44,7 +43,7 @@ internal sealed class SlotMap
     /// <summary>Returns the node at which a slot is announced.</summary>
     public ClusterNode GetNode(int slot)
     {
-        for (int rank = 0; rank <= ClusterView.MaxFallbackNodes && rank < _members.Length; rank++)
+        for (int rank = 0; rank <= ClientAddressDirectory.MaxFallbackNodes && rank < _members.Length; rank++)
         {
             if (_members[_slots.MemberAt(slot, rank)] is { } node) return node;
         }

@@ -75,7 +75,7 @@ internal sealed class RespWriter(RespProtocol protocol = RespProtocol.Resp2, Buf
     }
 
     /// <summary>Counts an error reply that is written in its encoded form.</summary>
-    public void CountError() => ErrorCount++;
+    public void CountError(long count = 1) => ErrorCount += count;
 
     public void WriteInteger(long value) => WriteHeader(':', value);
 

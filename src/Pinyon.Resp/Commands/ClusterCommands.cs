@@ -34,12 +34,12 @@ internal static class ClusterCommands
     /// <summary>Returns the current slot map, after checking which members clients can use.</summary>
     public static async Task<SlotMap> GetMapAsync(RespSession session)
     {
-        await session.Server.Features.GetRequired<ClientAddressDirectory>().RefreshAsync().WaitAsync(session.Closed);
+        await session.Server.Node.ClientAddresses.RefreshAsync().WaitAsync(session.Closed);
         return GetMap(session);
     }
 
     private static SlotMap GetMap(RespSession session) =>
-        new(session.Server.Node, session.Server.Features.GetRequired<ClientAddressDirectory>());
+        new(session.Server.Node);
 
     private static SessionCommand Row(
         string name, int arity, CommandFlags flags, string summary, SessionHandler handler) =>

@@ -36,39 +36,48 @@ internal static class ScriptCommands
         new AsyncSessionCommand("script|kill", 2, NoScript | Admin, "Stops the scripts of all nodes.", KillAsync),
     ];
 
-    private static AsyncSessionCommand DefineEval(string name, CommandFlags access, bool isSha, string summary) =>
+    private static ForwardableCommand DefineEval(string name, CommandFlags access, bool isSha, string summary) =>
         new(name, -3, access | NoScript | Stale, summary, (session, command, reply) =>
             EvalAsync(session, command, reply, isSha, isReadOnly: access is ReadOnly))
         {
             Keys = KeyPositions.Counted(KeyCountIndex),
             Permissions = RespPermissions.Read,
             TryComplete = (session, arguments, reply) =>
-                TryEvalLocally(session, arguments, reply, isSha, isReadOnly: access is ReadOnly),
+                FindShortCall(session, arguments, isSha, isReadOnly: access is ReadOnly) is { } call
+                && TryEvalLocally(session, call, arguments, reply),
+            Forward = (session, row, arguments) =>
+                FindShortCall(session, arguments, isSha, isReadOnly: access is ReadOnly) is { Keys.Length: > 0 } call
+                    ? new ForwardedScript(row, session.Store(arguments), call)
+                    : null,
         };
 
-    // Runs a short script that this node knows, on keys that this node owns.
-    private static bool TryEvalLocally(
-        RespSession session, CommandArguments arguments, RespWriter reply, bool isSha, bool isReadOnly)
+    // Returns the call of a small script that this node knows, or null if the call needs preparation or is invalid.
+    private static ScriptCall? FindShortCall(
+        RespSession session, CommandArguments arguments, bool isSha, bool isReadOnly)
     {
-        RespServer server = session.Server;
-        if (arguments.Encoded.Length > ScriptProcedure.MaxCallBytes) return false;
-        if (FindKeyError(arguments, server.Options) is not null) return false;
-        if (session.Features.Get<TrackingClient>() is not null || ExpirationHold.IsActive(session)) return false;
+        if (arguments.Encoded.Length > ScriptProcedure.MaxCallBytes) return null;
+        if (FindKeyError(arguments, session.Server.Options) is not null) return null;
+        if (session.Features.Get<TrackingClient>() is not null || ExpirationHold.IsActive(session)) return null;
         ScriptCache cache = GetExchange(session).Cache;
-        if ((isSha ? cache.Find(arguments[1]) : cache.FindBySource(arguments[1])) is not { } script) return false;
+        if ((isSha ? cache.Find(arguments[1]) : cache.FindBySource(arguments[1])) is not { } script) return null;
 
         ScriptCall call = CreateCall(session, script, arguments, isReadOnly);
-        ScriptProcedure procedure = server.Features.GetRequired<ScriptProcedure>();
-        CacheGroup group = server.Node.GetGroup(session.GroupName);
+        return ScriptProcedure.IsTooLarge(call, arguments) ? null : call;
+    }
+
+    private static bool TryEvalLocally(
+        RespSession session, ScriptCall call, CommandArguments arguments, RespWriter reply)
+    {
+        ScriptProcedure procedure = session.Server.Features.GetRequired<ScriptProcedure>();
+        CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
         if (procedure.TryRunLocally(group, call, arguments) is not (ScriptOutcome.Completed, var result)) return false;
-        WriteResult(result.Span, reply);
+        ScriptExecutor.WriteResult(result.Span, reply);
         return true;
     }
 
     private static async ValueTask EvalAsync(
         RespSession session, StoredCommand command, RespWriter reply, bool isSha, bool isReadOnly)
     {
-        ReadOnlyMemory<byte> result;
         try
         {
             if (FindKeyError(command.Arguments, session.Server.Options) is { } error) throw new ScriptException(error);
@@ -77,24 +86,12 @@ internal static class ScriptCommands
                     ?? throw new ScriptException("NOSCRIPT No matching script. Please use EVAL.")
                 : await CompileAsync(session, command[1]);
             ScriptCall call = CreateCall(session, script, command.Arguments, isReadOnly);
-            result = await new ScriptExecutor(session, call, command).RunAsync();
+            await new ScriptExecutor(session, call, command).WriteReplyAsync(reply);
         }
         catch (ScriptException exception)
         {
             reply.WriteError(exception.Message);
-            return;
         }
-
-        // While a slow client reads the result, either the command's reservation or the output's budget must count it.
-        if (result.Length <= session.Memory.ValueBytes) await ValueReplies.CopyReplyAsync(session, result, reply);
-        else if (reply.Buffer.TryEnsureFree(result.Length, result.Length)) WriteResult(result.Span, reply);
-        else reply.WriteError("ERR The script has run, but the node has no memory for its reply");
-    }
-
-    private static void WriteResult(ReadOnlySpan<byte> result, RespWriter reply)
-    {
-        reply.WriteRaw(result);
-        if (result[0] == '-') reply.CountError();
     }
 
     private static ScriptCall CreateCall(

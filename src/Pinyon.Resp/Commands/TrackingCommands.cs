@@ -1,5 +1,4 @@
 using Pinyon.KeyEvents;
-using Pinyon.Messages;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Tracking;
@@ -81,9 +80,10 @@ internal static class TrackingCommands
 
     private static string? AddPrefix(ReadOnlySpan<byte> prefix, ref TrackingOptions options)
     {
-        if (prefix.Length > PeerItem.MaxPrefixLength || options.Prefixes.Length == KeyWatcher.MaxPrefixes)
+        if (prefix.Length > KeyWatcher.MaxPrefixLength || options.Prefixes.Length == KeyWatcher.MaxPrefixes)
         {
-            return $"ERR At most {KeyWatcher.MaxPrefixes} prefixes of {PeerItem.MaxPrefixLength} bytes can be tracked.";
+            return $"ERR At most {KeyWatcher.MaxPrefixes} prefixes of {KeyWatcher.MaxPrefixLength} bytes "
+                + "can be tracked.";
         }
 
         options = options with { Prefixes = [.. options.Prefixes, new CacheKey(prefix.ToArray())] };

@@ -1,5 +1,6 @@
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
+using Pinyon.Resp.Execution;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Transactions;
 using static Pinyon.Resp.Connections.CommandFlags;
@@ -14,7 +15,10 @@ internal static class TransactionCommands
     public static Command[] Rows { get; } =
     [
         new SessionCommand("multi", 1, Common | Fast | NotQueued, "Starts queuing commands for EXEC.", Multi),
-        new AsyncSessionCommand("exec", 1, Common | NotQueued, "Runs the queued commands.", ExecAsync),
+        new ForwardableCommand("exec", 1, Common | NotQueued, "Runs the queued commands.", ExecAsync)
+        {
+            Forward = ForwardedExec.Create,
+        },
         new SessionCommand("discard", 1, Common | Fast | NotQueued, "Drops the queued commands.", Discard),
         new AsyncSessionCommand("watch", -2, Common | Fast | NotQueued, "Makes EXEC fail if a key changes.", WatchAsync)
         {

@@ -1,4 +1,4 @@
-using Pinyon.Messages;
+using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Connections;
 
@@ -37,7 +37,7 @@ internal sealed record RespOptions
 
     /// <summary>The maximum number of keys, and of queued commands, that are processed in one step.</summary>
     public int MaxTransactionKeys =>
-        Math.Clamp(MaxCommandBytes / BytesPerTransactionKey, MinTransactionKeys, PeerTransaction.MaxKeys);
+        Math.Clamp(MaxCommandBytes / BytesPerTransactionKey, MinTransactionKeys, ProcedureCall.MaxKeys);
 
     /// <summary>
     /// The size of the waiting commands at which a connection stops receiving from a client that does not read. It is a

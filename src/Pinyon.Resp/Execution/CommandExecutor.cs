@@ -13,7 +13,8 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
 {
     // A data command whose keys this node can serve without waiting runs at once. Any other data command starts a
     // Pipeline, which also takes the data commands that follow it, so that they share requests to other members.
-    // A command without keys is a barrier: it starts after all earlier commands, and ends before the next one starts.
+    // Consecutive calls of one script share a pipeline too, and so do consecutive MULTI blocks on one key each.
+    // Any other command is a barrier: it starts after all earlier commands, and ends before the next one starts.
     // The exception is PUBLISH, of which consecutive calls run together in a PublishPipeline.
 
     private readonly RespProcedure _procedure = session.Server.Features.GetRequired<RespProcedure>();
@@ -47,8 +48,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
     public bool TryExecute(Command command, CommandArguments arguments, RespWriter output)
     {
         // 1. Wait for the pending commands, unless this one can join them.
-        if (_barrier is not null || (_pipeline is not null && command is not DataCommand)) return false;
-        if (_publishes?.CanAdd(command, arguments) is false) return false;
+        if (_barrier is not null || _publishes?.CanAdd(command, arguments) is false) return false;
         if (FindError(command, arguments) is { } error)
         {
             if (HasPending) return false;
@@ -59,15 +59,16 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         // 2. Queue the command if a transaction is open. Otherwise execute it, or make it pending.
         if (session.Features.Get<MultiState>() is { IsOpen: true } multi && !command.Has(CommandFlags.NotQueued))
         {
-            multi.Queue(command, arguments, output);
+            if (FindQueueOutput(output) is not { } queueOutput) return false;
+            multi.Queue(command, arguments, queueOutput);
             return true;
         }
 
-        if (command is PublishCommand publish) (_publishes ??= new(session, _recorder)).Add(publish, arguments);
-        else if (command is not DataCommand data) ExecuteSessionCommand(command, arguments, output);
-        else if (!TryExecuteDataCommand(data, arguments, output)) return false;
-        session.Features.Get<TrackingClient>()?.OnCommandCompleted(command);
-        return true;
+        bool isTaken = command is DataCommand data
+            ? TryExecuteDataCommand(data, arguments, output)
+            : TryExecuteOtherCommand(command, arguments, output);
+        if (isTaken) session.Features.Get<TrackingClient>()?.OnCommandCompleted(command);
+        return isTaken;
     }
 
     public void Reject(Command? command, string error, RespWriter output)
@@ -113,6 +114,35 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         return _redirector?.FindRedirect(command, arguments);
     }
 
+    // Returns the writer for the replies to MULTI and to queued commands, or null if these must wait.
+    private RespWriter? FindQueueOutput(RespWriter output)
+    {
+        if (_pipeline is null) return output;
+        return typeof(MultiState).Equals(_pipeline.OverlapGroup) ? _pipeline.EarlyReplies : null;
+    }
+
+    private bool TryExecuteOtherCommand(Command command, CommandArguments arguments, RespWriter output)
+    {
+        if (_pipeline is not null && command.Name is not "multi") return TryForward(command, arguments);
+        if (FindQueueOutput(output) is not { } writer) return false;
+
+        if (command is PublishCommand publish) (_publishes ??= new(session, _recorder)).Add(publish, arguments);
+        else ExecuteSessionCommand(command, arguments, writer);
+        return true;
+    }
+
+    // Adds a script or an EXEC to the pipeline, if possible.
+    private bool TryForward(Command command, CommandArguments arguments)
+    {
+        if (command is not ForwardableCommand forwardable || Group.Local.IsOnlyMember) return false;
+        if (forwardable.Forward(session, command, arguments) is not { } forwarded) return false;
+        if (_pipeline?.CanAdd(forwarded) is false) return false;
+
+        _pipeline ??= new Pipeline(session, Group, _procedure, _recorder);
+        _pipeline.Add(forwarded, session.NextCommandStartsAt);
+        return true;
+    }
+
     private void ExecuteSessionCommand(Command command, CommandArguments arguments, RespWriter output)
     {
         long startedAt = _recorder.GetTimestamp();
@@ -123,6 +153,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         }
         else if (asynchronous.TryComplete?.Invoke(session, arguments, output) is not true)
         {
+            if (TryForward(command, arguments)) return;
             _barrier = new Barrier(command, asynchronous.Handler, session.Store(arguments));
             return;
         }
@@ -150,12 +181,14 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
             ? tracker?.OnReadingAsync(command, arguments) ?? default
             : default;
         bool isMissing = false;
-        if (tracking.IsCompletedSuccessfully && _pipeline is null)
+        RespWriter? writer = output;
+        if (_pipeline is not null) writer = _pipeline.CanOvertake(command, arguments) ? _pipeline.EarlyReplies : null;
+        if (tracking.IsCompletedSuccessfully && writer is not null)
         {
-            long errorCount = output.ErrorCount;
-            if (TryExecuteLocally(command, arguments, output, out isMissing))
+            long errorCount = writer.ErrorCount;
+            if (TryExecuteLocally(command, arguments, writer, out isMissing))
             {
-                _recorder.Record(command, arguments, startedAt, isError: output.ErrorCount != errorCount);
+                _recorder.Record(command, arguments, startedAt, isError: writer.ErrorCount != errorCount);
                 return true;
             }
         }

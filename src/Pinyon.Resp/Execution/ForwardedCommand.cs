@@ -1,17 +1,33 @@
 using Pinyon.Resp.Codec;
-using Pinyon.Resp.Keyspaces;
+using Pinyon.Resp.Connections;
 
 namespace Pinyon.Resp.Execution;
 
-/// <summary>A data command in a <see cref="Pipeline"/>: its cache operations, and how they become its reply.</summary>
-internal abstract class ForwardedCommand(DataCommand row, StoredCommand stored)
+/// <summary>A command in a <see cref="Pipeline"/>: its cache operations, and how they become its reply.</summary>
+internal abstract class ForwardedCommand(Command row, StoredCommand stored)
 {
-    public DataCommand Row => row;
+    public Command Row => row;
 
     public StoredCommand Stored => stored;
 
     /// <summary>The timestamp at which the command arrived.</summary>
     public long StartedAt { get; set; }
+
+    /// <summary>The length that <see cref="Pipeline.EarlyReplies"/> had when the command arrived.</summary>
+    public int EarlyRepliesEnd { get; set; }
+
+    /// <summary>Only commands with the same value can share a pipeline. It is null for all data commands.</summary>
+    public virtual object? OverlapGroup => null;
+
+    public virtual int KeyCount => row.Keys.Count(stored.Arguments);
+
+    /// <summary>The size of the command's request to the owner, in bytes.</summary>
+    public virtual long Bytes => stored.Encoded.Length;
+
+    /// <summary>Updates the session when a pipeline has accepted the command.</summary>
+    public virtual void OnAdded(RespSession session)
+    {
+    }
 
     /// <summary>Adds the command's operations to the pipeline's batch.</summary>
     public abstract void AddTo(Pipeline pipeline);

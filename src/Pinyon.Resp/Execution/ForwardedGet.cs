@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
@@ -23,7 +22,7 @@ internal sealed class ForwardedGet(DataCommand row, StoredCommand stored, bool i
     {
         // A lone GET stays outside the batch, which would ask for the length of a large value before the value.
         _isInBatch = !isMissing && !pipeline.HasOneCommand;
-        if (_isInBatch) _index = pipeline.Batch.Add(PeerOperation.Load, new PeerItem(_key));
+        if (_isInBatch) _index = pipeline.Batch.AddLoad(_key);
     }
 
     public override ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
@@ -40,11 +39,11 @@ internal sealed class ForwardedGet(DataCommand row, StoredCommand stored, bool i
     {
         try
         {
-            var outcome = new ItemOutcome(new PeerResult(PeerStatus.NotFound));
-            if (_isInBatch) outcome = await pipeline.GetOutcomeAsync(_index, PeerOperation.Load, new PeerItem(_key));
+            ItemOutcome outcome = ItemOutcome.Miss;
+            if (_isInBatch) outcome = await pipeline.GetOutcomeAsync(_index);
             else if (!isMissing) outcome = await ReadAloneAsync(pipeline);
 
-            if (outcome is { Error: null, Result.Status: PeerStatus.NotFound } && await WaitForValueAsync(pipeline))
+            if (outcome is { Error: null, IsFound: false } && await WaitForValueAsync(pipeline))
             {
                 outcome = await ReadAloneAsync(pipeline);
             }
@@ -58,9 +57,9 @@ internal sealed class ForwardedGet(DataCommand row, StoredCommand stored, bool i
     }
 
     private ValueTask<ItemOutcome> ReadAloneAsync(Pipeline pipeline) =>
-        pipeline.Batch.ReadAloneAsync(PeerOperation.Load, new PeerItem(_key), pipeline.Session.Closed);
+        pipeline.Group.LoadAtOwnerAsync(_key, pipeline.Session.Closed);
 
-    private ValueTask<bool> WaitForValueAsync(Pipeline pipeline) => pipeline.Batch.HoldsMisses
+    private ValueTask<bool> WaitForValueAsync(Pipeline pipeline) => pipeline.WaitsForMissingKeys
         ? pipeline.Session.Features.GetOrAdd<StampedeGuard>()
             .WaitForValueAsync(pipeline.Session, pipeline.Group, _key, pipeline.StampedeDeadline)
         : new(false);

@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
 
@@ -18,10 +17,17 @@ internal sealed class ForwardedSet(DataCommand row, StoredCommand stored, int va
     {
         // A large command is in a pooled buffer, which its key may outlive.
         var key = new CacheKey(Stored.Encoded.Length > Pipeline.MaxCommandBytes ? Stored[1].ToArray() : Stored[1]);
-        _index = pipeline.Batch.Add(PeerOperation.Set, new PeerItem(key, Stored[valueIndex], TimeToLive: timeToLive));
+        _index = pipeline.Batch.AddSet(key, Stored[valueIndex], timeToLive);
     }
 
-    public override async ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
+    public override ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
+    {
+        if (!pipeline.Batch.IsFinished(_index)) return RunAndWriteReplyAsync(pipeline, output);
+        WriteReply(pipeline, output);
+        return default;
+    }
+
+    private async ValueTask RunAndWriteReplyAsync(Pipeline pipeline, RespWriter output)
     {
         try
         {
@@ -32,6 +38,11 @@ internal sealed class ForwardedSet(DataCommand row, StoredCommand stored, int va
             pipeline.Batch.Release(_index);
         }
 
+        WriteReply(pipeline, output);
+    }
+
+    private void WriteReply(Pipeline pipeline, RespWriter output)
+    {
         if (pipeline.Batch[_index].Error is { } error) output.WriteError(FailureErrors.ToError(error));
         else output.WriteOk();
     }

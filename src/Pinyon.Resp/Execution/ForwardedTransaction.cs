@@ -1,6 +1,4 @@
 using System.Buffers;
-using Pinyon.Messages;
-using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
@@ -15,40 +13,65 @@ namespace Pinyon.Resp.Execution;
 /// </remarks>
 internal sealed class ForwardedTransaction : ForwardedCommand
 {
+    private readonly DataCommand _row;
     private readonly TransactionKind _kind;
-    private readonly bool _isFirst = true;
+    private readonly ForwardedTransaction _first;
     private ForwardedTransaction? _next;
-    private PeerItem _item;
+    private ProcedureCall? _call;
     private int _index;
     private ReadOnlyMemory<byte> _replies;
     private CacheException? _error;
+
+    /// <summary>In the first command of a chain: whether any command of the chain returns a stored value.</summary>
+    private bool _returnsValue;
 
     /// <summary>Creates the command, and chains it to <paramref name="previous"/> if possible.</summary>
     public ForwardedTransaction(DataCommand row, StoredCommand stored, ForwardedTransaction? previous)
         : base(row, stored)
     {
+        _row = row;
         _kind = row.GetKind(stored.Arguments);
-        if (previous is { IsChainable: true } && IsChainable && stored[1].Span.SequenceEqual(previous.Stored[1].Span))
-        {
-            previous._next = this;
-            _isFirst = false;
-        }
+        _returnsValue = row.ReturnsValue && row.CopiesValues(stored.Arguments);
+        _first = this;
+        if (previous is null || !CanFollow(previous)) return;
+
+        previous._next = this;
+        _first = previous._first;
+        _first._returnsValue |= _returnsValue;
     }
 
     private bool IsChainable => _kind is TransactionKind.Update && Row.Keys == KeyPositions.One;
 
     public override void AddTo(Pipeline pipeline)
     {
-        if (!_isFirst) return;
+        if (_first != this) return;
         ReadOnlyMemory<byte> commands = _next is null ? Stored.Encoded : EncodeChain();
-        _item = RespProcedure.CreateItem(commands, Row.GetKeys(Stored.Arguments), pipeline.Session.Protocol);
-        _item = ExpirationHold.Attach(pipeline.Session, pipeline.Group, _item);
-        _index = pipeline.Batch.Add(_kind.ToOperation(), _item);
+        bool copies = _next is not null || _row.CopiesValues(Stored.Arguments);
+        RespSession session = pipeline.Session;
+        _call = RespProcedure.CreateCall(_kind, _row.GetKeys(Stored.Arguments), commands, session.Protocol, copies);
+        _index = pipeline.Batch.AddCall(ExpirationHold.Attach(session, pipeline.Group, _call), _returnsValue);
     }
 
-    public override async ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
+    public override ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
     {
-        if (_isFirst) await ReceiveRepliesAsync(pipeline);
+        if (_first != this) return WriteNextReplyAsync(pipeline, output);
+
+        // Most commands have been answered together with the first command of their pipeline.
+        if (!pipeline.Batch[_index].IsExecuted) return ReceiveAndWriteReplyAsync(pipeline, output);
+        _replies = pipeline.Batch[_index].Value;
+        pipeline.Batch.Release(_index);
+        return WriteNextReplyAsync(pipeline, output);
+    }
+
+    private bool CanFollow(ForwardedTransaction previous)
+    {
+        // Two values together could exceed the limit for one transaction's result.
+        if (_returnsValue && previous._first._returnsValue) return false;
+        return previous.IsChainable && IsChainable && Stored[1].Span.SequenceEqual(previous.Stored[1].Span);
+    }
+
+    private ValueTask WriteNextReplyAsync(Pipeline pipeline, RespWriter output)
+    {
         int length = _error is null ? ReplyFrames.GetLength(_replies.Span) : 0;
         if (length < 0)
         {
@@ -61,9 +84,11 @@ internal sealed class ForwardedTransaction : ForwardedCommand
             _next._replies = _replies[Math.Max(length, 0)..];
         }
 
-        if (_error is not null) output.WriteError(FailureErrors.ToError(_error));
-        else await ValueReplies.CopyReplyAsync(pipeline.Session, _replies[..length], output);
+        ReadOnlyMemory<byte> replies = _replies;
         _replies = default;
+        if (_error is null) return ValueReplies.CopyReplyAsync(pipeline.Session, replies[..length], output);
+        output.WriteError(FailureErrors.ToError(_error));
+        return default;
     }
 
     private ReadOnlyMemory<byte> EncodeChain()
@@ -77,16 +102,11 @@ internal sealed class ForwardedTransaction : ForwardedCommand
         return commands.WrittenMemory;
     }
 
-    private async ValueTask ReceiveRepliesAsync(Pipeline pipeline)
+    private async ValueTask ReceiveAndWriteReplyAsync(Pipeline pipeline, RespWriter output)
     {
         try
         {
-            ItemOutcome outcome = await pipeline.GetOutcomeAsync(_index, _kind.ToOperation(), _item);
-            _error = outcome.Error;
-            if (_error is not null) return;
-
-            _replies = await pipeline.Procedure.GetRepliesAsync(
-                pipeline.Session, pipeline.Group, _kind, _item, outcome.Result);
+            _replies = await pipeline.GetRepliesAsync(_call!, await pipeline.GetOutcomeAsync(_index));
         }
         catch (CacheException exception)
         {
@@ -96,5 +116,7 @@ internal sealed class ForwardedTransaction : ForwardedCommand
         {
             pipeline.Batch.Release(_index);
         }
+
+        await WriteNextReplyAsync(pipeline, output);
     }
 }

@@ -1,5 +1,4 @@
 using Pinyon.Entries;
-using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
@@ -17,7 +16,7 @@ internal static class LocalCommands
     public static bool TryGet(CacheGroup group, ReadOnlySpan<byte> key, RespWriter output, out bool isMissing)
     {
         var sink = new BulkStringSink(output);
-        LocalReadStatus status = group.Local.Read(key, load: true, PeerResult.MaxInlineValueLength, ref sink, out _);
+        LocalReadStatus status = group.Local.Read(key, load: true, LocalAccessor.MaxCopiedLength, ref sink, out _);
         isMissing = status is LocalReadStatus.Miss;
         if (status is LocalReadStatus.WrongType) output.WriteError(RespErrors.WrongType);
         return status is LocalReadStatus.Hit or LocalReadStatus.WrongType;
@@ -26,13 +25,10 @@ internal static class LocalCommands
     public static bool TrySet(
         CacheGroup group, ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long timeToLive, RespWriter output)
     {
-        if (!group.Local.TrySet(key, value, new PeerItem { TimeToLive = timeToLive }, out PeerResult result))
-        {
-            return false;
-        }
+        if (!group.Local.TrySet(key, value, timeToLive, out ItemOutcome outcome)) return false;
 
-        if (result.Status is PeerStatus.Stored) output.WriteOk();
-        else output.WriteError(FailureErrors.ToError(FailureMapper.ResolveStatus(new ItemOutcome(result)).Error!));
+        if (outcome.Error is { } error) output.WriteError(FailureErrors.ToError(error));
+        else output.WriteOk();
         return true;
     }
 
@@ -40,6 +36,10 @@ internal static class LocalCommands
     public static bool TryGetMany(CacheGroup group, CommandArguments arguments, RespWriter output)
     {
         if (group.Options.HasLoader) return false;
+        for (int i = 1; i < arguments.Count && !group.Local.IsOnlyMember; i++)
+        {
+            if (!group.Local.Serves(group.Local.GetSlot(arguments[i]))) return false;
+        }
 
         using Transaction transaction = group.CreateTransaction(TransactionKind.ReadOnly);
         for (int i = 1; i < arguments.Count; i++) transaction.Declare(arguments[i]);

@@ -1,3 +1,4 @@
+using System.Runtime.CompilerServices;
 using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
@@ -8,7 +9,7 @@ using Pinyon.Transactions;
 namespace Pinyon.Resp.Execution;
 
 /// <summary>
-/// Collects consecutive data commands of a connection, executes them as one <see cref="OrderedBatch"/>, and writes
+/// Collects consecutive commands of a connection, executes them as one <see cref="OrderedBatch"/>, and writes
 /// their replies in order.
 /// </summary>
 internal sealed class Pipeline(RespSession session, CacheGroup group, RespProcedure procedure, CommandRecorder recorder)
@@ -18,7 +19,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     //
     //   commands       A pipeline takes a limited number of keys and bytes. The next pipeline starts after this one.
     //   values         The batch reads only MaxValueBytes ahead of the replies. A value above 64 KB is streamed.
-    //   other replies  A write cannot be repeated if its reply is too large, so only one may return a stored value.
+    //   early replies  Commands that can complete at once do so only until their replies would fill a socket write.
     //   large commands A command with more keys, or one that copies large values, waits for CommandMemory.
     //
     // A full-sized pipeline reserves memory in the buffer budget that all connections share. If the budget is scarce,
@@ -48,7 +49,8 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     private ByteBuffer? _largeSet;
     private int _keyCount;
     private long _commandBytes;
-    private bool _hasUnboundedReply;
+    private RespWriter? _earlyReplies;
+    private SlotFilter _pendingSlots;
     private long _reservedBytes;
     private bool _isFullSized;
 
@@ -56,7 +58,19 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
 
     public CacheGroup Group => group;
 
-    public RespProcedure Procedure => procedure;
+    /// <summary>The <see cref="ForwardedCommand.OverlapGroup"/> of the pipeline's commands.</summary>
+    public object? OverlapGroup { get; private set; }
+
+    /// <summary>Whether a GET that misses waits for another client to write the key.</summary>
+    public bool WaitsForMissingKeys { get; } = StampedeGuard.GetTimeout(group) is not null;
+
+    /// <summary>
+    /// The writer for the reply of a command that completes before the pipeline's earlier commands, or null if the
+    /// pipeline has no memory for that. The pipeline sends the reply in its turn.
+    /// </summary>
+    public RespWriter? EarlyReplies => _earlyReplies?.Length >= RespConnection.FlushBytes || !TryGrowToFullSize()
+        ? null
+        : _earlyReplies ??= new RespWriter(session.Protocol);
 
     /// <summary>Whether the pipeline has a single command, which therefore needs no ordering.</summary>
     public bool HasOneCommand => _commands.Count == 1;
@@ -64,22 +78,33 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     /// <summary>Whether so little of the buffer budget is used that memory may be spent on speed.</summary>
     public bool HasSpareMemory => session.Server.Buffers.UsedBytes < session.Server.Buffers.MaxBytes / BudgetDivisor;
 
-    /// <summary>The batch of the commands. It exists once <see cref="RunAsync"/> has been called.</summary>
-    public OrderedBatch Batch => _batch!;
+    /// <summary>The batch of the commands. It may be used once <see cref="RunAsync"/> has been called.</summary>
+    public OrderedBatch Batch => _batch ??= CreateBatch();
 
     /// <summary>The time at which all GETs of this pipeline stop waiting for other clients' values.</summary>
     public Deadline StampedeDeadline { get; private set; }
 
-    /// <summary>Returns whether a command may join the pending commands.</summary>
+    /// <summary>Returns whether a data command may join the pending commands.</summary>
     public bool CanAdd(DataCommand command, CommandArguments arguments)
     {
         // In a cluster of one node, the other commands wait instead, because they then run in order and atomically.
-        if (command.Route is not DataRoute.Get && session.Server.Node.View.Links.IsEmpty) return false;
-        if (_commandBytes + arguments.Encoded.Length > MaxCommandBytes) return false;
-        if (_hasUnboundedReply && HasUnboundedReply(command, arguments)) return false;
+        if (command.Route is not DataRoute.Get && group.Local.IsOnlyMember) return false;
+        return OverlapGroup is null && HasRoom(command.CountKeys(arguments), arguments.Encoded.Length);
+    }
 
-        int keyCount = _keyCount + command.CountKeys(arguments);
-        return keyCount <= MaxUnreservedKeys || (keyCount <= MaxKeys && TryGrowToFullSize());
+    /// <summary>Returns whether a script or a transaction may join the pending commands.</summary>
+    public bool CanAdd(ForwardedCommand command) =>
+        OverlapGroup == command.OverlapGroup && HasRoom(command.KeyCount, command.Bytes);
+
+    /// <summary>
+    /// Returns whether a data command may run at once, because it has one key, which this node serves and no pending
+    /// command uses.
+    /// </summary>
+    public bool CanOvertake(DataCommand command, CommandArguments arguments)
+    {
+        if (command.Keys != KeyPositions.One || WaitsForMissingKeys) return false;
+        int slot = group.Local.GetSlot(arguments[1]);
+        return group.Local.Serves(slot) && !_pendingSlots.MayContain(slot);
     }
 
     /// <summary>Copies a command into the pipeline.</summary>
@@ -100,13 +125,27 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
             DataRoute.MultiGet => new SplitRead(command, stored),
             DataRoute.MultiSet when arguments.Count % 2 == 1 => new SplitCount(command, stored),
             DataRoute.Delete or DataRoute.Count => new SplitCount(command, stored),
-            _ => new ForwardedTransaction(command, stored, _commands.LastOrDefault() as ForwardedTransaction),
+            _ => new ForwardedTransaction(command, stored, _commands is [.., ForwardedTransaction last] ? last : null),
         };
-        forwarded.StartedAt = startedAt;
-        _commands.Add(forwarded);
-        _keyCount += command.CountKeys(arguments);
-        _commandBytes += arguments.Encoded.Length;
-        _hasUnboundedReply |= HasUnboundedReply(command, arguments);
+        Add(forwarded, startedAt);
+
+        // No further command joins a pipeline with more keys.
+        for (int i = Math.Min(command.CountKeys(arguments), MaxKeys) - 1; i >= 0; i--)
+        {
+            _pendingSlots.Add(group.Local.GetSlot(command.GetKey(arguments, i)));
+        }
+    }
+
+    /// <summary>Appends a command that arrived at the timestamp <paramref name="startedAt"/>.</summary>
+    public void Add(ForwardedCommand command, long startedAt)
+    {
+        command.StartedAt = startedAt;
+        command.EarlyRepliesEnd = _earlyReplies?.Length ?? 0;
+        _commands.Add(command);
+        _keyCount += command.KeyCount;
+        _commandBytes += command.Bytes;
+        OverlapGroup = command.OverlapGroup;
+        command.OnAdded(session);
     }
 
     /// <summary>Delays all commands of the pipeline until <paramref name="task"/> has completed.</summary>
@@ -122,10 +161,13 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
             StampedeDeadline = Deadline.After(timeout, session.Server.Time);
         }
 
-        StartBatch(_keyCount);
+        int copied = 0;
+        ReadOnlyMemory<byte> early = _earlyReplies?.Buffer.Memory ?? default;
         foreach (ForwardedCommand command in _commands) command.AddTo(this);
         foreach (ForwardedCommand command in _commands)
         {
+            await ValueReplies.CopyAsync(session, early[copied..command.EarlyRepliesEnd], output);
+            copied = command.EarlyRepliesEnd;
             long errorCount = output.ErrorCount;
             await FlushIfFullAsync(output);
             try
@@ -140,17 +182,13 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
             recorder.Record(command.Row, command.Stored.Arguments, command.StartedAt, output.ErrorCount != errorCount);
         }
 
+        await ValueReplies.CopyAsync(session, early[copied..], output);
+        output.CountError(_earlyReplies?.ErrorCount ?? 0);
         _largeSet?.Clear();
     }
 
     /// <summary>Replaces <see cref="Batch"/>, whose operations must all have been released.</summary>
-    public void StartBatch(int keyCount)
-    {
-        long maxValueBytes = PeerResult.MaxInlineValueLength;
-        if (keyCount > 1) maxValueBytes = TryGrowToFullSize() ? MaxValueBytes : MaxUnreservedValueBytes;
-        _batch = group.CreateBatch(
-            Math.Min(keyCount, MaxKeys), maxValueBytes, holdsMisses: StampedeGuard.GetTimeout(group) is not null);
-    }
+    public void ReplaceBatch() => _batch = null;
 
     /// <summary>Waits until an operation of the batch has an outcome.</summary>
     /// <remarks>
@@ -158,15 +196,12 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     /// </remarks>
     public ValueTask RunUntilAsync(int index) => Batch.RunUntilAsync(index, CancellationToken.None);
 
-    /// <summary>Waits for an operation's outcome. Repeats a read whose value or result the batch omitted.</summary>
-    public async ValueTask<ItemOutcome> GetOutcomeAsync(int index, PeerOperation operation, PeerItem item)
-    {
-        await RunUntilAsync(index);
-        return Batch[index] is { Error: null, Result: { OmittedLength: > 0, Status: not PeerStatus.NeedsMemory } }
-            && !operation.IsWrite()
-            ? await Batch.ReadAloneAsync(operation, item, session.Closed)
-            : Batch[index];
-    }
+    /// <inheritdoc cref="OrderedBatch.GetOutcomeAsync"/>
+    public ValueTask<ItemOutcome> GetOutcomeAsync(int index) => Batch.GetOutcomeAsync(index, session.Closed);
+
+    /// <inheritdoc cref="RespProcedure.GetRepliesAsync"/>
+    public ValueTask<ReadOnlyMemory<byte>> GetRepliesAsync(ProcedureCall call, in ItemOutcome outcome) =>
+        procedure.GetRepliesAsync(session, group, call, outcome);
 
     /// <summary>Waits for the client to read, if many reply bytes are unsent.</summary>
     public ValueTask FlushIfFullAsync(RespWriter output) =>
@@ -174,6 +209,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
 
     public void Dispose()
     {
+        _earlyReplies?.Dispose();
         if (_reservedBytes > 0) session.Server.Buffers.Release(_reservedBytes);
         _reservedBytes = 0;
     }
@@ -184,11 +220,19 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         && command.Route is DataRoute.Set
         && SetOptions.TryParsePlain(command, arguments, out _, out _);
 
-    private static bool HasUnboundedReply(DataCommand command, CommandArguments arguments)
+    private bool HasRoom(int keys, long bytes)
     {
-        if (!command.ReturnsValue || command.GetKind(arguments) is not TransactionKind.Update) return false;
-        return command.Route is not DataRoute.Set
-            || (SetOptions.TryParseSet(arguments, arguments.Count, out SetOptions options) && options.ReturnsOldValue);
+        if (_commandBytes + bytes > MaxCommandBytes) return false;
+        int keyCount = _keyCount + keys;
+        return keyCount <= MaxUnreservedKeys || (keyCount <= MaxKeys && TryGrowToFullSize());
+    }
+
+    private OrderedBatch CreateBatch()
+    {
+        long maxValueBytes = LocalAccessor.MaxCopiedLength;
+        int earlyBytes = 2 * (_earlyReplies?.Length ?? 0); // A buffer grows by doubling.
+        if (_keyCount > 1) maxValueBytes = TryGrowToFullSize() ? MaxValueBytes - earlyBytes : MaxUnreservedValueBytes;
+        return group.CreateBatch(Math.Min(_keyCount, MaxKeys), maxValueBytes, holdsMisses: WaitsForMissingKeys);
     }
 
     // Reserves memory for a command with so many keys that it is alone in the pipeline, or writes its error.
@@ -213,5 +257,18 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         _isFullSized = HasSpareMemory && session.Server.Buffers.TryReserve(MaxValueBytes);
         if (_isFullSized) _reservedBytes += MaxValueBytes;
         return _isFullSized;
+    }
+
+    /// <summary>A Bloom filter of slots, with one hash function.</summary>
+    [InlineArray(Words)]
+    private struct SlotFilter
+    {
+        private const int Words = 16;
+
+        private ulong _word;
+
+        public void Add(int slot) => this[slot / 64 % Words] |= 1UL << slot;
+
+        public readonly bool MayContain(int slot) => (this[slot / 64 % Words] & (1UL << slot)) != 0;
     }
 }

@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Transactions;
@@ -21,8 +20,9 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
     private int _nextKey;
     private bool? _hasOneSlot;
 
-    /// <summary>The number of keys in the command.</summary>
-    protected int KeyCount => (Stored.Count - 1) / Row.Keys.Step;
+    public sealed override int KeyCount { get; } = (stored.Count - 1) / row.Keys.Step;
+
+    protected new DataCommand Row { get; } = row;
 
     /// <summary>The operations of the current step.</summary>
     protected List<Part> Parts { get; } = [];
@@ -43,21 +43,19 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
         Parts.Clear();
         Keys.Clear();
         Keys.EnsureCapacity(end - _nextKey);
+        Parts.EnsureCapacity(Math.Min(end - _nextKey, MaxKeysPerStep));
         for (; _nextKey < end; _nextKey++)
         {
             CacheKey key = GetKey(group, _nextKey);
-            Part part = FindPart(partsBySlot, key.Slot);
-            part.KeyNumbers.Add(_nextKey);
-            Keys.Add((key, part));
+            Keys.Add((key, AddToPart(partsBySlot, key.Slot, _nextKey)));
         }
 
         bool needsTransaction = Row.Route is DataRoute.Count
             || (joinsKeys && ExpirationHold.IsActive(pipeline.Session));
         foreach (Part part in Parts)
         {
-            CreateOperation(pipeline, part, needsTransaction);
-            bool mayReadAgain = part.IsTransaction && Row.Route is DataRoute.MultiGet;
-            part.Index = pipeline.Batch.Add(part.Operation, part.Item, isHeld: mayReadAgain);
+            bool isPlain = part.KeyNumbers is null && !needsTransaction;
+            part.Index = isPlain ? AddOperation(pipeline, part.FirstKeyNumber) : AddTransaction(pipeline, part);
         }
     }
 
@@ -67,7 +65,7 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
     {
         if (_nextKey == KeyCount) return false;
         pipeline.Session.Closed.ThrowIfCancellationRequested();
-        pipeline.StartBatch(MaxKeysPerStep);
+        pipeline.ReplaceBatch();
         AddTo(pipeline);
         return true;
     }
@@ -83,63 +81,64 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
         return Enumerable.Range(1, KeyCount - 1).All(keyNumber => GetKey(group, keyNumber).Slot == slot);
     }
 
-    private Part FindPart(Dictionary<int, Part>? partsBySlot, int slot)
-    {
-        if (partsBySlot is not null && partsBySlot.TryGetValue(slot, out Part? known)) return known;
+    private CacheKey GetKeyOfStep(int keyNumber) => Keys[keyNumber - _nextKey + Keys.Count].Key;
 
-        var part = new Part();
-        Parts.Add(part);
-        partsBySlot?.Add(slot, part);
+    private Part AddToPart(Dictionary<int, Part>? partsBySlot, int slot, int keyNumber)
+    {
+        var part = new Part(keyNumber);
+        if (partsBySlot is null || partsBySlot.TryAdd(slot, part))
+        {
+            Parts.Add(part);
+            return part;
+        }
+
+        part = partsBySlot[slot];
+        (part.KeyNumbers ??= [part.FirstKeyNumber]).Add(keyNumber);
         return part;
     }
 
-    private void CreateOperation(Pipeline pipeline, Part part, bool needsTransaction)
+    private int AddOperation(Pipeline pipeline, int keyNumber) => Row.Route switch
     {
-        int firstKeyOfStep = _nextKey - Keys.Count;
-        if (part.KeyNumbers is [int only] && !needsTransaction)
-        {
-            bool isSet = Row.Route is DataRoute.MultiSet;
-            part.Item = new PeerItem(Keys[only - firstKeyOfStep].Key, isSet ? Stored[GetPosition(only) + 1] : default);
-            part.Operation = Row.Route switch
-            {
-                DataRoute.MultiGet => PeerOperation.Load,
-                DataRoute.MultiSet => PeerOperation.Set,
-                _ => PeerOperation.Delete,
-            };
-            return;
-        }
+        DataRoute.MultiGet => pipeline.Batch.AddLoad(GetKeyOfStep(keyNumber)),
+        DataRoute.Delete => pipeline.Batch.AddDelete(GetKeyOfStep(keyNumber)),
+        _ => pipeline.Batch.AddSet(GetKeyOfStep(keyNumber), Stored[GetPosition(keyNumber) + 1], timeToLive: 0),
+    };
 
+    private int AddTransaction(Pipeline pipeline, Part part)
+    {
+        List<int> keyNumbers = part.KeyNumbers ?? [part.FirstKeyNumber];
         int step = Row.Keys.Step;
         using var command = new RespWriter();
         command.Buffer.ExpectedLength = Stored.Encoded.Length + MaxHeaderBytes;
-        command.WriteArrayHeader(1 + (part.KeyNumbers.Count * step));
+        command.WriteArrayHeader(1 + (keyNumbers.Count * step));
         command.WriteBulkString(Stored[0].Span);
-        var keys = new CacheKey[part.KeyNumbers.Count];
-        for (int i = 0; i < keys.Length; i++)
+        foreach (int keyNumber in keyNumbers)
         {
-            int keyNumber = part.KeyNumbers[i];
-            keys[i] = Keys[keyNumber - firstKeyOfStep].Key;
-            for (int j = 0; j < step; j++) command.WriteBulkString(Stored[GetPosition(keyNumber) + j].Span);
+            for (int i = 0; i < step; i++) command.WriteBulkString(Stored[GetPosition(keyNumber) + i].Span);
         }
 
-        part.Item = RespProcedure.CreateItem(command.Detach(), keys, pipeline.Session.Protocol);
-        part.Item = ExpirationHold.Attach(pipeline.Session, pipeline.Group, part.Item);
-        part.Operation = Row.GetKind(Stored.Arguments).ToOperation();
+        CacheKey[] keys = [.. keyNumbers.Select(GetKeyOfStep)];
+        ProcedureCall call =
+            RespProcedure.CreateCall(Row.GetKind(Stored.Arguments), keys, command.Detach(), pipeline.Session.Protocol);
+        part.Call = ExpirationHold.Attach(pipeline.Session, pipeline.Group, call);
+        return pipeline.Batch.AddCall(part.Call, returnsValues: false, isHeld: Row.Route is DataRoute.MultiGet);
     }
 
     /// <summary>One operation of a split command.</summary>
-    protected sealed class Part
+    protected sealed class Part(int firstKeyNumber)
     {
-        /// <summary>The positions of the operation's keys among the command's keys.</summary>
-        public List<int> KeyNumbers { get; } = new(1);
+        /// <summary>The position of the operation's first key among the command's keys.</summary>
+        public int FirstKeyNumber => firstKeyNumber;
 
-        public PeerOperation Operation { get; set; }
+        /// <summary>The positions of all the operation's keys, or null if it has only one.</summary>
+        public List<int>? KeyNumbers { get; set; }
 
-        public PeerItem Item { get; set; }
+        /// <summary>The operation's transaction, or null for a plain operation.</summary>
+        public ProcedureCall? Call { get; set; }
 
         /// <summary>The operation's index in the batch.</summary>
         public int Index { get; set; }
 
-        public bool IsTransaction => Item.Transaction is not null;
+        public bool IsTransaction => Call is not null;
     }
 }

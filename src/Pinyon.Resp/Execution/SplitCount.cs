@@ -1,9 +1,7 @@
 using System.Text;
-using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Execution;
 
@@ -33,22 +31,10 @@ internal sealed class SplitCount(DataCommand row, StoredCommand stored) : SplitC
     {
         try
         {
-            TransactionKind kind = Row.GetKind(Stored.Arguments);
-            ItemOutcome outcome = await pipeline.GetOutcomeAsync(part.Index, part.Operation, part.Item);
-            if (outcome.Error is { } error)
-            {
-                _error ??= FailureErrors.ToError(error);
-            }
-            else if (part.IsTransaction)
-            {
-                ReadOnlyMemory<byte> reply = await pipeline.Procedure.GetRepliesAsync(
-                    pipeline.Session, pipeline.Group, kind, part.Item, outcome.Result);
-                AddReply(reply.Span);
-            }
-            else if (outcome.Result.Status is PeerStatus.Found)
-            {
-                _count++;
-            }
+            ItemOutcome outcome = await pipeline.GetOutcomeAsync(part.Index);
+            if (outcome.Error is { } error) _error ??= FailureErrors.ToError(error);
+            else if (part.Call is { } call) AddReply((await pipeline.GetRepliesAsync(call, outcome)).Span);
+            else if (outcome.IsFound) _count++;
         }
         catch (CacheException exception)
         {

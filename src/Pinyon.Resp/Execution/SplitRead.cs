@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
@@ -75,12 +74,12 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
             }
 
             outcome = part.IsTransaction
-                ? await pipeline.Batch.ReadAloneAsync(PeerOperation.Load, new PeerItem(key), pipeline.Session.Closed)
-                : await pipeline.GetOutcomeAsync(part.Index, part.Operation, part.Item);
+                ? await pipeline.Group.LoadAtOwnerAsync(key, pipeline.Session.Closed)
+                : await pipeline.GetOutcomeAsync(part.Index);
         }
         catch (CacheException exception)
         {
-            outcome = new ItemOutcome(default, exception);
+            outcome = ItemOutcome.FromError(exception);
         }
 
         await ValueReplies.WriteAsync(pipeline, outcome, isOtherTypeAnError: false, output);
@@ -107,24 +106,20 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
     {
         await pipeline.RunUntilAsync(part.Index);
         ItemOutcome outcome = pipeline.Batch[part.Index];
-        if (outcome is { Error: null, Result.OmittedLength: > 0 and int length })
+        if (outcome is { Error: null, OmittedLength: > 0 and int length })
         {
             // Allow for values that have grown since the first attempt.
             int maxLength = (int)Math.Min(2L * length, MaxAtomicBytes - _reservedBytes);
             if (length > maxLength || !pipeline.Session.Server.Buffers.TryReserve(maxLength)) return default;
 
             _reservedBytes += maxLength;
-            PeerTransaction limited =
-                part.Item.Transaction! with { MaxResultLength = maxLength, MaxCopiedBytes = maxLength };
-            PeerItem item = part.Item with { Transaction = limited };
-            outcome = await pipeline.Batch.ReadAloneAsync(part.Operation, item, pipeline.Session.Closed);
+            ProcedureCall limited = part.Call! with { MaxResultLength = maxLength, MaxCopiedBytes = maxLength };
+            outcome = await pipeline.Group.TransactAsync(limited);
         }
 
-        if (outcome.Error is { } error) throw error;
-        if (outcome.Result.Status is PeerStatus.ResultTooLarge or PeerStatus.NeedsMemory) return default;
+        if (outcome.IsResultTooLarge || outcome.NeedsMemory) return default;
 
-        ReadOnlyMemory<byte> reply = await pipeline.Procedure.GetRepliesAsync(
-            pipeline.Session, pipeline.Group, TransactionKind.ReadOnly, part.Item, outcome.Result);
+        ReadOnlyMemory<byte> reply = await pipeline.GetRepliesAsync(part.Call!, outcome);
         bool isArray = reply.Span is [(byte)'*', ..] && reply.Length <= MaxAtomicBytes;
         return isArray ? reply[(reply.Span.IndexOf((byte)'\n') + 1)..] : default;
     }

@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
@@ -25,28 +24,27 @@ internal static class ValueReplies
     public static ValueTask WriteAsync(
         Pipeline pipeline, in ItemOutcome outcome, bool isOtherTypeAnError, RespWriter output)
     {
-        PeerResult result = outcome.Result;
         if (outcome.Error is { } error)
         {
             output.WriteError(FailureErrors.ToError(error));
         }
-        else if (result.Status is not PeerStatus.Found)
+        else if (!outcome.IsFound)
         {
             output.WriteNull();
         }
-        else if (result.Type is not EntryType.String)
+        else if (outcome.Type is not EntryType.String)
         {
-            result.Stream?.Dispose();
+            outcome.Stream?.Dispose();
             if (isOtherTypeAnError) output.WriteError(RespErrors.WrongType);
             else output.WriteNull();
         }
-        else if (result.Stream is null && result.Value.Length <= MinChunkBytes)
+        else if (outcome.Stream is null && outcome.Value.Length <= MinChunkBytes)
         {
-            output.WriteBulkString(result.Value.Span);
+            output.WriteBulkString(outcome.Value.Span);
         }
         else
         {
-            return WriteLargeValueAsync(pipeline, result, output);
+            return WriteLargeValueAsync(pipeline, outcome, output);
         }
 
         return default;
@@ -56,12 +54,19 @@ internal static class ValueReplies
     public static ValueTask CopyReplyAsync(RespSession session, ReadOnlyMemory<byte> reply, RespWriter output)
     {
         if (reply.Span is [(byte)'-', ..]) output.CountError();
-        if (reply.Length > MinChunkBytes) return CopyAsync(session, reply, output);
-        output.WriteRaw(reply.Span);
+        return CopyAsync(session, reply, output);
+    }
+
+    /// <summary>Copies bytes to the output without letting its buffer grow.</summary>
+    public static ValueTask CopyAsync(RespSession session, ReadOnlyMemory<byte> bytes, RespWriter output)
+    {
+        if (bytes.IsEmpty) return default;
+        if (output.Length + bytes.Length > ChunkBytes) return CopyChunksAsync(session, bytes, output);
+        output.WriteRaw(bytes.Span);
         return default;
     }
 
-    private static async ValueTask CopyAsync(RespSession session, ReadOnlyMemory<byte> bytes, RespWriter output)
+    private static async ValueTask CopyChunksAsync(RespSession session, ReadOnlyMemory<byte> bytes, RespWriter output)
     {
         while (!bytes.IsEmpty)
         {
@@ -78,11 +83,11 @@ internal static class ValueReplies
         return Math.Max(ChunkBytes - output.Length, MinChunkBytes);
     }
 
-    private static async ValueTask WriteLargeValueAsync(Pipeline pipeline, PeerResult result, RespWriter output)
+    private static async ValueTask WriteLargeValueAsync(Pipeline pipeline, ItemOutcome outcome, RespWriter output)
     {
-        await using ValueStream? stream = result.Stream;
-        output.WriteBulkHeader(result.Length);
-        await CopyAsync(pipeline.Session, result.Value, output);
+        await using ValueStream? stream = outcome.Stream;
+        output.WriteBulkHeader(stream?.Length ?? outcome.Value.Length);
+        await CopyAsync(pipeline.Session, outcome.Value, output);
         while (stream is not null && stream.Position < stream.Length)
         {
             int length = await MakeRoomAsync(pipeline.Session, output);
@@ -104,7 +109,7 @@ internal static class ValueReplies
         {
             await stream.FillAsync(buffer, pipeline.Session.Closed);
         }
-        catch (Exception exception) when (exception is IOException or PeerException or CacheException)
+        catch (Exception exception) when (exception is not OperationCanceledException)
         {
             // The value's length has been sent, so the protocol has no way to report an error.
             pipeline.Session.Close();

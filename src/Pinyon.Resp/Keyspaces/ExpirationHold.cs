@@ -1,5 +1,4 @@
 using System.Security.Cryptography;
-using Pinyon.Messages;
 using Pinyon.Resp.Connections;
 using Pinyon.Transactions;
 
@@ -24,12 +23,13 @@ internal sealed class ExpirationHold(RespSession session) : IAsyncDisposable
         IsActive(session) ? null : session.Features.Set(new ExpirationHold(session));
 
     /// <summary>Returns a transaction with the ID of the session's hold, or unchanged if there is no hold.</summary>
-    public static PeerItem Attach(RespSession session, CacheGroup group, in PeerItem item)
+    public static ProcedureCall Attach(RespSession session, CacheGroup group, ProcedureCall call)
     {
-        if (session.Features.Get<ExpirationHold>() is not { } hold) return item;
-        string owner = session.Server.Node.View.GetCurrentOwner(group.GetSlot(item.Key)).Name;
-        if (!hold._owners.ContainsKey(owner)) hold._owners[owner] = (group, new CacheKey(item.Key.Bytes.ToArray()));
-        return item with { Transaction = item.Transaction! with { HoldId = hold._id } };
+        if (session.Features.Get<ExpirationHold>() is not { } hold) return call;
+        CacheKey key = call.Keys[0];
+        string owner = group.Local.GetOwner(group.GetSlot(key)).Name;
+        if (!hold._owners.ContainsKey(owner)) hold._owners[owner] = (group, key.Copy());
+        return call with { HoldId = hold._id };
     }
 
     public async ValueTask DisposeAsync()
@@ -42,9 +42,8 @@ internal sealed class ExpirationHold(RespSession session) : IAsyncDisposable
     {
         try
         {
-            PeerItem end = new PeerTransaction(ExpirationHoldTable.EndProcedure, [key])
-                .ToItem(BitConverter.GetBytes(_id));
-            await group.TransactAsync(TransactionKind.ReadOnly, [end], CancellationToken.None);
+            await group.TransactAsync(new ProcedureCall(
+                ExpirationHoldTable.EndProcedure, TransactionKind.ReadOnly, [key], BitConverter.GetBytes(_id)));
         }
         catch (CacheException)
         {

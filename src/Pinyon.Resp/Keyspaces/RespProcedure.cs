@@ -1,5 +1,4 @@
 using System.Diagnostics.CodeAnalysis;
-using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
@@ -48,14 +47,18 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Coll
     public IKeyspaceObserver? Observer { get; set; }
 
     /// <summary>Creates the transaction that runs one or more concatenated commands at their keys' owner.</summary>
-    public static PeerItem CreateItem(ReadOnlyMemory<byte> encodedCommands, CacheKey[] keys, RespProtocol protocol)
+    public static ProcedureCall CreateCall(
+        TransactionKind kind, CacheKey[] keys, ReadOnlyMemory<byte> commands, RespProtocol protocol, bool copies = true)
     {
         string name = protocol is RespProtocol.Resp3 ? Resp3Name : Resp2Name;
-        var transaction = new PeerTransaction(name, keys) { MaxCopiedBytes = CommandMemory.UnreservedBytes };
-        return transaction.ToItem(encodedCommands);
+        return new(name, kind, keys, commands) { MaxCopiedBytes = copies ? CommandMemory.UnreservedBytes : 0 };
     }
 
-    /// <summary>Lets a node run the transactions that <see cref="CreateItem"/> creates.</summary>
+    /// <summary>Creates the transaction that runs one command at its keys' owner.</summary>
+    public static ProcedureCall CreateCall(DataCommand row, StoredCommand command, RespProtocol protocol) =>
+        CreateCall(row.GetKind(command.Arguments), row.GetKeys(command.Arguments), command.Encoded, protocol);
+
+    /// <summary>Lets a node run the transactions that <c>CreateCall</c> creates.</summary>
     public void Register(ProcedureTable procedures)
     {
         procedures.Register(Resp2Name, (view, argument) => Run(view, argument.Span, RespProtocol.Resp2, Observer));
@@ -99,14 +102,24 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Coll
     /// transaction again. If it could not run at one owner, runs it on a snapshot.
     /// </summary>
     /// <exception cref="CacheException">The transaction failed.</exception>
-    public ValueTask<ReadOnlyMemory<byte>> GetRepliesAsync(
-        RespSession session, CacheGroup group, TransactionKind kind, in PeerItem item, in PeerResult result) =>
-        result.Status switch
-        {
-            PeerStatus.NeedsMemory => RunWithMemoryAsync(session, group, kind, item, result),
-            PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure => RunOnSnapshotAsync(session, group, kind, item),
-            _ => new(TransactionResults.GetValue(result)),
-        };
+    public async ValueTask<ReadOnlyMemory<byte>> GetRepliesAsync(
+        RespSession session, CacheGroup group, ProcedureCall call, ItemOutcome outcome)
+    {
+        if (outcome.CannotRunAtOwner) return await RunOnSnapshotAsync(session, group, call);
+        if (!outcome.NeedsMemory) return outcome.GetProcedureResult();
+
+        int bytes = CopyLimit.GetNeededBytes(group, outcome.OmittedLength, call.MaxCopiedBytes);
+        await session.Memory.ReserveValuesAsync(bytes);
+        return await SendAsync(session, group, call with { MaxCopiedBytes = bytes });
+    }
+
+    /// <summary>Sends a transaction to the owner of its keys, and returns the replies.</summary>
+    /// <exception cref="CacheException">The transaction failed.</exception>
+    public async ValueTask<ReadOnlyMemory<byte>> SendAsync(RespSession session, CacheGroup group, ProcedureCall call)
+    {
+        ItemOutcome outcome = await group.TransactAsync(ExpirationHold.Attach(session, group, call));
+        return await GetRepliesAsync(session, group, call, outcome);
+    }
 
     private void RunHandler(ITransactionView view, DataCommand command, CommandArguments arguments, RespWriter reply)
     {
@@ -123,29 +136,16 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Coll
         }
     }
 
-    private async ValueTask<ReadOnlyMemory<byte>> RunWithMemoryAsync(
-        RespSession session, CacheGroup group, TransactionKind kind, PeerItem item, PeerResult refusal)
-    {
-        PeerTransaction transaction = item.Transaction!;
-        int bytes = TransactionResults.GetNeededBytes(group, refusal.OmittedLength, transaction.MaxCopiedBytes);
-        await session.Memory.ReserveValuesAsync(bytes);
-        item = item with { Transaction = transaction with { MaxCopiedBytes = bytes } };
-        item = ExpirationHold.Attach(session, group, item);
-        ItemOutcome outcome = (await group.TransactAsync(kind, [item], CancellationToken.None))[0];
-        if (outcome.Error is { } error) throw error;
-        return await GetRepliesAsync(session, group, kind, item, outcome.Result);
-    }
-
     private ValueTask<ReadOnlyMemory<byte>> RunOnSnapshotAsync(
-        RespSession session, CacheGroup group, TransactionKind kind, PeerItem item)
+        RespSession session, CacheGroup group, ProcedureCall call)
     {
-        RespProtocol protocol = item.Transaction!.Procedure is Resp3Name ? RespProtocol.Resp3 : RespProtocol.Resp2;
+        RespProtocol protocol = call.Name is Resp3Name ? RespProtocol.Resp3 : RespProtocol.Resp2;
         return Snapshots.RunAsync(
             new SnapshotClient(group, session),
-            kind,
-            item.Transaction.Keys,
-            GetAccessedKeys(item.Value.Span),
-            view => new(Run(view, item.Value.Span, protocol, view)),
+            call.Kind,
+            call.Keys,
+            GetAccessedKeys(call.Argument.Span),
+            view => new(Run(view, call.Argument.Span, protocol, view)),
             Observer);
     }
 

@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Connections;
 using Pinyon.Store;
@@ -40,16 +39,16 @@ internal sealed class SnapshotClient(CacheGroup group, RespSession session)
         KeySnapshot[][] slots = GroupBySlot(keys.Distinct().Select(static key => new KeySnapshot(key)));
         while (true)
         {
-            PeerResult[] results = await CallAsync(GetProcedure, TransactionKind.ReadOnly, slots);
-            if (UsesOneTransaction && results is [{ Status: PeerStatus.SeveralOwners }]) return null;
+            ItemOutcome[] results = await CallAsync(GetProcedure, TransactionKind.ReadOnly, slots);
+            if (UsesOneTransaction && results is [{ CannotRunAtOwner: true }]) return null;
 
-            if (!Array.Exists(results, static result => result.Status is PeerStatus.NeedsMemory))
+            if (!Array.Exists(results, static result => result.NeedsMemory))
             {
                 return [.. slots.Zip(results, Decode).SelectMany(static snapshots => snapshots)];
             }
 
             long bytes = results.Sum(static result => (long)result.OmittedLength);
-            _maxCopiedBytes = TransactionResults.GetNeededBytes(group, bytes, _maxCopiedBytes);
+            _maxCopiedBytes = CopyLimit.GetNeededBytes(group, bytes, _maxCopiedBytes);
             await Memory.ReserveValuesAsync((long)CopiesPerValue * _maxCopiedBytes);
         }
 
@@ -115,11 +114,11 @@ internal sealed class SnapshotClient(CacheGroup group, RespSession session)
 
     private async Task<bool> TryWriteAsync(string procedure, TransactionKind kind, KeySnapshot[][] slots)
     {
-        foreach (PeerResult result in await CallAsync(_ => procedure, kind, slots))
+        foreach (ItemOutcome result in await CallAsync(_ => procedure, kind, slots))
         {
-            if (UsesOneTransaction && result.Status is PeerStatus.SeveralOwners) return false;
+            if (UsesOneTransaction && result.CannotRunAtOwner) return false;
 
-            switch (TransactionResults.GetValue(result).Span)
+            switch (result.GetProcedureResult().Span)
             {
                 case [(byte)WriteStatus.Stored]:
                     break;
@@ -135,25 +134,24 @@ internal sealed class SnapshotClient(CacheGroup group, RespSession session)
         return true;
     }
 
-    private async Task<PeerResult[]> CallAsync(
+    private async Task<ItemOutcome[]> CallAsync(
         Func<KeySnapshot[], string> getProcedure, TransactionKind kind, KeySnapshot[][] slots)
     {
-        PeerItem[] items = Array.ConvertAll(slots, slot =>
+        ItemOutcome[] outcomes = await group.TransactAsync(Array.ConvertAll(slots, slot =>
         {
             CacheKey[] keys = Array.ConvertAll(slot, static snapshot => snapshot.Key);
+            ReadOnlyMemory<byte> argument = SnapshotCodec.Encode(slot, _clock, valuesOfChangesOnly: true);
             int maxCopiedBytes = kind is TransactionKind.ReadOnly ? _maxCopiedBytes : 0;
-            var transaction = new PeerTransaction(getProcedure(slot), keys) { MaxCopiedBytes = maxCopiedBytes };
-            PeerItem item = transaction.ToItem(SnapshotCodec.Encode(slot, _clock, valuesOfChangesOnly: true));
-            return ExpirationHold.Attach(session, group, item);
-        });
-        ItemOutcome[] outcomes = await group.TransactAsync(kind, items, CancellationToken.None);
-        return Array.ConvertAll(outcomes, static outcome => outcome.Error is { } error ? throw error : outcome.Result);
+            var call = new ProcedureCall(getProcedure(slot), kind, keys, argument) { MaxCopiedBytes = maxCopiedBytes };
+            return ExpirationHold.Attach(session, group, call);
+        }));
+        return Array.ConvertAll(outcomes, static outcome => outcome.Error is { } error ? throw error : outcome);
     }
 
-    private KeySnapshot[] Decode(KeySnapshot[] requested, PeerResult result)
+    private KeySnapshot[] Decode(KeySnapshot[] requested, ItemOutcome result)
     {
-        ReadOnlyMemory<byte> encoded = TransactionResults.GetValue(result);
-        if (encoded.IsEmpty) throw TransactionResults.CreateCopyLimitError(group);
+        ReadOnlyMemory<byte> encoded = result.GetProcedureResult();
+        if (encoded.IsEmpty) throw CopyLimit.CreateError(group);
         return SnapshotCodec.TryDecode(encoded, _clock, out KeySnapshot[]? snapshots)
             && snapshots.Select(static each => each.Key).SequenceEqual(requested.Select(static each => each.Key))
                 ? snapshots

@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
@@ -79,10 +78,39 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
     /// <summary>Stops the script after its current time slice, unless it has already written.</summary>
     public bool TryKill() => TryEnter(Progress.Killed);
 
+    /// <summary>Copies a script's encoded reply to a client's output.</summary>
+    public static void WriteResult(ReadOnlySpan<byte> result, RespWriter output)
+    {
+        output.WriteRaw(result);
+        if (result[0] == '-') output.CountError();
+    }
+
+    /// <summary>Runs the script, and writes its reply.</summary>
+    /// <param name="output">The client's output.</param>
+    /// <param name="attempt">The outcome of the first attempt at the keys' owner, if a pipeline has made it.</param>
+    /// <exception cref="CacheException">The declared keys could not be read or written.</exception>
+    public async ValueTask WriteReplyAsync(RespWriter output, ItemOutcome? attempt = null)
+    {
+        ReadOnlyMemory<byte> result;
+        try
+        {
+            result = await RunAsync(attempt);
+        }
+        catch (Exception exception) when (exception is ScriptException or BufferLimitException)
+        {
+            output.WriteError(exception.Message);
+            return;
+        }
+
+        // While a slow client reads the result, either the command's reservation or the output's budget must count it.
+        if (result.Length <= session.Memory.ValueBytes) await ValueReplies.CopyReplyAsync(session, result, output);
+        else if (output.Buffer.TryEnsureFree(result.Length, result.Length)) WriteResult(result.Span, output);
+        else output.WriteError("ERR The script has run, but the node has no memory for its reply");
+    }
+
     /// <summary>Returns the script's encoded reply.</summary>
     /// <exception cref="ScriptException">The script is invalid, or has exceeded a limit.</exception>
-    /// <exception cref="CacheException">The declared keys could not be read or written.</exception>
-    public async ValueTask<ReadOnlyMemory<byte>> RunAsync()
+    private async ValueTask<ReadOnlyMemory<byte>> RunAsync(ItemOutcome? attempt)
     {
         await session.Memory.ReserveKeysAsync(call.Keys.Length);
         if (_tracker is not null && call.Keys.Length > 0)
@@ -91,7 +119,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         }
 
         // 1. Run a short script at the owner of its keys, while they are locked.
-        (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) = await RunAtOwnerAsync();
+        (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) = await RunAtOwnerAsync(attempt);
         if (outcome is ScriptOutcome.Completed) return reply;
 
         // Refuse a forbidden script now, because routing its commands would write keys before the script is stopped.
@@ -140,14 +168,16 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
 
     // If a long script has locked the keys, retries without taking script locks. Otherwise each waiting script would
     // lock the keys in turn, and all scripts on a busy key would keep running on snapshots.
-    private async ValueTask<(ScriptOutcome, ReadOnlyMemory<byte>)> RunAtOwnerAsync()
+    private async ValueTask<(ScriptOutcome, ReadOnlyMemory<byte>)> RunAtOwnerAsync(ItemOutcome? attempt)
     {
         ScriptProcedure procedure = _server.Features.GetRequired<ScriptProcedure>();
         int retries = 0;
         while (true)
         {
-            (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) =
-                await procedure.RunAsync(session, _group, call, command);
+            (ScriptOutcome outcome, ReadOnlyMemory<byte> reply) = attempt is { NeedsMemory: false } answered
+                ? ScriptProcedure.Decode(answered)
+                : await procedure.RunAsync(session, _group, call, command);
+            attempt = null;
             if (outcome is ScriptOutcome.Locked)
             {
                 await ScriptLockClient.WaitToRetryAsync(_server.Time, _startedAt, _server.Options.ScriptTimeout);
@@ -280,7 +310,8 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
 
         try
         {
-            ReadOnlyMemory<byte> encoded = await SendAsync(data, inner, reply.Protocol);
+            ReadOnlyMemory<byte> encoded = await _server.Features.GetRequired<RespProcedure>()
+                .SendAsync(session, _group, RespProcedure.CreateCall(data, inner, reply.Protocol));
             if (ReplyFrames.GetLength(encoded.Span) == encoded.Length) reply.WriteRaw(encoded.Span);
             else reply.WriteError("ERR The key's owner sent a malformed reply.");
         }
@@ -293,15 +324,4 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
 
     private static bool CanSend(DataCommand row, CommandArguments arguments) =>
         row.CountKeys(arguments) > 0 && row.FindSessionHandler(arguments) is null;
-
-    private async ValueTask<ReadOnlyMemory<byte>> SendAsync(DataCommand row, StoredCommand inner, RespProtocol protocol)
-    {
-        TransactionKind kind = row.GetKind(inner.Arguments);
-        PeerItem item = RespProcedure.CreateItem(inner.Encoded, row.GetKeys(inner.Arguments), protocol);
-        item = ExpirationHold.Attach(session, _group, item);
-        ItemOutcome outcome = (await _group.TransactAsync(kind, [item], CancellationToken.None))[0];
-        if (outcome.Error is { } error) throw error;
-        RespProcedure procedure = _server.Features.GetRequired<RespProcedure>();
-        return await procedure.GetRepliesAsync(session, _group, kind, item, outcome.Result);
-    }
 }

@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Transactions;
@@ -59,10 +58,8 @@ internal sealed class ScriptLockClient(CacheGroup group, CacheKey[] keys, TimePr
     public ValueTask ReleaseAsync() => TrySetDurationAsync(TimeSpan.Zero);
 
     // A member that is embedded in an application has no lock table.
-    private static bool IsRefused(ItemOutcome outcome) => outcome.Error is { } error
-        ? throw error
-        : outcome.Result.Status is not PeerStatus.NoSuchProcedure
-            && TransactionResults.GetValue(outcome.Result).IsEmpty;
+    private static bool IsRefused(ItemOutcome outcome) =>
+        !outcome.CannotRunAtOwner && outcome.GetProcedureResult().IsEmpty;
 
     private async ValueTask TrySetDurationAsync(TimeSpan duration)
     {
@@ -76,11 +73,10 @@ internal sealed class ScriptLockClient(CacheGroup group, CacheKey[] keys, TimePr
         }
     }
 
-    private async ValueTask<ItemOutcome[]> SendAsync(CacheKey[][] slots, TimeSpan duration)
-    {
-        if (slots.Length == 0) return [];
-        PeerItem[] items = Array.ConvertAll(slots, slot => new PeerTransaction(ScriptLockTable.ProcedureName, slot)
-            .ToItem(ScriptLockTable.CreateRequest(_token, duration, slot)));
-        return await group.TransactAsync(TransactionKind.ReadOnly, items, CancellationToken.None);
-    }
+    private ValueTask<ItemOutcome[]> SendAsync(CacheKey[][] slots, TimeSpan duration) =>
+        group.TransactAsync(Array.ConvertAll(slots, slot => new ProcedureCall(
+            ScriptLockTable.ProcedureName,
+            TransactionKind.ReadOnly,
+            slot,
+            ScriptLockTable.CreateRequest(_token, duration, slot))));
 }

@@ -1,5 +1,4 @@
 using System.Text;
-using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
@@ -28,8 +27,6 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
     public (ScriptOutcome Outcome, ReadOnlyMemory<byte> Reply)? TryRunLocally(
         CacheGroup group, ScriptCall call, CommandArguments arguments)
     {
-        if (IsTooLarge(call, arguments)) return (ScriptOutcome.NeedsSnapshot, default);
-
         using Transaction transaction = group.CreateTransaction(call.Kind);
         foreach (CacheKey key in call.Keys) transaction.Declare(key);
         return transaction.TryBegin() ? Run(transaction, call, arguments) : null;
@@ -74,33 +71,37 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
         return keys;
     }
 
-    private static bool IsTooLarge(ScriptCall call, CommandArguments arguments) =>
+    public static bool IsTooLarge(ScriptCall call, CommandArguments arguments) =>
         arguments.Encoded.Length + call.Script.Source.Length > MaxCallBytes;
 
-    private static InvalidDataException Malformed() => new("The request to run a script is malformed.");
-
-    private static async ValueTask<(ScriptOutcome, ReadOnlyMemory<byte>)> SendAsync(
-        RespSession session, CacheGroup group, ScriptCall call, StoredCommand command)
+    /// <summary>Returns the transaction that makes the attempt at the owner of the script's keys.</summary>
+    public static ProcedureCall Encode(ScriptCall call, StoredCommand command)
     {
         byte[] argument =
         [
             (byte)call.Protocol, (byte)call.Permissions, call.IsReadOnly ? (byte)1 : (byte)0,
             .. Encoding.ASCII.GetBytes(call.Script.Sha), .. command.Encoded.Span, .. call.Script.Source,
         ];
-        PeerItem item = new PeerTransaction(Name, [.. call.Keys]).ToItem(argument);
-        item = ExpirationHold.Attach(session, group, item);
-        ItemOutcome outcome = (await group.TransactAsync(call.Kind, [item], CancellationToken.None))[0];
-        if (outcome.Error is { } error) throw error;
-        if (outcome.Result.Status is PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure)
-        {
-            return (ScriptOutcome.NeedsSnapshot, default);
-        }
+        return new ProcedureCall(Name, call.Kind, [.. call.Keys], argument);
+    }
 
-        ReadOnlyMemory<byte> result = TransactionResults.GetValue(outcome.Result);
+    /// <summary>Interprets the outcome of a transaction from <see cref="Encode"/>.</summary>
+    /// <exception cref="CacheException">The owner could not be reached, or its reply was lost.</exception>
+    public static (ScriptOutcome Outcome, ReadOnlyMemory<byte> Reply) Decode(in ItemOutcome outcome)
+    {
+        if (outcome.CannotRunAtOwner) return (ScriptOutcome.NeedsSnapshot, default);
+
+        ReadOnlyMemory<byte> result = outcome.GetProcedureResult();
         return IsValidResult(result.Span)
             ? ((ScriptOutcome)result.Span[0], result[1..])
             : throw new CacheException(CacheFailure.InvalidReply, "The key's owner sent a malformed reply.");
     }
+
+    private static InvalidDataException Malformed() => new("The request to run a script is malformed.");
+
+    private static async ValueTask<(ScriptOutcome, ReadOnlyMemory<byte>)> SendAsync(
+        RespSession session, CacheGroup group, ScriptCall call, StoredCommand command) =>
+        Decode(await group.TransactAsync(ExpirationHold.Attach(session, group, Encode(call, command))));
 
     // The reply is copied to the client, whose later replies would be misread after an incomplete one.
     private static bool IsValidResult(ReadOnlySpan<byte> result) => result switch
@@ -129,6 +130,9 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
         {
             return (ScriptOutcome.NeedsSnapshot, default);
         }
+
+        // The sender of a pipeline may have less memory for the reply. It is then told the length, and tries again.
+        if (!view.MayCopy(reply.Length)) return (ScriptOutcome.NeedsSnapshot, default);
 
         string? error = buffered.Commit(engine.Observer);
         return (ScriptOutcome.Completed, error is null ? reply : Encoding.UTF8.GetBytes($"-{error}\r\n"));

@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
@@ -93,13 +92,11 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
     public async ValueTask<ReadOnlyMemory<byte>> WriteWithOriginAsync(DataCommand command, StoredCommand call)
     {
         CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
-        TransactionKind kind = command.GetKind(call.Arguments);
-        PeerItem item = RespProcedure.CreateItem(call.Encoded, command.GetKeys(call.Arguments), session.Protocol);
-        item = item with { Transaction = item.Transaction! with { Origin = _origin } };
+        ProcedureCall write = RespProcedure.CreateCall(command, call, session.Protocol) with { Origin = _origin };
         ItemOutcome outcome;
         try
         {
-            outcome = (await group.TransactAsync(kind, [item], CancellationToken.None))[0];
+            outcome = await group.TransactAsync(write);
         }
         finally
         {
@@ -108,10 +105,8 @@ internal sealed class TrackingClient(RespSession session, ClientTracker tracker)
             Interlocked.Add(ref _origin, 2);
         }
 
-        if (outcome.Error is { } error) throw error;
-
         return await session.Server.Features.GetRequired<RespProcedure>()
-            .GetRepliesAsync(session, group, kind, item, outcome.Result);
+            .GetRepliesAsync(session, group, write, outcome);
     }
 
     /// <summary>Returns whether a change comes from the write that this client is waiting for.</summary>

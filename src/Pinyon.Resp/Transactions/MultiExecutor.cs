@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
@@ -73,6 +72,14 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         while (next < _queue.Count);
     }
 
+    /// <summary>Writes the reply for a queue that a pipeline has sent as one transaction.</summary>
+    public async ValueTask WriteReplyAsync(TransactionPart whole, ItemOutcome outcome)
+    {
+        await CompleteAsync(whole, outcome);
+        reply.WriteArrayHeader(_queue.Count);
+        foreach (int index in whole.Indexes) await WriteAsync(_replies.Take(index));
+    }
+
     private static bool IsBarrier(QueuedCommand queued) => queued.Row is DataCommand data
         ? data.FindSessionHandler(queued.Call.Arguments) is not null
         : queued.Row.Has(CommandFlags.ReadOnly | CommandFlags.Write) || ChangesSession(queued.Row);
@@ -82,7 +89,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         command.Name is "select" or "hello" or "auth" or "client|tracking" or "client|caching";
 
     private bool MayUseKeyInSeveralTransactions() => _queue.Exists(IsBarrier)
-        || (!session.Server.Node.View.Links.IsEmpty && Enumerable.Range(0, _queue.Count).Any(HasSeveralSlots));
+        || (!Group.Local.IsOnlyMember && Enumerable.Range(0, _queue.Count).Any(HasSeveralSlots));
 
     private bool HasSeveralSlots(int index) => IsPending(index)
         && _queue[index].Row.Keys != KeyPositions.One
@@ -136,7 +143,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
 
         var part = new TransactionPart(_queue, indexes, _watches, session.Protocol);
         ItemOutcome outcome = (await RouteAsync([part]))[0];
-        if (outcome.Result.Status is PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure) return false;
+        if (outcome.CannotRunAtOwner) return false;
 
         await CompleteAsync(part, outcome);
         return true;
@@ -159,7 +166,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         if (_hasWatchedKeyChanged) return;
         IEnumerable<TransactionPart> parts =
             slots.Values.Select(slot => new TransactionPart(_queue, slot, watches: [], session.Protocol));
-        foreach (var similar in parts.GroupBy(static part => (part.Kind, part.ReturnsValues)))
+        foreach (var similar in parts.GroupBy(static part => (part.Call.Kind, part.ReturnsValues)))
         {
             int size = similar.Key.ReturnsValues ? MaxConcurrentValueParts : slots.Count;
             foreach (TransactionPart[] chunk in similar.Chunk(size)) await SendAsync(chunk);
@@ -193,12 +200,12 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         try
         {
             await session.Memory.ReserveValuesAsync(_replies.Bytes);
-            PeerItem[] items = Array.ConvertAll(parts, part => ExpirationHold.Attach(session, Group, part.Item));
-            return await Group.TransactAsync(parts[0].Kind, items, CancellationToken.None);
+            return await Group.TransactAsync(
+                Array.ConvertAll(parts, part => ExpirationHold.Attach(session, Group, part.Call)));
         }
         catch (CacheException exception)
         {
-            return Array.ConvertAll(parts, _ => new ItemOutcome(default, exception));
+            return Array.ConvertAll(parts, _ => ItemOutcome.FromError(exception));
         }
     }
 
@@ -209,9 +216,7 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         _watches = [];
         try
         {
-            ReadOnlyMemory<byte> result = outcome.Error is { } error
-                ? throw error
-                : await _procedure.GetRepliesAsync(session, Group, part.Kind, part.Item, outcome.Result);
+            ReadOnlyMemory<byte> result = await _procedure.GetRepliesAsync(session, Group, part.Call, outcome);
             _hasWatchedKeyChanged = checksWatches && result.IsEmpty;
             if (_hasWatchedKeyChanged) return;
             _replies.Set(part.Indexes, result);

@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
@@ -14,26 +13,23 @@ internal static class StampReader
     /// <exception cref="CacheException">A key's owner could not be asked.</exception>
     public static async Task<ulong[]> ReadAsync(RespSession session, CacheGroup group, CacheKey[] keys)
     {
-        const TransactionKind Kind = TransactionKind.ReadOnly;
         RespProcedure procedure = session.Server.Features.GetRequired<RespProcedure>();
-        PeerItem[] items = Array.ConvertAll(keys, CreateQuery);
-        ItemOutcome[] outcomes = await group.TransactAsync(Kind, items, CancellationToken.None);
+        ProcedureCall[] calls = Array.ConvertAll(keys, CreateQuery);
+        ItemOutcome[] outcomes = await group.TransactAsync(calls);
         ulong[] stamps = new ulong[keys.Length];
         for (int i = 0; i < stamps.Length; i++)
         {
-            if (outcomes[i].Error is { } error) throw error;
-            ReadOnlyMemory<byte> result =
-                await procedure.GetRepliesAsync(session, group, Kind, items[i], outcomes[i].Result);
+            ReadOnlyMemory<byte> result = await procedure.GetRepliesAsync(session, group, calls[i], outcomes[i]);
             stamps[i] = WatchProtocol.ReadStamp(result.Span);
         }
 
         return stamps;
     }
 
-    private static PeerItem CreateQuery(CacheKey key)
+    private static ProcedureCall CreateQuery(CacheKey key)
     {
         using var query = new RespWriter();
         WatchProtocol.WriteQuery(query, key);
-        return RespProcedure.CreateItem(query.Detach(), [key], RespProtocol.Resp2);
+        return RespProcedure.CreateCall(TransactionKind.ReadOnly, [key], query.Detach(), RespProtocol.Resp2);
     }
 }

@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Transactions;
@@ -41,18 +40,16 @@ internal sealed class TransactionPart
         }
 
         // A read among plain writes makes an update, because the read would see those writes if the part were resent.
-        Kind = hasWrite ? TransactionKind.Update : TransactionKind.ReadOnly;
-        if (isPlain) Kind = TransactionKind.PlainWrite;
-        Item = RespProcedure.CreateItem(commands.Detach(), [.. keys], protocol);
+        TransactionKind combined = hasWrite ? TransactionKind.Update : TransactionKind.ReadOnly;
+        if (isPlain) combined = TransactionKind.PlainWrite;
+        Call = RespProcedure.CreateCall(combined, [.. keys], commands.Detach(), protocol);
     }
 
     /// <summary>The positions of the part's commands in the queue.</summary>
     public int[] Indexes { get; }
 
-    public TransactionKind Kind { get; }
-
     /// <summary>Whether the replies can contain stored values, and can therefore be large.</summary>
     public bool ReturnsValues { get; }
 
-    public PeerItem Item { get; }
+    public ProcedureCall Call { get; }
 }

@@ -102,6 +102,6 @@ internal sealed class RespHost : IHostedService, IAsyncDisposable, IDisposable
         if (_options.RespCluster is not { } port) return;
         string host = port.IsWildcard ? Server.Node.Self.Address.Host : $"{port.Address}";
         HostPort address = _options.RespClusterAdvertise ?? new HostPort(host, port.Port);
-        Server.Features.GetRequired<ClientAddressDirectory>().Advertise(address, isOpen);
+        Server.Node.ClientAddresses.Advertise(address, isOpen);
     }
 }

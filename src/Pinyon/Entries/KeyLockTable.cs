@@ -44,6 +44,10 @@ internal sealed class KeyLockTable(MonotonicTime time)
 
     public Lock GetLock(ulong keyHash) => _locks[GetStripe(keyHash)];
 
+    /// <summary>Asserts that the current thread holds a key's lock.</summary>
+    public void AssertHeld(in CacheKey key) =>
+        Invariant.Assert(GetLock(key.Hash).IsHeldByCurrentThread, "A key is changed only under its lock.");
+
     /// <summary>
     /// Begins a transaction, which excludes all other readers and writers from the stripes in <paramref name="mask"/>
     /// until <see cref="Exit"/>. The thread must not hold any key lock yet.
@@ -76,6 +80,7 @@ internal sealed class KeyLockTable(MonotonicTime time)
         {
             int stripe = BitOperations.TrailingZeroCount(mask);
             ref int sequence = ref _states[stripe * Stride].Sequence;
+            Invariant.Assert(int.IsOddInteger(sequence), "A stripe has one transaction at a time, which ends once.");
             Volatile.Write(ref sequence, sequence + 1);
             _locks[stripe].Exit();
         }

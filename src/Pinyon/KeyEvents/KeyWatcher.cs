@@ -31,6 +31,9 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
     /// <summary>The maximum number of prefixes that one node watches. Owners compare each with every write.</summary>
     public const int MaxPrefixes = 128;
 
+    /// <summary>The maximum length of a watched prefix, in bytes.</summary>
+    public const int MaxPrefixLength = PeerItem.MaxPrefixLength;
+
     /// <summary>The size of the largest <see cref="NameList"/> of prefixes.</summary>
     public const int MaxPrefixListBytes = MaxPrefixes * (sizeof(ushort) + PeerItem.MaxPrefixLength);
 

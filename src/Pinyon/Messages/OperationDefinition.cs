@@ -36,9 +36,16 @@ internal sealed class OperationDefinition(PeerOperation operation, OperationTrai
     public bool Has(OperationTraits trait) => (traits & trait) != OperationTraits.None;
 
     /// <summary>Returns whether an item of the operation may have <paramref name="detail"/>.</summary>
-    public bool Allows(PeerDetail? detail) => detail is null
-        ? Detail is null
-        : detail.GetType() == Detail || Array.IndexOf(OptionalDetails, detail.GetType()) >= 0;
+    public bool Allows(PeerDetail? detail)
+    {
+        Type? type = detail?.GetType();
+        foreach (Type optional in OptionalDetails)
+        {
+            if (ReferenceEquals(optional, type)) return true;
+        }
+
+        return ReferenceEquals(Detail, type);
+    }
 
     public bool CanReturn(PeerStatus status) =>
         (_statusMask & (1UL << (int)status)) != 0 || (status is PeerStatus.Moved && Has(OperationTraits.ForOwner));

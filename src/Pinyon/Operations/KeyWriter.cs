@@ -118,6 +118,7 @@ internal sealed class KeyWriter(
 
     private void OnWrittenLocked(in CacheKey key, KeyChange? change)
     {
+        Locks.AssertHeld(key);
         flights?[key].DetachLocked(key);
         if (change is { } reported) Observer?.OnChanged(key.Bytes.Span, reported);
     }

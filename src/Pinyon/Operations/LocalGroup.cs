@@ -344,7 +344,10 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     {
         if (item.ReadOptions is not { HasMaxLength: true, MaxLength: int maxLength }) return Lookup(item.Key, maxBytes);
 
-        EntryLookupResult lookup = _reader.Lookup(item.Key, Math.Min(maxBytes, maxLength), out EntryMetadata metadata);
+        EntryLookupResult lookup = Lookup(item.Key, Math.Min(maxBytes, maxLength));
+        if (lookup.State is not EntryState.TooLarge) return lookup;
+
+        lookup = _reader.Lookup(item.Key, Math.Min(maxBytes, maxLength), out EntryMetadata metadata);
         bool isOmitted = metadata.Length > maxLength;
         if (!isOmitted && metadata.Length > maxBytes)
         {

@@ -76,7 +76,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
     {
         // A caller that has reserved memory knows the length, which can include values that the transaction creates.
         int limit = Math.Min(GetResultLimit(transaction), transaction.MaxCopiedBytes);
-        if (transaction.MaxCopiedBytes is > MessageBudget.MaxUncountedBytes and < int.MaxValue) return limit;
+        if (transaction.MaxCopiedBytes is 0 or (> MessageBudget.MaxUncountedBytes and < int.MaxValue)) return limit;
 
         long bytes = 0;
         foreach (CacheKey key in transaction.Keys) bytes += entries.Reader.GetLength(key);

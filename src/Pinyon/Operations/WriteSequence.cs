@@ -117,6 +117,7 @@ internal sealed class WriteSequence : IDisposable
     public void Record(in ReplicaWrite change)
     {
         Invariant.Assert(_mayApply, "A write is applied only after its near-cache entries were invalidated.");
+        Invariant.Assert(change.Version != 0, "Every applied write has a version.");
         if (_group.Replicas.HasRecipients) _changes.Add(change);
     }
 

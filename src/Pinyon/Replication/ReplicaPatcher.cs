@@ -96,6 +96,7 @@ internal sealed class ReplicaPatcher(
     /// </returns>
     public PeerResult Apply(in PeerItem item, out bool hasChanged)
     {
+        Reader.Locks.AssertHeld(item.Key);
         PeerEntryState state = item.State!;
         PeerPatchChain chain = state.Chain!;
         EntryLookupResult lookup = Reader.Peek(item.Key, out EntryMetadata entry);

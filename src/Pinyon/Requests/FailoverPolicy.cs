@@ -70,7 +70,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     /// Waits until it is safe to retry the items whose member was unreachable, and selects their new targets.
     /// </summary>
     /// <returns>The batches to resend, or an empty list if nothing can be retried before the deadline.</returns>
-    public async ValueTask<List<Batch<RequestTarget>>> PlanRetriesAsync(
+    public async ValueTask<List<Batch>> PlanRetriesAsync(
         RoutedRequest call, CancellationToken cancellationToken)
     {
         HashSet<MemberLink> possiblyRecovered = [];
@@ -97,7 +97,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
         }
 
         call.View = views.Current;
-        List<Batch<RequestTarget>> next = call.CreateBatches(index => SelectRetryTarget(call, index, broken));
+        List<Batch> next = call.CreateBatches(index => SelectRetryTarget(call, index, broken));
         bool retriesFallback = next.Exists(batch => call.Outcomes[batch.Indexes[0]].IsRefused && batch.Target.Rank > 0);
         if (retriesFallback) await Task.Delay(RefusalRetryDelay, node.TimeProvider, cancellationToken);
         return call.Deadline.Remaining > TimeSpan.Zero ? next : [];
@@ -116,7 +116,12 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
         bool mayBeApplied = IsInDoubtWrite(call, outcome) && outcome.FailedLink is { } link && broken.Contains(link);
         if (mayBeApplied) return null;
 
-        if (IsInDoubtWrite(call, outcome)) call.SaveFirstError(index);
+        if (IsInDoubtWrite(call, outcome))
+        {
+            Invariant.Assert(!call.Operation.DependsOnEntry(call.Items[index]), "An update in doubt is never resent.");
+            call.SaveFirstError(index);
+        }
+
         return call.GetTarget(index);
     }
 }

@@ -8,6 +8,40 @@ namespace Pinyon.Requests;
 /// </summary>
 internal readonly record struct ItemOutcome(PeerResult Result, CacheException? Error = null)
 {
+    /// <summary>The result as the member sent it. Front ends use the properties below instead.</summary>
+    /// <remarks>It is a field, so that reading a part of this large struct does not copy it.</remarks>
+    public readonly PeerResult Result = Result;
+
+    /// <summary>The outcome of a read of a missing key.</summary>
+    public static ItemOutcome Miss => new(new PeerResult(PeerStatus.NotFound));
+
+    /// <summary>Whether a read has found an entry, or a delete has removed one.</summary>
+    public bool IsFound => Error is null && Result.Status is PeerStatus.Found;
+
+    /// <inheritdoc cref="PeerResult.Type"/>
+    public EntryType Type => Result.Type;
+
+    /// <summary>The value that was read, unless it is in <see cref="Stream"/>, or a procedure's result.</summary>
+    public ReadOnlyMemory<byte> Value => Result.Value;
+
+    /// <summary>A large value, which the caller must dispose, or null.</summary>
+    public ValueStream? Stream => Result.Stream;
+
+    /// <inheritdoc cref="PeerResult.OmittedLength"/>
+    public int OmittedLength => Result.OmittedLength;
+
+    /// <summary>Whether a procedure has run, and its result is in <see cref="Value"/>.</summary>
+    public bool IsExecuted => Error is null && Result.Status is PeerStatus.Executed;
+
+    /// <summary>Whether a procedure did not run, because it would copy <see cref="OmittedLength"/> bytes.</summary>
+    public bool NeedsMemory => Result.Status is PeerStatus.NeedsMemory;
+
+    /// <summary>Whether a procedure has run, but its result was dropped because of its size.</summary>
+    public bool IsResultTooLarge => Result.Status is PeerStatus.ResultTooLarge;
+
+    /// <summary>Whether a procedure did not run, because its keys have several owners, or the owner lacks it.</summary>
+    public bool CannotRunAtOwner => Result.Status is PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure;
+
     /// <summary>
     /// The position of the contacted member in the slot's preference list: 0 for the owner, and 1 or more for a
     /// fallback node. It is -1 if this node did not choose the member itself, but followed a redirect to it.
@@ -51,4 +85,20 @@ internal readonly record struct ItemOutcome(PeerResult Result, CacheException? E
     /// may still apply it.
     /// </summary>
     public bool MayBeApplied => NeedsFailover && Error is { InnerException: not PeerException { WasNeverSent: true } };
+
+    public static ItemOutcome FromError(CacheException error) => new(default, error);
+
+    /// <summary>Returns the result of a procedure.</summary>
+    /// <exception cref="CacheException">The procedure did not run, or its result was lost.</exception>
+    public ReadOnlyMemory<byte> GetProcedureResult() => Result.Status switch
+    {
+        _ when Error is not null => throw Error,
+        PeerStatus.Executed => Value,
+        PeerStatus.ResultTooLarge => throw new CacheException(
+            CacheFailure.TooLarge, "The command was executed, but its reply is too large. Read fewer values at once."),
+        PeerStatus.ProcedureFailed => throw new CacheException(
+            CacheFailure.InvalidReply, $"The command failed at the key's owner: {Result.ErrorMessage}"),
+        _ => throw new CacheException(
+            CacheFailure.InvalidReply, $"The key's owner answered the command with {Result.Status}."),
+    };
 }

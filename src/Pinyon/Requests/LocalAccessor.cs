@@ -18,6 +18,9 @@ namespace Pinyon.Requests;
 /// </remarks>
 internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeContext node)
 {
+    /// <summary>The length of the longest value that is worth copying instead of streaming.</summary>
+    public const int MaxCopiedLength = PeerResult.MaxInlineValueLength;
+
     /// <inheritdoc cref="LocalGroup.Observer"/>
     public IKeyObserver? Observer
     {
@@ -25,7 +28,19 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         set => group.Observer = value;
     }
 
+    /// <summary>Whether the cluster has no other member.</summary>
+    public bool IsOnlyMember => views.Current.Links.IsEmpty;
+
     private bool AcceptsWrites => node.StartGate.IsOpen && group.DisabledReason is null;
+
+    /// <summary>Returns the slot that a key has in this group.</summary>
+    public int GetSlot(ReadOnlySpan<byte> key) => KeySlot.Of(key, group.UsesHashTags);
+
+    /// <summary>Returns whether this node serves a slot at present.</summary>
+    public bool Serves(int slot) => views.Current.IsServing(slot);
+
+    /// <summary>Returns the member that serves a slot at present.</summary>
+    public Member GetOwner(int slot) => views.Current.GetCurrentOwner(slot);
 
     /// <inheritdoc cref="EntryStore.Prefetch"/>
     public void Prefetch(ReadOnlySpan<ulong> hashes) => group.Prefetch(hashes);
@@ -39,7 +54,7 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
     public LocalReadStatus Read<TSink>(
         scoped ReadOnlySpan<byte> key, bool load, int maxLength, ref TSink sink, out LocalEntry entry)
         where TSink : IValueSink, allows ref struct =>
-        Read(new EntryKey(key), KeySlot.Of(key, group.UsesHashTags), load, maxLength, ref sink, out entry);
+        Read(new EntryKey(key), GetSlot(key), load, maxLength, ref sink, out entry);
 
     /// <summary>Reads a key whose hash and slot in this group are already known.</summary>
     public LocalReadStatus Read<TSink>(
@@ -59,22 +74,23 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
     /// <summary>Stores a value, if nothing has to be awaited.</summary>
     /// <param name="key">The key to write.</param>
     /// <param name="value">The value to store.</param>
-    /// <param name="options">The condition, expiration and metadata. Its key and value are ignored.</param>
-    /// <param name="result">The status of the write, which can be a failure, and the entry's version.</param>
+    /// <param name="timeToLive">The time to live in milliseconds, or 0 for the group's default.</param>
+    /// <param name="outcome">The outcome of the write, which can be an error.</param>
     /// <returns>False if the write must be made asynchronously.</returns>
-    public bool TrySet(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, in PeerItem options, out PeerResult result)
+    public bool TrySet(ReadOnlySpan<byte> key, ReadOnlySpan<byte> value, long timeToLive, out ItemOutcome outcome)
     {
-        result = default;
+        outcome = default;
         if (!AcceptsWrites) return false;
 
         // The tables of loads and leases are keyed by CacheKey, which cannot wrap a span. They copy what they retain.
         byte[] keyBytes = ArrayPool<byte>.Shared.Rent(key.Length);
         key.CopyTo(keyBytes);
         var cacheKey = new CacheKey(keyBytes.AsMemory(0, key.Length));
-        PeerItem item = options with { Key = cacheKey.WithHashTags(group.UsesHashTags) };
+        var item = new PeerItem(cacheKey.WithHashTags(group.UsesHashTags), TimeToLive: timeToLive);
         var write = new KeyWrite(PeerOperation.Set, item, value);
         bool isDone = group.Executor.TryWrite(write, mayWait: false, out ValueTask<PeerResult> completed);
-        if (completed.IsCompleted) result = completed.Result;
+        if (completed.IsCompleted) outcome = new ItemOutcome(completed.Result);
+        if (outcome.Result.Status is not PeerStatus.Stored) outcome = FailureMapper.ResolveStatus(outcome);
         ArrayPool<byte>.Shared.Return(keyBytes);
         return isDone;
     }

@@ -8,7 +8,7 @@ namespace Pinyon.Requests;
 internal sealed class LocalRequestHandler(LocalGroup localGroup, NodeContext node)
 {
     public async ValueTask HandleAsync(
-        RoutedRequest call, Batch<RequestTarget> batch, CancellationToken cancellationToken)
+        RoutedRequest call, Batch batch, CancellationToken cancellationToken)
     {
         // Yield before each page, so that a long scan of local keys does not monopolize the thread.
         if (call.Operation is PeerOperation.Scan) await Task.Yield();

@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Pinyon.Messages;
 using Pinyon.Store;
+using Pinyon.Transactions;
 
 namespace Pinyon.Requests;
 
@@ -28,7 +29,8 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     //
     // To bound memory, the reads of a round share the free part of MaxValueBytes equally. An owner returns only the
     // length of a longer value, and a later round repeats the read when that many bytes are free. Until then the read
-    // is held: it counts as unfinished, so that a later write of the caller cannot overtake it.
+    // is held: it counts as unfinished, so that a later write of the caller cannot overtake it. A transaction that
+    // writes and returns values gets a share like a read. If its values are longer, it changes nothing.
 
     /// <summary>
     /// The number of blocked operations after which a round looks no further. Without it, planning would take
@@ -73,16 +75,41 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     /// <summary>Returns whether an operation has its final outcome, and blocks no other operation.</summary>
     public bool IsFinished(int index) => Entries[Entries[index].SentAs].State is State.Finished;
 
-    /// <summary>Appends an operation, and returns its index.</summary>
-    /// <param name="operation">A get, a load, a set, a delete or a transaction.</param>
-    /// <param name="item">The key and the arguments of the operation.</param>
-    /// <param name="isHeld">Whether a read is held in any case, so that the caller can read its keys again.</param>
-    public int Add(PeerOperation operation, in PeerItem item, bool isHeld = false)
+    /// <summary>Appends a read that loads a missing key, and returns its index.</summary>
+    public int AddLoad(in CacheKey key) => Add(PeerOperation.Load, new PeerItem(key));
+
+    /// <summary>Appends a plain set, with a time to live in milliseconds or 0, and returns its index.</summary>
+    public int AddSet(in CacheKey key, ReadOnlyMemory<byte> value, long timeToLive) =>
+        Add(PeerOperation.Set, new PeerItem(key, value, TimeToLive: timeToLive));
+
+    /// <summary>Appends a delete, and returns its index.</summary>
+    public int AddDelete(in CacheKey key) => Add(PeerOperation.Delete, new PeerItem(key));
+
+    /// <summary>Appends a transaction, and returns its index.</summary>
+    /// <param name="call">The procedure and its keys.</param>
+    /// <param name="returnsValues">Whether the result can be large although the procedure writes.</param>
+    /// <param name="isHeld">Whether the keys stay blocked in any case, so that the caller can use them again.</param>
+    public int AddCall(ProcedureCall call, bool returnsValues, bool isHeld = false)
     {
-        if (operation.IsWrite()) _hasWrites = true;
-        else _unsentReads++;
-        _entries.Add(new Entry { Operation = operation, Item = item, SentAs = _entries.Count, IsHeld = isHeld });
-        return _entries.Count - 1;
+        int index = Add(call.Kind.ToOperation(), call.ToItem(), returnsValues);
+        Entries[index].IsHeld = isHeld;
+        return index;
+    }
+
+    /// <summary>Appends a get, a load, a set, a delete or a transaction, and returns its index.</summary>
+    public int Add(PeerOperation operation, in PeerItem item, bool returnsValues = false)
+    {
+        int index = _entries.Count;
+        CollectionsMarshal.SetCount(_entries, index + 1);
+        ref Entry entry = ref Entries[index];
+        entry.Operation = operation;
+        entry.Item = item;
+        entry.SentAs = index;
+        entry.IsWrite = operation.IsWrite();
+        entry.ReturnsValues = returnsValues || !entry.IsWrite;
+        _hasWrites |= entry.IsWrite;
+        if (entry.ReturnsValues) _unsentReads++;
+        return index;
     }
 
     /// <summary>Runs all operations that no held operation blocks, within one request timeout.</summary>
@@ -106,23 +133,27 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     {
         ref Entry entry = ref Entries[index];
         entry.State = State.Finished;
-        if (entry.Operation.IsWrite() || entry.Outcomes is null) return;
+        if (!entry.ReturnsValues || entry.Outcomes is null) return;
 
         _valueBytes -= entry.Outcome.Result.Length;
         entry.Outcomes[entry.OutcomeIndex] = default;
     }
 
     /// <summary>
-    /// Executes a read at once and outside the limits of the batch, in order to complete a held operation. A large
-    /// value is returned as a stream, which the caller must dispose.
+    /// Waits for an operation's outcome, and repeats a read outside the limits of the batch if its value was omitted. A
+    /// large value is then returned as a stream, which the caller must dispose.
     /// </summary>
-    public async ValueTask<ItemOutcome> ReadAloneAsync(
-        PeerOperation operation, PeerItem item, CancellationToken cancellationToken)
+    /// <param name="index">The operation. The caller must have released the earlier ones that conflict with it.</param>
+    /// <param name="cancellationToken">Cancels only the repeated read, because a round can contain writes.</param>
+    public async ValueTask<ItemOutcome> GetOutcomeAsync(int index, CancellationToken cancellationToken)
     {
+        await RunUntilAsync(index, CancellationToken.None);
+        if (Entries[index].IsWrite || this[index] is not { OmittedLength: > 0, NeedsMemory: false }) return this[index];
+
+        PeerOperation read = Entries[index].Operation;
         RoutedRequest call =
-            router.CreateRequest(operation, [item]) with { StreamsLargeValue = operation.IsNearCacheable() };
-        ItemOutcome[] outcomes = await SendAsync(call, cancellationToken);
-        return outcomes[0];
+            router.CreateRequest(read, [Entries[index].Item]) with { StreamsLargeValue = read.IsNearCacheable() };
+        return (await SendAsync(call, cancellationToken))[0];
     }
 
     private bool NeedsRound(int index) => CanSend(Entries[Entries[index].SentAs], MaxValueBytes - _valueBytes);
@@ -176,7 +207,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         }
 
         // A repeated read gets a share too, in case its value has grown in the meantime.
-        long share = freeBytes / Math.Max(_unsentReads + repeatedReads, 1);
+        long share = Math.Max(freeBytes, 0) / Math.Max(_unsentReads + repeatedReads, 1);
         foreach (Lane lane in round) lane.Items = CreateItems(lane, share);
         return round;
     }
@@ -212,7 +243,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
             if (isUsed && lastUse != index)
             {
                 ref Entry previous = ref Entries[lastUse];
-                isBlocked |= entry.Operation.IsWrite() || previous.Operation.IsWrite() || previous.IsBlocked;
+                isBlocked |= entry.IsWrite || previous.IsWrite || previous.IsBlocked;
             }
 
             lastUse = index;
@@ -234,19 +265,24 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
 
     private PeerItem[] CreateItems(Lane lane, long share)
     {
-        bool isLimited = !lane.Operation.IsWrite() && MaxValueBytes != long.MaxValue;
         var items = new PeerItem[lane.Indexes.Count];
         PeerReadOptions? options = null;
         for (int i = 0; i < items.Length; i++)
         {
             ref Entry entry = ref Entries[lane.Indexes[i]];
-            items[i] = entry.Item;
-            if (!isLimited) continue;
+            if (!entry.ReturnsValues || MaxValueBytes == long.MaxValue)
+            {
+                items[i] = entry.Item;
+                continue;
+            }
 
             int maxLength = (int)Math.Min(entry.OmittedLength + share, MaxValueLength);
             if (entry.Item.Transaction is { } transaction)
             {
-                items[i] = entry.Item with { Transaction = transaction with { MaxResultLength = maxLength } };
+                PeerTransaction limited = entry.IsWrite
+                    ? transaction with { MaxCopiedBytes = Math.Min(maxLength, transaction.MaxCopiedBytes) }
+                    : transaction with { MaxResultLength = maxLength };
+                items[i] = entry.Item with { Transaction = limited };
                 continue;
             }
 
@@ -308,17 +344,18 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
 
     private void Record(Lane lane, ItemOutcome[] outcomes)
     {
-        bool isRead = !lane.Operation.IsWrite();
         for (int i = 0; i < outcomes.Length; i++)
         {
             ref Entry entry = ref Entries[lane.Indexes[i]];
+            Invariant.Assert(entry.State is State.Waiting or State.Omitted, "A batch never repeats an answered write.");
             entry.Outcomes = outcomes;
             entry.OutcomeIndex = i;
-            if (isRead)
+            if (entry.ReturnsValues)
             {
                 if (entry.State is State.Waiting) _unsentReads--;
                 _valueBytes += outcomes[i].Result.Length;
-                entry.OmittedLength = outcomes[i].Result.OmittedLength;
+                bool mayRepeat = !entry.IsWrite || outcomes[i].NeedsMemory;
+                entry.OmittedLength = mayRepeat ? outcomes[i].OmittedLength : 0;
             }
 
             entry.State = GetNextState(entry);
@@ -333,7 +370,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         bool isHeld = entry.Outcome.Result.Status switch
         {
             PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure or PeerStatus.NeedsMemory => true,
-            PeerStatus.NotFound => HoldsMisses && !entry.Operation.IsWrite(),
+            PeerStatus.NotFound => HoldsMisses && !entry.IsWrite,
             _ => entry.IsHeld,
         };
         return isHeld ? State.Held : State.Finished;
@@ -348,6 +385,10 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
         public PeerItem Item;
         public State State;
         public bool IsHeld;
+        public bool IsWrite;
+
+        /// <summary>Whether the outcome counts against <see cref="MaxValueBytes"/>.</summary>
+        public bool ReturnsValues;
 
         /// <summary>The outcomes of the request that last sent the operation, or null if none has.</summary>
         public ItemOutcome[]? Outcomes;

@@ -44,9 +44,9 @@ internal sealed class PeerRequestSender(
     /// <param name="attempts">The number of requests that have already been sent to this member for the batch.</param>
     /// <param name="cancellationToken">Cancels waiting for replies.</param>
     public async ValueTask SendBatchAsync(
-        RoutedRequest call, Batch<RequestTarget> batch, int attempts, CancellationToken cancellationToken)
+        RoutedRequest call, Batch batch, int attempts, CancellationToken cancellationToken)
     {
-        IReadOnlyList<int> pending = batch.Indexes;
+        List<int> pending = batch.Indexes;
         try
         {
             while (pending.Count > 0)
@@ -114,7 +114,7 @@ internal sealed class PeerRequestSender(
     /// Builds the request to one member for the given items, including the write deadline and any request for a read
     /// lease.
     /// </summary>
-    public SentRequest CreateRequest(RoutedRequest call, IReadOnlyList<int> indexes, RequestTarget target, int attempts)
+    public SentRequest CreateRequest(RoutedRequest call, List<int> indexes, RequestTarget target, int attempts)
     {
         ulong now = node.Clock.Now;
         ulong baseClock = Math.Max(now, call.GetHighestRejectionClock(indexes));
@@ -142,8 +142,8 @@ internal sealed class PeerRequestSender(
     /// <paramref name="call"/>.
     /// </summary>
     /// <returns>The indexes of the items that must be resent.</returns>
-    public IReadOnlyList<int> ProcessReply(
-        RoutedRequest call, IReadOnlyList<int> indexes, RequestTarget target, in SentRequest sent, PeerReply reply)
+    public List<int> ProcessReply(
+        RoutedRequest call, List<int> indexes, RequestTarget target, in SentRequest sent, PeerReply reply)
     {
         if (target.Link is { } link)
         {
@@ -157,12 +157,12 @@ internal sealed class PeerRequestSender(
 
     /// <summary>Records a transport error as the outcome of the given items.</summary>
     /// <returns>An empty list, because no item is resent to the same member.</returns>
-    public IReadOnlyList<int> RecordFailure(
-        RoutedRequest call, IReadOnlyList<int> indexes, RequestTarget target, PeerException exception)
+    public List<int> RecordFailure(
+        RoutedRequest call, List<int> indexes, RequestTarget target, PeerException exception)
     {
         if (call.Operation.IsRead()) counters.PeerErrors.Add(indexes.Count);
         call.RecordFailure(indexes, target, exception);
-        return [];
+        return RoutedRequest.NoIndexes;
     }
 
     // Returns how long the receiving member may apply a write attempt that is sent now, and records when that ends.
@@ -225,18 +225,21 @@ internal sealed class PeerRequestSender(
 
     private void CountReads(PeerReply reply)
     {
+        int answered = 0;
         for (int i = 0; i < reply.Results.Length; i++)
         {
             switch (reply.Results[i].Status)
             {
                 case PeerStatus.Found or PeerStatus.NotFound or PeerStatus.Unchanged:
-                    counters.PeerLoads.Add(1);
+                    answered++;
                     break;
                 case PeerStatus.LoadFailed or PeerStatus.Busy or PeerStatus.TimedOut:
                     counters.PeerErrors.Add(1);
                     break;
             }
         }
+
+        counters.PeerLoads.Add(answered);
     }
 
     /// <summary>A request that has been sent to a member, with the state needed to process the reply.</summary>

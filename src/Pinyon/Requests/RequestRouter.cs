@@ -159,6 +159,27 @@ internal sealed class RequestRouter(
         return RouteSingleAsync(call, ItemMapper.ToEntryOfAnyType, cancellationToken);
     }
 
+    /// <summary>
+    /// Reads or loads an entry of any type that <see cref="Local"/> could not serve. A large value is returned as a
+    /// stream.
+    /// </summary>
+    /// <exception cref="CacheException">The operation failed.</exception>
+    public ValueTask<ItemOutcome> LoadAtOwnerAsync(CacheKey key, CancellationToken cancellationToken)
+    {
+        LocalGroup.Counters.Gets.Add(1);
+        PeerItem[] items = [new PeerItem(key.WithHashTags(LocalGroup.UsesHashTags))];
+        var call = new RoutedRequest(views.Current, PeerOperation.Load, items, CreateDeadline())
+        {
+            StreamsLargeValue = true,
+        };
+        return node.Meter.StartRequest("get", LocalGroup.Name) is { } watch
+            ? watch.CompleteAsync(RouteAsync(), static outcome => ResultTags.ForPresence(outcome.IsFound))
+            : RouteAsync();
+
+        ValueTask<ItemOutcome> RouteAsync() =>
+            RouteSingleAsync(call, static result => new ItemOutcome(result), cancellationToken);
+    }
+
     /// <summary>Executes a get or a load on a batch of keys, with one request per owner.</summary>
     public ValueTask<ItemOutcome[]> ReadManyAsync(RoutedRequest call, CancellationToken cancellationToken)
     {
@@ -242,7 +263,7 @@ internal sealed class RequestRouter(
         RequestTarget target = call.GetTarget(0);
         if (target.Link is { } link)
         {
-            IReadOnlyList<int> pending = RoutedRequest.SingleIndex;
+            List<int> pending = RoutedRequest.SingleIndex;
             try
             {
                 PeerRequestSender.SentRequest sent = _sender.CreateRequest(call, pending, target, attempts: 1);
@@ -307,7 +328,7 @@ internal sealed class RequestRouter(
             i < FailoverPolicy.MaxRetries && Array.Exists(call.Outcomes, static outcome => outcome.NeedsFailover);
             i++)
         {
-            List<Batch<RequestTarget>> next = await _failover.PlanRetriesAsync(call, cancellationToken);
+            List<Batch> next = await _failover.PlanRetriesAsync(call, cancellationToken);
             if (next.Count == 0) break;
             await SendBatchesAsync(call, next, cancellationToken);
             await FollowRedirectsAsync(call, cancellationToken);
@@ -358,7 +379,7 @@ internal sealed class RequestRouter(
     }
 
     /// <summary>Serves the items that are in the near cache, and groups the other items by target member.</summary>
-    private List<Batch<RequestTarget>> PlanFirstAttempt(RoutedRequest call) => call.CreateBatches(index =>
+    private List<Batch> PlanFirstAttempt(RoutedRequest call) => call.CreateBatches(index =>
     {
         CacheKey key = call.Items[index].Key;
         RequestTarget target = call.GetTarget(index);
@@ -374,7 +395,7 @@ internal sealed class RequestRouter(
     });
 
     /// <summary>Marks the items that need a load of their own, each only once, and groups them by member.</summary>
-    private static List<Batch<RequestTarget>> PlanPrivateLoads(RoutedRequest call) => call.CreateBatches(index =>
+    private static List<Batch> PlanPrivateLoads(RoutedRequest call) => call.CreateBatches(index =>
     {
         if (call.Outcomes[index].Result.Status is not PeerStatus.NotShared) return null;
         PeerReadOptions options = call.Items[index].ReadOptions ?? new();
@@ -385,16 +406,18 @@ internal sealed class RequestRouter(
     });
 
     private ValueTask SendBatchesAsync(
-        RoutedRequest call, List<Batch<RequestTarget>> batches, CancellationToken cancellationToken)
+        RoutedRequest call, List<Batch> batches, CancellationToken cancellationToken)
     {
         if (batches.Count == 0) return default;
-        return batches.Count == 1
-            ? SendBatchAsync(call, batches[0], cancellationToken)
-            : new(Task.WhenAll(batches.Select(batch => SendBatchAsync(call, batch, cancellationToken).AsTask())));
+        if (batches.Count == 1) return SendBatchAsync(call, batches[0], cancellationToken);
+
+        var sends = new Task[batches.Count];
+        for (int i = 0; i < sends.Length; i++) sends[i] = SendBatchAsync(call, batches[i], cancellationToken).AsTask();
+        return new(Task.WhenAll(sends));
     }
 
     private ValueTask SendBatchAsync(
-        RoutedRequest call, Batch<RequestTarget> batch, CancellationToken cancellationToken) => batch.Target.IsLocal
+        RoutedRequest call, Batch batch, CancellationToken cancellationToken) => batch.Target.IsLocal
         ? _localHandler.HandleAsync(call, batch, cancellationToken)
         : _sender.SendBatchAsync(call, batch, attempts: 0, cancellationToken);
 }

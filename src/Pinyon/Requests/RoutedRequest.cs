@@ -36,6 +36,9 @@ internal sealed record RoutedRequest(
     /// <summary>The shared list of item indexes for a request that has a single item.</summary>
     public static List<int> SingleIndex { get; } = [0];
 
+    /// <summary>The shared empty list of item indexes.</summary>
+    public static List<int> NoIndexes { get; } = [];
+
     /// <summary>
     /// The cluster view used to select targets. It is replaced with the current view before each retry.
     /// </summary>
@@ -122,7 +125,7 @@ internal sealed record RoutedRequest(
         return true;
     }
 
-    public PeerItem[] GetItems(IReadOnlyList<int> indexes)
+    public PeerItem[] GetItems(List<int> indexes)
     {
         if (indexes.Count == Items.Length) return Items;
         var items = new PeerItem[indexes.Count];
@@ -140,15 +143,15 @@ internal sealed record RoutedRequest(
     }
 
     /// <summary>Creates the batch for a single-item request.</summary>
-    public static Batch<RequestTarget> CreateSingleBatch(in RequestTarget target) => new(target, SingleIndex);
+    public static Batch CreateSingleBatch(in RequestTarget target) => new(target, SingleIndex);
 
     /// <summary>Groups the request's items into batches by target member.</summary>
     /// <param name="getTarget">Returns the target for the item at an index, or null to skip that item.</param>
-    public List<Batch<RequestTarget>> CreateBatches(Func<int, RequestTarget?> getTarget)
+    public List<Batch> CreateBatches(Func<int, RequestTarget?> getTarget)
     {
         if (Items.Length == 1) return getTarget(0) is { } target ? [CreateSingleBatch(target)] : [];
 
-        var batches = new BatchBuilder<RequestTarget>(Items);
+        var batches = new BatchBuilder(Items);
         for (int index = 0; index < Items.Length; index++)
         {
             if (getTarget(index) is { } target) batches.Add(target, index);
@@ -158,7 +161,7 @@ internal sealed record RoutedRequest(
     }
 
     /// <summary>Records the read lease of a reply for each item that the owner allows an L1 cache to keep.</summary>
-    public void RecordReadLease(IReadOnlyList<int> indexes, PeerReply reply, HeldLease? lease)
+    public void RecordReadLease(List<int> indexes, PeerReply reply, HeldLease? lease)
     {
         if (ReadLeases is null)
         {
@@ -180,9 +183,10 @@ internal sealed record RoutedRequest(
     /// <returns>
     /// The indexes of the items to resend, because they did not fit in the reply or are writes that may be retried.
     /// </returns>
-    public IReadOnlyList<int> RecordReply(
-        IReadOnlyList<int> indexes, PeerReply reply, RequestTarget target, bool mayRetry)
+    public List<int> RecordReply(
+        List<int> indexes, PeerReply reply, RequestTarget target, bool mayRetry)
     {
+        Invariant.Assert(reply.Results.Length == indexes.Count, "The transport delivers one result for each item.");
         List<int>? pending = null;
         for (int i = 0; i < indexes.Count; i++)
         {
@@ -199,7 +203,7 @@ internal sealed record RoutedRequest(
             }
         }
 
-        return pending ?? (IReadOnlyList<int>)[];
+        return pending ?? NoIndexes;
     }
 
     /// <summary>
@@ -212,7 +216,7 @@ internal sealed record RoutedRequest(
     }
 
     /// <summary>Records a transport error. The batches of one request can call this method concurrently.</summary>
-    public void RecordFailure(IReadOnlyList<int> indexes, RequestTarget target, PeerException exception)
+    public void RecordFailure(List<int> indexes, RequestTarget target, PeerException exception)
     {
         if (target.UnknownMember is { } unknownMember)
         {
@@ -233,7 +237,7 @@ internal sealed record RoutedRequest(
     /// out to be unreachable, its items go to the member that this node would choose itself.
     /// </summary>
     /// <param name="currentView">The current cluster view, which may have changed since the request started.</param>
-    public List<Batch<RequestTarget>> CreateRedirectBatches(ClusterView currentView)
+    public List<Batch> CreateRedirectBatches(ClusterView currentView)
     {
         bool isRead = !Operation.IsWrite();
         if (!Array.Exists(
@@ -263,7 +267,7 @@ internal sealed record RoutedRequest(
     /// none was rejected. The retry's deadline is computed from this value, because this node's hybrid logical clock
     /// does not follow a clock that is very far ahead.
     /// </summary>
-    public ulong GetHighestRejectionClock(IReadOnlyList<int> indexes)
+    public ulong GetHighestRejectionClock(List<int> indexes)
     {
         ulong highest = 0;
         foreach (int index in indexes) highest = Math.Max(highest, Outcomes[index].Result.RejectionClock);

@@ -22,7 +22,7 @@ public sealed class PipelineTests
             await cluster.CountRoundTripsAsync([.. CreateKeys(1000).Select(key => $"SET {key} v")]);
 
         replies.ShouldAllBe(reply => reply == "OK");
-        roundTrips.ShouldBeInRange(8, 10, "a pipeline takes 128 keys, or what one socket read has");
+        roundTrips.ShouldBeInRange(6, 8, "a pipeline takes 128 remote keys, or what one socket read has");
     });
 
     [Fact]
@@ -54,6 +54,69 @@ public sealed class PipelineTests
             result.Replies.ShouldBe(expected.Split('|'));
             result.RoundTrips.ShouldBe(roundTrips);
         });
+
+    [Theory]
+    [InlineData("GETEX @ EX 100", "@")]
+    [InlineData("SET @ new GET", "@")]
+    [InlineData("EVAL return(redis.call('getdel',KEYS[1])) 1 @", "@")]
+    [InlineData("EVAL_RO return(redis.call('get',KEYS[1])) 1 @", "@")]
+    [InlineData("MULTI|GET @|EXPIRE @ 100|EXEC", "OK|QUEUED|QUEUED|[@, :1]")]
+    public void Pipeline_OfAHundredCallsOnOneKeyEach_SharesRoundTrips(string call, string reply) =>
+        Run(_ => { }, async cluster =>
+        {
+            string[] keys = CreateKeys(100);
+            await cluster.Connect().PipelineAsync([.. keys.Select(key => $"SET {key} {key}")]);
+
+            (string[] replies, int roundTrips) = await cluster.CountRoundTripsAsync(Repeat(call, keys));
+
+            replies.ShouldBe(Repeat(reply, keys));
+            roundTrips.ShouldBeInRange(1, 2, "the first call of a script compiles it, and runs alone");
+        });
+
+    [Theory]
+    [InlineData("GETDEL @", "@", 20_000)]
+    [InlineData("GETDEL @", "@", 70_000)]
+    [InlineData("EVAL return(redis.call('getdel',KEYS[1])) 1 @", "@", 20_000)]
+    [InlineData("MULTI|GET @|DEL @|EXEC", "OK|QUEUED|QUEUED|[@, :1]", 20_000)]
+    [InlineData("MULTI|GET @|DEL @|EXEC", "OK|QUEUED|QUEUED|[@, :1]", 70_000)]
+    public void Pipeline_OfWritesWhoseRepliesExceedItsMemory_LosesNoValue(string call, string reply, int length) =>
+        Run(_ => { }, async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            string[] keys = CreateKeys(40);
+            string[] values = [.. keys.Select(key => key.PadRight(length, 'x'))];
+            foreach ((string key, string value) in keys.Zip(values)) await client.CallAsync("SET", key, value);
+
+            string[] replies = await client.PipelineAsync(Repeat(call, keys));
+
+            replies.SequenceEqual(Repeat(reply, values)).ShouldBeTrue();
+            (await client.CallAsync("DBSIZE")).ShouldBe(":0");
+        });
+
+    [Fact]
+    public void Pipeline_OfScriptsThatGiveUpAtTheOwner_KeepsTheOrderOnTheirKeys() => Run(_ => { }, async cluster =>
+    {
+        const string Script = "if(ARGV[1]=='b')then;redis.call('incr','undeclared')end;"
+            + "return(redis.call('append',KEYS[1],ARGV[1]))";
+        string key = cluster.KeyOwnedBy(1);
+
+        string[] replies = await cluster.Connect().PipelineAsync(
+            [.. "aabcbd".Select(letter => $"EVAL {Script} 1 {key} {letter}"), "GET undeclared", $"GET {key}"]);
+
+        replies.ShouldBe([":1", ":2", ":3", ":4", ":5", ":6", "2", "aabcbd"]);
+    });
+
+    [Fact]
+    public void Pipeline_OfSimpleAndOtherTransactions_RunsAndRepliesInOrder() => Run(_ => { }, async cluster =>
+    {
+        const string Commands = "MULTI|INCR @|EXEC|MULTI|INCR @|INCR other|EXEC|MULTI|INCR @|EXEC|MULTI|INCR @|GET|EXEC"
+            + "|MULTI|INCR @|EXEC|MULTI|MULTI|INCR @|DISCARD|MULTI|INCR @|EXEC|EXEC|GET @";
+
+        string[] replies = await cluster.Connect().PipelineAsync(Repeat(Commands, [cluster.KeyOwnedBy(1)]));
+
+        replies.Where(reply => reply is not ("OK" or "QUEUED")).Select(reply => reply.Split(' ')[0])
+            .ShouldBe(["[:1]", "[:2,", "[:3]", "-ERR", "-EXECABORT", "[:4]", "-ERR", "[:5]", "-ERR", "5"]);
+    });
 
     [Fact]
     public void Pipeline_WithErrorsAndCommandsWithoutKeys_RepliesInOrder() => Run(_ => { }, async cluster =>
@@ -155,6 +218,10 @@ public sealed class PipelineTests
             (await cluster.Connect(node).PipelineAsync("GET k", "MGET k")).ShouldBe(["123456789", "[123456789]"]);
         }
     });
+
+    // Returns the parts of a pattern once for each name, which takes the place of the at signs.
+    private static string[] Repeat(string pattern, string[] names) =>
+        [.. names.SelectMany(name => pattern.Replace("@", name).Split('|'))];
 
     private static async Task ChangeSoonAsync(RespCluster cluster, VirtualNode node, Change change)
     {

@@ -109,11 +109,8 @@ public sealed class RespProcedureTests
     });
 
     private static async Task<PeerResult> SendAsync(RespCluster cluster, string procedure, string argument) =>
-        await cluster.Virtual.Nodes[0].GetGroup().TransactAsync(
-            TransactionKind.Update,
-            new PeerTransaction(procedure, [cluster.KeyOwnedBy(1)]),
-            Encoding.Latin1.GetBytes(argument),
-            CancellationToken.None);
+        (await cluster.Virtual.Nodes[0].GetGroup().TransactAsync(new ProcedureCall(
+            procedure, TransactionKind.Update, [cluster.KeyOwnedBy(1)], Encoding.Latin1.GetBytes(argument)))).Result;
 
     private sealed class EventLog : List<string>, IKeyspaceObserver
     {

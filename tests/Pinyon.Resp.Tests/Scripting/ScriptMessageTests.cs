@@ -63,9 +63,8 @@ public sealed class ScriptMessageTests
 
     private static async Task<PeerResult> SendAsync(RespCluster cluster, string procedure, byte[] request)
     {
-        PeerItem item = new PeerTransaction(procedure, Keys).ToItem(request);
-        CacheGroup group = cluster.Virtual.Nodes[0].GetGroup();
-        ItemOutcome[] outcomes = await group.TransactAsync(TransactionKind.ReadOnly, [item], CancellationToken.None);
-        return outcomes[0].Result;
+        var call = new ProcedureCall(procedure, TransactionKind.ReadOnly, Keys, request);
+        ItemOutcome outcome = await cluster.Virtual.Nodes[0].GetGroup().TransactAsync(call);
+        return outcome.Result;
     }
 }

@@ -50,7 +50,6 @@ public sealed class LocalAccessTests
         (CacheGroup owner, CacheGroup holder) = (cluster.On('a'), cluster.On('b'));
         CacheKey key = cluster.KeyOf("other");
         var output = new ArrayBufferWriter<byte>(1000);
-        var ifAbsent = new PeerItem { When = Condition.IfAbsent, TimeToLive = 1000 };
         CancellationToken token = Token;
         bool isSynchronous = true;
         long allocated = 0;
@@ -60,7 +59,7 @@ public sealed class LocalAccessTests
         {
             output.Clear();
             long before = GC.GetAllocatedBytesForCurrentThread();
-            isSynchronous &= owner.Local.TrySet(key.Bytes.Span, "pine"u8, ifAbsent, out _);
+            isSynchronous &= owner.Local.TrySet(key.Bytes.Span, "pine"u8, timeToLive: 1000, out _);
 #pragma warning disable CA2012 // The calls must complete synchronously, so there is nothing to await.
             isSynchronous &= owner.TryGetAsync(key, output, token).IsCompletedSuccessfully;
             isSynchronous &= holder.TryGetAsync(cluster.Key, output, token).IsCompletedSuccessfully;
@@ -239,7 +238,7 @@ public sealed class LocalAccessTests
     }
 
     private static bool TrySet(CacheGroup group, CacheKey key, string value) =>
-        group.Local.TrySet(key.Bytes.Span, Encoding.ASCII.GetBytes(value), options: default, out _);
+        group.Local.TrySet(key.Bytes.Span, Encoding.ASCII.GetBytes(value), timeToLive: 0, out _);
 
     private sealed class RecordingObserver : IKeyObserver
     {

@@ -1,6 +1,7 @@
 using System.Globalization;
 using System.Text;
 using Pinyon.Messages;
+using Pinyon.Requests;
 using Pinyon.Store;
 using Pinyon.Transactions;
 
@@ -18,20 +19,22 @@ internal static class Script
 
     /// <summary>Routes a script to the owner of its keys, and returns the result, or else the status.</summary>
     public static async Task<string> RunAsync(
-        this CacheGroup group, string script, TransactionKind kind = TransactionKind.Update) =>
-        Describe(await group.TransactAsync(
-            kind, CreateTransaction(script), Encoding.ASCII.GetBytes(script), CancellationToken.None));
+        this CacheGroup group, string script, TransactionKind kind = TransactionKind.Update)
+    {
+        ItemOutcome outcome = await group.TransactAsync(CreateCall(script, kind));
+        return outcome.Error is { } error ? throw error : Describe(outcome.Result);
+    }
 
     /// <summary>Runs a script synchronously, or returns null if it has to be routed.</summary>
     public static string? TryRun(this CacheGroup group, string script, TransactionKind kind = TransactionKind.Update)
     {
         using Transaction transaction = group.CreateTransaction(kind);
-        foreach (CacheKey key in CreateTransaction(script).Keys) transaction.Declare(key.Bytes.Span);
+        foreach (CacheKey key in CreateCall(script).Keys) transaction.Declare(key.Bytes.Span);
         return transaction.TryBegin() ? Run(transaction, script) : null;
     }
 
-    public static PeerTransaction CreateTransaction(string script) =>
-        new(Name, [.. Parse(script).Select(step => new CacheKey(step[1]))]);
+    public static ProcedureCall CreateCall(string script, TransactionKind kind = TransactionKind.Update) =>
+        new(Name, kind, [.. Parse(script).Select(step => new CacheKey(step[1]))], Encoding.ASCII.GetBytes(script));
 
     public static string Describe(PeerResult result) =>
         result.Status is PeerStatus.Executed ? Encoding.ASCII.GetString(result.Value.Span) : $"{result.Status}";

@@ -169,7 +169,7 @@ public sealed class TransactionRoutingTests
     {
         var header = new PeerHeader(node.RingChecksum, Clock: 0, IsRedirected: false, notAfter);
         PeerItem[] items =
-            [.. scripts.Select(script => Script.CreateTransaction(script).ToItem(Encoding.ASCII.GetBytes(script)))];
+            [.. scripts.Select(script => Script.CreateCall(script).ToItem())];
         return node.Handler.HandleAsync(
             new PeerRequest(PeerOperation.UpdateTransaction, PinyonNodeOptions.DefaultGroup, header, items),
             Cancellation);

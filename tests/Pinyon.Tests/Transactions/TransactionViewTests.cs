@@ -128,10 +128,9 @@ public sealed class TransactionViewTests : IAsyncDisposable
     public async Task Result_BeyondTheLimit_IsDroppedAfterTheWritesWereApplied()
     {
         const string Steps = "fill a 100; get a";
-        PeerTransaction transaction = Script.CreateTransaction(Steps) with { MaxResultLength = 106 };
+        ProcedureCall call = Script.CreateCall(Steps) with { MaxResultLength = 106 };
 
-        PeerResult result = await _group.TransactAsync(
-            TransactionKind.Update, transaction, Encoding.ASCII.GetBytes(Steps), Cancellation);
+        PeerResult result = (await _group.TransactAsync(call)).Result;
 
         (result.Status, result.OmittedLength).ShouldBe((PeerStatus.ResultTooLarge, 107));
         _group.TryRun("range a 98 9").ShouldBe("xx");

@@ -1,16 +1,20 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Cluster;
-using Pinyon.Reports;
+using Pinyon.Routing;
 using Pinyon.Timing;
 
-namespace Pinyon.Resp.Cluster;
+namespace Pinyon.Reports;
 
 /// <summary>
 /// Publishes the address of this node's cluster-mode port in the node's report, and looks up the addresses of the other
 /// members. It sends requests only while cluster-aware clients use this node.
 /// </summary>
-internal sealed class ClientAddressDirectory(PinyonNode node, TimeProvider time) : IReportSource
+internal sealed class ClientAddressDirectory(ViewPublisher views, ReportCollector reports, NodeContext node)
+    : IReportSource
 {
+    /// <summary>The number of members after a slot's owner that can serve the slot's clients instead.</summary>
+    public const int MaxFallbackNodes = ClusterView.MaxFallbackNodes;
+
     /// <summary>The minimum time between two rounds of <see cref="RefreshAsync"/>.</summary>
     public static readonly TimeSpan RefreshInterval = TimeSpan.FromSeconds(1);
 
@@ -18,13 +22,14 @@ internal sealed class ClientAddressDirectory(PinyonNode node, TimeProvider time)
     public static readonly TimeSpan RefreshTimeout = TimeSpan.FromSeconds(1.5);
 
     private readonly ConditionalWeakTable<MemberLink, ClusterPortLookup> _members = new();
+    private readonly TimeProvider _time = node.TimeProvider;
     private readonly Lock _lock = new();
     private volatile OwnPort? _ownPort;
     private Task? _refresh;
     private long _refreshedAt;
 
     /// <summary>The address at which clients reach this node's cluster-mode port.</summary>
-    public HostPort OwnAddress => _ownPort?.Address ?? node.Self.Address;
+    public HostPort OwnAddress => _ownPort?.Address ?? views.Current.Self.Address;
 
     /// <summary>Sets this node's address. Other members send clients there only while the port is open.</summary>
     public void Advertise(HostPort address, bool isOpen) => _ownPort = new OwnPort(address, isOpen);
@@ -33,11 +38,29 @@ internal sealed class ClientAddressDirectory(PinyonNode node, TimeProvider time)
         ? report with { RespClusterAddress = port.Address.ToString(), IsRespClusterPortOpen = port.IsOpen }
         : report;
 
+    /// <summary>Returns the address of the other member that serves a slot's clients, or null for this node.</summary>
+    public HostPort? FindOtherOwner(int slot)
+    {
+        ClusterView view = views.Current;
+        if (view.IsServing(slot)) return null;
+        MemberLink? owner = view.GetOwnerLink(slot);
+        if (node.IsLeaving) owner ??= view.FindLink(view.GetCurrentOwner(slot).Name);
+        return owner is null ? null : Find(owner);
+    }
+
+    /// <summary>Returns the slot table, and each member's address, or null if it takes no clients.</summary>
+    public (SlotTable Slots, HostPort?[] Addresses) List()
+    {
+        ClusterView view = views.Current;
+        HostPort? own = node.IsLeaving ? null : OwnAddress;
+        return (view.Slots, [.. view.Members.Select(each => view.FindLink(each.Name) is { } link ? Find(link) : own)]);
+    }
+
     /// <summary>
     /// Returns the address to which a member's clients can be sent, or null if there is none or it is not known yet.
     /// Never waits: a missing or old address is requested in the background.
     /// </summary>
-    public HostPort? Find(MemberLink link)
+    private HostPort? Find(MemberLink link)
     {
         if (!link.CanAcceptSlots) return null;
         ClusterPortLookup cache = GetCache(link);
@@ -53,8 +76,8 @@ internal sealed class ClientAddressDirectory(PinyonNode node, TimeProvider time)
     {
         lock (_lock)
         {
-            if (_refresh is not null && time.GetElapsedTime(_refreshedAt) < RefreshInterval) return _refresh;
-            _refreshedAt = time.GetTimestamp();
+            if (_refresh is not null && _time.GetElapsedTime(_refreshedAt) < RefreshInterval) return _refresh;
+            _refreshedAt = _time.GetTimestamp();
             return _refresh = RunRefreshAsync();
         }
     }
@@ -63,18 +86,18 @@ internal sealed class ClientAddressDirectory(PinyonNode node, TimeProvider time)
     {
         await Task.Yield(); // Let the caller release the lock.
         List<Task> requests = [];
-        foreach (MemberLink link in node.View.Links.Where(link => link.Member.Weight > 0 && link.CanAcceptSlots))
+        foreach (MemberLink link in views.Current.Links.Where(link => link.Member.Weight > 0 && link.CanAcceptSlots))
         {
             requests.Add(link.ProbeAsync());
             requests.Add(GetCache(link).UpdateAsync());
         }
 
-        await Task.WhenAll(requests).CompletesWithinAsync(RefreshTimeout, time, CancellationToken.None);
+        await Task.WhenAll(requests).CompletesWithinAsync(RefreshTimeout, _time, CancellationToken.None);
     }
 
     private ClusterPortLookup GetCache(MemberLink link) => _members.TryGetValue(link, out ClusterPortLookup? cache)
         ? cache
-        : _members.GetValue(link, key => new ClusterPortLookup(key, node.Reports, time));
+        : _members.GetValue(link, key => new ClusterPortLookup(key, reports, _time));
 
     private sealed record OwnPort(HostPort Address, bool IsOpen);
 }

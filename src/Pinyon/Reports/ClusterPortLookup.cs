@@ -1,7 +1,6 @@
 using Pinyon.Cluster;
-using Pinyon.Reports;
 
-namespace Pinyon.Resp.Cluster;
+namespace Pinyon.Reports;
 
 /// <summary>Remembers the address of one other member's cluster-mode port, which it reads from its report.</summary>
 internal sealed class ClusterPortLookup(MemberLink link, ReportCollector reports, TimeProvider time)

@@ -1,0 +1,61 @@
+using Pinyon.Requests;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Execution;
+using Pinyon.Resp.Keyspaces;
+using Pinyon.Resp.Tracking;
+
+namespace Pinyon.Resp.Transactions;
+
+/// <summary>An EXEC whose commands all use the same key, and which shares a request with its neighbors.</summary>
+internal sealed class ForwardedExec(Command row, StoredCommand stored, MultiState state) : ForwardedCommand(row, stored)
+{
+    private TransactionPart _part = null!;
+    private int _index;
+
+    public override object OverlapGroup => typeof(MultiState);
+
+    public override int KeyCount => 1;
+
+    public override long Bytes { get; } = state.Commands.Sum(static queued => (long)queued.Call.Encoded.Length);
+
+    /// <summary>Returns the session's open transaction as a forwarded command, or null if it must run alone.</summary>
+    public static ForwardedExec? Create(RespSession session, Command row, CommandArguments arguments)
+    {
+        MultiState? open = session.Features.Get<MultiState>();
+        if (open is not { IsOpen: true, IsDirty: false, HasFailedWatch: false, Watches.Count: 0 }) return null;
+        if (session.Features.Get<TrackingClient>() is not null || session.ReservedQueueBytes > 0) return null;
+
+        foreach ((Command queued, StoredCommand call) in open.Commands)
+        {
+            if (queued is not DataCommand data || data.CountKeys(call.Arguments) != 1) return null;
+            if (data.Keys.First != 1 || !call[1].Span.SequenceEqual(open.Commands[0].Call[1].Span)) return null;
+            if (data.FindSessionHandler(call.Arguments) is not null) return null;
+            if (session.FindAccessError(data, call.Arguments) is not null) return null;
+        }
+
+        return open.Commands.Count > 0 ? new ForwardedExec(row, session.Store(arguments), open) : null;
+    }
+
+    public override void OnAdded(RespSession session) => session.Features.Remove<MultiState>();
+
+    public override void AddTo(Pipeline pipeline)
+    {
+        int[] all = [.. Enumerable.Range(0, state.Commands.Count)];
+        _part = new TransactionPart(state.Commands, all, watches: [], pipeline.Session.Protocol);
+        _index = pipeline.Batch.AddCall(_part.Call, _part.ReturnsValues);
+    }
+
+    public override async ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)
+    {
+        try
+        {
+            ItemOutcome outcome = await pipeline.GetOutcomeAsync(_index);
+            await new MultiExecutor(pipeline.Session, state, output).WriteReplyAsync(_part, outcome);
+        }
+        finally
+        {
+            pipeline.Batch.Release(_index);
+        }
+    }
+}

@@ -1,0 +1,35 @@
+using Pinyon.Messages;
+
+namespace Pinyon.Transactions;
+
+/// <summary>A front end's request to run a <see cref="Procedure"/> in a transaction at the owner of its keys.</summary>
+/// <param name="Name">The procedure's name in the owner's <see cref="ProcedureTable"/>.</param>
+/// <param name="Kind">Whether the procedure writes, and whether it may be repeated after a failure.</param>
+/// <param name="Keys">The keys that the procedure may use. The first key selects the owner.</param>
+/// <param name="Argument">The procedure's argument.</param>
+internal sealed record ProcedureCall(string Name, TransactionKind Kind, CacheKey[] Keys, ReadOnlyMemory<byte> Argument)
+{
+    /// <inheritdoc cref="PeerTransaction.MaxKeys"/>
+    public const int MaxKeys = PeerTransaction.MaxKeys;
+
+    /// <inheritdoc cref="PeerTransaction.MaxResultLength"/>
+    public int MaxResultLength { get; init; } = int.MaxValue;
+
+    /// <inheritdoc cref="PeerTransaction.MaxCopiedBytes"/>
+    public int MaxCopiedBytes { get; init; } = int.MaxValue;
+
+    /// <inheritdoc cref="PeerTransaction.Origin"/>
+    public ulong Origin { get; init; }
+
+    /// <inheritdoc cref="PeerTransaction.HoldId"/>
+    public long HoldId { get; init; }
+
+    /// <inheritdoc cref="PeerTransaction.ToItem"/>
+    public PeerItem ToItem() => new PeerTransaction(Name, Keys)
+    {
+        MaxResultLength = MaxResultLength,
+        MaxCopiedBytes = MaxCopiedBytes,
+        Origin = Origin,
+        HoldId = HoldId,
+    }.ToItem(Argument);
+}
