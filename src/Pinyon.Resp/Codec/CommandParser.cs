@@ -20,7 +20,7 @@ internal sealed class CommandParser
     /// <summary>The length within which the line with an array's or a bulk string's length must end.</summary>
     private const int MaxHeaderBytes = 32;
 
-    private const int RetainedRanges = 16;
+    private const int RetainedRanges = 32;
     private const int LineEndBytes = 2;
 
     private ArgumentRange[] _ranges = new ArgumentRange[RetainedRanges];
@@ -158,6 +158,19 @@ internal sealed class CommandParser
     /// <summary>Reads a line that consists of a type prefix and a number.</summary>
     private static ParseStatus ReadHeader(ReadOnlySpan<byte> input, out long number, out int length)
     {
+        // Most lengths have one or two digits.
+        switch (input)
+        {
+            case [_, >= (byte)'0' and <= (byte)'9', (byte)'\r', (byte)'\n', ..]:
+                number = input[1] - '0';
+                length = 2 + LineEndBytes;
+                return ParseStatus.Complete;
+            case [_, >= (byte)'1' and <= (byte)'9', >= (byte)'0' and <= (byte)'9', (byte)'\r', (byte)'\n', ..]:
+                number = (10 * (input[1] - '0')) + (input[2] - '0');
+                length = 3 + LineEndBytes;
+                return ParseStatus.Complete;
+        }
+
         number = 0;
         int end = 1;
         while (end < input.Length && end < MaxHeaderBytes && input[end] != '\r') end++;

@@ -40,7 +40,7 @@ internal sealed class DeclaredKeySet
     /// <summary>Adds a key unless the set already contains it.</summary>
     public void Add(in CacheKey key)
     {
-        if (IndexOf(key.Bytes.Span) >= 0) return;
+        if (IndexOf(key.Bytes.Span, key.Hash) >= 0) return;
         if (_count == _keys.Length) Array.Resize(ref _keys, 2 * _count);
         _keys[_count++] = new DeclaredKey(key);
         if (_count <= MaxUnindexedKeys) return;
@@ -74,11 +74,11 @@ internal sealed class DeclaredKeySet
         _usedBytes = 0;
     }
 
-    private int IndexOf(ReadOnlySpan<byte> key)
+    private int IndexOf(ReadOnlySpan<byte> key, ulong? hash = null)
     {
         if (_count > MaxUnindexedKeys)
         {
-            if (!_positions.TryGetValue(new EntryKey(key).Hash, out int position)) return -1;
+            if (!_positions.TryGetValue(hash ?? new EntryKey(key).Hash, out int position)) return -1;
             if (key.SequenceEqual(_keys[position].Key.Bytes.Span)) return position;
         }
 
