@@ -1,4 +1,4 @@
-using Pinyon.Messages.Budget;
+using Pinyon.Budgets;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Transfers;
 

@@ -1,4 +1,4 @@
-using Pinyon.Messages.Budget;
+using Pinyon.Budgets;
 
 namespace Pinyon.Server;
 
@@ -11,9 +11,9 @@ namespace Pinyon.Server;
 internal sealed class RequestMemoryBudget(long maxBytes, TimeProvider time)
 {
     /// <summary>The size in bytes of the smallest reservation that counts. A smaller one never waits.</summary>
-    public const int MinCountedBytes = MessageBudget.MaxUncountedBytes + 1;
+    public const int MinCountedBytes = MemoryBudget.MaxUncountedBytes + 1;
 
-    private readonly MessageBudget _budget = new(maxBytes, time);
+    private readonly MemoryBudget _budget = new(maxBytes, time);
 
     public long ReservedBytes => _budget.Statistics.Bytes;
 

@@ -1,7 +1,7 @@
 using System.Runtime.InteropServices;
 using System.Text.Json.Serialization;
+using Pinyon.Budgets;
 using Pinyon.Membership.Gossip;
-using Pinyon.Messages.Budget;
 
 namespace Pinyon;
 

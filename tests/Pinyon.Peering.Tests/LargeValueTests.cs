@@ -1,4 +1,4 @@
-using Pinyon.Messages.Budget;
+using Pinyon.Budgets;
 using Pinyon.Peering.Tests.Hosting;
 
 namespace Pinyon.Peering.Tests;

@@ -1,5 +1,5 @@
+using Pinyon.Budgets;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit;
@@ -88,7 +88,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
             received.ToArray().AsSpan().SequenceEqual(value).ShouldBeTrue();
         }
 
-        foreach (MessageBudget budget in new[] { Owners.RequestsReceived, _transport.Budgets.RepliesReceived })
+        foreach (MemoryBudget budget in new[] { Owners.RequestsReceived, _transport.Budgets.RepliesReceived })
         {
             budget.Statistics.PeakBytes.ShouldBeInRange(Large, Quarter);
         }
@@ -228,7 +228,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
             new PeerItem(new CacheKey(key + "b"), value.AsMemory(value.Length / 2)),
         ]);
 
-    private static BudgetReservation TakeAll(MessageBudget budget) => budget.TryReserve(2 * Quarter).ShouldNotBeNull();
+    private static BudgetReservation TakeAll(MemoryBudget budget) => budget.TryReserve(2 * Quarter).ShouldNotBeNull();
 
     private static IPeer Connect(PeerHost host, PeerTransport transport) =>
         ((IPeerTransport)transport).Connect(new Member("owner", $"127.0.0.1:{host.Address.Port}"));
@@ -244,7 +244,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
     {
         foreach (MessageBudgets budgets in new[] { _transport.Budgets, _slow.Budgets, Owners })
         {
-            foreach (MessageBudget budget in new[]
+            foreach (MemoryBudget budget in new[]
             {
                 budgets.UrgentRequests, budgets.RequestsReceived, budgets.RepliesSent, budgets.RepliesReceived,
             })

@@ -1,5 +1,5 @@
+using Pinyon.Budgets;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 
 namespace Pinyon.Simulation.Tests;
 

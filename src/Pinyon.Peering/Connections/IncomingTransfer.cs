@@ -1,5 +1,5 @@
+using Pinyon.Budgets;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 using Pinyon.Peering.Transfers;
 using Pinyon.Timing;
 
@@ -94,7 +94,7 @@ internal sealed class IncomingTransfer : ValueStream
     /// <param name="budget">The budget from which the memory is reserved.</param>
     /// <param name="timeout">The longest wait for the budget.</param>
     /// <exception cref="PeerException">The budget had no space, or the transfer has failed.</exception>
-    public async ValueTask OpenAsync(MessageBudget budget, TimeSpan timeout)
+    public async ValueTask OpenAsync(MemoryBudget budget, TimeSpan timeout)
     {
         int window = GetWindow(budget);
         await AdmitAsync(budget, Math.Min(window, Length), window, timeout);
@@ -108,7 +108,7 @@ internal sealed class IncomingTransfer : ValueStream
     /// <returns>The message, and the reservation that the caller must dispose.</returns>
     /// <inheritdoc cref="OpenAsync"/>
     public async ValueTask<(byte[] Message, BudgetReservation Reservation)> ReadMessageAsync(
-        MessageBudget budget, TimeSpan timeout)
+        MemoryBudget budget, TimeSpan timeout)
     {
         await AdmitAsync(budget, Start.MessageLength, GetWindow(budget), timeout);
         byte[] message = GC.AllocateUninitializedArray<byte>((int)Start.MessageLength);
@@ -175,7 +175,7 @@ internal sealed class IncomingTransfer : ValueStream
         base.Dispose(disposing);
     }
 
-    private static int GetWindow(MessageBudget budget) =>
+    private static int GetWindow(MemoryBudget budget) =>
         (int)Math.Clamp(budget.FreeBytes / WindowDivisor, MinWindowBytes, MaxWindowBytes);
 
     // A write's deadline runs from the last credit, so a slow transfer must not get that credit long before its end.
@@ -190,7 +190,7 @@ internal sealed class IncomingTransfer : ValueStream
     private void Abort(PeerFailure failure, string reason) =>
         Abort(new PeerException(failure, reason) { IsReplyFailure = true });
 
-    private async ValueTask AdmitAsync(MessageBudget budget, long bytes, int window, TimeSpan timeout)
+    private async ValueTask AdmitAsync(MemoryBudget budget, long bytes, int window, TimeSpan timeout)
     {
         BudgetReservation reservation = await ReserveAsync(budget, bytes, timeout);
         int credit;
@@ -210,7 +210,7 @@ internal sealed class IncomingTransfer : ValueStream
         OnProgress(credit);
     }
 
-    private async ValueTask<BudgetReservation> ReserveAsync(MessageBudget budget, long bytes, TimeSpan timeout)
+    private async ValueTask<BudgetReservation> ReserveAsync(MemoryBudget budget, long bytes, TimeSpan timeout)
     {
         try
         {

@@ -1,7 +1,7 @@
 using System.Text;
 using Pinyon.Blocking;
+using Pinyon.Budgets;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Transfers;
 

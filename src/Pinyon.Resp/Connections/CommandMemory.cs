@@ -1,4 +1,4 @@
-using Pinyon.Messages.Budget;
+using Pinyon.Budgets;
 
 namespace Pinyon.Resp.Connections;
 
@@ -13,7 +13,7 @@ namespace Pinyon.Resp.Connections;
 internal sealed class CommandMemory(RespServer server)
 {
     /// <summary>The memory for keys, and also for values, that a command may use without a reservation.</summary>
-    public const int UnreservedBytes = MessageBudget.MaxUncountedBytes;
+    public const int UnreservedBytes = MemoryBudget.MaxUncountedBytes;
 
     /// <summary>The estimated memory of the objects with which one key is routed.</summary>
     public const int BytesPerKey = 512;
@@ -68,7 +68,7 @@ internal sealed class CommandMemory(RespServer server)
     }
 
     // The wait is not cancelled when the connection closes, because a client may disconnect right after its writes.
-    private static async ValueTask<BudgetReservation> ReserveAsync(MessageBudget budget, long bytes) =>
+    private static async ValueTask<BudgetReservation> ReserveAsync(MemoryBudget budget, long bytes) =>
         await budget.ReserveAsync(bytes, Timeout, CancellationToken.None) ?? throw new CacheException(
             CacheFailure.Busy,
             "Other clients' large commands are using the node's memory. Retry later, or send a smaller command.");

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
-using Pinyon.Messages.Budget;
+using Pinyon.Budgets;
 using Pinyon.Resp.Codec;
 
 namespace Pinyon.Resp.Connections;
@@ -55,8 +55,8 @@ internal sealed class RespServer : IAsyncDisposable
         Commands = commands;
         _createExecutor = createExecutor;
         Buffers = new BufferBudget(options.BufferBytes, options.MaxCommandBytes + SpareMarginBytes);
-        KeyMemory = new MessageBudget(options.BufferBytes / 4, time);
-        ValueMemory = new MessageBudget(options.BufferBytes / 2, time);
+        KeyMemory = new MemoryBudget(options.BufferBytes / 4, time);
+        ValueMemory = new MemoryBudget(options.BufferBytes / 2, time);
         _nextSessionId = options.FirstSessionId;
         _startedAt = time.GetTimestamp();
         TimeSpan interval = ConnectionWatchdog.Interval;
@@ -77,10 +77,10 @@ internal sealed class RespServer : IAsyncDisposable
     public BufferBudget Buffers { get; }
 
     /// <summary>The memory for running commands with many keys. See <see cref="CommandMemory"/>.</summary>
-    public MessageBudget KeyMemory { get; }
+    public MemoryBudget KeyMemory { get; }
 
     /// <summary>The memory for running commands that copy large values. See <see cref="CommandMemory"/>.</summary>
-    public MessageBudget ValueMemory { get; }
+    public MemoryBudget ValueMemory { get; }
 
     /// <summary>The objects that the sessions of a command family share. They are disposed with the server.</summary>
     public FeatureSet Features { get; } = new();

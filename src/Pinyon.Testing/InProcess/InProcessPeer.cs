@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Net.Sockets;
+using Pinyon.Budgets;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 using Pinyon.Peering;
 using Pinyon.Peering.Codecs;
 

@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
+using Pinyon.Budgets;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 
 namespace Pinyon.Testing.InProcess;
 

@@ -1,4 +1,4 @@
-using Pinyon.Messages.Budget;
+using Pinyon.Budgets;
 using Pinyon.NearCaching.Leases;
 
 namespace Pinyon.Operations;
@@ -7,7 +7,7 @@ namespace Pinyon.Operations;
 /// <param name="Budget">The budget for a reply to another member, or null for a caller on this node.</param>
 /// <param name="StreamsLargeValue">Whether a value above 64 KB is returned as a stream.</param>
 /// <param name="ReadLease">The caller's read lease, or null if it must not put the results in a near cache.</param>
-internal readonly record struct Caller(MessageBudget? Budget, bool StreamsLargeValue, GrantedLease? ReadLease = null)
+internal readonly record struct Caller(MemoryBudget? Budget, bool StreamsLargeValue, GrantedLease? ReadLease = null)
 {
     /// <summary>The number of value bytes after which a reply to another member takes no further values.</summary>
     public const int MaxPeerReplyBytes = 4 << 20;
@@ -18,7 +18,7 @@ internal readonly record struct Caller(MessageBudget? Budget, bool StreamsLargeV
 
     /// <summary>Reserves memory for a reply. Returns null if the wait timed out.</summary>
     public ValueTask<BudgetReservation?> ReserveAsync(long bytes, TimeSpan timeout, CancellationToken cancellation) =>
-        Budget is null || bytes <= MessageBudget.MaxUncountedBytes
+        Budget is null || bytes <= MemoryBudget.MaxUncountedBytes
             ? new(BudgetReservation.None)
             : Budget.ReserveAsync(bytes, timeout, cancellation);
 }

@@ -1,8 +1,8 @@
 using System.Runtime.CompilerServices;
+using Pinyon.Budgets;
 using Pinyon.Cluster;
 using Pinyon.Loading;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 using Pinyon.Replication;
 
 namespace Pinyon.Operations;
@@ -146,7 +146,7 @@ internal sealed class OperationExecutor(
 
         long bytes = 0;
         for (int i = 0; i < results.Length; i++) bytes += CountBytes(results[i]);
-        if (bytes <= MessageBudget.MaxUncountedBytes) return new(results);
+        if (bytes <= MemoryBudget.MaxUncountedBytes) return new(results);
         reservation.ShrinkTo(bytes);
         if (bytes <= estimate) return new(results, reservation.Transfer());
 

@@ -1,8 +1,8 @@
+using Pinyon.Budgets;
 using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 
 namespace Pinyon.Operations;
 
@@ -34,7 +34,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
         {
             // 1. Look up the keys in the local store. If the reply is about to grow beyond a small size, first reserve
             //    memory for it in the message budget, which limits the total size of large replies.
-            long maxReplyBytes = caller.IsLocal ? long.MaxValue : MessageBudget.MaxUncountedBytes;
+            long maxReplyBytes = caller.IsLocal ? long.MaxValue : MemoryBudget.MaxUncountedBytes;
             int maxValueBytes = caller.StreamsLargeValue ? PeerResult.MaxInlineValueLength : int.MaxValue;
             bool mayReserveBudget = request.Items.Length > 1;
             while (reply.NextIndex < reply.Results.Length)

@@ -1,8 +1,8 @@
+using Pinyon.Budgets;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Entries;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 using Pinyon.Replication;
 using Pinyon.Timing;
 using Pinyon.Transactions;
@@ -76,7 +76,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
     {
         // A caller that has reserved memory knows the length, which can include values that the transaction creates.
         int limit = Math.Min(GetResultLimit(transaction), transaction.MaxCopiedBytes);
-        if (transaction.MaxCopiedBytes is 0 or (> MessageBudget.MaxUncountedBytes and < int.MaxValue)) return limit;
+        if (transaction.MaxCopiedBytes is 0 or (> MemoryBudget.MaxUncountedBytes and < int.MaxValue)) return limit;
 
         long bytes = 0;
         foreach (CacheKey key in transaction.Keys) bytes += entries.Reader.GetLength(key);

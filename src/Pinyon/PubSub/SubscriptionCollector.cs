@@ -1,6 +1,6 @@
+using Pinyon.Budgets;
 using Pinyon.Cluster;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 
 namespace Pinyon.PubSub;
 
@@ -51,7 +51,7 @@ internal sealed class SubscriptionCollector(
 
     /// <summary>Answers another member's <see cref="PeerOperation.ListSubscriptions"/>.</summary>
     public async ValueTask<OperationResults> HandleListAsync(
-        PeerRequest request, MessageBudget budget, CancellationToken cancellationToken)
+        PeerRequest request, MemoryBudget budget, CancellationToken cancellationToken)
     {
         // Leave the thread that reads the member's connection, because the filter is compared with every name.
         await Task.Yield();

@@ -1,8 +1,8 @@
 using System.Collections.Immutable;
+using Pinyon.Budgets;
 using Pinyon.Cluster;
 using Pinyon.Groups;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 using Pinyon.Migration;
 using Pinyon.Operations;
 using Pinyon.Replication;
@@ -96,7 +96,7 @@ internal sealed class MemberReporter(
     /// <summary>Answers another member's <see cref="PeerOperation.GetReport"/> request.</summary>
     /// <returns>The single result, and its reservation in <paramref name="budget"/>.</returns>
     public async ValueTask<OperationResults> HandleAsync(
-        PeerRequest request, MessageBudget budget, CancellationToken cancellationToken)
+        PeerRequest request, MemoryBudget budget, CancellationToken cancellationToken)
     {
         long receivedAt = node.TimeProvider.GetTimestamp();
         try

@@ -1,7 +1,7 @@
+using Pinyon.Budgets;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 using Pinyon.NearCaching;
 using Pinyon.Store;
 using Pinyon.Timing;
@@ -23,7 +23,7 @@ internal sealed class PeerRequestSender(
     string group,
     GroupCounters counters,
     NearCacheCoordinator? nearCache,
-    MessageBudget reassemblyBudget,
+    MemoryBudget reassemblyBudget,
     ViewPublisher views,
     NodeContext node)
 {

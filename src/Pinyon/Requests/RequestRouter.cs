@@ -1,9 +1,9 @@
 using System.Buffers;
 using System.Runtime.CompilerServices;
+using Pinyon.Budgets;
 using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 using Pinyon.NearCaching;
 using Pinyon.Operations;
 
@@ -14,7 +14,7 @@ namespace Pinyon.Requests;
 /// follows redirects, and fails over if that member is unreachable.
 /// </summary>
 internal sealed class RequestRouter(
-    LocalGroup localGroup, MessageBudget reassemblyBudget, ViewPublisher views, TimeSpan timeout, NodeContext node)
+    LocalGroup localGroup, MemoryBudget reassemblyBudget, ViewPublisher views, TimeSpan timeout, NodeContext node)
 {
     // Redirects. Members can disagree about who owns a key: briefly during a membership change, or permanently if their
     // member lists differ. A member never forwards a request. It redirects the caller to the member that serves the

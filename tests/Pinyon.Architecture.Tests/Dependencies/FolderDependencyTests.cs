@@ -43,9 +43,7 @@ public sealed class FolderDependencyTests
         new("Pinyon.Messages", [Ring, "Pinyon.Loading.*"], "Pinyon.Routing.SlotSet", "Pinyon.Routing.ReplicaSlots"),
 
         // The server: a front end uses the keyspace, but no other front end and nothing behind the keyspace.
-        new("Pinyon.Server.Http",
-            ["Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*", .. BehindKeyspace],
-            "Pinyon.Messages.Budget.BudgetReservation"),
+        new("Pinyon.Server.Http", ["Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
         new("Pinyon.Server.Compatibility", ["Pinyon.Server.Resp.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
         new("Pinyon.Server.Rest.Cluster", ["Pinyon.Server.Rest.Data.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),
         new("Pinyon.Server.Rest.Data", ["Pinyon.Server.Compatibility.*", "Pinyon.Server.Admin.*", .. BehindKeyspace]),

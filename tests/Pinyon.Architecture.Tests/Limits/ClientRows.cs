@@ -92,7 +92,7 @@ internal static class ClientRows
             Resource = "Responses to REST batches and scans that a client has not read",
             Bound = "They count towards the memory for batch requests",
             Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes}; "
-                + "{MessageBudget.StallTimeout} for each {BatchReservation.MinProgressBytes:bytes} while other "
+                + "{MemoryBudget.StallTimeout} for each {BatchReservation.MinProgressBytes:bytes} while other "
                 + "requests wait for the memory",
             WhenFull = "The connection is closed",
             Test = "StreamingResponseTests.Json_WhileAnotherRequestWaitsForItsMemory_IsAbortedOnceItsClientStalls",

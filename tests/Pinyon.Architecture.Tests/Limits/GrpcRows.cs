@@ -47,7 +47,7 @@ internal static class GrpcRows
             Resource = "Memory of gRPC requests",
             Bound = "Shared with the request bodies and batches of HTTP clients",
             Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes} "
-                + "received; {MessageBudget.StallTimeout} without progress while other requests wait for the memory",
+                + "received; {MemoryBudget.StallTimeout} without progress while other requests wait for the memory",
             WhenFull = "Further large requests wait for up to {RequestBodyReader.WaitTimeout}, and then fail with "
                 + "`UNAVAILABLE`",
             Shown = ["clients.bodyBytes"],
@@ -59,7 +59,7 @@ internal static class GrpcRows
             Bound = "{GrpcMethod.MaxMessageBytes:bytes} for a message, which shares the memory of batches if it is "
                 + "large; {CacheService.DownloadChunkBytes:bytes} for a download",
             Time = "{TransferTimeout.GracePeriod}, plus 1 s for each {TransferTimeout.MinBytesPerSecond:bytes}; "
-                + "{MessageBudget.StallTimeout} for each {BatchReservation.MinProgressBytes:bytes} while other "
+                + "{MemoryBudget.StallTimeout} for each {BatchReservation.MinProgressBytes:bytes} while other "
                 + "requests wait for the memory",
             WhenFull = "The call is reset",
             Test = "GrpcLimitTests.Response_ThatIsNotRead_GivesItsMemoryToAWaitingCall",

@@ -235,10 +235,10 @@ internal static class LimitTable
         },
         new()
         {
-            Resource = "Memory for messages larger than {MessageBudget.MaxUncountedBytes:bytes} (the message budget)",
+            Resource = "Memory for messages larger than {MemoryBudget.MaxUncountedBytes:bytes} (the message budget)",
             Bound = "{--max-in-flight}, divided equally among ordinary requests, urgent requests, replies sent and "
                 + "replies received",
-            Time = "The request's deadline, or {MessageBudget.StallTimeout} without progress while other messages are "
+            Time = "The request's deadline, or {MemoryBudget.StallTimeout} without progress while other messages are "
                 + "waiting",
             WhenFull = "Further messages wait in a queue and fail with 503 at their deadline",
             Shown =

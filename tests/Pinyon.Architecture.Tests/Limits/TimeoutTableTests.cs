@@ -11,6 +11,7 @@ public sealed partial class TimeoutTableTests
     /// <summary>The namespaces, with their children, whose durations the table must list.</summary>
     private static readonly string[] Namespaces =
     [
+        "Pinyon.Budgets",
         "Pinyon.Cluster", "Pinyon.Groups", "Pinyon.KeyEvents", "Pinyon.Loading.Leases", "Pinyon.Membership",
         "Pinyon.Messages", "Pinyon.Migration", "Pinyon.NearCaching", "Pinyon.Operations.Inbound", "Pinyon.Peering",
         "Pinyon.PubSub", "Pinyon.Replication", "Pinyon.Reports", "Pinyon.Requests",
@@ -21,12 +22,12 @@ public sealed partial class TimeoutTableTests
     [
         // Timers within one node.
         "ConnectionThread", "FileReloader`1", "GossipParameters.IdleTickInterval", "GossipParameters.TickInterval",
-        "HotKeyTracker", "MessageBudget.CheckInterval", "PeerListener.IdlePollInterval", "PeerListener.OverloadPause",
+        "HotKeyTracker", "MemoryBudget.CheckInterval", "PeerListener.IdlePollInterval", "PeerListener.OverloadPause",
         "PeerListener.PollInterval", "PeerSynchronizer.LogInterval", "PendingRequests", "ReadLoopWatchdog",
         "UnstoredCopyCounter", "ViewPublisher",
 
         // The ranges of timers and numbers.
-        "ItemMapper.MaxMilliseconds", "MessageBudget.MaxTimeout",
+        "ItemMapper.MaxMilliseconds", "MemoryBudget.MaxTimeout",
 
         // Copies of a listed constant in another unit.
         "GossipMembership.JoinTimeout", "LoadLeaseClient.MaxDuration", "ReplicationSender.TombstoneLifetime",

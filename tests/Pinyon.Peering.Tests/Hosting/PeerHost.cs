@@ -1,7 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
+using Pinyon.Budgets;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 
 namespace Pinyon.Peering.Tests.Hosting;
 

@@ -1,6 +1,6 @@
 using System.Buffers;
+using Pinyon.Budgets;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Tests.Hosting;
@@ -149,7 +149,7 @@ internal sealed class ConnectedPair : IPeerHandler
 
     private void ShouldHoldNothing()
     {
-        MessageBudget[] budgets =
+        MemoryBudget[] budgets =
             [Budgets.RequestsReceived, Budgets.UrgentRequests, Budgets.RepliesSent, Budgets.RepliesReceived];
         budgets.Select(budget => budget.Statistics.Bytes + budget.Statistics.Waiting).ShouldBe([0, 0, 0, 0]);
         foreach (Multiplexer side in new[] { Client.Multiplexer, Server.Multiplexer })

@@ -1,5 +1,5 @@
+using Pinyon.Budgets;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Transfers;
@@ -55,7 +55,7 @@ public sealed class TransferFaultTests
     public void Transfer_WithoutBudget_IsBusyWhileAThirdOfItsTimeIsLeft(bool isUpload) => Run(async pair =>
     {
         pair.Value = Large;
-        MessageBudget budget = isUpload ? pair.Budgets.RequestsReceived : pair.Budgets.RepliesReceived;
+        MemoryBudget budget = isUpload ? pair.Budgets.RequestsReceived : pair.Budgets.RepliesReceived;
         using BudgetReservation? all = budget.TryReserve(BudgetBytes);
         PeerRequest request = isUpload ? Set with { Header = Set.Header with { WaitMilliseconds = 3_000 } } : Get;
 

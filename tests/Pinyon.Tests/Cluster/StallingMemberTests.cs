@@ -1,5 +1,5 @@
+using Pinyon.Budgets;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Network;
 

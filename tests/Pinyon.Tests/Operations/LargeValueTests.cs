@@ -1,5 +1,5 @@
+using Pinyon.Budgets;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 using Pinyon.Operations;
 
 namespace Pinyon.Tests.Operations;
@@ -25,7 +25,7 @@ public sealed class LargeValueTests : IAsyncDisposable
 
     private CacheGroup Group => _node.GetGroup(PinyonNodeOptions.DefaultGroup);
 
-    private MessageBudget Budget => _node.Budgets.RepliesSent;
+    private MemoryBudget Budget => _node.Budgets.RepliesSent;
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 

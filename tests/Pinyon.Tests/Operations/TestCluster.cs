@@ -1,8 +1,8 @@
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Budgets;
 using Pinyon.Messages;
 using Pinyon.Operations;
-using Pinyon.Messages.Budget;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Cluster;
 

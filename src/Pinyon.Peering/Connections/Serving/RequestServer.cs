@@ -1,6 +1,6 @@
 using System.Collections.Concurrent;
+using Pinyon.Budgets;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Transfers;
 using Pinyon.Timing;
@@ -144,7 +144,7 @@ internal sealed class RequestServer(Multiplexer connection, PeerPortContext cont
         IncomingTransfer transfer, PeerOperation operation, PeerHeader header, int bytes, CancellationToken token)
     {
         MessageBudgets budgets = context.Limits.Budgets;
-        MessageBudget budget = operation.IsUrgent() ? budgets.UrgentRequests : budgets.RequestsReceived;
+        MemoryBudget budget = operation.IsUrgent() ? budgets.UrgentRequests : budgets.RequestsReceived;
         var deadline = Deadline.After(GetBudgetTimeout(header), context.Time);
         BudgetReservation reservation = BudgetReservation.None;
         AddTransferBytes(bytes + TransferOverheadBytes);

@@ -1,4 +1,4 @@
-using Pinyon.Messages.Budget;
+using Pinyon.Budgets;
 
 namespace Pinyon.Server.Http.Limits;
 
@@ -33,7 +33,7 @@ internal sealed class BatchReservation(RequestMemoryBudget budget, BudgetReserva
 
     /// <summary>
     /// Records that the request now waits for its client to read the response. If the client makes no progress for
-    /// <see cref="MessageBudget.StallTimeout"/> while other requests wait for memory, <paramref name="abort"/> runs.
+    /// <see cref="MemoryBudget.StallTimeout"/> while other requests wait for memory, <paramref name="abort"/> runs.
     /// </summary>
     /// <param name="abort">Aborts the response. It runs on any thread, and possibly just after the response.</param>
     public void BeginSending(Action abort)

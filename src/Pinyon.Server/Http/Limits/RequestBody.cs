@@ -1,5 +1,5 @@
 using System.Buffers;
-using Pinyon.Messages.Budget;
+using Pinyon.Budgets;
 
 namespace Pinyon.Server.Http.Limits;
 

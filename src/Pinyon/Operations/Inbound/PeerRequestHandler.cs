@@ -1,10 +1,10 @@
 using System.Runtime.CompilerServices;
+using Pinyon.Budgets;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Groups;
 using Pinyon.KeyEvents;
 using Pinyon.Messages;
-using Pinyon.Messages.Budget;
 using Pinyon.Migration;
 using Pinyon.NearCaching.Leases;
 using Pinyon.PubSub;
@@ -26,7 +26,7 @@ internal sealed class PeerRequestHandler(
     GroupRegistry groups,
     ViewPublisher views,
     SlotCoordinator slots,
-    MessageBudget budget,
+    MemoryBudget budget,
     NodeContext node)
     : IPeerHandler
 {

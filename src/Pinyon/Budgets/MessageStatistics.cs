@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace Pinyon.Messages.Budget;
+namespace Pinyon.Budgets;
 
 /// <summary>
 /// Statistics of the memory that a node uses for large messages (above 64 KB) between members, by direction and message

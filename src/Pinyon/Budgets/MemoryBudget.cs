@@ -1,4 +1,4 @@
-namespace Pinyon.Messages.Budget;
+namespace Pinyon.Budgets;
 
 /// <summary>
 /// Limits the total size of the large messages that are in memory at one time. A message reserves its length before it
@@ -8,7 +8,7 @@ namespace Pinyon.Messages.Budget;
 /// The maximum total size in bytes. A single message may exceed it when nothing else is reserved.
 /// </param>
 /// <param name="time">The clock for timeouts.</param>
-internal sealed class MessageBudget(long capacity, TimeProvider time)
+internal sealed class MemoryBudget(long capacity, TimeProvider time)
 {
     /// <summary>
     /// The length in bytes up to which a message needs no reservation in the message budget. Small messages should not
@@ -149,7 +149,7 @@ internal sealed class MessageBudget(long capacity, TimeProvider time)
             AdmitLocked();
             admitted = waiter.Admitted.WaitAsync(limit, time, cancellationToken);
             _stallTimer ??= time.CreateTimer(
-                static budget => ((MessageBudget)budget!).AbortStalled(), this, CheckInterval, CheckInterval);
+                static budget => ((MemoryBudget)budget!).AbortStalled(), this, CheckInterval, CheckInterval);
         }
 
         try

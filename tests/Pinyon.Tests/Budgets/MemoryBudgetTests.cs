@@ -1,12 +1,12 @@
 using Microsoft.Extensions.Time.Testing;
-using Pinyon.Messages.Budget;
+using Pinyon.Budgets;
 
-namespace Pinyon.Tests.Messages.Budget;
+namespace Pinyon.Tests.Budgets;
 
 /// <summary>
 /// Tests, in virtual time, the order in which the message budget is granted and that it is always released.
 /// </summary>
-public sealed class MessageBudgetTests
+public sealed class MemoryBudgetTests
 {
     private const long Capacity = 1 << 20;
     private const long Half = Capacity / 2;
@@ -14,9 +14,9 @@ public sealed class MessageBudgetTests
     private static readonly TimeSpan Second = TimeSpan.FromSeconds(1);
 
     private readonly FakeTimeProvider _time = new();
-    private readonly MessageBudget _budget;
+    private readonly MemoryBudget _budget;
 
-    public MessageBudgetTests() => _budget = new MessageBudget(Capacity, _time);
+    public MemoryBudgetTests() => _budget = new MemoryBudget(Capacity, _time);
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
 
@@ -34,9 +34,9 @@ public sealed class MessageBudgetTests
     public async Task Reserve_SmallMessage_IsNeitherCountedNorDelayed()
     {
         using BudgetReservation all = (await ReserveAsync(Capacity)).ShouldNotBeNull();
-        Task<BudgetReservation?> large = ReserveAsync(MessageBudget.MaxUncountedBytes + 1);
+        Task<BudgetReservation?> large = ReserveAsync(MemoryBudget.MaxUncountedBytes + 1);
 
-        (await ReserveAsync(MessageBudget.MaxUncountedBytes)).ShouldBe(BudgetReservation.None);
+        (await ReserveAsync(MemoryBudget.MaxUncountedBytes)).ShouldBe(BudgetReservation.None);
 
         large.IsCompleted.ShouldBeFalse();
         _budget.Statistics.Bytes.ShouldBe(Capacity);
@@ -47,10 +47,10 @@ public sealed class MessageBudgetTests
     {
         BudgetReservation holder = (await ReserveAsync(Half + 1)).ShouldNotBeNull();
         Task<BudgetReservation?> large = ReserveAsync(Capacity);
-        Task<BudgetReservation?> small = ReserveAsync(MessageBudget.MaxUncountedBytes + 1);
+        Task<BudgetReservation?> small = ReserveAsync(MemoryBudget.MaxUncountedBytes + 1);
 
         // This reservation fits, but must not overtake the waiters.
-        _budget.TryReserve(MessageBudget.MaxUncountedBytes + 1).ShouldBeNull();
+        _budget.TryReserve(MemoryBudget.MaxUncountedBytes + 1).ShouldBeNull();
 
         holder.Dispose();
 
@@ -71,7 +71,7 @@ public sealed class MessageBudgetTests
         some.Dispose();
 
         using BudgetReservation share = (await giant).ShouldNotBeNull();
-        _budget.TryReserve(MessageBudget.MaxUncountedBytes + 1).ShouldBeNull();
+        _budget.TryReserve(MemoryBudget.MaxUncountedBytes + 1).ShouldBeNull();
     }
 
     [Fact]
@@ -198,7 +198,7 @@ public sealed class MessageBudgetTests
     [Fact]
     public async Task Reserve_ManyThreadsThatReleaseAndCancel_StayWithinTheBudgetAndLeakNothing()
     {
-        var budget = new MessageBudget(Capacity, TimeProvider.System);
+        var budget = new MemoryBudget(Capacity, TimeProvider.System);
 
         await Task.WhenAll(Enumerable.Range(0, 8).Select(seed => Task.Run(() => UseAsync(budget, seed), Token)));
 
@@ -208,13 +208,13 @@ public sealed class MessageBudgetTests
     }
 
     // Half of the reservations are cancelled while others are released, so that the two sometimes race.
-    private static async Task UseAsync(MessageBudget budget, int seed)
+    private static async Task UseAsync(MemoryBudget budget, int seed)
     {
         var random = new Random(seed);
         for (int i = 0; i < 2_000; i++)
         {
             using var leaving = new CancellationTokenSource();
-            long bytes = random.NextInt64(MessageBudget.MaxUncountedBytes + 1, Capacity + 1);
+            long bytes = random.NextInt64(MemoryBudget.MaxUncountedBytes + 1, Capacity + 1);
             Task<BudgetReservation?> entering =
                 budget.ReserveAsync(bytes, TimeSpan.FromSeconds(30), leaving.Token).AsTask();
             if (random.Next(2) == 0)

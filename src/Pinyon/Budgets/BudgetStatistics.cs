@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace Pinyon.Messages.Budget;
+namespace Pinyon.Budgets;
 
 /// <summary>
 /// Usage statistics of one part of the message budget, which limits the memory used by messages larger than 64 KB

@@ -1,4 +1,4 @@
-namespace Pinyon.Messages.Budget;
+namespace Pinyon.Budgets;
 
 /// <summary>
 /// The message budgets of a process, which limit the memory used by large messages between members. Each stage of a
@@ -32,11 +32,11 @@ internal sealed class MessageBudgets
     public MessageBudgets(long bytes, TimeProvider time)
     {
         long bytesPerBudget = bytes / Count;
-        UrgentRequests = new MessageBudget(bytesPerBudget, time);
-        RequestsReceived = new MessageBudget(bytesPerBudget, time);
-        RepliesSent = new MessageBudget(bytesPerBudget, time);
-        RepliesReceived = new MessageBudget(bytesPerBudget, time);
-        Reassembly = new MessageBudget(bytesPerBudget, time);
+        UrgentRequests = new MemoryBudget(bytesPerBudget, time);
+        RequestsReceived = new MemoryBudget(bytesPerBudget, time);
+        RepliesSent = new MemoryBudget(bytesPerBudget, time);
+        RepliesReceived = new MemoryBudget(bytesPerBudget, time);
+        Reassembly = new MemoryBudget(bytesPerBudget, time);
     }
 
     /// <summary>
@@ -47,31 +47,31 @@ internal sealed class MessageBudgets
     /// <summary>
     /// The memory budget for the large requests of other members for which ordinary requests wait, such as replication.
     /// </summary>
-    public MessageBudget UrgentRequests { get; }
+    public MemoryBudget UrgentRequests { get; }
 
     /// <summary>
     /// The memory budget for large requests from other members. A request reserves its bytes as soon as its length is
     /// known, and releases them when it has been executed.
     /// </summary>
-    public MessageBudget RequestsReceived { get; }
+    public MemoryBudget RequestsReceived { get; }
 
     /// <summary>
     /// The memory budget for large replies to other members. A reply reserves its bytes before the values are copied
     /// into it, and releases them when it has been sent.
     /// </summary>
-    public MessageBudget RepliesSent { get; }
+    public MemoryBudget RepliesSent { get; }
 
     /// <summary>
     /// The memory budget for large replies from other members. A reply reserves its bytes as soon as its length is
     /// known, and releases them when it is passed to the caller.
     /// </summary>
-    public MessageBudget RepliesReceived { get; }
+    public MemoryBudget RepliesReceived { get; }
 
     /// <summary>
     /// The memory budget for assembling a large value from the chunks that another member sends. The value's bytes stay
     /// reserved until the value is returned to the local caller.
     /// </summary>
-    public MessageBudget Reassembly { get; }
+    public MemoryBudget Reassembly { get; }
 
     public MessageStatistics Statistics => new()
     {

@@ -1,16 +1,16 @@
-namespace Pinyon.Messages.Budget;
+namespace Pinyon.Budgets;
 
 /// <summary>
-/// The bytes that one message has reserved in a <see cref="MessageBudget"/>. Disposing the reservation releases the
+/// The bytes that one message has reserved in a <see cref="MemoryBudget"/>. Disposing the reservation releases the
 /// bytes; disposing it again has no effect.
 /// </summary>
 internal sealed class BudgetReservation : IDisposable
 {
-    private readonly MessageBudget? _budget;
+    private readonly MemoryBudget? _budget;
     private long _bytes;
     private Action? _abort;
 
-    public BudgetReservation(MessageBudget? budget, long bytes)
+    public BudgetReservation(MemoryBudget? budget, long bytes)
     {
         _budget = budget;
         _bytes = bytes;
@@ -21,16 +21,16 @@ internal sealed class BudgetReservation : IDisposable
     public static BudgetReservation None { get; } = new(budget: null, bytes: 0);
 
     /// <summary>
-    /// This reservation's node in the budget's list of stalled transfers. Used only by <see cref="MessageBudget"/>.
+    /// This reservation's node in the budget's list of stalled transfers. Used only by <see cref="MemoryBudget"/>.
     /// </summary>
     public LinkedListNode<BudgetReservation> StalledNode { get; }
 
-    /// <summary>The timestamp at which the transfer stalled. Used only by <see cref="MessageBudget"/>.</summary>
+    /// <summary>The timestamp at which the transfer stalled. Used only by <see cref="MemoryBudget"/>.</summary>
     public long StalledSince { get; set; }
 
     /// <summary>
     /// Records that the message's transfer is waiting for the other side to read or send more bytes. If this stall
-    /// lasts too long while other messages are waiting for memory, the <see cref="MessageBudget"/> aborts the transfer
+    /// lasts too long while other messages are waiting for memory, the <see cref="MemoryBudget"/> aborts the transfer
     /// to free the reserved bytes.
     /// </summary>
     /// <param name="abort">Starts aborting the transfer. Called at most once, on any thread.</param>

@@ -1,7 +1,7 @@
-namespace Pinyon.Messages.Budget;
+namespace Pinyon.Budgets;
 
 /// <summary>
-/// Tracks the reserved bytes of a <see cref="MessageBudget"/> and the first-in, first-out queue of messages that wait
+/// Tracks the reserved bytes of a <see cref="MemoryBudget"/> and the first-in, first-out queue of messages that wait
 /// for bytes.
 /// </summary>
 /// <remarks>

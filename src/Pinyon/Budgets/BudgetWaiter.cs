@@ -1,6 +1,6 @@
-namespace Pinyon.Messages.Budget;
+namespace Pinyon.Budgets;
 
-/// <summary>A message that is queued until enough bytes of a <see cref="MessageBudget"/> are free.</summary>
+/// <summary>A message that is queued until enough bytes of a <see cref="MemoryBudget"/> are free.</summary>
 internal sealed class BudgetWaiter
 {
     // Continuations run asynchronously, so that the thread that releases budget does not run the waiter's code.
