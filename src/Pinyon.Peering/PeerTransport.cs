@@ -46,7 +46,8 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(options.MaxMessageBytes, nameof(options));
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(options.MaxInFlightBytes, nameof(options));
 
-        Budgets = new MessageBudgets(options.MaxInFlightBytes, options.TimeProvider);
+        var memory = new MemoryBudget(options.MemoryPlan.RequestBytes);
+        Budgets = new MessageBudgets(options.MaxInFlightBytes, options.TimeProvider, memory, _watchdog.Schedule);
         _options = options;
         _gossip = new GossipClient(options, FindPeer);
         _connectionOptions = new PeerConnectionOptions

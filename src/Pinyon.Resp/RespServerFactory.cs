@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Pinyon.Budgets;
 using Pinyon.Reports;
 using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Commands;
@@ -53,7 +54,6 @@ internal static class RespServerFactory
     {
         var server = new RespServer(node, options, time, logger, Commands, session => new CommandExecutor(session));
         server.Features.Set(RegisterProcedure(node));
-        server.Features.Set(new SubscriptionBudget(options));
         server.Features.Set(new ClientTracker(node));
         AddScripting(server);
 
@@ -69,7 +69,7 @@ internal static class RespServerFactory
     /// <summary>Lets a node run the data commands that other members send for its keys.</summary>
     public static RespProcedure RegisterProcedure(PinyonNode node)
     {
-        var budget = new CollectionBudget(node.MemoryPlan.CollectionHeapBytes);
+        var budget = new MemoryBudget(node.MemoryPlan.CollectionHeapBytes, parent: node.RequestMemory);
         var procedure = new RespProcedure(Commands, node.UnixClock, budget)
         {
             Observer = new KeyspaceEventPublisher(node.KeyEvents.Notifier),

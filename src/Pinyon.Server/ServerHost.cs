@@ -3,6 +3,7 @@ using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging.Console;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hosting;
+using Pinyon.Budgets;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
 using Pinyon.Server.Configuration;
@@ -132,8 +133,11 @@ internal static class ServerHost
         services.AddSingleton(provider => new KeyspaceDirectory(
             provider.GetRequiredService<PinyonNode>(), provider.GetRequiredService<ShutdownSignal>().Token));
         services.AddSingleton(options.CompatibilityApis);
-        services.AddSingleton(new RequestBodyReader((int)options.MaxBodyBytes, GetRequestBodyBudget(options), time));
-        services.AddSingleton(new BatchLimiter(options.Node.MemoryPlan.BatchBytes, time));
+        services.AddSingleton(provider => provider.GetRequiredService<PinyonNode>().RequestMemory);
+        services.AddSingleton(provider => new RequestBodyReader(
+            (int)options.MaxBodyBytes, GetRequestBodyBudget(options), time, provider.GetService<MemoryBudget>()));
+        services.AddSingleton(provider =>
+            new BatchLimiter(options.Node.MemoryPlan.BatchBytes, time, provider.GetService<MemoryBudget>()));
         services.AddSingleton<ReportResponseLimiter>();
         services.AddSingleton<StreamingResponse>();
         services.AddSingleton<MemberList>();

@@ -17,21 +17,17 @@ internal sealed record MemoryPlan
     //   L1 cache (managed heap)             -           1/16, at most 64 MB; objects take about twice their size
     //   the application's own heap          -           the rest, about 1/2
     //
-    // The working memory is divided further. These parts are limits, not reservations. What they do not use is the
-    // space in which garbage accumulates between two collections.
+    // The working memory is divided further. The limits on connections, calls and keys have fixed shares:
     //
-    //   client connections (server)         1/4
-    //   gRPC calls (server)                 1/4
-    //   buffers of Redis clients (server)   1/4
-    //   working copies of collections       1/2
-    //   request bodies (server)             1/4
-    //   keys of batch requests (server)     1/8
-    //   large messages between members      1/8
-    //   buffers of peer connections         1/8
-    //   queues of keys, and load leases     1/32 each
-    //   patches for replicas                1/32
-    //   watermarks of removed key prefixes  1/32
-    //   tracked keys, and watched keys      1/16 each
+    //   client connections                  1/4
+    //   gRPC calls, if there is a port      1/8
+    //   buffers of peer connections         1/16
+    //   queues of keys, leases and patches  1/8, for four full queues
+    //   tracked keys, and watched keys      1/32 each
+    //   request memory                      the rest, about 1/2
+    //
+    // The request memory is the parent MemoryBudget of the budgets for bodies, buffers, collections and messages. Their
+    // sizes below are maximums, which they reach only while the parent has memory to lend.
     //
     // docs/operations/memory.md lists the results for common container sizes.
 
@@ -98,6 +94,20 @@ internal sealed record MemoryPlan
     /// <summary>The managed memory for requests, messages, connections and queues.</summary>
     public required long WorkingBytes { get; init; }
 
+    /// <summary>Whether the node accepts <see cref="GrpcCalls"/> from clients.</summary>
+    public bool HasGrpcPort { get; init; }
+
+    /// <summary>The working memory that the limits on connections, calls and keys can use together.</summary>
+    public long FixedBytes =>
+        (ClientConnections * BytesPerConnection)
+        + (HasGrpcPort ? GrpcCalls * BytesPerGrpcCall : 0)
+        + PeerBufferBytes
+        + (4 * QueueBytes)
+        + (2 * WatchedKeyBytes);
+
+    /// <summary>The memory that the budgets for large requests, replies and messages share.</summary>
+    public long RequestBytes => Math.Max(WorkingBytes - FixedBytes, MinWorkingBytes / 2);
+
     /// <summary>The limit of a server's managed heap in a container.</summary>
     public long HeapBytes => Math.Max(WorkingBytes, MinHeapBytes);
 
@@ -114,7 +124,7 @@ internal sealed record MemoryPlan
     public int ClientReadBufferBytes => (int)Math.Min(WorkingBytes / 8 / ClientConnections, Megabyte);
 
     /// <summary>The number of concurrent gRPC calls. Even the smallest server has room for two busy clients.</summary>
-    public int GrpcCalls => (int)Math.Clamp(WorkingBytes / 4 / BytesPerGrpcCall, 200, 10_000);
+    public int GrpcCalls => (int)Math.Clamp(WorkingBytes / 8 / BytesPerGrpcCall, 200, 10_000);
 
     /// <summary>The memory for the large commands and unsent replies of all Redis clients.</summary>
     public long RespBufferBytes => Math.Min(WorkingBytes / 4, MaxRespBufferBytes);
@@ -143,7 +153,7 @@ internal sealed record MemoryPlan
     public int PeerWindowBytes => (int)Math.Clamp(WorkingBytes / 128, 256 * Kilobyte, 2 * Megabyte);
 
     /// <summary>The memory for partial frames and unread replies on all incoming peer connections.</summary>
-    public long PeerBufferBytes => Math.Clamp(WorkingBytes / 8, 8 * Megabyte, MaxPeerBufferBytes);
+    public long PeerBufferBytes => Math.Clamp(WorkingBytes / 16, 8 * Megabyte, MaxPeerBufferBytes);
 
     /// <summary>The total size of one member's requests of one kind that are waiting at this node.</summary>
     public long WaitingRequestBytes => Math.Clamp(WorkingBytes / 8, 8 * Megabyte, 256 * Megabyte);
@@ -161,7 +171,7 @@ internal sealed record MemoryPlan
     public long WatermarkBytes => Math.Min(WorkingBytes / 32, MaxWatermarkBytes);
 
     /// <summary>The memory for the keys that local clients track, and for the keys that members watch.</summary>
-    public long WatchedKeyBytes => Math.Min(WorkingBytes / 16, 64 * Megabyte);
+    public long WatchedKeyBytes => Math.Min(WorkingBytes / 32, 64 * Megabyte);
 
     /// <summary>The number of concurrent requests that a server's most limited client port admits.</summary>
     public int AdmittedRequests { get; init; } = int.MaxValue;

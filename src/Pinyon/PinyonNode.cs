@@ -122,6 +122,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             _renewals = _components.Add(new ReadLeaseRenewer(_views, _node));
             _probe = options.Transport as IMemberProbe;
             Budgets = options.Transport.Budgets;
+            RequestMemory = Budgets.Parent ?? new MemoryBudget(options.MemoryPlan.RequestBytes);
             LocalGroup[] declared =
                 [.. options.Groups.Select(group => _components.Add(CreateLocalGroup(group, hasShare: true, options)))];
             _localGroups = _components.Add(new GroupRegistry(
@@ -318,6 +319,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
 
     /// <summary>The limits on memory used by messages that are sent to and received from other members.</summary>
     internal MessageBudgets Budgets { get; }
+
+    /// <inheritdoc cref="MemoryPlan.RequestBytes"/>
+    internal MemoryBudget RequestMemory { get; }
 
     /// <summary>The handler to which the transport passes requests from other members.</summary>
     internal IPeerHandler Handler { get; }

@@ -60,7 +60,7 @@ public sealed class DisposedPeerTests : IAsyncLifetime
     [Fact]
     public async Task Call_WhoseReplyWaitsForTheBudget_IsUnreachableAndHoldsNothing()
     {
-        BudgetReservation all = _transport.Budgets.RepliesReceived.TryReserve(Quarter)!;
+        BudgetReservation all = _transport.Budgets.RepliesReceived.ReserveNow(Quarter)!;
         Task<PeerReply> asked = SendAsync(PeerRequests.Get([1], [2]));
         await Wait.UntilAsync(() => _transport.Budgets.RepliesReceived.Statistics.Waiting > 0);
 

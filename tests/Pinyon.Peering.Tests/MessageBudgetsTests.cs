@@ -228,7 +228,7 @@ public sealed class MessageBudgetsTests : IAsyncLifetime
             new PeerItem(new CacheKey(key + "b"), value.AsMemory(value.Length / 2)),
         ]);
 
-    private static BudgetReservation TakeAll(MemoryBudget budget) => budget.TryReserve(2 * Quarter).ShouldNotBeNull();
+    private static BudgetReservation TakeAll(MemoryBudget budget) => budget.ReserveNow(2 * Quarter).ShouldNotBeNull();
 
     private static IPeer Connect(PeerHost host, PeerTransport transport) =>
         ((IPeerTransport)transport).Connect(new Member("owner", $"127.0.0.1:{host.Address.Port}"));

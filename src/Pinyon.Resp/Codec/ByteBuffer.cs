@@ -1,15 +1,18 @@
 using System.Buffers;
 using System.Numerics;
+using Pinyon.Budgets;
 
 namespace Pinyon.Resp.Codec;
 
 /// <summary>
 /// A contiguous queue of bytes in a pooled array. Bytes are appended at the end and consumed from the start. A large
-/// array counts against a <see cref="BufferBudget"/>. The class is not thread-safe.
+/// array counts against a <see cref="MemoryBudget"/>. The class is not thread-safe.
 /// </summary>
 /// <param name="budget">The budget for large arrays, or null for no limit.</param>
-/// <param name="maxOverdraftBytes">The capacity up to which the buffer may overdraw the budget.</param>
-internal sealed class ByteBuffer(BufferBudget? budget, int maxOverdraftBytes = 0)
+/// <param name="maxOverdraftBytes">
+/// The capacity up to which the buffer may overdraw the budget to twice its size, because replies cannot wait.
+/// </param>
+internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0)
 {
     /// <summary>The largest capacity that is not counted. The connection limit bounds these buffers.</summary>
     public const int MaxUncountedBytes = 32 << 10;
@@ -22,23 +25,27 @@ internal sealed class ByteBuffer(BufferBudget? budget, int maxOverdraftBytes = 0
     private const int MaxSharedPoolBytes = MaxUncountedBytes;
     public const int MaxPooledBytes = 1 << 20;
 
-    /// <summary>The pool for larger arrays, of which the shared pool would retain too many for a small heap.</summary>
-    private static readonly ArrayPool<byte> LargePool = ArrayPool<byte>.Create(MaxPooledBytes, maxArraysPerBucket: 2);
+    // The number of unused arrays of each size that the pools retain.
+    private const int MaxMediumArrays = 16;
+    private const int MaxLargeArrays = 2;
 
-    private static readonly ArrayPool<byte> MediumPool = ArrayPool<byte>.Create(MaxMediumBytes, maxArraysPerBucket: 16);
+    /// <summary>The pool for larger arrays, of which the shared pool would retain too many for a small heap.</summary>
+    private static readonly ArrayPool<byte> LargePool = ArrayPool<byte>.Create(MaxPooledBytes, MaxLargeArrays);
+
+    private static readonly ArrayPool<byte> MediumPool = ArrayPool<byte>.Create(MaxMediumBytes, MaxMediumArrays);
 
     private byte[] _array = [];
     private int _capacity;
     private int _start;
     private int _end;
     private int _reservedBytes;
-    private bool _hasSpare;
+    private int _spareBytes;
     private bool _isShared;
 
     public int Length => _end - _start;
 
     /// <summary>Whether the buffer holds memory of the budget, or its spare.</summary>
-    public bool IsCounted => _reservedBytes > 0 || _hasSpare;
+    public bool IsCounted => _reservedBytes > 0 || _spareBytes > 0;
 
     /// <summary>The memory that the buffer has reserved in the budget, without the spare.</summary>
     public int ReservedBytes => _reservedBytes;
@@ -106,7 +113,7 @@ internal sealed class ByteBuffer(BufferBudget? budget, int maxOverdraftBytes = 0
         target._start = _start;
         target._end = _end;
         target._reservedBytes = _reservedBytes;
-        target._hasSpare = _hasSpare;
+        target._spareBytes = _spareBytes;
         Forget();
         return true;
     }
@@ -159,8 +166,8 @@ internal sealed class ByteBuffer(BufferBudget? budget, int maxOverdraftBytes = 0
     private void Forget()
     {
         _array = [];
-        _capacity = _start = _end = _reservedBytes = 0;
-        _hasSpare = _isShared = false;
+        _capacity = _start = _end = _reservedBytes = _spareBytes = 0;
+        _isShared = false;
     }
 
     private bool TryMakeRoom(long needed, int maxUsefulCapacity)
@@ -184,7 +191,7 @@ internal sealed class ByteBuffer(BufferBudget? budget, int maxOverdraftBytes = 0
         if (TryResize(capacity)) return true;
 
         // Doubling may overshoot the spare although the contents fit it.
-        int spareBytes = budget!.SpareBytes;
+        int spareBytes = (int)(budget!.Spare?.MaxBytes ?? 0);
         return capacity > spareBytes && spareBytes > _capacity && needed <= spareBytes && TryResize(spareBytes);
     }
 
@@ -211,22 +218,23 @@ internal sealed class ByteBuffer(BufferBudget? budget, int maxOverdraftBytes = 0
         if (addedBytes < 0) budget.Release(-addedBytes);
         if (addedBytes > 0)
         {
-            bool fits = capacity <= maxOverdraftBytes ? budget.TryOverdraw(addedBytes) : budget.TryReserve(addedBytes);
+            bool fits = capacity <= maxOverdraftBytes
+                ? budget.TryReserveUpTo(addedBytes, 2 * budget.MaxBytes)
+                : budget.TryReserveAlone(addedBytes, _reservedBytes) || budget.TryReserve(addedBytes);
             if (!fits) return TryUseSpare(budget, capacity);
         }
 
         _reservedBytes = countedBytes;
-        if (_hasSpare) budget.ReturnSpare();
-        _hasSpare = false;
+        if (_spareBytes > 0) budget.Spare!.Release(_spareBytes);
+        _spareBytes = 0;
         return true;
     }
 
-    private bool TryUseSpare(BufferBudget shared, int capacity)
+    private bool TryUseSpare(MemoryBudget shared, int capacity)
     {
-        if (capacity > shared.SpareBytes) return false;
-        if (_hasSpare) return true;
-        if (!shared.TryTakeSpare()) return false;
-        _hasSpare = true;
+        if (capacity <= _spareBytes) return true;
+        if (shared.Spare?.TryReserveAlone(capacity - _spareBytes, _spareBytes) is not true) return false;
+        _spareBytes = capacity;
         shared.Release(_reservedBytes);
         _reservedBytes = 0;
         return true;

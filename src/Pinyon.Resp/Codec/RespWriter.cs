@@ -1,5 +1,6 @@
 using System.Globalization;
 using System.Text;
+using Pinyon.Budgets;
 
 namespace Pinyon.Resp.Codec;
 
@@ -10,7 +11,7 @@ namespace Pinyon.Resp.Codec;
 /// <remarks>Every write can throw <see cref="BufferLimitException"/> if the writer has a budget.</remarks>
 /// <param name="protocol">The initial value of <see cref="Protocol"/>.</param>
 /// <param name="budget">The budget for a large buffer, or null for no limit.</param>
-internal sealed class RespWriter(RespProtocol protocol = RespProtocol.Resp2, BufferBudget? budget = null) : IDisposable
+internal sealed class RespWriter(RespProtocol protocol = RespProtocol.Resp2, MemoryBudget? budget = null) : IDisposable
 {
     /// <summary>The size up to which a writer may overdraw its budget.</summary>
     public const int MaxOverdraftBytes = 128 << 10;

@@ -11,7 +11,7 @@ namespace Pinyon.Resp.Collections;
 /// <remarks>
 /// Spans and items that a collection returns are valid until it is changed or disposed, so copy them before passing
 /// them to a method that changes the same collection. Any method can throw a <see cref="CacheException"/> if the value
-/// is malformed or has just been evicted, or if the command exceeds the <see cref="CollectionBudget"/>. The stored
+/// is malformed or has just been evicted, or if the command exceeds the memory for collections. The stored
 /// collection is then unchanged. Use a collection on one thread only.
 /// </remarks>
 internal sealed class CollectionEditor : IDisposable

@@ -1,40 +1,70 @@
-using Pinyon.Resp.Keyspaces;
+using Pinyon.Budgets;
 
 namespace Pinyon.Resp.Collections;
 
-/// <summary>Counts the heap memory of one open collection against the node's <see cref="CollectionBudget"/>.</summary>
+/// <summary>Counts the heap memory of one open collection against the node's budget for collections.</summary>
+/// <remarks>
+/// A command finds out how much memory it needs only while it runs with its keys locked, and a command after a write in
+/// the same transaction cannot be repeated. Commands therefore do not reserve this memory in advance. Instead, one
+/// thread at a time may use the whole budget, and the others block when they exceed <see cref="UncountedBytes"/>. The
+/// thread that has the budget awaits nothing and locks no further keys, so the wait always ends.
+/// </remarks>
 internal sealed class HeapAccount
 {
+    /// <summary>The number of open collections whose uncounted memory together is as large as the budget.</summary>
+    private const int UncountedDivisor = 64;
+
     private long _bytes;
 
-    public CollectionBudget Budget { get; set; } = null!;
+    public MemoryBudget Budget { get; set; } = null!;
+
+    /// <summary>The heap memory that a command may use for one collection without entering the budget.</summary>
+    public long UncountedBytes => Budget.MaxBytes / UncountedDivisor;
 
     /// <summary>Whether the collection has needed so much memory that this thread has entered the budget.</summary>
     public bool HasEntered { get; private set; }
 
     /// <summary>Counts memory before it is allocated, or releases memory if the number is negative.</summary>
-    /// <exception cref="CacheException">The command needs more memory than the budget has.</exception>
+    /// <exception cref="CacheException">The budget is exceeded. The bytes are counted nevertheless.</exception>
     public void Add(long bytes)
     {
+        // A reused node releases a buffer that was counted for an earlier command.
+        bytes = Math.Max(bytes, -_bytes);
         _bytes += bytes;
         if (HasEntered)
         {
-            Budget.Add(bytes);
+            Count(bytes);
         }
-        else if (_bytes > Budget.UncountedBytes)
+        else if (_bytes > UncountedBytes)
         {
-            Budget.Enter();
+            Monitor.Enter(Budget);
             HasEntered = true;
-            Budget.Add(_bytes);
+            Count(_bytes);
         }
     }
 
     /// <summary>Releases all counted memory. Call this method on the thread that has added the memory.</summary>
     public void Clear()
     {
-        if (HasEntered) Budget.Exit(_bytes);
+        if (HasEntered)
+        {
+            Budget.Release(_bytes);
+            Monitor.Exit(Budget);
+        }
+
         HasEntered = false;
         _bytes = 0;
         Budget = null!;
+    }
+
+    private void Count(long bytes)
+    {
+        if (bytes < 0) Budget.Release(-bytes);
+        else Budget.Reserve(bytes);
+        if (Budget.UsedBytes <= Budget.MaxBytes) return;
+        throw new CacheException(
+            CacheFailure.TooLarge,
+            $"A command can use at most {Budget.MaxBytes} bytes of memory for the parts of collections that it works "
+                + "on. Use fewer or smaller items in one command.");
     }
 }

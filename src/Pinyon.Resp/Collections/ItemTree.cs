@@ -253,7 +253,7 @@ internal sealed class ItemTree(CollectionEditor editor)
     // Drops the unchanged leaves if there are too many, and returns the root.
     private TreeNode StartLookup()
     {
-        if (_loadedLeafBytes <= editor.Heap.Budget.UncountedBytes / LoadedLeavesDivisor) return Root;
+        if (_loadedLeafBytes <= editor.Heap.UncountedBytes / LoadedLeavesDivisor) return Root;
         _loadedLeaves.ForEach(Unload);
         _loadedLeaves.Clear();
         _loadedLeafBytes = 0;

@@ -1,3 +1,4 @@
+using Pinyon.Budgets;
 using Pinyon.Resp.Codec;
 
 namespace Pinyon.Resp.Connections;
@@ -8,7 +9,7 @@ namespace Pinyon.Resp.Connections;
 /// </summary>
 /// <param name="budget">The budget for a long queue.</param>
 /// <param name="maxBytes">The maximum length of the queue. A single message may be longer.</param>
-internal sealed class PushQueue(BufferBudget budget, int maxBytes)
+internal sealed class PushQueue(MemoryBudget budget, int maxBytes)
 {
     private readonly Lock _lock = new();
     private readonly ByteBuffer _messages = new(budget, RespWriter.MaxOverdraftBytes);

@@ -192,7 +192,7 @@ internal sealed class RespConnection : IDisposable
         }
 
         // A stalled connection must look at the budget again when its queue grows.
-        if (wasEmpty || (Pushes.IsCounted && _server.Buffers.IsOverdrawn)) Wake();
+        if (wasEmpty || (Pushes.IsCounted && _server.IsOverdrawn)) Wake();
         return true;
     }
 

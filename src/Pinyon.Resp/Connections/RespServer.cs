@@ -1,7 +1,6 @@
 using System.Collections.Concurrent;
 using Microsoft.Extensions.Logging;
 using Pinyon.Budgets;
-using Pinyon.Resp.Codec;
 
 namespace Pinyon.Resp.Connections;
 
@@ -54,9 +53,15 @@ internal sealed class RespServer : IAsyncDisposable
         Logger = logger;
         Commands = commands;
         _createExecutor = createExecutor;
-        Buffers = new BufferBudget(options.BufferBytes, options.MaxCommandBytes + SpareMarginBytes);
-        KeyMemory = new MemoryBudget(options.BufferBytes / 4, time);
-        ValueMemory = new MemoryBudget(options.BufferBytes / 2, time);
+        MemoryBudget memory = node.RequestMemory;
+        Buffers = new MemoryBudget(options.BufferBytes, time, memory, share: 1.0 / 4)
+        {
+            // The spare only borrows, so that each release of it also wakes the connections that wait for buffers.
+            Spare = new MemoryBudget(options.MaxCommandBytes + SpareMarginBytes, time, memory, share: 0),
+        };
+        KeyMemory = new MemoryBudget(options.BufferBytes / 4, time, memory);
+        ValueMemory = new MemoryBudget(options.BufferBytes / 2, time, memory);
+        SubscriptionMemory = new MemoryBudget(options.BufferBytes / 2, time, memory, share: 1.0 / 32);
         _nextSessionId = options.FirstSessionId;
         _startedAt = time.GetTimestamp();
         TimeSpan interval = ConnectionWatchdog.Interval;
@@ -74,13 +79,19 @@ internal sealed class RespServer : IAsyncDisposable
     public CommandTable Commands { get; }
 
     /// <summary>The memory that all connections share.</summary>
-    public BufferBudget Buffers { get; }
+    public MemoryBudget Buffers { get; }
 
     /// <summary>The memory for running commands with many keys. See <see cref="CommandMemory"/>.</summary>
     public MemoryBudget KeyMemory { get; }
 
     /// <summary>The memory for running commands that copy large values. See <see cref="CommandMemory"/>.</summary>
     public MemoryBudget ValueMemory { get; }
+
+    /// <summary>The memory for the subscriptions of all clients.</summary>
+    public MemoryBudget SubscriptionMemory { get; }
+
+    /// <summary>Whether unsent replies use so much memory that clients that do not read must be closed.</summary>
+    public bool IsOverdrawn => ExcessBytes > 0;
 
     /// <summary>The objects that the sessions of a command family share. They are disposed with the server.</summary>
     public FeatureSet Features { get; } = new();
@@ -107,6 +118,9 @@ internal sealed class RespServer : IAsyncDisposable
             }
         }
     }
+
+    /// <summary>The buffer memory beyond one and a half times its budget, or a negative number.</summary>
+    private long ExcessBytes => Buffers.UsedBytes - Buffers.MaxBytes - (Buffers.MaxBytes / 2);
 
     private IEnumerable<RespConnection> Connections => _connections.Select(pair => pair.Value);
 
@@ -154,11 +168,11 @@ internal sealed class RespServer : IAsyncDisposable
     }
 
     /// <summary>
-    /// Frees the <see cref="BufferBudget.ExcessBytes"/> by closing the clients that have not read for the longest time.
+    /// Frees the <see cref="ExcessBytes"/> by closing the clients that have not read for the longest time.
     /// </summary>
     public void CloseStalledReadersIfOverdrawn()
     {
-        long excessBytes = Buffers.ExcessBytes;
+        long excessBytes = ExcessBytes;
         if (excessBytes <= 0) return;
 
         // Connections that are already closed are included, because they are about to release their memory.
@@ -259,7 +273,7 @@ internal sealed class RespServer : IAsyncDisposable
     private void CheckTimeouts()
     {
         if (Interlocked.Exchange(ref _isCheckingTimeouts, true)) return;
-        long refusals = Buffers.Refusals;
+        long refusals = Buffers.Statistics.Rejected;
         bool isMemoryContended = refusals != _lastRefusals
             || KeyMemory.Statistics.Waiting + ValueMemory.Statistics.Waiting > 0;
         _lastRefusals = refusals;

@@ -218,7 +218,7 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
         if (ExpirationHold.IsActive(session)) return false;
 
         // A pipeline sends a value in chunks, for which the output needs no memory of the budget.
-        if (command.ReturnsValue && session.Server.Buffers.IsOverdrawn) return false;
+        if (command.ReturnsValue && session.Server.IsOverdrawn) return false;
         switch (command.Route)
         {
             case DataRoute.Get:

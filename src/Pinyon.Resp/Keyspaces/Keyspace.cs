@@ -1,3 +1,4 @@
+using Pinyon.Budgets;
 using Pinyon.Entries;
 using Pinyon.Resp.Codec;
 using Pinyon.Store;
@@ -16,7 +17,7 @@ namespace Pinyon.Resp.Keyspaces;
 /// <param name="maxReplyLength">The length up to which values may be added to the reply's writer, in bytes.</param>
 /// <param name="budget">The node's memory for commands on collections.</param>
 internal readonly struct Keyspace(
-    ITransactionView view, UnixClock clock, IKeyspaceObserver? observer, long maxReplyLength, CollectionBudget budget)
+    ITransactionView view, UnixClock clock, IKeyspaceObserver? observer, long maxReplyLength, MemoryBudget budget)
 {
     private readonly long _unixOffset = clock.GetOffset(view.Now);
 
@@ -32,7 +33,7 @@ internal readonly struct Keyspace(
     /// <summary>The underlying entries, of which collections read and patch ranges.</summary>
     public ITransactionView View => view;
 
-    public CollectionBudget CollectionBudget => budget;
+    public MemoryBudget CollectionBudget => budget;
 
     public bool Contains(ReadOnlySpan<byte> key) => view.TryPeek(key, out _);
 

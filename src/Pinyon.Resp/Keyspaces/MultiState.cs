@@ -118,7 +118,8 @@ internal sealed class MultiState(RespSession session) : IDisposable
         {
             // The input buffer releases its reservation when its commands have been queued.
             long addedBytes = total - session.ReservedQueueBytes;
-            if (!session.Server.Buffers.TryReserve(addedBytes, replacedBytes: session.ReservedInputBytes))
+            if (!session.Server.Buffers.TryReserve(addedBytes, replacedBytes: session.ReservedInputBytes)
+                && !session.Server.Buffers.TryReserveAlone(addedBytes, session.ReservedQueueBytes))
             {
                 return "OOM the memory for queued commands is in use. Retry later, or send a smaller transaction.";
             }

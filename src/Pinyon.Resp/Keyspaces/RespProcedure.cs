@@ -1,4 +1,5 @@
 using System.Diagnostics.CodeAnalysis;
+using Pinyon.Budgets;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
@@ -25,7 +26,7 @@ namespace Pinyon.Resp.Keyspaces;
 /// <param name="commands">The table in which received commands are looked up.</param>
 /// <param name="clock">The node's conversion between expiration times and Unix times.</param>
 /// <param name="budget">The node's memory for commands on collections.</param>
-internal sealed class RespProcedure(CommandTable commands, UnixClock clock, CollectionBudget budget)
+internal sealed class RespProcedure(CommandTable commands, UnixClock clock, MemoryBudget budget)
 {
     /// <summary>The name in the <see cref="ProcedureTable"/> of the procedure that replies in RESP2.</summary>
     public const string Resp2Name = "resp2";
@@ -41,7 +42,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Coll
 
     public SnapshotExecutor Snapshots { get; } = new(clock);
 
-    public CollectionBudget CollectionBudget => budget;
+    public MemoryBudget CollectionBudget => budget;
 
     /// <summary>Receives the changes that commands make, or null if nobody listens.</summary>
     public IKeyspaceObserver? Observer { get; set; }

@@ -1,3 +1,4 @@
+using Pinyon.Budgets;
 using Pinyon.Messages;
 using Pinyon.PubSub;
 using Pinyon.Resp.Codec;
@@ -8,7 +9,10 @@ namespace Pinyon.Resp.PubSub;
 /// <summary>The subscriptions of one connection, whose messages it encodes as push messages.</summary>
 internal sealed class Subscriber(RespSession session) : IChannelSubscriber, IDisposable
 {
-    private readonly SubscriptionBudget _budget = session.Server.Features.GetRequired<SubscriptionBudget>();
+    /// <summary>The memory of a subscription apart from its name: two table entries and two array headers.</summary>
+    private const int BytesPerSubscription = 256;
+
+    private readonly MemoryBudget _budget = session.Server.SubscriptionMemory;
     private readonly HashSet<CacheKey> _channels = [];
     private readonly HashSet<CacheKey> _patterns = [];
     private readonly HashSet<CacheKey> _shardChannels = [];
@@ -31,14 +35,14 @@ internal sealed class Subscriber(RespSession session) : IChannelSubscriber, IDis
 
         var key = new CacheKey(name.ToArray());
         if (GetNames(kind).Contains(key)) return null;
-        if (!_budget.TryReserve(name.Length))
+        if (!_budget.TryReserve(BytesPerSubscription + name.Length))
         {
             return "OOM this node has no memory for more subscriptions. Use more nodes, or give the node more memory";
         }
 
         if (!Table.TryAdd(kind, key, this))
         {
-            _budget.Release(name.Length);
+            _budget.Release(BytesPerSubscription + name.Length);
             return $"ERR the patterns on this node must not exceed {SubscriptionTable.MaxPatternBytes} bytes in total. "
                 + "Subscribe to channels instead";
         }
@@ -53,7 +57,7 @@ internal sealed class Subscriber(RespSession session) : IChannelSubscriber, IDis
     {
         if (!GetNames(kind).Remove(name)) return;
         Table.Remove(kind, name, this);
-        _budget.Release(name.Bytes.Length);
+        _budget.Release(BytesPerSubscription + name.Bytes.Length);
         session.IsSubscribed = _channels.Count + _patterns.Count + _shardChannels.Count > 0;
         if (!session.IsSubscribed) GetNames(kind).TrimExcess();
     }

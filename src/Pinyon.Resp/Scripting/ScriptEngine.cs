@@ -1,9 +1,8 @@
 using Microsoft.Extensions.Logging;
-using Pinyon.Resp.Codec;
+using Pinyon.Budgets;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting.Lua;
-using Pinyon.Timing;
 
 namespace Pinyon.Resp.Scripting;
 
@@ -31,19 +30,20 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
 
     public IKeyspaceObserver? Observer { get; } = server.Features.GetRequired<RespProcedure>().Observer;
 
-    public CollectionBudget CollectionBudget { get; } = server.Features.GetRequired<RespProcedure>().CollectionBudget;
+    public MemoryBudget CollectionBudget { get; } = server.Features.GetRequired<RespProcedure>().CollectionBudget;
 
     /// <summary>The memory of all interpreters, beyond their <see cref="LuaState.UnreservedBytes"/>.</summary>
-    public BufferBudget Memory { get; } = new(server.Options.MaxScriptBytes);
+    public MemoryBudget Memory { get; } =
+        new(server.Options.MaxScriptBytes, parent: server.Node.RequestMemory, share: 1.0 / 16);
 
     /// <summary>The permits of the scripts that <see cref="MaxRunning"/> counts.</summary>
-    public FifoLimiter Permits { get; } = new(MaxRunning);
+    public MemoryBudget Permits { get; } = new(MaxRunning, server.Time);
 
     /// <summary>
     /// The permits of the scripts that compute for a long time. If more of them shared the processors, all could reach
     /// their time limit together.
     /// </summary>
-    public FifoLimiter ComputePermits { get; } = new(Processors);
+    public MemoryBudget ComputePermits { get; } = new(Processors, server.Time);
 
     /// <summary>The number of commands that scripts have sent separately, and therefore not atomically.</summary>
     public long RoutedCalls => Interlocked.Read(ref _routedCalls);

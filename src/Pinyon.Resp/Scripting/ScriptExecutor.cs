@@ -1,3 +1,4 @@
+using Pinyon.Budgets;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
@@ -6,7 +7,6 @@ using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting.Lua;
 using Pinyon.Resp.Tracking;
 using Pinyon.Transactions;
-using Pinyon.Timing;
 
 namespace Pinyon.Resp.Scripting;
 
@@ -60,7 +60,7 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
 
     private long _startedAt = session.Server.Time.GetTimestamp();
     private ScriptLockClient? _locks;
-    private List<FifoLimiter>? _permits;
+    private List<MemoryBudget>? _permits;
     private int _usedSlices;
     private TimeSpan _timeLimit = session.Server.Options.ScriptTimeout;
     private volatile Progress _progress;
@@ -146,16 +146,16 @@ internal sealed class ScriptExecutor(RespSession session, ScriptCall call, Store
         }
         finally
         {
-            _permits?.ForEach(static limiter => limiter.Release());
+            _permits?.ForEach(static limiter => limiter.Release(1));
             session.Features.Remove<ScriptExecutor>();
             await _locks.ReleaseAsync();
         }
     }
 
-    private async ValueTask TakePermitAsync(FifoLimiter limiter)
+    private async ValueTask TakePermitAsync(MemoryBudget limiter)
     {
         long waitStartedAt = _server.Time.GetTimestamp();
-        if (!await limiter.TryAcquireAsync(RemainingTime, _server.Time))
+        if (!await limiter.WaitAsync(1, RemainingTime, CancellationToken.None))
         {
             throw new CacheException(CacheFailure.Busy, "The node is busy with long scripts. Nothing was written.");
         }

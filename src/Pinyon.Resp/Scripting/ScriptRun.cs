@@ -1,3 +1,4 @@
+using Pinyon.Budgets;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
@@ -12,7 +13,7 @@ internal sealed class ScriptRun : IDisposable
     private const string NotAllowed = "ERR This Redis command is not allowed from script";
 
     /// <summary>Allows only buffers that need no reservation.</summary>
-    private static readonly BufferBudget SmallBuffers = new(0);
+    private static readonly MemoryBudget SmallBuffers = new(0);
 
     private readonly ScriptEngine _engine;
     private readonly ScriptCall _call;
@@ -29,7 +30,7 @@ internal sealed class ScriptRun : IDisposable
     /// <exception cref="ScriptException">The script cannot be compiled.</exception>
     public ScriptRun(ScriptEngine engine, ScriptCall call, CommandArguments arguments, bool isBrief)
     {
-        BufferBudget buffers = isBrief ? SmallBuffers : engine.Server.Buffers;
+        MemoryBudget buffers = isBrief ? SmallBuffers : engine.Server.Buffers;
         _engine = engine;
         _call = call;
         _command = new RespWriter(budget: buffers);

@@ -1,3 +1,5 @@
+using Pinyon.Budgets;
+
 namespace Pinyon.Server.Api;
 
 /// <summary>
@@ -8,22 +10,11 @@ internal sealed class ReportResponseLimiter
 {
     public const int MaxConcurrentResponses = 16;
 
-    private int _activeResponses;
+    private readonly MemoryBudget _permits = new(MaxConcurrentResponses);
 
     /// <summary>Returns the permit for one response. Dispose it once, after the response has been sent.</summary>
     /// <exception cref="ApiException">All permits are in use.</exception>
-    public IDisposable Acquire()
-    {
-        if (Interlocked.Increment(ref _activeResponses) <= MaxConcurrentResponses) return new Permit(this);
-
-        Release();
-        throw new ApiException(ApiError.Busy, "Too many reports are being sent. Try again.");
-    }
-
-    private void Release() => Interlocked.Decrement(ref _activeResponses);
-
-    private sealed class Permit(ReportResponseLimiter limiter) : IDisposable
-    {
-        public void Dispose() => limiter.Release();
-    }
+    public IDisposable Acquire() => _permits.TryReserve(1)
+        ? new BudgetReservation(_permits, 1)
+        : throw new ApiException(ApiError.Busy, "Too many reports are being sent. Try again.");
 }

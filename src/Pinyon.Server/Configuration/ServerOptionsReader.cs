@@ -125,7 +125,7 @@ internal sealed class ServerOptionsReader
             Warnings = _warnings,
             Translation = _compatibility.Translation,
         };
-        LimitLeaseWaiters(options);
+        AddPortsToMemoryPlan(options);
 
         // 3. Validate the settings together. With --check, use the total instead of the free memory and do not
         //    try to bind the ports, because a running node may already be using both.
@@ -162,11 +162,11 @@ internal sealed class ServerOptionsReader
     }
 
     /// <summary>Tells the node how many requests the client ports admit, which limits the waiters for leases.</summary>
-    private void LimitLeaseWaiters(ServerOptions options)
+    private void AddPortsToMemoryPlan(ServerOptions options)
     {
         MemoryPlan plan = _node.MemoryPlan;
         int requests = options.Grpc is null ? options.MaxConnections : Math.Min(options.MaxConnections, plan.GrpcCalls);
-        _node.MemoryPlan = plan with { AdmittedRequests = requests };
+        _node.MemoryPlan = plan with { AdmittedRequests = requests, HasGrpcPort = options.Grpc is not null };
     }
 
     /// <summary>Adds a warning for each size setting with which the process can run out of memory.</summary>

@@ -1,4 +1,5 @@
 using Grpc.Core;
+using Pinyon.Budgets;
 using Pinyon.Reports;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
@@ -355,7 +356,7 @@ internal sealed class CacheService(
     /// <returns>False if the value's stream has been closed.</returns>
     private async ValueTask<bool> ReserveValueAsync(CacheEntry entry, ServerCallContext context)
     {
-        if (entry is { Stream: null, Length: < RequestMemoryBudget.MinCountedBytes }) return true;
+        if (entry is { Stream: null, Length: <= MemoryBudget.MaxUncountedBytes }) return true;
 
         var call = GrpcCall.Of(context);
         call.BeginWaiting();

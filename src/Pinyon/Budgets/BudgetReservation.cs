@@ -20,6 +20,8 @@ internal sealed class BudgetReservation : IDisposable
     /// <summary>An empty reservation, for messages that are too small to count against a budget.</summary>
     public static BudgetReservation None { get; } = new(budget: null, bytes: 0);
 
+    public long Bytes => Interlocked.Read(ref _bytes);
+
     /// <summary>
     /// This reservation's node in the budget's list of stalled transfers. Used only by <see cref="MemoryBudget"/>.
     /// </summary>

@@ -15,7 +15,8 @@ internal sealed class MessageBudgets
     // A request acquires each budget at most once, from left to right. A holder of the last budget never waits for
     // another member: it releases its bytes when the reply has been passed to the caller, or when a client of this node
     // has read it. So the waits cannot form a cycle. Sending a request needs no budget, because its values
-    // stay in the caller's memory.
+    // stay in the caller's memory. Borrowing from the parent adds no wait between stages, because an empty budget
+    // always admits one message.
     //
     // A large value arrives in chunks, and only its unread part counts against the budget for received replies. If the
     // caller needs the whole value in memory, the value's length is reserved in the reassembly budget, which comes last
@@ -29,20 +30,27 @@ internal sealed class MessageBudgets
     /// additional quarter.
     /// </param>
     /// <param name="time">The clock for timeouts.</param>
-    public MessageBudgets(long bytes, TimeProvider time)
+    /// <param name="parent">The budget of which these budgets are parts, or null.</param>
+    /// <param name="scheduler">See <see cref="MemoryBudget.Scheduler"/>.</param>
+    public MessageBudgets(long bytes, TimeProvider time, MemoryBudget? parent = null, Action<Action>? scheduler = null)
     {
-        long bytesPerBudget = bytes / Count;
-        UrgentRequests = new MemoryBudget(bytesPerBudget, time);
-        RequestsReceived = new MemoryBudget(bytesPerBudget, time);
-        RepliesSent = new MemoryBudget(bytesPerBudget, time);
-        RepliesReceived = new MemoryBudget(bytesPerBudget, time);
-        Reassembly = new MemoryBudget(bytesPerBudget, time);
+        Parent = parent;
+        UrgentRequests = CreateStage();
+        RequestsReceived = CreateStage();
+        RepliesSent = CreateStage();
+        RepliesReceived = CreateStage();
+        Reassembly = CreateStage();
+
+        MemoryBudget CreateStage() => new(bytes / Count, time, parent) { Scheduler = scheduler };
     }
 
     /// <summary>
     /// Budgets without a limit, for transports that do not buffer messages and for messages that must never wait.
     /// </summary>
     public static MessageBudgets Unbounded { get; } = new(long.MaxValue, TimeProvider.System);
+
+    /// <summary>The budget that these budgets share with the node's front ends, or null.</summary>
+    public MemoryBudget? Parent { get; }
 
     /// <summary>
     /// The memory budget for the large requests of other members for which ordinary requests wait, such as replication.

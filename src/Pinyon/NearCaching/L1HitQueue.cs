@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Pinyon.Budgets;
 
 namespace Pinyon.NearCaching;
 
@@ -12,7 +13,7 @@ internal sealed class L1HitQueue
     private const int KeyOverheadBytes = 64;
 
     private readonly ConcurrentQueue<CacheKey> _keys = [];
-    private long _queuedBytes;
+    private readonly MemoryBudget _memory = new(MaxQueuedBytes);
 
     /// <summary>
     /// The number of the current report period. An L1 entry adds its key once per period. The number stays 0, and no
@@ -22,15 +23,13 @@ internal sealed class L1HitQueue
 
     public void Add(in CacheKey key)
     {
-        int bytes = key.Bytes.Length + KeyOverheadBytes;
-        if (Interlocked.Add(ref _queuedBytes, bytes) <= MaxQueuedBytes) _keys.Enqueue(key);
-        else Interlocked.Add(ref _queuedBytes, -bytes);
+        if (_memory.TryReserve(key.Bytes.Length + KeyOverheadBytes)) _keys.Enqueue(key);
     }
 
     public bool TryTake(out CacheKey key)
     {
         if (!_keys.TryDequeue(out key)) return false;
-        Interlocked.Add(ref _queuedBytes, -(key.Bytes.Length + KeyOverheadBytes));
+        _memory.Release(key.Bytes.Length + KeyOverheadBytes);
         return true;
     }
 }

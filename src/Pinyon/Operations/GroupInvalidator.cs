@@ -1,3 +1,4 @@
+using Pinyon.Budgets;
 using Pinyon.Cluster;
 using Pinyon.Cluster.Watermarks;
 using Pinyon.Entries;
@@ -6,7 +7,6 @@ using Pinyon.Loading.Leases;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.Routing;
-using Pinyon.Timing;
 
 namespace Pinyon.Operations;
 
@@ -46,7 +46,7 @@ internal sealed class GroupInvalidator(
     private readonly ulong _createdAt = node.Clock.Now;
 
     /// <summary>The permits of the operations that <see cref="MaxBroadcasts"/> counts.</summary>
-    public FifoLimiter BroadcastPermits { get; } = new(MaxBroadcasts);
+    public MemoryBudget BroadcastPermits { get; } = new(MaxBroadcasts, node.TimeProvider);
 
     /// <summary>The locks of the group's keys.</summary>
     public required KeyLockTable Locks { get; init; }

@@ -1,3 +1,4 @@
+using Pinyon.Budgets;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
@@ -63,8 +64,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     private async Task RunWithPermitAsync(
         PeerOperation operation, PeerItem item, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        FifoLimiter permits = localGroup.Invalidator.BroadcastPermits;
-        if (!await permits.TryAcquireAsync(PermitTimeout, node.TimeProvider))
+        MemoryBudget permits = localGroup.Invalidator.BroadcastPermits;
+        if (!await permits.WaitAsync(1, PermitTimeout, CancellationToken.None))
         {
             throw new CacheException(
                 CacheFailure.Busy, "Too many removals are in progress. Nothing was removed; retry later.");
@@ -77,7 +78,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         }
         finally
         {
-            permits.Release();
+            permits.Release(1);
         }
     }
 

@@ -1,3 +1,5 @@
+using Pinyon.Budgets;
+
 namespace Pinyon.Requests;
 
 /// <summary>
@@ -10,22 +12,20 @@ internal sealed class LeaseWaiterLimiter(int maxPermits)
     /// <summary>The number of key bytes for which a caller needs one more permit.</summary>
     private const int KeyBytesPerPermit = 4096;
 
-    private int _permits;
+    private readonly MemoryBudget _permits = new(maxPermits);
 
     /// <summary>Counts a caller as waiting until <see cref="Release"/> is called.</summary>
     /// <exception cref="CacheException">Too many callers are waiting.</exception>
     public void Acquire(in CacheKey key)
     {
-        if (Interlocked.Add(ref _permits, GetPermits(key)) <= maxPermits) return;
-
-        Release(key);
+        if (_permits.TryReserve(GetPermits(key))) return;
         throw new CacheException(
             CacheFailure.Busy,
             "Another caller holds the key's lease, and too many callers on this node are already waiting for leases. "
                 + "Try again later.");
     }
 
-    public void Release(in CacheKey key) => Interlocked.Add(ref _permits, -GetPermits(key));
+    public void Release(in CacheKey key) => _permits.Release(GetPermits(key));
 
     private static int GetPermits(in CacheKey key) => 1 + (key.Bytes.Length / KeyBytesPerPermit);
 }

@@ -66,6 +66,13 @@ internal static class ClientRows
         },
         new()
         {
+            Resource = "Memory for bodies, batches, Redis clients and large messages together",
+            Bound = "The [request memory](memory.md#request-memory), apart from the overdrafts listed there",
+            WhenFull = "Each use gets only its guaranteed share, and behaves as at its own limit",
+            Test = "MemoryDefaultsTests.Budgets_OfAllFrontEndsAndMembers_ShareTheRequestMemory",
+        },
+        new()
+        {
             Resource = "Memory for all batch requests and scans in flight: {BatchLimiter.BytesPerKey} bytes for each "
                 + "key, plus their values",
             Bound = "At most an eighth of the [working memory](memory.md)",

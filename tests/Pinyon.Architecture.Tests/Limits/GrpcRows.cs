@@ -75,11 +75,19 @@ internal static class GrpcRows
         new()
         {
             Resource = "gRPC calls on one connection to the peer port, which counts as a peer connection",
-            Bound = "One, with {ChunkStream.MaxQueuedChunks} queued chunks of {ChunkStream.MaxChunkBytes:bytes} in "
-                + "each direction, and an HTTP/2 window as large as the window of a peer connection",
-            WhenFull = "A second call or a larger chunk closes the connection",
+            Bound = "One",
+            WhenFull = "A second call closes the connection",
             Shown = ["node.peerPort.grpcConnections"],
             Test = "GrpcTunnelTests.SecondCall_OnAConnection_ClosesIt",
+        },
+        new()
+        {
+            Resource = "Buffers at each end of a gRPC call between members",
+            Bound = "{ChunkStream.MaxQueuedChunks} queued chunks of {ChunkStream.MaxChunkBytes:bytes} in each "
+                + "direction, and an HTTP/2 window: that of a peer connection at the accepting member, and up to 16 MB "
+                + "(the default of .NET) at the connecting member",
+            WhenFull = "The sender waits. A larger chunk closes the connection",
+            Test = "GrpcTunnelTests.Chunk_ThatIsTooLarge_EndsTheCall",
         },
         new()
         {

@@ -16,7 +16,7 @@ internal static class PubSubRows
         new()
         {
             Resource = "Subscriptions of all clients of a node",
-            Bound = "Half as much memory as the buffers of Redis clients, at {SubscriptionBudget.BytesPerSubscription} "
+            Bound = "Half as much memory as the buffers of Redis clients, at {Subscriber.BytesPerSubscription} "
                 + "bytes plus the name each; {SubscriptionTable.MaxPatternBytes:bytes} of distinct patterns",
             WhenFull = "The subscription gets an error",
             Test = "PubSubTests.Subscribe_BeyondALimit_FailsUntilAClientLeaves",
@@ -41,7 +41,7 @@ internal static class PubSubRows
         new()
         {
             Resource = "Keys that a node's clients track, and keys that other members watch at a node",
-            Bound = "1/16 of the working memory each, at most 64 MB; also `tracking-table-max-keys`",
+            Bound = "1/32 of the working memory each, at most 64 MB; also `tracking-table-max-keys`",
             WhenFull = "Some keys are invalidated",
             Test = "TrackingTests.Table_ThatIsFull_InvalidatesTheKeysThatItDrops",
         },

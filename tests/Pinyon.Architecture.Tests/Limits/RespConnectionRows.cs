@@ -59,6 +59,14 @@ internal static class RespConnectionRows
         },
         new()
         {
+            Resource = "Unused buffers of Redis clients above {ByteBuffer.MaxUncountedBytes:bytes}, kept for reuse",
+            Bound = "For each power of two, {ByteBuffer.MaxMediumArrays} up to {ByteBuffer.MaxMediumBytes:bytes}, and "
+                + "{ByteBuffer.MaxLargeArrays} up to {ByteBuffer.MaxPooledBytes:bytes}",
+            WhenFull = "Further buffers are left to the garbage collector",
+            Test = "RespWriterTests.Buffers_AfterABurst_AreMostlyNotRetained",
+        },
+        new()
+        {
             Resource = "A Redis pipeline whose replies the client does not read",
             Bound = "About a third of the buffers of Redis clients for its commands, and as much for its replies",
             Time = "{ConnectionWatchdog.StallTimeout} without progress",

@@ -35,6 +35,14 @@ internal static class StoreRows
         },
         new()
         {
+            Resource = "State objects of finished writes, kept for reuse",
+            Bound = "{WriteSequence.MaxPooledSequences} and one per thread, each with space for at most "
+                + "{WriteSequence.MaxPooledKeys} keys",
+            WhenFull = "Further objects are left to the garbage collector",
+            Test = "LocalAccessTests.WriteSequences_AfterABurst_AreRetainedUpToTheLimit",
+        },
+        new()
+        {
             Resource = "Thread pool threads that are added for callers blocked in synchronous methods",
             Bound = "{SpareThread.MaxSpareThreads}, within the thread pool's maximum",
             Time = "The call's timeout plus {BlockingCall.TimeoutMargin}",

@@ -86,6 +86,20 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
         Node.Statistics.PeerErrors.ShouldBe(0, "the owner has answered");
     }
 
+    [Fact]
+    public async Task LargeWrites_ThatWaitForMemoryAtABlockedOwner_AreServed()
+    {
+        string[] keys = [.. Instances.KeysOf(_app, 1).Take(16)];
+        byte[] value = Segments.Bytes(1_000_000);
+        await Cache.SetAsync(keys[0], value, Token);
+        await File.WriteAllTextAsync(_signalFile, "", Token);
+        await _owner.LineAsync("blocked", Token);
+
+        await Task.WhenAll(keys.Select(key => Cache.SetAsync(key, value, Token)));
+
+        Node.Statistics.PeerErrors.ShouldBe(0, "the owner has answered");
+    }
+
     /// <summary>Runs the owner, which blocks its thread pool for as long as a file exists.</summary>
     internal static int RunOwner(string signalFile, string[] ports)
     {
@@ -117,6 +131,10 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
     {
         Member[] members = [.. ports.Select((port, i) => Instances.MemberAt(i, int.Parse(port)))];
         return Instances.Build(number, members, TimeProvider.System, node =>
-            node.AddDistributedCache().Configure(options => options.RequestTimeout = TimeSpan.FromSeconds(3)));
+            node.AddDistributedCache().Configure(options =>
+            {
+                options.RequestTimeout = TimeSpan.FromSeconds(3);
+                options.MaxInFlightBytes = 4 << 20;
+            }));
     }
 }

@@ -143,7 +143,7 @@ internal sealed class ConnectedPair : IPeerHandler
 
         return new PeerReply(1, 2, [.. request.Items.Select(_ => result)])
         {
-            Reservation = Budgets.RepliesSent.TryReserve(result.Length)!,
+            Reservation = Budgets.RepliesSent.ReserveNow(result.Length)!,
         };
     }
 

@@ -56,7 +56,7 @@ public sealed class TransferFaultTests
     {
         pair.Value = Large;
         MemoryBudget budget = isUpload ? pair.Budgets.RequestsReceived : pair.Budgets.RepliesReceived;
-        using BudgetReservation? all = budget.TryReserve(BudgetBytes);
+        using BudgetReservation? all = budget.ReserveNow(BudgetBytes);
         PeerRequest request = isUpload ? Set with { Header = Set.Header with { WaitMilliseconds = 3_000 } } : Get;
 
         PeerException failure = await FailAsync(SendAsync());
@@ -71,7 +71,7 @@ public sealed class TransferFaultTests
     public void Upload_ThatWaitsForTheBudget_DelaysNoUrgentRequestAndEndsWithItsConnection() => Run(async pair =>
     {
         await pair.SendAsync(Set);
-        using BudgetReservation? all = pair.Budgets.RequestsReceived.TryReserve(BudgetBytes);
+        using BudgetReservation? all = pair.Budgets.RequestsReceived.ReserveNow(BudgetBytes);
         var waiting = Task.WhenAll(Enumerable.Range(0, 10).Select(_ => pair.SendAsync(Set)));
         PeerRequest replicate = PeerRequests.Replicate("k"u8, version: 1);
 
@@ -171,7 +171,7 @@ public sealed class TransferFaultTests
     [InlineData(false)]
     public void Data_BeyondItsCredit_ClosesTheConnection(bool fromAcceptor) => Run(async pair =>
     {
-        using BudgetReservation? all = pair.Budgets.RequestsReceived.TryReserve(BudgetBytes);
+        using BudgetReservation? all = pair.Budgets.RequestsReceived.ReserveNow(BudgetBytes);
         Task sent = pair.SendAsync(Set, fromAcceptor);
 
         if (fromAcceptor) Forge(pair.Server.Multiplexer, FrameHeader.AcceptorIdBit | FirstId, FrameType.Data, [1]);

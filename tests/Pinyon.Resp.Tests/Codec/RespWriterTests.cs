@@ -1,4 +1,5 @@
 using System.Text;
+using Pinyon.Budgets;
 using Pinyon.Resp.Codec;
 
 namespace Pinyon.Resp.Tests.Codec;
@@ -25,9 +26,24 @@ public sealed class RespWriterTests
     }
 
     [Fact]
+    public void Buffers_AfterABurst_AreMostlyNotRetained()
+    {
+        UseBuffers().Intersect(UseBuffers()).Count().ShouldBeLessThan(50);
+
+        static Memory<byte>[] UseBuffers()
+        {
+            ByteBuffer[] buffers = [.. Enumerable.Range(0, 200).Select(_ => new ByteBuffer(budget: null))];
+            foreach (ByteBuffer buffer in buffers) buffer.TryEnsureFree(ByteBuffer.MaxMediumBytes);
+            Memory<byte>[] arrays = [.. buffers.Select(buffer => buffer.FreeMemory)];
+            foreach (ByteBuffer buffer in buffers) buffer.Clear();
+            return arrays;
+        }
+    }
+
+    [Fact]
     public void Write_BeyondTheBudget_SucceedsForOneWriterAtATime()
     {
-        var budget = new BufferBudget(maxBytes: 256 << 10, spareBytes: 1 << 20);
+        var budget = new MemoryBudget(256 << 10) { Spare = new MemoryBudget(1 << 20) };
         using var first = new RespWriter(budget: budget);
         using var second = new RespWriter(budget: budget);
         byte[] value = new byte[600 << 10];

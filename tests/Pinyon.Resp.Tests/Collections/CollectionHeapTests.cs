@@ -1,5 +1,5 @@
+using Pinyon.Budgets;
 using Pinyon.Resp.Collections;
-using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.Tests.Collections;
 
@@ -100,7 +100,7 @@ public sealed class CollectionHeapTests
     [Fact]
     public void Threads_ThatEachNeedMostOfTheBudget_TakeTurns()
     {
-        var budget = new CollectionBudget(Megabyte);
+        var budget = new MemoryBudget(Megabyte);
         int holders = 0;
 
         Parallel.For(0, 2_000, _ =>

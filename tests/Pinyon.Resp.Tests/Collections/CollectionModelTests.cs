@@ -1,4 +1,5 @@
 using System.Text;
+using Pinyon.Budgets;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Transactions;
@@ -223,7 +224,7 @@ public sealed class CollectionModelTests
         CacheGroup group = node.GetGroup(PinyonNodeOptions.DefaultGroup);
 
         // With a small budget, lookups keep dropping unchanged leaves.
-        var budget = new CollectionBudget(maxBytes: 8 << 20);
+        var budget = new MemoryBudget(maxBytes: 8 << 20);
         test(body =>
         {
             using Transaction transaction = group.CreateTransaction(TransactionKind.Update);

@@ -1,6 +1,6 @@
+using Pinyon.Budgets;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Commands;
-using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.Tests.Commands;
 
@@ -37,7 +37,7 @@ public sealed class CollectionLimitTests
     public void RandomPositions_NeedLittleMemoryBesideTheResult(int count)
     {
         const int Size = 100_000;
-        var heap = new HeapAccount { Budget = new CollectionBudget(long.MaxValue) };
+        var heap = new HeapAccount { Budget = new MemoryBudget(long.MaxValue) };
         long before = GC.GetAllocatedBytesForCurrentThread();
 
         int[] indexes = new RandomCount(count, WithValues: false).PickIndexes(Size, heap);

@@ -73,7 +73,7 @@ public sealed class HashCommandTests
         string large = new('x', 300_000);
         TestClient client = cluster.Connect();
         await client.CallAsync(["HSET", key, "large", large, .. Enumerable.Range(0, 20_000).Select(i => $"f{i}")]);
-        using (cluster.Servers[0].ValueMemory.TryReserve(long.MaxValue / 2).ShouldNotBeNull())
+        using (cluster.Servers[0].ValueMemory.ReserveNow(long.MaxValue / 2).ShouldNotBeNull())
         {
             (await client.CallAsync("HGET", key, "f10")).ShouldBe("f11");
         }

@@ -92,6 +92,18 @@ public sealed class RespLimitTests
     }, options: Small);
 
     [Fact]
+    public void LargeCommandAndReply_WhileNothingCanBeBorrowed_AreServed() => RespCluster.Run(
+        nodes: 1,
+        async cluster =>
+        {
+            cluster.Servers[0].KeyMemory.Reserve(100 * Megabyte);
+
+            (await cluster.Connect().RequestAsync("ECHO", new byte[5 * Megabyte])).Bytes.Length.ShouldBe(5 * Megabyte);
+        },
+        node => node.Configure(options => options.MemoryPlan = MemoryPlan.ForServer(128 * Megabyte, 17 * Megabyte)),
+        options: Small);
+
+    [Fact]
     public void SlowSenders_ThatHoldTheBudget_LoseItToAWaitingCommand() => RespCluster.Run(1, async cluster =>
     {
         byte[] command = TestClient.Encode("PING", "x", new byte[5 * Megabyte]);
@@ -184,7 +196,7 @@ public sealed class RespLimitTests
         }
 
         clients[0].IsClosed.ShouldBeTrue();
-        cluster.Servers[0].Buffers.IsOverdrawn.ShouldBeFalse();
+        cluster.Servers[0].IsOverdrawn.ShouldBeFalse();
         clients[^1].IsReading = true;
         for (int i = 0; i < 3; i++) (await clients[^1].ReadReplyAsync()).Bytes.Length.ShouldBe(60_000);
     }, options: Small);

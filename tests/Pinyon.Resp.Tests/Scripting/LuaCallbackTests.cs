@@ -1,5 +1,5 @@
 using System.Text;
-using Pinyon.Resp.Codec;
+using Pinyon.Budgets;
 using Pinyon.Resp.Scripting.Lua;
 
 namespace Pinyon.Resp.Tests.Scripting;
@@ -13,7 +13,7 @@ public sealed class LuaCallbackTests
     public void Callback_ThatThrows_FailsOnlyTheScript(string source, bool breaksClock)
     {
         var clock = new BreakableClock();
-        using var state = new LuaState(new BufferBudget(1 << 20), clock, _ => throw new IOException("broken"));
+        using var state = new LuaState(new MemoryBudget(1 << 20), clock, _ => throw new IOException("broken"));
         state.Prepare(new Script(Encoding.UTF8.GetBytes(source)), isBrief: false).ShouldBeNull();
         LuaApi.lua_createtable(state.Thread, 0, 0);
         LuaApi.lua_createtable(state.Thread, 0, 0);

@@ -1,7 +1,7 @@
+using Pinyon.Budgets;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting;
-using Pinyon.Timing;
 
 namespace Pinyon.Resp.Tests.Scripting;
 
@@ -106,14 +106,14 @@ public sealed class ScriptCommandTests
     public void LongScript_WithoutAPermit_GetsTryAgain() => RespCluster.Run(1, async cluster =>
     {
         TestClient client = cluster.Connect();
-        FifoLimiter permits = TakeAllPermits(cluster.Servers[0]);
+        MemoryBudget permits = TakeAllPermits(cluster.Servers[0]);
 
         client.Send("EVAL", Delay, 1, "k");
         await cluster.Virtual.AdvanceAsync(RespOptions.DefaultScriptTimeout);
         (await client.ReadAsync()).ShouldStartWith("-TRYAGAIN The node is busy");
-        permits.QueueLength.ShouldBe(0);
+        permits.Statistics.Waiting.ShouldBe(0);
 
-        permits.Release();
+        permits.Release(1);
         (await client.CallAsync("EVAL", Delay, 1, "k")).ShouldBe("(nil)");
     });
 
@@ -370,10 +370,10 @@ public sealed class ScriptCommandTests
                 "own", RespPermissions.Read | RespPermissions.Write, PinyonNodeOptions.DefaultGroup),
         });
 
-    private static FifoLimiter TakeAllPermits(RespServer server)
+    private static MemoryBudget TakeAllPermits(RespServer server)
     {
-        FifoLimiter permits = server.Features.GetRequired<ScriptEngine>().Permits;
-        for (int i = 0; i < ScriptEngine.MaxRunning; i++) permits.Acquire(new LinkedListNode<Action>(() => { }));
+        MemoryBudget permits = server.Features.GetRequired<ScriptEngine>().Permits;
+        permits.Reserve(ScriptEngine.MaxRunning);
         return permits;
     }
 

@@ -1,4 +1,9 @@
+using Microsoft.AspNetCore.Builder;
+using Microsoft.Extensions.DependencyInjection;
+using Pinyon.Budgets;
 using Pinyon.Server.Configuration;
+using Pinyon.Server.Http.Limits;
+using Pinyon.Server.Resp;
 using Pinyon.TestKit.Processes;
 
 namespace Pinyon.Server.Tests.Configuration;
@@ -36,6 +41,51 @@ public sealed class MemoryDefaultsTests
         MemoryPlan plan = machine.OptionsOf("--grpc", $"{Ports.Next()}").Node.MemoryPlan;
 
         plan.LeaseWaiters.ShouldBe(plan.GrpcCalls / 2);
+    }
+
+    // In smaller containers, the lower bounds of the shares exceed the working memory.
+    [Theory]
+    [InlineData(false, 168)]
+    [InlineData(true, 212)]
+    public void Shares_InContainersOfManySizes_AddUpToTheWorkingMemory(bool hasGrpcPort, long smallestMegabytes)
+    {
+        for (long limit = 128 * Megabyte; limit < 1L << 40; limit += limit / 100)
+        {
+            long entryBytes = MemoryPlan.GetServerEntryBytes(limit, availableBytes: limit);
+            MemoryPlan plan = MemoryPlan.ForServer(limit, entryBytes) with { HasGrpcPort = hasGrpcPort };
+
+            long clientBytes = (plan.ClientConnections * (32L << 10)) + (hasGrpcPort ? plan.GrpcCalls << 16 : 0);
+            long keyBytes = (4 * plan.QueueBytes) + (2 * plan.WatchedKeyBytes);
+            long total = clientBytes + plan.PeerBufferBytes + keyBytes + plan.RequestBytes;
+
+            if (limit >= smallestMegabytes * Megabyte) total.ShouldBe(plan.WorkingBytes);
+            total.ShouldBeLessThanOrEqualTo(plan.HeapBytes + (hasGrpcPort ? 8 * Megabyte : 0));
+        }
+    }
+
+    [Fact]
+    public async Task Budgets_OfAllFrontEndsAndMembers_ShareTheRequestMemory()
+    {
+        using var machine = new TestMachine { MemoryLimit = 256 * Megabyte };
+        ServerOptions options = machine.OptionsOf("--resp", $"{Ports.Next()}", "--grpc", $"{Ports.Next()}");
+        await using WebApplication app = ServerHost.Build(options, TimeProvider.System);
+        var bodies = app.Services.GetRequiredService<RequestBodyReader>();
+        var batches = app.Services.GetRequiredService<BatchLimiter>();
+        var resp = app.Services.GetRequiredService<RespHost>().Server;
+        MemoryBudget[] parts =
+            [resp.Buffers, resp.KeyMemory, resp.ValueMemory, resp.SubscriptionMemory, resp.Node.Budgets.RepliesSent];
+
+        const int Bytes = 100_000;
+        long total = 0;
+        while (bodies.TryReserve(Bytes, alreadyReserved: 0)) total += Bytes;
+        while (batches.TryReserve(Bytes) is not null) total += Bytes;
+        foreach (MemoryBudget part in parts)
+        {
+            while (part.TryReserve(Bytes)) total += Bytes;
+        }
+
+        total.ShouldBeInRange(20 * Megabyte, 25 * Megabyte);
+        parts.ShouldAllBe(part => part.UsedBytes > 0);
     }
 
     [Fact]

@@ -26,7 +26,7 @@ public sealed class MemoryBudgetTests
         using BudgetReservation first = (await ReserveAsync(Half)).ShouldNotBeNull();
         using BudgetReservation second = (await ReserveAsync(Half)).ShouldNotBeNull();
 
-        _budget.TryReserve(Half).ShouldBeNull();
+        _budget.ReserveNow(Half).ShouldBeNull();
         _budget.Statistics.ShouldBe(new BudgetStatistics { Bytes = Capacity, PeakBytes = Capacity });
     }
 
@@ -50,7 +50,7 @@ public sealed class MemoryBudgetTests
         Task<BudgetReservation?> small = ReserveAsync(MemoryBudget.MaxUncountedBytes + 1);
 
         // This reservation fits, but must not overtake the waiters.
-        _budget.TryReserve(MemoryBudget.MaxUncountedBytes + 1).ShouldBeNull();
+        _budget.ReserveNow(MemoryBudget.MaxUncountedBytes + 1).ShouldBeNull();
 
         holder.Dispose();
 
@@ -71,7 +71,7 @@ public sealed class MemoryBudgetTests
         some.Dispose();
 
         using BudgetReservation share = (await giant).ShouldNotBeNull();
-        _budget.TryReserve(MemoryBudget.MaxUncountedBytes + 1).ShouldBeNull();
+        _budget.ReserveNow(MemoryBudget.MaxUncountedBytes + 1).ShouldBeNull();
     }
 
     [Fact]
@@ -79,7 +79,7 @@ public sealed class MemoryBudgetTests
     {
         List<int> givenUp = [];
         BudgetReservation[] slow =
-            [.. Enumerable.Range(0, 4).Select(_ => _budget.TryReserve(Half / 2).ShouldNotBeNull())];
+            [.. Enumerable.Range(0, 4).Select(_ => _budget.ReserveNow(Half / 2).ShouldNotBeNull())];
         for (int i = 0; i < slow.Length; i++)
         {
             int number = i;

@@ -154,7 +154,7 @@ public sealed class LargeValueTests : IAsyncDisposable
     public async Task Get_NoBudgetForFurtherValues_SendsThoseBeforeThem()
     {
         await SetAsync("k", 60_000);
-        using BudgetReservation all = Budget.TryReserve(8 << 20).ShouldNotBeNull();
+        using BudgetReservation all = Budget.ReserveNow(8 << 20).ShouldNotBeNull();
         Task<PeerReply> asked = SendAsync(Get("k", "k", "k"));
 
         _cluster.Time.Advance(Second);

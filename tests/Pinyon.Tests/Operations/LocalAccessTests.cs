@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Text;
 using Pinyon.Entries;
 using Pinyon.Messages;
+using Pinyon.Operations;
 using Pinyon.Requests;
 using Pinyon.Store;
 using Pinyon.TestKit;
@@ -20,6 +21,22 @@ public sealed class LocalAccessTests
     private static readonly CacheValue Nut = new("nut"u8.ToArray());
 
     private static CancellationToken Token => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task WriteSequences_AfterABurst_AreRetainedUpToTheLimit()
+    {
+        await using var node = new PinyonNode(new PinyonNodeOptions { Name = "a" });
+        LocalGroup group = node.GetLocalGroup(PinyonNodeOptions.DefaultGroup);
+
+        UseSequences().Intersect(UseSequences()).Count().ShouldBeInRange(1, 257);
+
+        WriteSequence[] UseSequences()
+        {
+            WriteSequence[] all = [.. Enumerable.Range(0, 1_000).Select(_ => WriteSequence.Begin(group, views: null!))];
+            foreach (WriteSequence sequence in all) sequence.Dispose();
+            return all;
+        }
+    }
 
     [Fact]
     public async Task Read_OfVariousKeys_ReportsEachStatusAndCountsOnlyCompletedReads()

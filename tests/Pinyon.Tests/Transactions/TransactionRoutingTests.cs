@@ -129,7 +129,7 @@ public sealed class TransactionRoutingTests
         Script.Register(node);
         CacheGroup group = node.GetGroup(PinyonNodeOptions.DefaultGroup);
         group.TryRun("fill large 200000");
-        using IDisposable? full = node.Budgets.RepliesSent.TryReserve(1 << 20);
+        using IDisposable? full = node.Budgets.RepliesSent.ReserveNow(1 << 20);
 
         using PeerReply reply = await SendAsync(node, ulong.MaxValue, script);
 

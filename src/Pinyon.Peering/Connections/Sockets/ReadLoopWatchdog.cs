@@ -50,8 +50,16 @@ internal sealed class ReadLoopWatchdog(TimeProvider time) : IDisposable
     {
         if (!batch.HasMore) return;
         ThreadPool.UnsafeQueueUserWorkItem(batch, preferLocal: false);
-        _queued.Enqueue((batch, time.GetTimestamp()));
+        if (_isStarted) _queued.Enqueue((batch, time.GetTimestamp()));
         Wake();
+    }
+
+    /// <summary>Runs an action on the thread pool, or on another thread if that is blocked.</summary>
+    public void Schedule(Action action)
+    {
+        var batch = new CompletionBatch();
+        batch.Add(new ActionCompletion(action));
+        QueueToThreadPool(batch);
     }
 
     /// <summary>Wakes the watchdog if it is sleeping. Called when a read loop starts to run continuations.</summary>
@@ -137,5 +145,10 @@ internal sealed class ReadLoopWatchdog(TimeProvider time) : IDisposable
             while (batch.HasMore) batch.CompleteNext();
             _isRescuing = false;
         }
+    }
+
+    private sealed class ActionCompletion(Action action) : ICompletion
+    {
+        public void Complete() => action();
     }
 }

@@ -2,7 +2,7 @@ using System.Numerics;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
-using Pinyon.Resp.Codec;
+using Pinyon.Budgets;
 using static Pinyon.Resp.Scripting.Lua.LuaApi;
 
 namespace Pinyon.Resp.Scripting.Lua;
@@ -51,7 +51,7 @@ internal sealed unsafe class LuaState : IDisposable
     private static readonly nint Library = NativeLibrary.TryLoad(
         LuaApi.Library, typeof(LuaState).Assembly, DllImportSearchPath.AssemblyDirectory, out nint handle) ? handle : 0;
 
-    private readonly BufferBudget _budget;
+    private readonly MemoryBudget _budget;
     private readonly TimeProvider _time;
     private readonly Action<string> _log;
     private readonly nint _main;
@@ -72,7 +72,7 @@ internal sealed unsafe class LuaState : IDisposable
     private int _longestString;
 
     /// <summary>Creates an interpreter. <see cref="IsAvailable"/> must be true.</summary>
-    public LuaState(BufferBudget budget, TimeProvider time, Action<string> log)
+    public LuaState(MemoryBudget budget, TimeProvider time, Action<string> log)
     {
         _budget = budget;
         _time = time;
@@ -355,7 +355,7 @@ internal sealed unsafe class LuaState : IDisposable
             return false;
         }
 
-        bool isReserved = _budget.TryReserve(missingBytes);
+        bool isReserved = _budget.TryReserve(missingBytes) || _budget.TryReserveAlone(missingBytes, _reservedBytes);
 
         // Lua answers each refusal with a full collection, which is slow and therefore ends the slice.
         if (isReserved) _reservedBytes += missingBytes;

@@ -8,7 +8,8 @@ namespace Pinyon.Server.Http.Limits;
 /// </summary>
 /// <param name="maxBytes">The memory for the keys and results of all batch requests in flight.</param>
 /// <param name="time">The clock for the wait timeout.</param>
-internal sealed class BatchLimiter(long maxBytes, TimeProvider time)
+/// <param name="parent">The budget of which this memory is a part, or null.</param>
+internal sealed class BatchLimiter(long maxBytes, TimeProvider time, MemoryBudget? parent = null)
 {
     /// <summary>The maximum number of keys in one request, however much memory is free.</summary>
     public const int MaxKeysLimit = 100_000;
@@ -24,7 +25,7 @@ internal sealed class BatchLimiter(long maxBytes, TimeProvider time)
     /// <summary>The memory for one page of a scan, including the objects of its response.</summary>
     private const int PageBytes = 2 << 20;
 
-    private readonly RequestMemoryBudget _budget = new(maxBytes, time);
+    private readonly MemoryBudget _budget = new(maxBytes, time, parent);
 
     /// <summary>The maximum number of keys in one request.</summary>
     public int MaxKeys { get; } = (int)Math.Min(maxBytes / BytesPerKey, MaxKeysLimit);
@@ -42,7 +43,7 @@ internal sealed class BatchLimiter(long maxBytes, TimeProvider time)
 
     /// <summary>Reserves memory for one value without waiting. Returns null if the memory is in use.</summary>
     public BatchReservation? TryReserve(long bytes) =>
-        _budget.TryReserve(bytes) is { } reservation ? new BatchReservation(_budget, reservation) : null;
+        _budget.ReserveNow(bytes) is { } reservation ? new BatchReservation(_budget, reservation) : null;
 
     /// <summary>Waits until there is memory for one page of a scan.</summary>
     /// <exception cref="BadHttpRequestException">The wait timed out.</exception>

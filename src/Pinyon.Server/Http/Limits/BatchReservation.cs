@@ -5,7 +5,7 @@ namespace Pinyon.Server.Http.Limits;
 /// <summary>The memory that one batch request or scan has reserved. Disposing the reservation releases it.</summary>
 /// <param name="budget">The budget for all batch requests.</param>
 /// <param name="initial">The reservation that the request has waited for.</param>
-internal sealed class BatchReservation(RequestMemoryBudget budget, BudgetReservation initial) : IDisposable
+internal sealed class BatchReservation(MemoryBudget budget, BudgetReservation initial) : IDisposable
 {
     /// <summary>The bytes of its response that a client must read to count as making progress.</summary>
     public const int MinProgressBytes = 64 << 10;
@@ -27,7 +27,7 @@ internal sealed class BatchReservation(RequestMemoryBudget budget, BudgetReserva
     /// <returns>False if the memory is in use.</returns>
     public bool TryExtend(long bytes)
     {
-        _extension = budget.TryReserve(bytes);
+        _extension = budget.TryReserveAlone(bytes, initial.Bytes) ? new(budget, bytes) : budget.ReserveNow(bytes);
         return _extension is not null;
     }
 

@@ -17,7 +17,8 @@ namespace Pinyon.Server.Http.Limits;
 /// accepted, so that a few large, slow uploads cannot block all other requests. The upload timeout is used instead of
 /// Kestrel's minimum request body rate; see docs/decisions/0030-kestrel-limits.md.
 /// </remarks>
-internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimeProvider time)
+internal sealed class RequestBodyReader(
+    int maxBytes, long maxTotalBytes, TimeProvider time, MemoryBudget? parent = null)
 {
     // The budget has two halves. A body first grows within the first half, without waiting. If that half is used up,
     // the body waits in a queue to reserve its whole length in the second half, and TCP flow control pauses the client.
@@ -41,8 +42,8 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
     /// </summary>
     private const int LargeBufferSize = 8 << 20;
 
-    private readonly RequestMemoryBudget _wholeBodies = new(maxTotalBytes / 2, time);
-    private long _reserved;
+    private readonly MemoryBudget _wholeBodies = new(maxTotalBytes / 2, time, parent);
+    private readonly MemoryBudget _growingBodies = new(maxTotalBytes / 2, time, parent);
     private long _discardedBytes;
 
     /// <summary>The size limit for all bodies, in bytes.</summary>
@@ -52,7 +53,7 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
     public int MaxCollectionBytes => (int)Math.Clamp(maxTotalBytes, maxBytes, StoreOptions.MaxOversizedValueBytesLimit);
 
     /// <summary>The memory that is currently reserved for in-flight request bodies, in bytes.</summary>
-    public long ReservedBytes => Interlocked.Read(ref _reserved) + _wholeBodies.ReservedBytes;
+    public long ReservedBytes => _growingBodies.UsedBytes + _wholeBodies.UsedBytes;
 
     /// <summary>Creates the error for a request that has waited too long for memory.</summary>
     public static BadHttpRequestException Busy() =>
@@ -115,17 +116,12 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
 
     public bool TryReserve(int bytes, int alreadyReserved)
     {
-        long reserved = Interlocked.Add(ref _reserved, bytes);
-        if (reserved <= maxTotalBytes / 2 || alreadyReserved + bytes <= AlwaysAcceptedBytes)
-        {
-            return true;
-        }
-
-        Release(bytes);
-        return false;
+        if (alreadyReserved + bytes > AlwaysAcceptedBytes) return _growingBodies.TryReserve(bytes);
+        _growingBodies.Reserve(bytes);
+        return true;
     }
 
-    public void Release(int bytes) => Interlocked.Add(ref _reserved, -bytes);
+    public void Release(int bytes) => _growingBodies.Release(bytes);
 
     /// <summary>
     /// Records that a request body's buffer is no longer used. Forces a garbage collection once the unused large
@@ -233,7 +229,7 @@ internal sealed class RequestBodyReader(int maxBytes, long maxTotalBytes, TimePr
     {
         long? length = context.Request.ContentLength;
         int size = Math.Max((int)(length ?? 0), GetNextSize(context.Request, body));
-        long countedBytes = Math.Max(length ?? body.MaxBytes, RequestMemoryBudget.MinCountedBytes);
+        long countedBytes = Math.Max(length ?? body.MaxBytes, MemoryBudget.MaxUncountedBytes + 1);
         BudgetReservation reservation =
             await _wholeBodies.ReserveAsync(countedBytes, WaitTimeout, context.RequestAborted) ?? throw Busy();
         body.GrowWithin(reservation, size);

@@ -1,4 +1,5 @@
 using System.Collections.Concurrent;
+using Pinyon.Budgets;
 using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Messages;
@@ -44,7 +45,7 @@ internal sealed class LoadLeaseTable(
     private const long RetentionMilliseconds = 10_000;
 
     private readonly ConcurrentDictionary<CacheKey, LoadLease> _leases = new();
-    private long _bytes;
+    private readonly MemoryBudget _memory = new(maxBytes);
 
     /// <summary>
     /// The load timeout in milliseconds. After it, a second caller may be granted a lease for the same key.
@@ -52,7 +53,7 @@ internal sealed class LoadLeaseTable(
     public long LoadTimeoutMilliseconds { get; } = ExpirationPolicy.ToMilliseconds(loadTimeout);
 
     /// <summary>Returns the load lease for <paramref name="key"/>, or null if the key has none.</summary>
-    public LoadLease? Find(in CacheKey key) => Volatile.Read(ref _bytes) == 0 ? null : _leases.GetValueOrDefault(key);
+    public LoadLease? Find(in CacheKey key) => _memory.UsedBytes == 0 ? null : _leases.GetValueOrDefault(key);
 
     /// <summary>
     /// Handles a request to acquire, renew or release load leases. A request to acquire a single lease can wait, up to
@@ -109,7 +110,7 @@ internal sealed class LoadLeaseTable(
     public TaskCompletionSource<LoadLeaseRelease?> RevokeLocked(in CacheKey key, LoadLease lease)
     {
         lease.IsRevoked = true;
-        if (_leases.TryRemove(new(key, lease))) Interlocked.Add(ref _bytes, -SizeOf(key));
+        if (_leases.TryRemove(new(key, lease))) _memory.Release(SizeOf(key));
         return lease.Changed;
     }
 
@@ -162,7 +163,7 @@ internal sealed class LoadLeaseTable(
     /// <summary>Removes the load leases that expired more than ten seconds ago.</summary>
     public void Tick()
     {
-        if (Volatile.Read(ref _bytes) > 0)
+        if (_memory.UsedBytes > 0)
         {
             RevokeWhere((_, lease) => lease.ExpiresAt + RetentionMilliseconds < node.Time.Now);
         }
@@ -225,9 +226,9 @@ internal sealed class LoadLeaseTable(
     {
         // Create the lease with its own copy of the key, because the key is a slice of a message that may be large.
         var created = new LoadLease(LoadTimeoutMilliseconds);
-        bool fits = Interlocked.Add(ref _bytes, SizeOf(key)) <= maxBytes;
-        LoadLease? lease = fits ? _leases.GetOrAdd(key.Copy(), created) : null;
-        if (lease != created) Interlocked.Add(ref _bytes, -SizeOf(key));
+        if (!_memory.TryReserve(SizeOf(key))) return null;
+        LoadLease lease = _leases.GetOrAdd(key.Copy(), created);
+        if (lease != created) _memory.Release(SizeOf(key));
         return lease;
     }
 
