@@ -1,7 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Discovery;
-using Pinyon.Messages;
 using Pinyon.Peering;
 using Pinyon.Peering.Connections;
 

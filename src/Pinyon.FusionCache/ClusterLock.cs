@@ -1,5 +1,3 @@
-using Pinyon.Messages;
-
 namespace Pinyon.FusionCache;
 
 /// <summary>
@@ -22,7 +20,6 @@ internal sealed class ClusterLock
     private readonly Lock _lock = new();
     private readonly CacheGroup _group;
     private readonly CacheKey _key;
-    private readonly Deadline _deadline;
     private readonly ITimer _timer;
     private Task _renewal = Task.CompletedTask;
     private ulong _version;
@@ -33,8 +30,10 @@ internal sealed class ClusterLock
         _group = group;
         _key = key;
         _version = version;
-        _deadline = Deadline.After(maxLockTime, time);
-        lock (_lock) _timer = time.CreateTimer(_ => OnRenewalTimer(), state: null, RenewalInterval, RenewalInterval);
+        long acquiredAt = time.GetTimestamp();
+        lock (_lock) _timer = time.CreateTimer(OnTick, state: null, RenewalInterval, RenewalInterval);
+
+        void OnTick(object? state) => OnRenewalTimer(maxLockTime - time.GetElapsedTime(acquiredAt));
     }
 
     /// <summary>
@@ -58,12 +57,11 @@ internal sealed class ClusterLock
     private static CacheValue CreateLockEntry(TimeSpan remaining) =>
         new() { TimeToLive = remaining < LockTimeToLive ? remaining : LockTimeToLive };
 
-    private void OnRenewalTimer()
+    private void OnRenewalTimer(TimeSpan remaining)
     {
         lock (_lock)
         {
-            TimeSpan remaining = _deadline.Remaining;
-            if (remaining == TimeSpan.Zero) StopRenewing();
+            if (remaining <= TimeSpan.Zero) StopRenewing();
             if (!_isRenewalStopped && _renewal.IsCompleted) _renewal = RenewAsync(remaining);
         }
     }

@@ -35,6 +35,6 @@ internal sealed class NodeLeaver(
         return new LeaveOutcome(
             after.SlotsMigrated - before.SlotsMigrated,
             after.Entries - before.Entries,
-            RemainingSlots: Math.Max(node.View.ServedSlots.Count, after.SlotsMigrating));
+            RemainingSlots: Math.Max(node.Reports.CreateLocalReport().ServedSlots, after.SlotsMigrating));
     }
 }

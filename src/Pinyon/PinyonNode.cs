@@ -493,7 +493,10 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
 
     private CacheGroup CreateCacheGroup(LocalGroup localGroup, TimeSpan requestTimeout)
     {
-        var router = new RequestRouter(localGroup, Budgets.Reassembly, _views, requestTimeout, _node);
+        var router = new RequestRouter(localGroup, Budgets.Reassembly, _views, requestTimeout, _node)
+        {
+            LeaseWaiters = _leaseWaiters,
+        };
         var scanner = new ClusterScanner(router, _scanPasses, _views);
         return new CacheGroup(
             router,
@@ -501,7 +504,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             new KeyExplainer(router, _views, _node),
             scanner,
             new KeyLister(scanner, _views),
-            new LoadLeaseClient(router, _leaseWaiters, _node.TimeProvider));
+            router.Leases);
     }
 
     // Sweeps every group, because the invalidated entries of any group count against the node's limit on unevictable

@@ -1,5 +1,4 @@
 using System.Buffers;
-using Pinyon.Messages;
 using Pinyon.Testing;
 using Pinyon.TestKit;
 using Pinyon.Tests.NearCaching;
@@ -33,7 +32,7 @@ public sealed class EntryTypeTests
                 await ShouldBeWrongTypeAsync(group.OpenReadAsync("k"));
                 await ShouldBeWrongTypeAsync(group.TryGetAsync("k", new ArrayBufferWriter<byte>()));
                 await ShouldBeWrongTypeAsync(group.GetOrLeaseAsync("k", TimeSpan.FromSeconds(1)));
-                await ShouldBeWrongTypeAsync(group.AsL2Cache().ReadAsync(new PeerItem("k"), default));
+                await ShouldBeWrongTypeAsync(group.AsL2Cache().ReadAsync("k", null, isForL1: false, null, default));
                 await ShouldBeWrongTypeAsync(group.IncrementAsync("k"));
                 await ShouldBeWrongTypeAsync(group.AppendAsync("k", Value));
                 await ShouldBeWrongTypeAsync(group.SetRangeAsync("k", 0, Value));

@@ -1,9 +1,7 @@
 using System.Text;
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
-using Pinyon.Cluster;
 using Pinyon.Reports;
-using Pinyon.Routing;
 
 namespace Pinyon.AspNetCore.Dashboard;
 
@@ -17,17 +15,16 @@ internal static class DashboardReports
 
     public static JsonObject ToJson(PinyonNode node, string? knownRingChecksum, DashboardPermissions user)
     {
-        ClusterView view = node.View;
-        string ring = $"{view.RingChecksum:x16}";
+        string ring = $"{node.RingChecksum:x16}";
         MemberReport report = node.Reports.CreateLocalReport();
         GroupReport[] groups = [.. report.Groups.Where(group => user.SeesGroup(group.Name))];
         return new JsonObject
         {
-            ["name"] = view.Self.Name,
+            ["name"] = node.Self.Name,
             ["ring"] = ring,
-            ["owners"] = ring == knownRingChecksum ? null : CountSlotsByOwner(view),
+            ["owners"] = ring == knownRingChecksum ? null : CountSlotsByOwner(node),
             ["members"] = ToJsonArray(node.Membership.Current.Members
-                .Where(member => member.State is not MemberState.Left).Select(member => ToJson(member, view, user))),
+                .Where(member => member.State is not MemberState.Left).Select(member => ToJson(member, node, user))),
             ["groups"] = ToJsonArray(groups.Select(group => ToJson(group.Name, group.Totals, user))),
             ["hotKeys"] = ToJsonArray(groups
                 .Where(group => group.IsDeclared)
@@ -56,26 +53,18 @@ internal static class DashboardReports
     /// Returns, for each member, how many slots it owns in each range of 128 consecutive slots. The dashboard draws
     /// each range as one spoke of the ring.
     /// </summary>
-    private static JsonArray CountSlotsByOwner(ClusterView view)
-    {
-        int[][] counts = [.. view.Members.Select(_ => new int[SpokeCount])];
-        for (int slot = 0; slot < KeySlot.Count; slot++)
+    private static JsonArray CountSlotsByOwner(PinyonNode node) =>
+        ToJsonArray(node.Reports.CountAssignedSlots(SpokeCount).Select(owner => new JsonObject
         {
-            counts[view.Slots.OwnerOf(slot)][slot * SpokeCount / KeySlot.Count]++;
-        }
-
-        return ToJsonArray(view.Members.Zip(counts, (member, spokes) => new JsonObject
-        {
-            ["name"] = member.Name,
-            ["spokes"] = ToJsonArray(spokes.Select(count => (JsonNode)count)),
+            ["name"] = owner.Member.Name,
+            ["spokes"] = ToJsonArray(owner.Counts.Select(count => (JsonNode)count)),
         }));
-    }
 
-    private static JsonObject ToJson(Member member, ClusterView view, DashboardPermissions user) => new()
+    private static JsonObject ToJson(Member member, PinyonNode node, DashboardPermissions user) => new()
     {
         ["name"] = member.Name,
         ["address"] = user.SeesNode ? $"{member.Address}" : "",
-        ["state"] = MemberStatus.DescribeState(member, view),
+        ["state"] = node.Reports.DescribeState(member),
     };
 
     private static JsonObject ToJson(string name, GroupTotals group, DashboardPermissions user) => new()

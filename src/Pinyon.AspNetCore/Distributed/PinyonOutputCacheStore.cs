@@ -48,9 +48,6 @@ internal sealed class PinyonOutputCacheStore(CacheGroup group) : IOutputCacheBuf
         return GroupBuffers.WriteAsync(group, KeyNormalizer.ToKey(key), value, entry, cancellationToken);
     }
 
-    public ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken)
-    {
-        using var scope = CallerContext.Leave();
-        return group.AsL2Cache().ClearAsync(KeyNormalizer.ToTag(tag), cancellationToken);
-    }
+    public ValueTask EvictByTagAsync(string tag, CancellationToken cancellationToken) =>
+        group.RemoveByTagAsync(KeyNormalizer.ToTag(tag), cancellationToken);
 }

@@ -9,7 +9,6 @@ using Pinyon.AspNetCore.Monitoring;
 using Pinyon.Diagnostics;
 using Pinyon.Membership.Dns;
 using Pinyon.Membership.Gossip;
-using Pinyon.Messages;
 using Pinyon.Peering;
 using Pinyon.Peering.Connections;
 

@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 using System.Security.Cryptography;
 using System.Text;
 using Pinyon.Entries;
-using Pinyon.Messages;
+using Pinyon.Loading;
 using Pinyon.Text;
 
 namespace Pinyon.AspNetCore.Serialization;
@@ -27,7 +27,8 @@ internal static class KeyNormalizer
     public static string ToTag(string tag)
     {
         ArgumentNullException.ThrowIfNull(tag);
-        return IsValid(tag, PeerItem.MaxTagLength) && tag[0] != '\0' ? tag : Convert.ToHexString(ComputeHash(tag));
+        bool isValid = IsValid(tag, LoadResultValidator.MaxTagBytes) && tag[0] != '\0';
+        return isValid ? tag : Convert.ToHexString(ComputeHash(tag));
     }
 
     /// <summary>Converts any number of <paramref name="tags"/> to the tags that an entry stores.</summary>

@@ -46,20 +46,22 @@ internal sealed class StampedeGuard
 
         TimeProvider time = session.Server.Time;
         TimeSpan duration = group.Options.StampedeTimeout!.Value;
-        PeerStatus status = await group.Leases.AcquireOrWaitAsync(key, duration, TimeSpan.Zero, session.Closed);
-        if (status is PeerStatus.NotFound && !HoldsLease(time.GetTimestamp()))
+        (bool isGranted, bool hasEntry) =
+            await group.Leases.AcquireOrWaitAsync(key, duration, TimeSpan.Zero, session.Closed);
+        if (!isGranted && !hasEntry && !HoldsLease(time.GetTimestamp()))
         {
             await session.FlushAsync();
-            status = await group.Leases.AcquireOrWaitAsync(key, duration, deadline.Remaining, session.Closed);
+            (isGranted, hasEntry) =
+                await group.Leases.AcquireOrWaitAsync(key, duration, deadline.Remaining, session.Closed);
         }
 
-        if (status is PeerStatus.LoadLeaseGranted)
+        if (isGranted)
         {
             long now = time.GetTimestamp();
             Track((group.Name, key.Hash), now, now + (long)(duration.TotalSeconds * time.TimestampFrequency));
         }
 
-        return status is PeerStatus.Found;
+        return hasEntry;
     }
 
     /// <summary>Forgets the leases that a successful write command of this session has certainly revoked.</summary>

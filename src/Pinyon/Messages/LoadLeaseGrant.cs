@@ -9,13 +9,4 @@ internal sealed record LoadLeaseGrant(ulong Token, bool HasEntry = false, bool H
 {
     /// <summary>The permission to load a key without a lease. The owner will not store the loaded value.</summary>
     public static LoadLeaseGrant WithoutToken { get; } = new(Token: 0);
-
-    /// <summary>Returns the grant in a result with the status <see cref="PeerStatus.LoadLeaseGranted"/>.</summary>
-    public static LoadLeaseGrant Of(in PeerResult result) => result.Detail as LoadLeaseGrant ?? WithoutToken;
-
-    /// <summary>
-    /// Returns the release of this lease after a failed load. The second failure in a row releases all waiting callers.
-    /// </summary>
-    public LoadLeaseRelease ReleaseAfterFailure() =>
-        new(Token, HasFailed: true, ReleasesAllWaiters: HasPreviousLoadFailed);
 }

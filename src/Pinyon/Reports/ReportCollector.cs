@@ -1,5 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Messages;
+using Pinyon.Routing;
 
 namespace Pinyon.Reports;
 
@@ -23,6 +24,22 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
 
     /// <summary>Creates this node's report without contacting other members.</summary>
     public MemberReport CreateLocalReport() => reporter.CreateReport();
+
+    /// <inheritdoc cref="MemberStatus.DescribeState"/>
+    public string DescribeState(Member member) => MemberStatus.DescribeState(member, views.Current);
+
+    /// <summary>Divides the slots into equal ranges, and counts each member's assigned slots in each range.</summary>
+    public IEnumerable<(Member Member, int[] Counts)> CountAssignedSlots(int rangeCount)
+    {
+        ClusterView view = views.Current;
+        int[][] counts = [.. view.Members.Select(_ => new int[rangeCount])];
+        for (int slot = 0; slot < KeySlot.Count; slot++)
+        {
+            counts[view.Slots.OwnerOf(slot)][slot * rangeCount / KeySlot.Count]++;
+        }
+
+        return view.Members.Zip(counts);
+    }
 
     /// <summary>
     /// Asks every member for its report. A member that fails or is slow gets a row with an error, and does not fail

@@ -5,6 +5,8 @@ using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.NearCaching.Leases;
+using Pinyon.Requests.Batching;
+using Pinyon.Timing;
 
 namespace Pinyon.Requests;
 
@@ -12,19 +14,29 @@ namespace Pinyon.Requests;
 /// Exposes a group as the distributed tier (L2) of an in-process object cache (L1). Reads return a change token that
 /// indicates how long the L1 object remains valid.
 /// </summary>
-internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeContext node)
+internal sealed class L2Cache(RequestRouter router, NodeContext node)
 {
-    private readonly Broadcaster _broadcaster = new(router.LocalGroup, views, node);
+    public TimeProvider TimeProvider => node.TimeProvider;
 
-    public NodeContext Node => node;
+    /// <inheritdoc cref="NodeContext.Time"/>
+    public MonotonicTime Time => node.Time;
+
+    /// <inheritdoc cref="NodeContext.EntryTime"/>
+    public MonotonicTime EntryTime => node.EntryTime;
+
+    /// <inheritdoc cref="NodeContext.GetEntryTime"/>
+    public long GetEntryTime(long now) => node.GetEntryTime(now);
+
+    /// <summary>
+    /// Returns a new version for an entry that is stored only in L1. A clear invalidates all entries with lower
+    /// versions, so any later clear also invalidates this entry.
+    /// </summary>
+    public ulong NextVersion() => node.Clock.Next();
 
     /// <inheritdoc cref="StartGate.ExtendTimeout"/>
     public TimeSpan ExtendTimeout(TimeSpan timeout) => node.StartGate.ExtendTimeout(timeout);
 
     public GroupCounters Counters => router.LocalGroup.Counters;
-
-    /// <inheritdoc cref="Loading.Leases.LoadLeaseTable.LoadTimeoutMilliseconds"/>
-    public long LoadTimeoutMilliseconds => router.LocalGroup.LoadLeases.LoadTimeoutMilliseconds;
 
     /// <summary>
     /// The group's invalidation watermarks: the versions up to which clears and tag removals have invalidated entries.
@@ -32,19 +44,27 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
     /// </summary>
     public InvalidationWatermarks Watermarks { get; } = router.LocalGroup.Watermarks;
 
-    /// <summary>
-    /// Reads an entry from its owner, and requests permission to cache it in L1 even if the key is rarely read.
-    /// </summary>
-    /// <param name="item">The key, with the version and flags of the entry that the caller already has, if any.</param>
+    /// <summary>Reads an entry from its owner.</summary>
+    /// <param name="key">The key to read.</param>
+    /// <param name="copy">The version and flags of the entry that the caller already has, if any.</param>
+    /// <param name="isForL1">Whether to request permission to cache the entry, even if the key is rarely read.</param>
+    /// <param name="batch">Combines the read with those of other keys. Null for a single key.</param>
     /// <param name="cancellationToken">Cancels waiting for the result.</param>
-    /// <returns>
-    /// The result (found, unchanged or not found) and a change token. If the token is null, the result must not be
-    /// cached.
-    /// </returns>
     /// <exception cref="CacheException">The request to the key's owner failed.</exception>
+    public ValueTask<L2Result> ReadAsync(
+        CacheKey key,
+        (ulong Version, uint Flags)? copy,
+        bool isForL1,
+        BatchMember? batch,
+        CancellationToken cancellationToken)
+    {
+        CachedCopy? detail = copy is { } known ? new CachedCopy(known.Version, known.Flags) : null;
+        var item = new PeerItem(key) { Detail = detail, IsForL1 = isForL1 };
+        return batch is null ? ReadOneAsync(item, cancellationToken) : ReadInBatchAsync(batch, item, cancellationToken);
+    }
+
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<(PeerResult Result, EntryChangeToken? Permit)> ReadAsync(
-        PeerItem item, CancellationToken cancellationToken)
+    private async ValueTask<L2Result> ReadOneAsync(PeerItem item, CancellationToken cancellationToken)
     {
         // If this node owns the key and no write to it is in progress, the caller may cache the result without a read
         // lease from another member. Create the change token first, and check for writes second. A write that starts
@@ -60,16 +80,23 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
 
         PeerResult result = await router.ExecuteAsync(call, cancellationToken);
         if (result.Type is not EntryType.String) throw FailureMapper.CreateWrongTypeException();
-        if (changeToken is null || (!isStableLocalKey && call.ReadLease is null)) return (result, null);
+        if (changeToken is null || (!isStableLocalKey && call.ReadLease is null)) return ToResult(result, null);
         if (call.ReadLease is null) result = router.LocalGroup.AddTags(key, result);
         changeToken.Grant(result, call.ReadLease, sentAt, sentAtEntryTime);
-        return (result, changeToken);
+        return ToResult(result, changeToken);
     }
 
-    /// <summary>Reads several entries like <see cref="ReadAsync"/>, with one request per owner.</summary>
-    public async Task<L2Result[]> ReadManyAsync(PeerItem[] items, CancellationToken cancellationToken)
+    private async ValueTask<L2Result> ReadInBatchAsync(BatchMember batch, PeerItem item, CancellationToken token)
     {
-        // As in ReadAsync, create the change tokens before checking for writes.
+        (L2Result result, CacheException? error) =
+            await batch.SubmitAsync(BatchStepKind.Preparation, ReadManyAsync, item, token);
+        return error is null ? result : throw error;
+    }
+
+    private async ValueTask<(L2Result Result, CacheException? Error)[]> ReadManyAsync(
+        PeerItem[] items, CancellationToken cancellationToken)
+    {
+        // As in ReadOneAsync, create the change tokens before checking for writes.
         router.LocalGroup.Counters.Gets.Add(items.Length);
         router.LocalGroup.AssignSlots(items);
         NearCacheCoordinator? nearCache = router.LocalGroup.NearCache;
@@ -84,38 +111,24 @@ internal sealed class L2Cache(RequestRouter router, ViewPublisher views, NodeCon
         long sentAtEntryTime = node.GetEntryTime(sentAt);
 
         ItemOutcome[] outcomes = await router.ExecuteBatchAsync(call, cancellationToken);
-        var results = new L2Result[items.Length];
+        var results = new (L2Result, CacheException?)[items.Length];
         for (int i = 0; i < results.Length; i++)
         {
             EntryChangeToken? changeToken = isStableLocalKey[i] || leases[i] is not null ? changeTokens[i] : null;
             PeerResult result = outcomes[i].Result;
             if (changeToken is not null && leases[i] is null) result = router.LocalGroup.AddTags(items[i].Key, result);
             changeToken?.Grant(result, leases[i], sentAt, sentAtEntryTime);
-            results[i] = new L2Result(result, FailureMapper.GetReadError(outcomes[i]), changeToken);
+            results[i] = (ToResult(result, changeToken), FailureMapper.GetReadError(outcomes[i]));
         }
 
         return results;
     }
 
-    /// <summary>Executes one operation on several keys, with one request per owner.</summary>
-    public async Task<L2Result[]> ExecuteManyAsync(
-        PeerOperation operation, PeerItem[] items, CancellationToken cancellationToken)
+    private static L2Result ToResult(in PeerResult result, EntryChangeToken? changeToken)
     {
-        ItemOutcome[] outcomes = await router.ExecuteAsync(operation, items, cancellationToken);
-        return Array.ConvertAll(outcomes, static outcome => new L2Result(outcome.Result, outcome.Error));
+        CacheEntry? entry = result.Status is PeerStatus.NotFound
+            ? null
+            : new CacheEntry(result.Value, result.Flags, result.Version, ItemMapper.ToTimeSpan(result.TimeToLive));
+        return new L2Result(entry, result.Status is PeerStatus.Found, result.IsExpired, result.Bytes, changeToken);
     }
-
-    /// <inheritdoc cref="RequestRouter.ExecuteAsync(PeerOperation, PeerItem, CancellationToken)"/>
-    public ValueTask<PeerResult> ExecuteAsync(
-        PeerOperation operation, PeerItem item, CancellationToken cancellationToken) =>
-        router.ExecuteAsync(operation, item, cancellationToken);
-
-    /// <summary>Invalidates the entries with a tag, or the whole group, on all reachable members.</summary>
-    /// <param name="tag">The tag to invalidate, or null to clear the whole group.</param>
-    /// <param name="cancellationToken">Cancels waiting for the result.</param>
-    /// <exception cref="CacheException">The operation failed on some members, which the message lists.</exception>
-    public ValueTask ClearAsync(string? tag, CancellationToken cancellationToken) => tag is null
-        ? _broadcaster.BroadcastAsync(PeerOperation.Clear, default, router.CreateDeadline(), cancellationToken)
-        : _broadcaster.BroadcastAsync(
-            PeerOperation.RemoveTag, new PeerItem(tag), router.CreateDeadline(), cancellationToken);
 }

@@ -1,13 +1,12 @@
-using Pinyon.Messages;
 using Pinyon.NearCaching;
 
 namespace Pinyon.Requests;
 
-/// <summary>The outcome for one key of a batch that was sent through <see cref="L2Cache"/>.</summary>
-/// <param name="Result">The owner's result, if there is no error.</param>
-/// <param name="Error">The reason why the request failed for this key, or null.</param>
-/// <param name="ChangeToken">For a read, the token under which the result may be cached in L1, or null.</param>
-internal readonly record struct L2Result(PeerResult Result, CacheException? Error, EntryChangeToken? ChangeToken = null)
-{
-    public PeerResult GetResultOrThrow() => Error is null ? Result : throw Error;
-}
+/// <summary>The result of <see cref="L2Cache.ReadAsync"/>.</summary>
+/// <param name="Entry">The owner's entry, or null if it has none.</param>
+/// <param name="HasValue">False if there is no entry, or if the reader already has the entry's value.</param>
+/// <param name="IsExpired">Whether a clear has expired the entry, so that only fail-safe may return it.</param>
+/// <param name="Size">The size of the value and its tags, in bytes.</param>
+/// <param name="ChangeToken">The token under which the result may be cached in L1, or null if it must not be.</param>
+internal readonly record struct L2Result(
+    CacheEntry? Entry, bool HasValue, bool IsExpired, long Size, EntryChangeToken? ChangeToken);

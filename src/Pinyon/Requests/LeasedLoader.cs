@@ -20,8 +20,6 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
     /// <summary>How often a caller asks for a lease, if the values that other callers load keep disappearing.</summary>
     private const int MaxAttempts = 8;
 
-    private static readonly TimeSpan RenewalInterval = TimeSpan.FromMilliseconds(LoadLease.RenewalTimeout / 4);
-
     private LocalGroup Group => router.LocalGroup;
 
     /// <summary>Loads the items that their owners could not load, and replaces the outcomes of those items.</summary>
@@ -51,101 +49,82 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
 
     private async Task<PeerResult> LoadAsync(RoutedRequest call, PeerItem missing, CancellationToken cancellationToken)
     {
-        CacheKey key = missing.Key;
-        for (int attempt = 0; attempt < MaxAttempts; attempt++)
+        var result = new PeerResult(PeerStatus.TimedOut);
+        int attempts = 0;
+
+        // 1. Acquire the load lease, or read the result of the caller that holds it. A node that has not joined its
+        //    cluster loads without a lease, so that the result is not stored.
+        var lease = new LoadLeaseHandle(missing.Key) { ReadThrough = call };
+        bool mayLoad =
+            !node.StartGate.IsOpen || await router.Leases.AcquireAsync(lease, ShouldRetryAsync, cancellationToken);
+        if (!mayLoad) return result;
+
+        // 2. Load the key. The load continues if this caller stops waiting, because others may be waiting for it.
+        //    The caller may have waited for another caller's private result, so its load gets a whole timeout.
+        bool restarts = !lease.HasPreviousLoadFailed && call.Deadline.Remaining > TimeSpan.Zero;
+        Deadline deadline = restarts ? router.CreateDeadline() : call.Deadline;
+        Task<PeerResult> load = LoadAndStoreAsync(lease, deadline.WaitTimeout);
+        bool isLoaded = await load.CompletesWithinAsync(deadline.Remaining, node.TimeProvider, cancellationToken);
+        return isLoaded ? (await load).Trim(missing.ReadOptions) : result;
+
+        async ValueTask<bool> ShouldRetryAsync(bool hasEntry)
         {
-            // 1. Acquire the load lease. The owner delays its reply while another caller is loading the key.
-            //    A node that has not joined its cluster loads without a lease, so that the result is not stored.
-            var item = new PeerItem(key) { Detail = new LoadLeaseRequest { AcceptsNegativeEntry = true } };
-            var acquire = new RoutedRequest(views.Current, PeerOperation.AcquireLoadLease, [item], call.Deadline);
-            PeerResult grant = node.StartGate.IsOpen
-                ? await router.ExecuteAsync(acquire, cancellationToken)
-                : new PeerResult(PeerStatus.LoadLeaseGranted) { Detail = LoadLeaseGrant.WithoutToken };
-            if (grant.Status is PeerStatus.NotFound) break;
+            if (!hasEntry) return false; // The wait has used up the deadline.
 
-            // 2. Load the key. The load continues if this caller stops waiting, because others may be waiting for it.
-            if (grant.Status is PeerStatus.LoadLeaseGranted)
-            {
-                // The caller may have waited for another caller's private result, so its load gets a whole timeout.
-                var lease = LoadLeaseGrant.Of(grant);
-                bool restarts = !lease.HasPreviousLoadFailed && call.Deadline.Remaining > TimeSpan.Zero;
-                Deadline deadline = restarts ? router.CreateDeadline() : call.Deadline;
-                Task<PeerResult> load = LoadAndStoreAsync(key, lease, deadline.WaitTimeout);
-                TimeSpan timeout = deadline.Remaining;
-                if (!await load.CompletesWithinAsync(timeout, node.TimeProvider, cancellationToken)) break;
-                return (await load).Trim(missing.ReadOptions);
-            }
-
-            // 3. Another caller has loaded the key, so read its result.
             var read = new RoutedRequest(views.Current, PeerOperation.Load, [missing], call.Deadline)
             {
                 StreamsLargeValue = call.StreamsLargeValue,
                 LoadsOnlyAtOwner = true,
             };
-            PeerResult result = await router.ExecuteAsync(read, cancellationToken);
-            if (!result.IsNotLoaded) return result;
-        }
+            PeerResult found = await router.ExecuteAsync(read, cancellationToken);
+            if (found.IsNotLoaded) return ++attempts < MaxAttempts;
 
-        return new PeerResult(PeerStatus.TimedOut);
+            result = found;
+            return false;
+        }
     }
 
-    // Runs the loader, renews the lease meanwhile, and delivers the result to the owner. A lease token of 0 means that
-    // the owner has released all waiting callers at once, and will not store their results.
-    private async Task<PeerResult> LoadAndStoreAsync(CacheKey key, LoadLeaseGrant grant, TimeSpan timeout)
+    // Runs the loader, renews the lease meanwhile, and delivers the result to the owner.
+    private async Task<PeerResult> LoadAndStoreAsync(LoadLeaseHandle lease, TimeSpan timeout)
     {
-        var keyOnly = new PeerItem(key);
-        Task<LoadResult> load = Group.InvokeLoaderAsync(key, timeout);
-        while (!await load.CompletesWithinAsync(RenewalInterval, node.TimeProvider, CancellationToken.None))
-        {
-            await SendIfLeasedAsync(PeerOperation.RenewLoadLease, keyOnly, new LoadLeaseRenewal(grant.Token));
-        }
-
-        LoadResult result = await load;
+        LoadResult result = await router.Leases.RenewUntilCompletedAsync(
+            lease, Group.InvokeLoaderAsync(lease.Key, timeout), onSuperseded: null, CancellationToken.None);
         if (result.IsFailure)
         {
-            await SendIfLeasedAsync(PeerOperation.ReleaseLoadLease, keyOnly, grant.ReleaseAfterFailure());
+            await router.Leases.FailAsync(lease);
             return PeerResultMapper.ToResult(LoadOutcome.FromFailure(result));
         }
 
         bool isFound = result.Status is LoadStatus.Found;
-        PeerItem entry = CreateEntry(key, result);
-        bool isFresh = isFound ? result.TimeToLive != TimeSpan.Zero : entry.TimeToLive != 0;
-        if (result.IsStorable && isFresh)
-        {
-            await SendIfLeasedAsync(PeerOperation.SetWithLoadLease, entry, new LoadLeaseWrite(grant.Token, !isFound));
-        }
-        else
-        {
-            var release = new LoadLeaseRelease(grant.Token, ReleasesAllWaiters: true);
-            await SendIfLeasedAsync(PeerOperation.ReleaseLoadLease, keyOnly, release);
-        }
+        CacheValue entry = CreateEntry(result);
+        long timeToLive = ExpirationPolicy.ToMilliseconds(entry.TimeToLive);
+        bool isFresh = isFound ? result.TimeToLive != TimeSpan.Zero : timeToLive != 0;
+        if (result.IsStorable && isFresh) await router.Leases.CompleteAsync(lease, entry, isNegative: !isFound);
+        else await router.Leases.AbandonAsync(lease, releasesAllWaiters: true);
 
         return isFound
-            ? new PeerResult(PeerStatus.Found, result.Bytes, result.Flags, grant.Token, entry.TimeToLive)
+            ? new PeerResult(PeerStatus.Found, result.Bytes, result.Flags, lease.Token, timeToLive)
             {
                 ContentType = result.ContentType,
                 CacheStatus = result.CacheStatus,
             }
             : new PeerResult(PeerStatus.NotFound);
-
-        Task SendIfLeasedAsync(PeerOperation operation, PeerItem item, PeerDetail detail) =>
-            grant.Token == 0 ? Task.CompletedTask : TrySendAsync(operation, item with { Detail = detail });
     }
 
-    // Returns the item that stores a loader's result: a value, or a negative cache entry if the origin has no value.
-    private PeerItem CreateEntry(in CacheKey key, LoadResult result)
+    // Returns the entry for a loader's result: a value, or a negative cache entry if the origin has no value.
+    private CacheValue CreateEntry(LoadResult result)
     {
         ExpirationPolicy expiration = Group.Expiration;
         long timeToLive = ExpirationPolicy.ToMilliseconds(result.TimeToLive);
-        var value = new CacheValue(result.Bytes, result.Flags) { ContentType = result.ContentType, Tags = result.Tags };
-        PeerItem entry = ItemMapper.ToItem(key, value);
+        long timeToIdle = ExpirationPolicy.ToMilliseconds(result.TimeToIdle);
+        var entry = new CacheValue(result.Bytes, result.Flags) { ContentType = result.ContentType, Tags = result.Tags };
         return result.Status is LoadStatus.Found
             ? entry with
             {
-                TimeToLive = LimitToRefreshInterval(expiration.GetTimeToLive(timeToLive)),
-                TimeToIdle = expiration.GetTimeToIdle(ExpirationPolicy.ToMilliseconds(result.TimeToIdle)),
+                TimeToLive = ItemMapper.ToTimeSpan(LimitToRefreshInterval(expiration.GetTimeToLive(timeToLive))),
+                TimeToIdle = ItemMapper.ToTimeSpan(expiration.GetTimeToIdle(timeToIdle)),
             }
-            : entry with { TimeToLive = expiration.GetNotFoundTimeToLive(timeToLive) };
+            : entry with { TimeToLive = ItemMapper.ToTimeSpan(expiration.GetNotFoundTimeToLive(timeToLive)) };
     }
 
     // An entry that is stored under a lease is never refreshed, so it must expire instead. Zero means "never".
@@ -153,17 +132,5 @@ internal sealed class LeasedLoader(RequestRouter router, ViewPublisher views, No
     {
         long refreshAfter = Group.Expiration.GetRefreshAfter();
         return refreshAfter != 0 && (timeToLive == 0 || refreshAfter < timeToLive) ? refreshAfter : timeToLive;
-    }
-
-    private async Task TrySendAsync(PeerOperation operation, PeerItem lease)
-    {
-        try
-        {
-            await router.ExecuteAsync(operation, lease, CancellationToken.None);
-        }
-        catch (Exception exception) when (exception is CacheException or ObjectDisposedException)
-        {
-            // The caller still gets the loader's result. The lease expires, and the next caller loads the key again.
-        }
     }
 }

@@ -1,22 +1,28 @@
 using Pinyon.Entries;
 using Pinyon.Loading.Leases;
 using Pinyon.Messages;
+using Pinyon.Requests.Batching;
 using Pinyon.Routing;
 using Pinyon.Store;
 using Pinyon.Text;
+using Pinyon.Timing;
 
 namespace Pinyon.Requests;
 
 /// <summary>
-/// Acquires, uses and releases load leases of a fixed duration for the callers of a <see cref="CacheGroup"/>.
+/// The caller's side of the load lease protocol: acquires, renews, uses and releases the leases of one group.
 /// <see cref="LoadLeaseTable"/> implements the owner's side.
 /// </summary>
 /// <param name="router">Routes requests to the owners of the group's keys.</param>
 /// <param name="waiters">The node's limit on callers that wait for another caller's lease.</param>
-/// <param name="time">The clock for the limit on a caller's wait.</param>
+/// <param name="time">The clock for waits and renewals.</param>
 internal sealed class LoadLeaseClient(RequestRouter router, LeaseWaiterLimiter waiters, TimeProvider time)
 {
-    // A caller alternates between two requests, so that a caller that has stopped waiting is never granted a lease:
+    // A loader or factory in this process renews its lease. Its request to acquire the lease waits at the owner,
+    // because a lease that is granted but never used expires within two seconds.
+    //
+    // Any other caller gets a lease of a fixed duration, which may be long. It alternates between two requests, so that
+    // a caller that has stopped waiting is never granted a lease:
     //
     //   acquire   can be granted the lease, but does not wait. It is never cancelled, so a grant is always received.
     //   wait      waits for up to the request timeout, but is never granted the lease. It may be cancelled or fail.
@@ -31,7 +37,119 @@ internal sealed class LoadLeaseClient(RequestRouter router, LeaseWaiterLimiter w
 
     public static readonly TimeSpan MaxDuration = TimeSpan.FromMilliseconds(LoadLease.MaxFixedDuration);
 
+    private static readonly TimeSpan RenewalInterval = TimeSpan.FromMilliseconds(LoadLease.RenewalTimeout / 4);
+
     private readonly ulong _groupHash = MemberHash.Of(StrictUtf8.GetBytes(router.LocalGroup.Name));
+
+    /// <summary>Requests a lease until it is granted, or until the caller no longer wants it.</summary>
+    /// <param name="lease">Describes the lease, and receives the grant.</param>
+    /// <param name="shouldRetry">
+    /// Decides whether to continue after an attempt without a grant. Its argument is true if the key has an entry now,
+    /// which the caller should read, and false if a wait has ended without one.
+    /// </param>
+    /// <param name="cancellationToken">Cancels further attempts.</param>
+    /// <returns>True if the caller may load the key.</returns>
+    /// <exception cref="CacheException">A request failed, or too many callers are waiting.</exception>
+    public async ValueTask<bool> AcquireAsync(
+        LoadLeaseHandle lease, Func<bool, ValueTask<bool>> shouldRetry, CancellationToken cancellationToken)
+    {
+        bool isContended = false;
+        bool isWaiter = false;
+        try
+        {
+            do
+            {
+                // 1. Request the lease. The status is "found" if the key has an entry, and "not found" if another
+                //    caller still holds the lease.
+                cancellationToken.ThrowIfCancellationRequested();
+                PeerResult result = await RequestAsync(lease, isContended, cancellationToken);
+                if (result.Status is PeerStatus.LoadLeaseGranted)
+                {
+                    await AcceptAsync(lease, result.Detail as LoadLeaseGrant, cancellationToken);
+                    return true;
+                }
+
+                // 2. A request for a fixed duration has not waited, so wait until the other caller's lease ends.
+                isContended = result.Status is PeerStatus.NotFound;
+                if (isContended && lease.FixedDuration is not null)
+                {
+                    if (lease.StopWaiting.IsCancellationRequested) break;
+                    if (!isWaiter) waiters.Acquire(lease.Key);
+                    isWaiter = true;
+                    isContended = !await WaitForValueAsync(lease.Key, lease.StopWaiting);
+                }
+            }
+            while (await shouldRetry(!isContended));
+
+            return false;
+        }
+        finally
+        {
+            if (isWaiter) waiters.Release(lease.Key);
+        }
+    }
+
+    /// <summary>Renews a lease until <paramref name="load"/> completes, and returns the load's result.</summary>
+    /// <param name="lease">The granted lease.</param>
+    /// <param name="load">The running loader or factory.</param>
+    /// <param name="onSuperseded">
+    /// Called when the owner may grant the lease to another caller, possibly more than once. Its argument is true if
+    /// the load timeout has passed, and false if the lease was revoked, for example by a write.
+    /// </param>
+    /// <param name="cancellationToken">Cancels waiting for the load.</param>
+    public async ValueTask<T> RenewUntilCompletedAsync<T>(
+        LoadLeaseHandle lease, Task<T> load, Action<bool>? onSuperseded, CancellationToken cancellationToken)
+    {
+        var timeout = TimeSpan.FromMilliseconds(router.LocalGroup.LoadLeases.LoadTimeoutMilliseconds);
+        long startTime = time.GetTimestamp();
+        bool isRevoked = false;
+        while (!await load.CompletesWithinAsync(RenewalInterval, time, cancellationToken))
+        {
+            if (isRevoked)
+            {
+                // The owner no longer checks the load timeout.
+                if (time.GetElapsedTime(startTime) >= timeout) onSuperseded?.Invoke(true);
+                continue;
+            }
+
+            var item = new PeerItem(lease.Key) { Detail = new LoadLeaseRenewal(lease.Token) };
+            PeerStatus? status = await TrySendAsync(lease, PeerOperation.RenewLoadLease, item);
+            isRevoked = status is PeerStatus.NotFound;
+            bool isOverdue = status is PeerStatus.Found;
+            if (isRevoked || isOverdue) onSuperseded?.Invoke(isOverdue);
+        }
+
+        return await load;
+    }
+
+    /// <summary>Ends a lease by storing the loaded value, or a negative cache entry with its expiration.</summary>
+    /// <returns>True if the owner has stored the entry.</returns>
+    public async ValueTask<bool> CompleteAsync(LoadLeaseHandle lease, CacheValue value, bool isNegative = false)
+    {
+        var write = new LoadLeaseWrite(lease.Token, isNegative);
+        PeerItem item = ItemMapper.ToItem(lease.Key, value) with { Detail = write };
+        return await TrySendAsync(lease, PeerOperation.SetWithLoadLease, item) is PeerStatus.Stored;
+    }
+
+    /// <summary>Ends a lease without storing a value.</summary>
+    /// <param name="lease">The granted lease.</param>
+    /// <param name="releasesAllWaiters">Whether the next load would not store a value either.</param>
+    /// <param name="tags">The tags of the loaded value, if any.</param>
+    /// <returns>True if the owner confirms that no write or invalidation has superseded the load.</returns>
+    public async ValueTask<bool> AbandonAsync(
+        LoadLeaseHandle lease, bool releasesAllWaiters = false, IReadOnlyList<string>? tags = null)
+    {
+        var release = new LoadLeaseRelease(lease.Token, HasFailed: false, releasesAllWaiters);
+        PeerItem item = ItemMapper.ToItem(lease.Key, new CacheValue { Tags = tags }) with { Detail = release };
+        return await TrySendAsync(lease, PeerOperation.ReleaseLoadLease, item) is PeerStatus.Found;
+    }
+
+    /// <summary>Ends a lease after a failed load. The second failure in a row releases all waiting callers.</summary>
+    public async ValueTask FailAsync(LoadLeaseHandle lease)
+    {
+        var release = new LoadLeaseRelease(lease.Token, HasFailed: true, lease.HasPreviousLoadFailed);
+        await TrySendAsync(lease, PeerOperation.ReleaseLoadLease, new PeerItem(lease.Key) { Detail = release });
+    }
 
     /// <summary>Returns the entry of a key, or else its lease. Waits while another caller holds the lease.</summary>
     /// <param name="key">The key to read.</param>
@@ -45,41 +163,34 @@ internal sealed class LoadLeaseClient(RequestRouter router, LeaseWaiterLimiter w
         ArgumentOutOfRangeException.ThrowIfLessThan(leaseDuration, MinDuration);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(leaseDuration, MaxDuration);
 
-        // 1. Read the key like any other caller.
         CacheEntry? entry = await router.ReadAsync(key, load, streamLargeValue, cancellationToken);
-        if (entry is not null) return new GetOrLeaseResult(entry, Lease: null);
+        return entry is null
+            ? await LeaseMissingKeyAsync(key, leaseDuration, streamLargeValue, cancellationToken)
+            : new GetOrLeaseResult(entry, Lease: null);
+    }
 
+    private async ValueTask<GetOrLeaseResult> LeaseMissingKeyAsync(
+        CacheKey key, TimeSpan leaseDuration, bool streamLargeValue, CancellationToken cancellationToken)
+    {
+        CacheEntry? entry = null;
         var deadline = Deadline.After(WaitTimeout, time);
-        bool isWaiter = false;
-        try
+        var lease = new LoadLeaseHandle(key) { FixedDuration = leaseDuration, StopWaiting = cancellationToken };
+        if (await AcquireAsync(lease, ShouldRetryAsync, cancellationToken))
         {
-            while (deadline.Remaining > TimeSpan.Zero)
-            {
-                // 2. Request the lease.
-                (PeerStatus status, LoadLeaseToken lease) = await AcquireAsync(key, leaseDuration, cancellationToken);
-                if (status is PeerStatus.LoadLeaseGranted) return new GetOrLeaseResult(Entry: null, lease);
-
-                // 3. If another caller holds the lease, wait until that caller stores a value or the lease ends.
-                if (status is PeerStatus.NotFound)
-                {
-                    if (!isWaiter) waiters.Acquire(key);
-                    isWaiter = true;
-                    if (!await WaitForValueAsync(key, cancellationToken)) continue;
-                }
-
-                // 4. Read the other caller's value. Start again if that value has already been removed.
-                entry = await router.ReadAsync(key, load: false, streamLargeValue, cancellationToken);
-                if (entry is not null) return new GetOrLeaseResult(entry, Lease: null);
-            }
-        }
-        finally
-        {
-            if (isWaiter) waiters.Release(key);
+            return new GetOrLeaseResult(Entry: null, new LoadLeaseToken(lease.Token, GetChecksum(key)));
         }
 
+        if (entry is not null) return new GetOrLeaseResult(entry, Lease: null);
+        cancellationToken.ThrowIfCancellationRequested();
         throw new CacheException(
             CacheFailure.TimedOut,
             $"Other callers have held the key's lease for {WaitTimeout.TotalSeconds} s without storing a value.");
+
+        async ValueTask<bool> ShouldRetryAsync(bool hasEntry)
+        {
+            if (hasEntry) entry = await router.ReadAsync(key, load: false, streamLargeValue, cancellationToken);
+            return entry is null && deadline.Remaining > TimeSpan.Zero;
+        }
     }
 
     /// <summary>Acquires the lease of a missing key, or waits a limited time for its holder's value.</summary>
@@ -88,38 +199,34 @@ internal sealed class LoadLeaseClient(RequestRouter router, LeaseWaiterLimiter w
     /// <param name="maxWait">The longest wait for another caller's lease, which may be zero.</param>
     /// <param name="cancellationToken">Cancels waiting for the result.</param>
     /// <returns>
-    /// "Load lease granted", "found" if the key has an entry now, or else "not found", also after any failure. The
+    /// Whether the lease was granted, and whether the key has an entry now. Both are false after any failure. The
     /// caller gets no token, and ends its lease with an ordinary write.
     /// </returns>
-    public async ValueTask<PeerStatus> AcquireOrWaitAsync(
+    public async ValueTask<(bool IsGranted, bool HasEntry)> AcquireOrWaitAsync(
         CacheKey key, TimeSpan leaseDuration, TimeSpan maxWait, CancellationToken cancellationToken)
     {
         using var timeout = new CancellationTokenSource(maxWait, time);
         using var waiting = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
-        bool isWaiter = false;
+        var lease = new LoadLeaseHandle(key) { FixedDuration = leaseDuration, StopWaiting = waiting.Token };
+        bool isFound = false;
         try
         {
-            while (true)
-            {
-                (PeerStatus status, _) = await AcquireAsync(key, leaseDuration, cancellationToken);
-                if (status is not PeerStatus.NotFound || timeout.IsCancellationRequested) return status;
-
-                if (!isWaiter) waiters.Acquire(key);
-                isWaiter = true;
-                if (await WaitForValueAsync(key, waiting.Token)) return PeerStatus.Found;
-            }
+            bool isGranted = await AcquireAsync(lease, ShouldRetryAsync, cancellationToken);
+            return (isGranted, isFound);
         }
         catch (CacheException)
         {
-            return PeerStatus.NotFound;
+            return default;
         }
         catch (OperationCanceledException) when (!cancellationToken.IsCancellationRequested)
         {
-            return PeerStatus.NotFound;
+            return default;
         }
-        finally
+
+        ValueTask<bool> ShouldRetryAsync(bool hasEntry)
         {
-            if (isWaiter) waiters.Release(key);
+            isFound = hasEntry;
+            return new(!hasEntry);
         }
     }
 
@@ -128,32 +235,52 @@ internal sealed class LoadLeaseClient(RequestRouter router, LeaseWaiterLimiter w
     public ValueTask<PeerResult> SetAsync(PeerItem item, LoadLeaseToken lease, CancellationToken cancellationToken)
     {
         item = item with { When = Condition.Always, Detail = new LoadLeaseWrite(lease.Version) };
-        return SendAsync(PeerOperation.SetWithLoadLease, item, lease, cancellationToken);
+        return SendWithTokenAsync(PeerOperation.SetWithLoadLease, item, lease, cancellationToken);
     }
 
     /// <inheritdoc cref="CacheGroup.ReleaseLeaseAsync"/>
     public async ValueTask<bool> ReleaseAsync(CacheKey key, LoadLeaseToken lease, CancellationToken cancellationToken)
     {
         PeerItem item = ItemMapper.ToItem(key) with { Detail = new LoadLeaseRelease(lease.Version) };
-        PeerResult result = await SendAsync(PeerOperation.ReleaseLoadLease, item, lease, cancellationToken);
+        PeerResult result = await SendWithTokenAsync(PeerOperation.ReleaseLoadLease, item, lease, cancellationToken);
         return result.Status is PeerStatus.Found;
     }
 
-    // Requests the lease without waiting. The status is "found" if the key has an entry, and "not found" if another
-    // caller holds the lease. A lease that is granted after the caller has cancelled is released again.
-    private async ValueTask<(PeerStatus Status, LoadLeaseToken Lease)> AcquireAsync(
-        CacheKey key, TimeSpan leaseDuration, CancellationToken cancellationToken)
+    // Sends one request for a lease. Only a read-through request is cancelled with its caller, because the owner might
+    // grant a lease that nobody uses, and other callers would wait for a load that never runs.
+    private ValueTask<PeerResult> RequestAsync(
+        LoadLeaseHandle lease, bool isContended, CancellationToken cancellationToken)
     {
-        cancellationToken.ThrowIfCancellationRequested();
-        long duration = ExpirationPolicy.ToMilliseconds(leaseDuration);
-        var item = new PeerItem(key) { Detail = new LoadLeaseRequest { DoesNotWait = true, FixedDuration = duration } };
-        PeerResult result = await router.ExecuteAsync(PeerOperation.AcquireLoadLease, item, CancellationToken.None);
-        if (result.Status is not PeerStatus.LoadLeaseGranted) return (result.Status, default);
+        bool isFirstAttemptOfBatch = lease.Batch is not null && !isContended;
+        var item = new PeerItem(lease.Key)
+        {
+            Detail = new LoadLeaseRequest
+            {
+                ReplacedVersion = lease.ReplacedVersion ?? 0,
+                ReplacesAnyVersion = lease.ReplacedVersion is null,
+                AcceptsNegativeEntry = lease.ReadThrough is not null,
+                DoesNotWait = lease.FixedDuration is not null || isFirstAttemptOfBatch,
+                FixedDuration = ExpirationPolicy.ToMilliseconds(lease.FixedDuration),
+            },
+        };
+        if (lease.ReadThrough is null) return SendAsync(lease, PeerOperation.AcquireLoadLease, item);
 
-        var lease = new LoadLeaseToken(LoadLeaseGrant.Of(result).Token, GetChecksum(key));
-        if (!cancellationToken.IsCancellationRequested) return (result.Status, lease);
+        RoutedRequest call = router.CreateRequest(PeerOperation.AcquireLoadLease, [item]);
+        call.Deadline = lease.ReadThrough.Deadline;
+        return router.ExecuteAsync(call, cancellationToken);
+    }
 
-        await ReleaseAsync(key, lease, CancellationToken.None);
+    // Records a grant. A lease of a fixed duration is released again if its caller has cancelled in the meantime.
+    private async ValueTask AcceptAsync(
+        LoadLeaseHandle lease, LoadLeaseGrant? grant, CancellationToken cancellationToken)
+    {
+        grant ??= LoadLeaseGrant.WithoutToken;
+        lease.Token = grant.Token;
+        lease.HasEntry = grant.HasEntry;
+        lease.HasPreviousLoadFailed = grant.HasPreviousLoadFailed;
+        if (lease.FixedDuration is null || !cancellationToken.IsCancellationRequested) return;
+
+        await AbandonAsync(lease);
         throw new OperationCanceledException(cancellationToken);
     }
 
@@ -174,9 +301,64 @@ internal sealed class LoadLeaseClient(RequestRouter router, LeaseWaiterLimiter w
         }
     }
 
+    // Returns null if the lease has no token or the request fails. The holder still has the result of its load. Its
+    // lease expires, and the next caller loads the key again.
+    private async ValueTask<PeerStatus?> TrySendAsync(LoadLeaseHandle lease, PeerOperation operation, PeerItem item)
+    {
+        try
+        {
+            return lease.Token == 0 ? null : (await SendAsync(lease, operation, item)).Status;
+        }
+        catch (Exception exception)
+        {
+            lease.OnError?.Invoke(exception);
+            return null;
+        }
+    }
+
+    private ValueTask<PeerResult> SendAsync(LoadLeaseHandle lease, PeerOperation operation, in PeerItem item) =>
+        lease.Batch is { } batch
+            ? SendInBatchAsync(batch, item, lease.Disposed)
+            : router.ExecuteAsync(operation, item, lease.Disposed);
+
+    private async ValueTask<PeerResult> SendInBatchAsync(BatchMember batch, PeerItem item, CancellationToken token)
+    {
+        ItemOutcome outcome = await (item.Detail switch
+        {
+            LoadLeaseRequest { DoesNotWait: true } =>
+                batch.SubmitAsync(BatchStepKind.Preparation, AcquireManyAsync, item, token),
+            LoadLeaseRequest => batch.SubmitAsync(BatchStepKind.Independent, WaitAndAcquireManyAsync, item, token),
+            LoadLeaseRenewal => batch.SubmitAsync(BatchStepKind.Background, RenewManyAsync, item, token),
+            LoadLeaseWrite => batch.SubmitAsync(BatchStepKind.Independent, SetManyAsync, item, token),
+            _ => batch.SubmitAsync(BatchStepKind.Independent, ReleaseManyAsync, item, token),
+        });
+        return outcome.Error is { } error ? throw error : outcome.Result;
+    }
+
+    // Waits for only the first key's lease, so that no lease is held during the wait, and then tries the other keys.
+    private async ValueTask<ItemOutcome[]> WaitAndAcquireManyAsync(PeerItem[] items, CancellationToken token)
+    {
+        ItemOutcome[] first = await AcquireManyAsync(items[..1], token);
+        PeerItem[] others = Array.ConvertAll(
+            items[1..], item => item with { Detail = (LoadLeaseRequest)item.Detail! with { DoesNotWait = true } });
+        return others.Length == 0 ? first : [.. first, .. await AcquireManyAsync(others, token)];
+    }
+
+    private ValueTask<ItemOutcome[]> AcquireManyAsync(PeerItem[] items, CancellationToken token) =>
+        router.ExecuteAsync(PeerOperation.AcquireLoadLease, items, token);
+
+    private ValueTask<ItemOutcome[]> RenewManyAsync(PeerItem[] items, CancellationToken token) =>
+        router.ExecuteAsync(PeerOperation.RenewLoadLease, items, token);
+
+    private ValueTask<ItemOutcome[]> SetManyAsync(PeerItem[] items, CancellationToken token) =>
+        router.ExecuteAsync(PeerOperation.SetWithLoadLease, items, token);
+
+    private ValueTask<ItemOutcome[]> ReleaseManyAsync(PeerItem[] items, CancellationToken token) =>
+        router.ExecuteAsync(PeerOperation.ReleaseLoadLease, items, token);
+
     // Sends a request that uses a lease. The key's owner accepts only a version that it has issued for the key, so a
     // forged token never reaches the owner's clock or store.
-    private ValueTask<PeerResult> SendAsync(
+    private ValueTask<PeerResult> SendWithTokenAsync(
         PeerOperation operation, PeerItem item, LoadLeaseToken lease, CancellationToken cancellationToken) =>
         lease.Checksum == GetChecksum(item.Key)
             ? router.ExecuteAsync(operation, item, cancellationToken)

@@ -52,7 +52,12 @@ internal sealed class RequestRouter(
     /// <summary>Serves the reads and writes that need no request.</summary>
     public LocalAccessor Local { get; } = new(localGroup, views, node);
 
-    public L2Cache AsL2Cache() => new(this, views, node);
+    /// <summary>The node's limit on callers that wait for another caller's load lease.</summary>
+    public required LeaseWaiterLimiter LeaseWaiters { private get; init; }
+
+    public LoadLeaseClient Leases => field ??= new(this, LeaseWaiters, node.TimeProvider);
+
+    public L2Cache AsL2Cache() => new(this, node);
 
     /// <summary>Returns the deadline for a request that starts now.</summary>
     public Deadline CreateDeadline() => Deadline.After(timeout, node.TimeProvider);

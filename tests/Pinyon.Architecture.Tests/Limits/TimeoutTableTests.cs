@@ -24,7 +24,7 @@ public sealed partial class TimeoutTableTests
         "ConnectionThread", "FileReloader`1", "GossipParameters.IdleTickInterval", "GossipParameters.TickInterval",
         "HotKeyTracker", "MemoryBudget.CheckInterval", "PeerListener.IdlePollInterval", "PeerListener.OverloadPause",
         "PeerListener.PollInterval", "PeerSynchronizer.LogInterval", "PendingRequests", "ReadLoopWatchdog",
-        "UnstoredCopyCounter", "ViewPublisher",
+        "UnstoredCopyCounter", "ViewPublisher", "BatchScheduler",
 
         // The ranges of timers and numbers.
         "ItemMapper.MaxMilliseconds", "MemoryBudget.MaxTimeout",

@@ -5,7 +5,6 @@ using Pinyon.Budgets;
 using Pinyon.Membership;
 using Pinyon.Membership.Gossip;
 using Pinyon.Membership.Gossip.Messages;
-using Pinyon.Messages;
 using Pinyon.Peering.Gossip;
 using Pinyon.Peering.Tests.Hosting;
 using Pinyon.Peering.Tests.Identity;

@@ -32,7 +32,7 @@ public sealed class ReturningOwnerTests
         cluster.Transport.BeforeReply = async (_, _) =>
         {
             cluster.Transport.BeforeReply = null;
-            await cluster.On('a').AsL2Cache().ClearAsync(tag: null, CancellationToken.None);
+            await cluster.On('a').ClearAsync(CancellationToken.None);
         };
 
         await HealAsync(cluster);

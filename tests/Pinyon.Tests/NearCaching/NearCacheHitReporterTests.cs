@@ -21,9 +21,9 @@ public sealed class NearCacheHitReporterTests
             EntryChangeToken? token = null;
             for (int i = 0; i < 30; i++)
             {
-                if (token?.IsValid(l2.Node.Time.Now, l2.Node.EntryTime.Now) != true)
+                if (token?.IsValid(l2.Time.Now, l2.EntryTime.Now) != true)
                 {
-                    (_, token) = await l2.ReadAsync(new PeerItem(key) { IsForL1 = true }, CancellationToken.None);
+                    token = (await l2.ReadAsync(key, null, isForL1: true, null, CancellationToken.None)).ChangeToken;
                 }
 
                 await cluster.PassAsync(100);

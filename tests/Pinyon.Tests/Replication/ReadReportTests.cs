@@ -1,4 +1,6 @@
+using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Cluster;
+using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Operations;
@@ -52,7 +54,8 @@ public sealed class ReadReportTests : IAsyncDisposable
     public void Reports_ToASilentReplica_AreBounded() => _cluster.Run(async () =>
     {
         PinyonNode owner = _cluster[_cluster.Owner];
-        NodeContext node = owner.GetGroup(PinyonNodeOptions.DefaultGroup).AsL2Cache().Node;
+        using var meter = new NodeMeter(null, owner.Self.Name, _cluster.Time);
+        var node = new NodeContext(_cluster.Time, meter, NullLogger.Instance);
         var sender = new ReadReportSender(PinyonNodeOptions.DefaultGroup, PeerOperation.Touch, node);
         _cluster.Set(_cluster.Replica, InProcessLinkState.Silent);
 

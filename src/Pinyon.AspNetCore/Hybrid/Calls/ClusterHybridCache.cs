@@ -44,16 +44,16 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         Meter meter = services.GetRequiredService<IMeterFactory>().Create(NodeMeter.Name);
         ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.HybridCache");
         _events = new HybridEventReporter(
-            group.Name, l2.Counters, options, meter, new NonThrowingLogger(logger), l2.Node.Time);
+            group.Name, l2.Counters, options, meter, new NonThrowingLogger(logger), l2.Time);
         _l1 = new L1Cache(options, _events);
         _callFactory = new HybridCallFactory(options, _events);
-        _clock = new CoarseClock(l2.Node.Time, l2.Node.TimeProvider);
-        _entryTime = l2.Node.EntryTime == l2.Node.Time ? null : l2.Node.EntryTime;
+        _clock = new CoarseClock(l2.Time, l2.TimeProvider);
+        _entryTime = l2.EntryTime == l2.Time ? null : l2.EntryTime;
 
         var serializer = new PayloadSerializer(
             services.GetRequiredService<ValueCodecProvider>(), options.MaximumPayloadBytes, _events);
         var tiers = new TieredReader(_l1, l2, serializer, _events);
-        _components = new HybridCacheComponents(tiers, _events, options.MaximumFactoryTime, _disposed.Token);
+        _components = new HybridCacheComponents(group, tiers, _events, options.MaximumFactoryTime, _disposed.Token);
         _reader = new HybridCacheReader(_components);
         _writer = new HybridCacheWriter(_components);
         l2.Watermarks.Forgetting += OnForgettingWatermarks;

@@ -1,6 +1,6 @@
 using Microsoft.Extensions.Caching.Hybrid;
-using Pinyon.AspNetCore.Hybrid.Batching;
 using Pinyon.AspNetCore.Hybrid.Tiers;
+using Pinyon.Requests.Batching;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
@@ -8,27 +8,13 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// Reads the keys of a batch call that missed the in-process (L1) cache. Each key is read like a single key, and a
 /// <see cref="BatchScheduler"/> combines their requests and their factory calls.
 /// </summary>
-internal sealed class HybridBatchOperation<T>
+internal sealed class HybridBatchOperation<T>(
+    HybridCacheComponents components,
+    HybridCacheReader reader,
+    Func<IReadOnlyList<string>, CancellationToken, ValueTask<IReadOnlyDictionary<string, T>>> factory)
 {
-    private readonly BatchScheduler _scheduler = new();
+    private readonly BatchScheduler _scheduler = new(components.Time);
     private readonly List<(string Key, Func<CancellationToken, Task<(bool Found, T? Value)>> Read)> _reads = [];
-    private readonly BatchRequestSender _sender;
-    private readonly BatchStep<string, (bool Found, T? Value)> _load;
-    private readonly HybridCacheComponents _components;
-    private readonly HybridCacheReader _reader;
-    private readonly Func<IReadOnlyList<string>, CancellationToken, ValueTask<IReadOnlyDictionary<string, T>>> _factory;
-
-    public HybridBatchOperation(
-        HybridCacheComponents components,
-        HybridCacheReader reader,
-        Func<IReadOnlyList<string>, CancellationToken, ValueTask<IReadOnlyDictionary<string, T>>> factory)
-    {
-        _components = components;
-        _reader = reader;
-        _factory = factory;
-        _sender = new BatchRequestSender(components.Tiers.L2, _scheduler);
-        _load = _scheduler.AddStep<string, (bool Found, T? Value)>(BatchStepKind.Factory, CallFactoryAsync);
-    }
 
     /// <summary>Adds a key that is read from the cache, and loaded if it is missing.</summary>
     public void Add(HybridCall call) =>
@@ -36,7 +22,7 @@ internal sealed class HybridBatchOperation<T>
 
     /// <summary>Adds a key that is passed to the factory but not cached, because it is not a valid cache key.</summary>
     public void AddUncached(string key) =>
-        Add(key, (member, token) => PauseAfterAsync(member, _load.SubmitAsync(member, key, token)));
+        Add(key, (member, token) => PauseAfterAsync(member, SubmitToFactoryAsync(member, key, token)));
 
     /// <summary>Reads all keys, and adds those that have a value to <paramref name="values"/>.</summary>
     /// <remarks>
@@ -46,7 +32,7 @@ internal sealed class HybridBatchOperation<T>
     public async ValueTask<IReadOnlyDictionary<string, T>> RunAsync(
         Dictionary<string, T> values, CancellationToken cancellationToken)
     {
-        (bool Found, T? Value)[] results = await (_components.Time == TimeProvider.System
+        (bool Found, T? Value)[] results = await (components.Time == TimeProvider.System
             ? Task.Run(ReadAllAsync, cancellationToken)
             : ReadAllAsync());
         for (int i = 0; i < results.Length; i++)
@@ -62,7 +48,7 @@ internal sealed class HybridBatchOperation<T>
 
     private void Add(string key, Func<BatchMember, CancellationToken, Task<(bool Found, T? Value)>> read)
     {
-        var member = new BatchMember(_scheduler, _sender);
+        var member = new BatchMember(_scheduler);
         member.Resume();
         _reads.Add((key, token => read(member, token)));
     }
@@ -72,15 +58,15 @@ internal sealed class HybridBatchOperation<T>
     {
         if (call.Options.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData))
         {
-            return await PauseAfterAsync(member, _reader.TryGetAsync<T>(call, cancellationToken).AsTask());
+            return await PauseAfterAsync(member, reader.TryGetAsync<T>(call, cancellationToken).AsTask());
         }
 
-        T value = await _reader.GetOrCreateAsync<T>(call, LoadAsync, cancellationToken);
+        T value = await reader.GetOrCreateAsync<T>(call, LoadAsync, cancellationToken);
         return (!member.IsOmitted, value);
 
         async ValueTask<T> LoadAsync(PinyonEntryContext context, CancellationToken token)
         {
-            (bool found, T? loaded) = await _load.SubmitAsync(member, call.KeyText, token);
+            (bool found, T? loaded) = await SubmitToFactoryAsync(member, call.KeyText, token);
             context.IsOmitted = !found;
             return loaded!;
         }
@@ -99,12 +85,17 @@ internal sealed class HybridBatchOperation<T>
         }
     }
 
-    private async Task<(bool Found, T? Value)[]> CallFactoryAsync(string[] keys, CancellationToken cancellationToken)
+    private Task<(bool Found, T? Value)> SubmitToFactoryAsync(
+        BatchMember member, string key, CancellationToken cancellationToken) =>
+        member.SubmitAsync(BatchStepKind.Factory, CallFactoryAsync, key, cancellationToken);
+
+    private async ValueTask<(bool Found, T? Value)[]> CallFactoryAsync(
+        string[] keys, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
         HashSet<string> distinctKeys = new(keys, StringComparer.Ordinal);
-        using var running = FactoryScope.Enter(_components, distinctKeys);
-        IReadOnlyDictionary<string, T> loaded = await _factory([.. distinctKeys], cancellationToken)
+        using var running = FactoryScope.Enter(components, distinctKeys);
+        IReadOnlyDictionary<string, T> loaded = await factory([.. distinctKeys], cancellationToken)
             ?? throw new InvalidOperationException("The batch factory returned null instead of a dictionary.");
         return Array.ConvertAll(keys, key => (loaded.TryGetValue(key, out T? value), value));
     }

@@ -2,9 +2,6 @@ using Pinyon.AspNetCore.Hybrid.Tiers;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.Blocking;
 using Pinyon.Entries;
-using Pinyon.Messages;
-using Pinyon.Requests;
-using Pinyon.Store;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
 
@@ -20,7 +17,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     public const string WildcardTag = "*";
 
     private readonly TieredReader _tiers = components.Tiers;
-    private readonly L2Cache _l2 = components.Tiers.L2;
+    private readonly CacheGroup _group = components.Group;
 
     /// <summary>
     /// Stores a value. If the new value cannot be cached, for example because it is too large, removes the key's old
@@ -30,11 +27,11 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     {
         CallerContext.LeaveInAsyncMethod();
         var lifetime = EntryLifetime.Create(call.Options, call.Tags, context: null);
-        (TypedL1Entry<T>? entry, PeerItem? item, _) = _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now);
+        (TypedL1Entry<T>? entry, CacheValue? item, _) = _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now);
         if (item is not null && !call.WritesCluster)
         {
             components.Flights.DetachAndWrite(
-                call.KeyText, () => _tiers.StoreLocalOnly(call, entry!, lifetime, components.NextVersion()));
+                call.KeyText, () => _tiers.StoreLocalOnly(call, entry!, lifetime, _tiers.L2.NextVersion()));
         }
         else if (item is { } payload && await TrySetAsync(call, payload, cancellationToken) is { } version)
         {
@@ -42,7 +39,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         }
         else
         {
-            if (call.WritesCluster) await RemoveFromClusterAsync(call, cancellationToken);
+            if (call.WritesCluster) await _group.RemoveAsync(call.Key, cancellationToken);
             RemoveFromL1(call);
             return;
         }
@@ -56,7 +53,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         CallerContext.LeaveInAsyncMethod();
         try
         {
-            await RemoveFromClusterAsync(call, cancellationToken);
+            await _group.RemoveAsync(call.Key, cancellationToken);
             components.Events.Report(HybridCacheEventKind.Removed, call.KeyText);
         }
         finally
@@ -74,7 +71,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         CallerContext.LeaveInAsyncMethod();
         if (!await TryShortenToFailSafePeriodAsync(call, cancellationToken))
         {
-            await RemoveFromClusterAsync(call, cancellationToken);
+            await _group.RemoveAsync(call.Key, cancellationToken);
         }
 
         components.Flights.DetachAndWrite(call.KeyText, () =>
@@ -90,22 +87,23 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     public async ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
-        await _l2.ClearAsync(tag is WildcardTag ? null : KeyNormalizer.ToTag(tag), cancellationToken);
+        if (tag is WildcardTag) await _group.ClearAsync(cancellationToken);
+        else await _group.RemoveByTagAsync(KeyNormalizer.ToTag(tag), cancellationToken);
         components.Events.Report(HybridCacheEventKind.Cleared, tag, [tag]);
     }
 
     public async ValueTask ExpireAllAsync(CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
-        await _l2.ClearAsync(TagList.Expired, cancellationToken);
+        await _group.RemoveByTagAsync(TagList.Expired, cancellationToken);
         components.Events.Report(HybridCacheEventKind.Cleared, WildcardTag);
     }
 
-    private async ValueTask<ulong?> TrySetAsync(HybridCall call, PeerItem item, CancellationToken cancellationToken)
+    private async ValueTask<ulong?> TrySetAsync(HybridCall call, CacheValue item, CancellationToken cancellationToken)
     {
         try
         {
-            return (await _l2.ExecuteAsync(PeerOperation.Set, item, cancellationToken)).Version;
+            return (await _group.TrySetAsync(call.Key, item, condition: default, cancellationToken)).Version;
         }
         catch (CacheException exception) when (exception.Failure is CacheFailure.TooLarge)
         {
@@ -118,16 +116,15 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     {
         try
         {
-            PeerResult found = await _l2.ExecuteAsync(PeerOperation.Get, new PeerItem(call.Key), cancellationToken);
+            if (await _group.GetIfPresentAsync(call.Key, cancellationToken) is not { } found) return false;
             if (!PayloadHeader.TryRead(found.Value, out PayloadHeader header, out _)) return false;
-            long remaining = Math.Min(header.ReloadInfo?.FailSafePeriod ?? 0, found.TimeToLive);
-            var item = new PeerItem(
-                call.Key, TimeToLive: remaining, When: Condition.IfVersion, ExpectedVersion: found.Version)
-            {
-                Update = new PeerUpdate(PeerUpdateKind.Expire),
-            };
-            return remaining > 0
-                && (await _l2.ExecuteAsync(PeerOperation.Update, item, cancellationToken)).Status is PeerStatus.Found;
+            long timeToLive = ExpirationPolicy.ToMilliseconds(found.TimeToLive);
+            long remaining = Math.Min(header.ReloadInfo?.FailSafePeriod ?? 0, timeToLive);
+            if (remaining <= 0) return false;
+
+            var change = new ExpirationChange { TimeToLive = TimeSpan.FromMilliseconds(remaining) };
+            var ifUnchanged = WriteCondition.IfVersion(found.Version);
+            return (await _group.ChangeExpirationAsync(call.Key, change, ifUnchanged, cancellationToken)).IsStored;
         }
         catch (CacheException)
         {
@@ -136,9 +133,6 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
             return false;
         }
     }
-
-    private ValueTask<PeerResult> RemoveFromClusterAsync(HybridCall call, CancellationToken cancellationToken) =>
-        _l2.ExecuteAsync(PeerOperation.Delete, new PeerItem(call.Key), cancellationToken);
 
     private void RemoveFromL1(HybridCall call) =>
         components.Flights.DetachAndWrite(call.KeyText, () => _tiers.L1.Remove(_tiers.L1.Find(call.KeyText)));

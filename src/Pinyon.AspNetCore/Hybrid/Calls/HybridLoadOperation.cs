@@ -1,8 +1,7 @@
 using System.Runtime.ExceptionServices;
 using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.AspNetCore.Hybrid.Tiers;
-using Pinyon.Loading.Leases;
-using Pinyon.Messages;
+using Pinyon.Requests;
 using Pinyon.Timing;
 
 namespace Pinyon.AspNetCore.Hybrid.Calls;
@@ -10,7 +9,7 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// <summary>
 /// Runs the <c>HybridCache</c> factory for one missing key. First acquires the key's load lease, which is the
 /// permission from the key's owner for one caller in the cluster to run its factory. Then renews the lease while the
-/// factory runs, and sends the result to the owner. <see cref="LoadLeaseTable"/> implements the owner's side.
+/// factory runs, and sends the result to the owner. <see cref="LoadLeaseClient"/> sends the requests.
 /// </summary>
 /// <param name="flight">The shared state through which this instance's callers wait for the result.</param>
 /// <param name="factory">The factory of the caller that started the load.</param>
@@ -26,14 +25,16 @@ internal sealed class HybridLoadOperation<T>(
 {
     private readonly HybridCall _call = flight.Call;
     private readonly TieredReader _tiers = components.Tiers;
+    private readonly LoadLeaseClient _leases = components.Group.Leases;
     private readonly CancellationToken _cancellation = flight.Cancellation.Token;
-    private readonly ulong _startVersion = components.NextVersion();
+    private readonly ulong _startVersion = components.Tiers.L2.NextVersion();
     private readonly bool _isRefresh = initialLookup.IsHit;
     private TieredLookupResult<T> _lastLookup = initialLookup;
     private volatile bool _hasTimedOut;
 
     /// <summary>This load's lease: the permission from the key's owner to run the factory.</summary>
-    private LoadLeaseGrant _lease = LoadLeaseGrant.WithoutToken;
+    private LoadLeaseHandle Lease =>
+        field ??= new(_call.Key) { Batch = _call.Batch, Disposed = components.Disposed, OnError = ReportClusterError };
 
     /// <summary>
     /// Starts the load. The returned task never throws: the waiting callers always receive either a value or an
@@ -54,9 +55,8 @@ internal sealed class HybridLoadOperation<T>(
         {
             Exception reason = ReportFailure(exception);
             // A cancellation does not count as a failure of the load.
-            LoadLeaseRelease release =
-                _cancellation.IsCancellationRequested ? new(_lease.Token) : _lease.ReleaseAfterFailure();
-            if (_lease.Token != 0) await SendToOwnerAsync(PeerOperation.ReleaseLoadLease, CreateItem(release));
+            if (_cancellation.IsCancellationRequested) await _leases.AbandonAsync(Lease);
+            else await _leases.FailAsync(Lease);
             flight.ValidThroughSequence = long.MaxValue;
             outcome = new LocalFlightResult<T>(default!, null, ExceptionDispatchInfo.Capture(reason));
         }
@@ -76,7 +76,11 @@ internal sealed class HybridLoadOperation<T>(
         T value;
         try
         {
-            value = await RenewLeaseUntilCompletedAsync(CallFactoryAsync(context));
+            // Attach a waiter that observes the factory's exception. This load can stop waiting early, and a later
+            // exception would otherwise be reported as an unobserved task exception.
+            Task<T> running = CallFactoryAsync(context);
+            _ = running.CompletesWithinAsync(Timeout.InfiniteTimeSpan, components.Time, default).AsTask();
+            value = await _leases.RenewUntilCompletedAsync(Lease, running, OnSuperseded, _cancellation);
         }
         catch (Exception exception) when (CanUseFailSafe)
         {
@@ -98,7 +102,7 @@ internal sealed class HybridLoadOperation<T>(
     // load, it reports whether it has an entry. That is the same entry only if the lookup read it from the cluster,
     // because only then has the owner compared the two versions.
     private bool OwnerHasLastEntry =>
-        _lease.HasEntry && _call.ReadsCluster && _lastLookup.Entry is { LocalOnly: null };
+        Lease.HasEntry && _call.ReadsCluster && _lastLookup.Entry is { LocalOnly: null };
 
     /// <summary>
     /// Asks the key's owner for permission to run the factory (the load lease), and waits until it is granted or
@@ -118,33 +122,39 @@ internal sealed class HybridLoadOperation<T>(
             return true;
         }
 
-        while (_call.WritesCluster && _lastLookup.Kind is not HybridCacheEventKind.ClusterFailed)
+        if (!TryPrepareLeaseRequest()) return false;
+        try
         {
-            _cancellation.ThrowIfCancellationRequested();
-            flight.ValidThroughSequence = components.Flights.LastSequence;
-            var request = new LoadLeaseRequest
-            {
-                ReplacedVersion = _lastLookup.Version,
-                ReplacesAnyVersion = !_call.ReadsCluster,
-            };
-            switch (await SendToOwnerAsync(PeerOperation.AcquireLoadLease, CreateItem(request)))
-            {
-                case null:
-                    return false;
-                case { Status: PeerStatus.LoadLeaseGranted } grant:
-                    _lease = LoadLeaseGrant.Of(grant);
-                    // Forget the expired entry from the earlier lookup unless the owner still stores it. The key may
-                    // have been removed since then, and fail-safe must not bring a removed value back.
-                    if (!OwnerHasLastEntry) _lastLookup = default;
-                    return false;
-                case { Status: PeerStatus.Found }:
-                    await Task.Yield(); // Move off the thread that stored the other caller's value.
-                    if (await LookupAgainAsync()) return true;
-                    break;
-            }
+            if (!await _leases.AcquireAsync(Lease, ShouldRetryAsync, _cancellation)) return _lastLookup.IsHit;
+
+            // Forget the expired entry from the earlier lookup unless the owner still stores it. The key may have been
+            // removed since then, and fail-safe must not bring a removed value back.
+            if (!OwnerHasLastEntry) _lastLookup = default;
+        }
+        catch (Exception error) when (error is not OperationCanceledException || !_cancellation.IsCancellationRequested)
+        {
+            ReportClusterError(error);
         }
 
         return false;
+    }
+
+    private async ValueTask<bool> ShouldRetryAsync(bool hasEntry)
+    {
+        if (!hasEntry) return TryPrepareLeaseRequest();
+
+        await Task.Yield(); // Move off the thread that stored the other caller's value.
+        return !await LookupAgainAsync() && TryPrepareLeaseRequest();
+    }
+
+    // Returns false if the cluster is disabled or unreachable.
+    private bool TryPrepareLeaseRequest()
+    {
+        if (!_call.WritesCluster || _lastLookup.Kind is HybridCacheEventKind.ClusterFailed) return false;
+
+        flight.ValidThroughSequence = components.Flights.LastSequence;
+        Lease.ReplacedVersion = _call.ReadsCluster ? _lastLookup.Version : null;
+        return true;
     }
 
     private async ValueTask<bool> LookupAgainAsync()
@@ -178,33 +188,11 @@ internal sealed class HybridLoadOperation<T>(
         return value;
     }
 
-    private async ValueTask<T> RenewLeaseUntilCompletedAsync(Task<T> running)
+    // Keeps new callers from joining this load. After the load timeout, the waiting callers may start a new load too.
+    private void OnSuperseded(bool isOverdue)
     {
-        // Attach a waiter that observes the factory's exception. The loop below can stop waiting early, and a later
-        // exception would otherwise be reported as an unobserved task exception.
-        _ = running.CompletesWithinAsync(Timeout.InfiniteTimeSpan, components.Time, default).AsTask();
-        var interval = TimeSpan.FromMilliseconds(LoadLease.RenewalTimeout / 4);
-        long startTime = _tiers.NodeTime;
-        bool hasLease = _lease.Token != 0;
-        while (!await running.CompletesWithinAsync(interval, components.Time, _cancellation))
-        {
-            // If a write has revoked the load lease, check the load timeout here, because the key's owner no longer
-            // does. After the timeout, tell the waiting callers that they may start a new load.
-            bool hasLostLease = !hasLease && _lease.Token != 0;
-            if (hasLostLease && _tiers.NodeTime - startTime >= _tiers.L2.LoadTimeoutMilliseconds)
-            {
-                flight.CompletedOrOverdue.TrySetResult();
-            }
-
-            if (!hasLease) continue;
-            PeerResult? reply =
-                await SendToOwnerAsync(PeerOperation.RenewLoadLease, CreateItem(new LoadLeaseRenewal(_lease.Token)));
-            hasLease = reply is not { Status: PeerStatus.NotFound };
-            if (reply is { Status: not PeerStatus.LoadLeaseGranted }) components.Flights.Detach(flight);
-            if (reply is { Status: PeerStatus.Found }) flight.CompletedOrOverdue.TrySetResult();
-        }
-
-        return await running;
+        components.Flights.Detach(flight);
+        if (isOverdue) flight.CompletedOrOverdue.TrySetResult();
     }
 
     private ValueTask<LocalFlightResult<T>> FailSafeAsync(TypedL1Entry<T> stale)
@@ -217,23 +205,20 @@ internal sealed class HybridLoadOperation<T>(
     private async ValueTask<LocalFlightResult<T>> StoreAsync(
         HybridCall call, T value, EntryLifetime lifetime, bool isOmitted = false)
     {
-        (TypedL1Entry<T>? entry, PeerItem? item, T cachedValue) =
+        (TypedL1Entry<T>? entry, CacheValue? item, T cachedValue) =
             isOmitted ? (null, null, value) : _tiers.Serializer.Serialize(call, value, lifetime, _tiers.Now);
         long lastSequence = components.Flights.LastSequence;
-        ulong version = _lease.Token == 0 ? _startVersion : _lease.Token;
+        ulong version = Lease.Token == 0 ? _startVersion : Lease.Token;
         // Without a lease, nothing has told this load of a removed prefix that the node has forgotten since.
         bool isCurrent = !_call.WritesCluster && version > _tiers.L2.Watermarks.Forgotten.Version;
-        if (_lease.Token != 0)
+        if (Lease.Token != 0 && item is { } payload && call.WritesCluster)
         {
-            var write = new LoadLeaseWrite(_lease.Token);
-            var release = new LoadLeaseRelease(_lease.Token, ReleasesAllWaiters: item is null);
-            PeerResult? reply = item is { } payload && call.WritesCluster
-                ? await SendToOwnerAsync(PeerOperation.SetWithLoadLease, payload with { Detail = write })
-                : await SendToOwnerAsync(
-                    PeerOperation.ReleaseLoadLease, CreateItem(release) with { Tags = lifetime.Tags });
-            isCurrent = reply is { Status: not PeerStatus.NotFound };
-            bool isStored = reply is { Status: PeerStatus.Stored };
-            if (isStored) components.Flights.TryStore(flight, () => _tiers.StoreInL1(call, entry!, version));
+            isCurrent = await _leases.CompleteAsync(Lease, payload);
+            if (isCurrent) components.Flights.TryStore(flight, () => _tiers.StoreInL1(call, entry!, version));
+        }
+        else if (Lease.Token != 0)
+        {
+            isCurrent = await _leases.AbandonAsync(Lease, releasesAllWaiters: item is null, lifetime.Tags);
         }
 
         bool writesL1Only = !call.WritesCluster && call.WritesL1;
@@ -248,29 +233,13 @@ internal sealed class HybridLoadOperation<T>(
         return new LocalFlightResult<T>(cachedValue, entry) { IsOmitted = isOmitted };
     }
 
-    private PeerItem CreateItem(PeerDetail detail) => new(_call.Key) { Detail = detail };
-
-    // Sends a request about the load lease to the key's owner, and returns null if the request fails. The request
-    // ignores the callers' cancellation tokens. If a caller could cancel it, the owner might grant a lease that nobody
-    // uses, and other instances would wait for a load that never runs.
-    private async ValueTask<PeerResult?> SendToOwnerAsync(PeerOperation operation, PeerItem item)
+    private void ReportClusterError(Exception exception)
     {
-        try
-        {
-            return await (_call.Batch?.ExecuteAsync(operation, item, components.Disposed)
-                ?? _tiers.L2.ExecuteAsync(operation, item, components.Disposed));
-        }
-        catch (Exception exception)
-        {
-            bool isTooLarge = exception is CacheException { Failure: CacheFailure.TooLarge };
-            HybridCacheEventKind kind = isTooLarge ? HybridCacheEventKind.TooLarge : HybridCacheEventKind.ClusterFailed;
-            if (!components.Disposed.IsCancellationRequested)
-            {
-                components.Events.Report(kind, _call.KeyText, _call.Tags, exception);
-            }
+        if (components.Disposed.IsCancellationRequested) return;
 
-            return null;
-        }
+        bool isTooLarge = exception is CacheException { Failure: CacheFailure.TooLarge };
+        HybridCacheEventKind kind = isTooLarge ? HybridCacheEventKind.TooLarge : HybridCacheEventKind.ClusterFailed;
+        components.Events.Report(kind, _call.KeyText, _call.Tags, exception);
     }
 
     private void OnTimeout(object? state)

@@ -1,6 +1,4 @@
-using System.Collections.Immutable;
 using System.Security.Cryptography;
-using System.Text;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.Entries;
 
@@ -14,10 +12,9 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 /// The time in milliseconds until the entry is removed, including any fail-safe period. 0 means that the value is not
 /// cached.
 /// </param>
-/// <param name="Tags">The UTF-8 encoded tags by which the entry can be invalidated.</param>
+/// <param name="Tags">The normalized tags by which the entry can be invalidated.</param>
 /// <param name="ReloadInfo">The entry's fail-safe and eager refresh settings, or null if it uses neither.</param>
-internal readonly record struct EntryLifetime(
-    long TimeToLive, ImmutableArray<ReadOnlyMemory<byte>> Tags, EntryReloadInfo? ReloadInfo)
+internal readonly record struct EntryLifetime(long TimeToLive, string[] Tags, EntryReloadInfo? ReloadInfo)
 {
     // The timeline of an entry:
     //
@@ -37,12 +34,10 @@ internal readonly record struct EntryLifetime(
     public static EntryLifetime Create(
         PinyonEntryOptions options, IEnumerable<string>? tags, PinyonEntryContext? context)
     {
-        ImmutableArray<ReadOnlyMemory<byte>> encodedTags = tags is null
-            ? []
-            : [.. KeyNormalizer.ToTags(tags).Select(Encoding.UTF8.GetBytes)];
+        string[] storedTags = tags is null ? [] : KeyNormalizer.ToTags(tags);
         long defaultValue = Math.Max(DefaultExpiration, ToMilliseconds(options.LocalCacheExpiration, 0));
         long freshPeriod = ToMilliseconds(options.Expiration, defaultValue);
-        if (freshPeriod == 0) return new EntryLifetime(0, encodedTags, null);
+        if (freshPeriod == 0) return new EntryLifetime(0, storedTags, null);
 
         var jitter = (int)Math.Min(ToMilliseconds(options.JitterMaxDuration, 0), int.MaxValue);
         if (jitter > 0) freshPeriod = Math.Min(MaxMilliseconds, freshPeriod + RandomNumberGenerator.GetInt32(jitter));
@@ -51,10 +46,10 @@ internal readonly record struct EntryLifetime(
         var refreshPeriod = (long)(freshPeriod * (1 - (options.EagerRefreshThreshold ?? 1)));
         return new EntryLifetime(
             freshPeriod + failSafePeriod,
-            encodedTags,
+            storedTags,
             failSafePeriod + refreshPeriod == 0
                 ? null
-                : new EntryReloadInfo(failSafePeriod, refreshPeriod, encodedTags)
+                : new EntryReloadInfo(failSafePeriod, refreshPeriod, storedTags)
                 {
                     ETag = context?.ETag,
                     LastModified = context?.LastModified,

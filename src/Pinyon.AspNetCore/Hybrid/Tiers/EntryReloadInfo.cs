@@ -1,5 +1,3 @@
-using System.Collections.Immutable;
-
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
 /// <summary>The metadata that a <c>HybridCache</c> entry needs for fail-safe and eager refresh.</summary>
@@ -12,8 +10,7 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 /// reloads the value in the background.
 /// </param>
 /// <param name="Tags">The entry's tags, which are attached again when fail-safe stores the entry again.</param>
-internal sealed record EntryReloadInfo(
-    long FailSafePeriod, long RefreshPeriod, ImmutableArray<ReadOnlyMemory<byte>> Tags)
+internal sealed record EntryReloadInfo(long FailSafePeriod, long RefreshPeriod, string[] Tags)
 {
     /// <inheritdoc cref="PinyonEntryContext.ETag"/>
     public string? ETag { get; init; }

@@ -1,5 +1,5 @@
 using Microsoft.Extensions.Caching.Hybrid;
-using Pinyon.AspNetCore.Hybrid.Batching;
+using Pinyon.Requests.Batching;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 

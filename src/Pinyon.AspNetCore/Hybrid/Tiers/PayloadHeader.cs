@@ -1,7 +1,7 @@
 using System.Buffers;
 using System.Buffers.Binary;
 using System.Text;
-using Pinyon.Messages;
+using Pinyon.Loading;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
@@ -65,9 +65,9 @@ internal readonly record struct PayloadHeader(
         Write(target, ReloadInfo.FailSafePeriod, sizeof(long));
         Write(target, ReloadInfo.RefreshPeriod, sizeof(long));
         Write(target, ReloadInfo.LastModified?.UtcTicks ?? 0, sizeof(long));
-        WriteString(target, Encoding.UTF8.GetBytes(ReloadInfo.ETag ?? ""));
+        WriteString(target, ReloadInfo.ETag ?? "");
         Write(target, ReloadInfo.Tags.Length, sizeof(byte));
-        foreach (ReadOnlyMemory<byte> tag in ReloadInfo.Tags) WriteString(target, tag.Span);
+        foreach (string tag in ReloadInfo.Tags) WriteString(target, tag);
     }
 
     private static EntryReloadInfo? ReadReloadInfo(ref SequenceReader<byte> reader)
@@ -76,14 +76,14 @@ internal readonly record struct PayloadHeader(
         if (!TryRead(ref reader, EntryLifetime.MaxMilliseconds, out long refreshPeriod)) return null;
         if (!TryRead(ref reader, DateTimeOffset.MaxValue.UtcTicks, out long modified)) return null;
         if (ReadString(ref reader) is not { } etag) return null;
-        if (!reader.TryRead(out byte count) || count > PeerItem.MaxTags) return null;
+        if (!reader.TryRead(out byte count)) return null;
 
-        var tags = new ReadOnlyMemory<byte>[count];
-        for (int i = 0; i < count; i++) tags[i] = ReadString(ref reader);
-        if (Array.Exists(tags, static tag => tag.Length is 0 or > PeerItem.MaxTagLength)) return null;
-        return new EntryReloadInfo(failSafePeriod, refreshPeriod, [.. tags])
+        var tags = new string[count];
+        for (int i = 0; i < count; i++) tags[i] = ReadString(ref reader) ?? "";
+        if (LoadResultValidator.Validate(tags) is not null) return null;
+        return new EntryReloadInfo(failSafePeriod, refreshPeriod, tags)
         {
-            ETag = etag.Length == 0 ? null : Encoding.UTF8.GetString(etag),
+            ETag = etag.Length == 0 ? null : etag,
             LastModified = modified == 0 ? null : new DateTimeOffset(modified, TimeSpan.Zero),
         };
     }
@@ -91,15 +91,15 @@ internal readonly record struct PayloadHeader(
     private static bool TryRead(ref SequenceReader<byte> reader, long max, out long number) =>
         reader.TryReadLittleEndian(out number) && number >= 0 && number <= max;
 
-    private static byte[]? ReadString(ref SequenceReader<byte> reader) =>
+    private static string? ReadString(ref SequenceReader<byte> reader) =>
         reader.TryReadLittleEndian(out int length) && length >= 0 && reader.TryReadExact(length, out var text)
-            ? text.ToArray()
+            ? Encoding.UTF8.GetString(text)
             : null;
 
-    private static void WriteString(IBufferWriter<byte> target, ReadOnlySpan<byte> text)
+    private static void WriteString(IBufferWriter<byte> target, string text)
     {
-        Write(target, text.Length, sizeof(int));
-        target.Write(text);
+        Write(target, Encoding.UTF8.GetByteCount(text), sizeof(int));
+        Encoding.UTF8.GetBytes(text, target);
     }
 
     private static void Write(IBufferWriter<byte> target, long number, int bytes)

@@ -1,8 +1,9 @@
 using System.Buffers;
 using System.Numerics;
 using System.Runtime.InteropServices;
+using System.Text;
 using Pinyon.AspNetCore.Serialization;
-using Pinyon.Messages;
+using Pinyon.Entries;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
 
@@ -17,7 +18,7 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
 {
     /// <summary>Deserializes a payload that was read from the cluster, and creates an L1 entry for it.</summary>
     /// <returns>The entry, or null if the payload cannot be deserialized as <typeparamref name="T"/>.</returns>
-    public TypedL1Entry<T>? Deserialize<T>(HybridCall call, in PeerResult found, long sentAt, out T value)
+    public TypedL1Entry<T>? Deserialize<T>(HybridCall call, in CacheEntry found, long size, long sentAt, out T value)
     {
         value = default!;
         Exception? error = null;
@@ -36,7 +37,8 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
 
             if (isReadable && IsSameFormat(header, codec))
             {
-                var entry = new TypedL1Entry<T>(call, header.ReloadInfo, found.Bytes, sentAt, found.TimeToLive)
+                long timeToLive = ExpirationPolicy.ToMilliseconds(found.TimeToLive);
+                var entry = new TypedL1Entry<T>(call, header.ReloadInfo, size, sentAt, timeToLive)
                 {
                     Version = found.Version,
                     Checksum = found.Flags,
@@ -62,7 +64,7 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
     /// The L1 entry, which is null if serialization failed; the item to store in the cluster, which is null if the
     /// value must not be cached; and the value as readers of the entry receive it, or else the original.
     /// </returns>
-    public (TypedL1Entry<T>? Entry, PeerItem? Item, T Value) Serialize<T>(
+    public (TypedL1Entry<T>? Entry, CacheValue? Item, T Value) Serialize<T>(
         HybridCall call, T value, in EntryLifetime lifetime, long now)
     {
         try
@@ -84,7 +86,7 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
             if (!isShared) codec.ThrowIfLossy(value, buffer.WrittenMemory[start..]);
 
             long size = buffer.WrittenCount;
-            foreach (ReadOnlyMemory<byte> tag in lifetime.Tags) size += tag.Length;
+            foreach (string tag in lifetime.Tags) size += Encoding.UTF8.GetByteCount(tag);
             var entry = new TypedL1Entry<T>(call, lifetime.ReloadInfo, size, now, lifetime.TimeToLive)
             {
                 Checksum = ComputeChecksum(buffer.WrittenSpan),
@@ -94,7 +96,8 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
 
             bool fits = buffer.WrittenCount - start <= maxPayloadBytes;
             if (!fits) events.Report(HybridCacheEventKind.TooLarge, call.KeyText, call.Tags);
-            var item = new PeerItem(call.Key, buffer.WrittenMemory, entry.Checksum, lifetime.TimeToLive);
+            var timeToLive = TimeSpan.FromMilliseconds(lifetime.TimeToLive);
+            var item = new CacheValue(buffer.WrittenMemory, entry.Checksum, timeToLive);
             return (entry, fits && lifetime.TimeToLive > 0 ? item with { Tags = lifetime.Tags } : null, value);
         }
         catch (Exception error)

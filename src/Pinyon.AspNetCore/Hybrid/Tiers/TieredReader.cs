@@ -1,7 +1,5 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Entries;
-using Pinyon.Messages;
-using Pinyon.NearCaching;
 using Pinyon.Requests;
 
 namespace Pinyon.AspNetCore.Hybrid.Tiers;
@@ -25,10 +23,10 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     public PayloadSerializer Serializer => serializer;
 
     /// <summary>The current time in milliseconds, on the clock by which entries expire.</summary>
-    public long Now => l2.Node.EntryTime.Now;
+    public long Now => l2.EntryTime.Now;
 
     /// <summary>The current time in milliseconds, on the clock for leases and timeouts.</summary>
-    public long NodeTime => l2.Node.Time.Now;
+    public long NodeTime => l2.Time.Now;
 
     /// <summary>
     /// Looks up a key in the L1 cache and, if necessary, at the key's owner. A failed request to the owner is reported
@@ -39,7 +37,7 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     {
         // 1. Use the L1 entry if it is known to be up to date.
         long nodeTime = NodeTime;
-        long now = l2.Node.GetEntryTime(nodeTime);
+        long now = l2.GetEntryTime(nodeTime);
         TypedL1Entry<T>? l1Entry = FindInL1<T>(call, now);
         if (l1Entry?.IsCurrent(nodeTime, now) == true
             && ReadEntry(l1Entry, HybridCacheEventKind.LocalHit, now) is { Entry: not null } l1Result
@@ -57,16 +55,12 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
         //    existing L1 entry is still up to date.
         TypedL1Entry<T>? clusterEntry = l1Entry?.LocalOnly is null ? l1Entry : null;
         if (clusterEntry is null && !call.ReadsCluster) return Miss<T>(version: 0);
-        var item = new PeerItem(call.Key)
-        {
-            Detail = clusterEntry is null ? null : new CachedCopy(clusterEntry.Version, clusterEntry.Checksum),
-            IsForL1 = (clusterEntry is not null || call.WritesL1) && l1.CanStore(0),
-        };
+        (ulong, uint)? copy = clusterEntry is null ? null : (clusterEntry.Version, clusterEntry.Checksum);
+        bool isForL1 = (clusterEntry is not null || call.WritesL1) && l1.CanStore(0);
         try
         {
-            (PeerResult result, EntryChangeToken? changeToken) =
-                await (call.Batch?.ReadAsync(item, cancellationToken) ?? l2.ReadAsync(item, cancellationToken));
-            return ApplyReply(call, l1Entry, result, changeToken, now);
+            L2Result result = await l2.ReadAsync(call.Key, copy, isForL1, call.Batch, cancellationToken);
+            return ApplyReply(call, l1Entry, result, now);
         }
         catch (CacheException exception)
         {
@@ -117,29 +111,30 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
     }
 
     /// <summary>Updates the L1 cache from the owner's reply to a read, and returns the result of the lookup.</summary>
-    private TieredLookupResult<T> ApplyReply<T>(
-        HybridCall call, TypedL1Entry<T>? l1Entry, in PeerResult result, EntryChangeToken? changeToken, long now)
+    private TieredLookupResult<T> ApplyReply<T>(HybridCall call, TypedL1Entry<T>? l1Entry, in L2Result result, long now)
     {
+        CacheEntry found = result.Entry.GetValueOrDefault();
+
         // Check L1 again: a concurrent caller may already have stored this version, in which case it need not be
         // deserialized again.
-        if (result.Status is PeerStatus.Found) l1Entry = FindInL1<T>(call, now);
-        if (result.Status is not PeerStatus.NotFound && l1Entry is { LocalOnly: null }
-            && (l1Entry.Version, l1Entry.Checksum) == (result.Version, result.Flags))
+        if (result.HasValue) l1Entry = FindInL1<T>(call, now);
+        if (result.Entry is not null && l1Entry is { LocalOnly: null }
+            && (l1Entry.Version, l1Entry.Checksum) == (found.Version, found.Flags))
         {
-            l1Entry.Confirm(changeToken, result.IsExpired);
+            l1Entry.Confirm(result.ChangeToken, result.IsExpired);
             return ReadEntry(l1Entry, HybridCacheEventKind.Hit, now);
         }
 
         // Prefer an unexpired value that exists only in this instance's L1 cache over the value from the cluster. Such
         // a value may have been stored while the owner's reply was in transit.
         bool hasLocalOnlyEntry = l1Entry is { LocalOnly: not null } && l1Entry.IsCurrent(NodeTime, now);
-        bool hasClusterValue = result.Status is PeerStatus.Found && call.ReadsCluster;
+        bool hasClusterValue = result.HasValue && call.ReadsCluster;
         bool prefersLocalValue = hasLocalOnlyEntry && now < l1Entry!.ExpiresAt;
         if (hasClusterValue
             && !prefersLocalValue
-            && serializer.Deserialize(call, result, now, out T value) is { } entry)
+            && serializer.Deserialize(call, found, result.Size, now, out T value) is { } entry)
         {
-            entry.Confirm(changeToken, result.IsExpired);
+            entry.Confirm(result.ChangeToken, result.IsExpired);
             if (call.WritesL1) l1.Put(entry);
             l1.ReportEvictions();
             return ToResult(entry, value, HybridCacheEventKind.Hit, now);
@@ -147,11 +142,11 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
 
         if (hasLocalOnlyEntry)
         {
-            return ReadEntry(l1Entry!, HybridCacheEventKind.LocalHit, now) with { Version = result.Version };
+            return ReadEntry(l1Entry!, HybridCacheEventKind.LocalHit, now) with { Version = found.Version };
         }
 
         l1.Remove(l1Entry);
-        return Miss<T>(result.Version);
+        return Miss<T>(found.Version);
     }
 
     private TieredLookupResult<T> ReadEntry<T>(TypedL1Entry<T> entry, HybridCacheEventKind kind, long now)

@@ -1,4 +1,6 @@
-namespace Pinyon.Messages;
+using Pinyon.Messages;
+
+namespace Pinyon;
 
 /// <summary>The transport of a node that is the only member of its cluster, and so never opens a connection.</summary>
 internal sealed class NullPeerTransport : IPeerTransport

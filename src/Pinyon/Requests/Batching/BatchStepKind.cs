@@ -1,4 +1,4 @@
-namespace Pinyon.AspNetCore.Hybrid.Batching;
+namespace Pinyon.Requests.Batching;
 
 /// <summary>Specifies how a step of a batch call is ordered relative to the batch's factory.</summary>
 internal enum BatchStepKind
@@ -13,4 +13,10 @@ internal enum BatchStepKind
 
     /// <summary>The step can execute at the same time as the factory.</summary>
     Independent,
+
+    /// <summary>
+    /// The step serves keys that are waiting for the factory, so it neither pauses nor resumes them. It executes
+    /// shortly after its first request.
+    /// </summary>
+    Background,
 }

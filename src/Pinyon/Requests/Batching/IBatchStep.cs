@@ -1,4 +1,4 @@
-namespace Pinyon.AspNetCore.Hybrid.Batching;
+namespace Pinyon.Requests.Batching;
 
 /// <summary>
 /// One stage of a batch <c>GetOrCreateAsync</c> call, such as reading from the cluster or calling the factory. The step

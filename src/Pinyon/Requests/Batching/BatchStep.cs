@@ -1,4 +1,4 @@
-namespace Pinyon.AspNetCore.Hybrid.Batching;
+namespace Pinyon.Requests.Batching;
 
 /// <inheritdoc cref="IBatchStep"/>
 /// <param name="scheduler">Decides when the queue is executed.</param>
@@ -7,19 +7,24 @@ namespace Pinyon.AspNetCore.Hybrid.Batching;
 /// Returns one result per request. Its token is cancelled when all of the requests have been cancelled.
 /// </param>
 internal sealed class BatchStep<TRequest, TResult>(
-    BatchScheduler scheduler, BatchStepKind kind, Func<TRequest[], CancellationToken, Task<TResult[]>> execute)
+    BatchScheduler scheduler, BatchStepKind kind, Func<TRequest[], CancellationToken, ValueTask<TResult[]>> execute)
     : IBatchStep
 {
     private List<Submission> _queue = [];
 
     public BatchStepKind Kind => kind;
 
-    /// <summary>Queues a key's request, and pauses the key until the result is available.</summary>
+    /// <summary>Queues a key's request, and pauses the key unless this is a background step.</summary>
     public Task<TResult> SubmitAsync(BatchMember member, TRequest request, CancellationToken cancellationToken)
     {
         var submission = new Submission(member, request, cancellationToken);
-        lock (scheduler.Lock) _queue.Add(submission);
-        scheduler.Pause(member);
+        lock (scheduler.Lock)
+        {
+            _queue.Add(submission);
+            if (kind is not BatchStepKind.Background) scheduler.Pause(member);
+            else if (_queue.Count == 1) _ = scheduler.StartSoonAsync(this);
+        }
+
         return submission.Completion.Task.WaitAsync(cancellationToken);
     }
 

@@ -1,4 +1,4 @@
-namespace Pinyon.AspNetCore.Hybrid.Batching;
+namespace Pinyon.Requests.Batching;
 
 /// <summary>Decides when the requests that the keys of one batch call have queued are executed together.</summary>
 /// <remarks>
@@ -8,10 +8,15 @@ namespace Pinyon.AspNetCore.Hybrid.Batching;
 /// A key that waits for another caller's load also counts as waiting. The batch therefore calls its factory without
 /// that key, which prevents two batches with common keys from waiting for each other forever.
 /// </remarks>
-internal sealed class BatchScheduler
+internal sealed class BatchScheduler(TimeProvider time)
 {
+    /// <summary>
+    /// How long a background request waits for those of the other keys, whose timers fire at nearly the same time.
+    /// </summary>
+    private static readonly TimeSpan BackgroundDelay = TimeSpan.FromMilliseconds(10);
+
     private readonly HashSet<BatchMember> _running = [];
-    private readonly List<IBatchStep> _steps = [];
+    private readonly Dictionary<Delegate, IBatchStep> _steps = [];
 
     /// <summary>The number of executing steps after which more keys may need the factory.</summary>
     private int _preparations;
@@ -19,13 +24,25 @@ internal sealed class BatchScheduler
     /// <summary>Guards this scheduler and the queues of its steps.</summary>
     public Lock Lock { get; } = new();
 
-    /// <summary>Adds a step, which executes its queued requests with <paramref name="execute"/>.</summary>
-    public BatchStep<TRequest, TResult> AddStep<TRequest, TResult>(
-        BatchStepKind kind, Func<TRequest[], CancellationToken, Task<TResult[]>> execute)
+    /// <summary>Returns the step that executes its queued requests with <paramref name="execute"/>.</summary>
+    public BatchStep<TRequest, TResult> GetStep<TRequest, TResult>(
+        BatchStepKind kind, Func<TRequest[], CancellationToken, ValueTask<TResult[]>> execute)
     {
-        var step = new BatchStep<TRequest, TResult>(this, kind, execute);
-        _steps.Add(step);
-        return step;
+        lock (Lock)
+        {
+            if (_steps.TryGetValue(execute, out IBatchStep? known)) return (BatchStep<TRequest, TResult>)known;
+
+            var step = new BatchStep<TRequest, TResult>(this, kind, execute);
+            _steps.Add(execute, step);
+            return step;
+        }
+    }
+
+    /// <summary>Starts a <see cref="BatchStepKind.Background"/> step after a short delay. Never throws.</summary>
+    public async Task StartSoonAsync(IBatchStep step)
+    {
+        await Task.Delay(BackgroundDelay, time, CancellationToken.None);
+        lock (Lock) step.TryStartLocked();
     }
 
     /// <summary>Marks a key as running. Queued requests wait until <see cref="Pause"/> is called for the key.</summary>
@@ -49,7 +66,7 @@ internal sealed class BatchScheduler
     {
         lock (Lock)
         {
-            _running.UnionWith(resumed);
+            if (kind is not BatchStepKind.Background) _running.UnionWith(resumed);
             if (kind is BatchStepKind.Preparation) _preparations--;
             StartStepsLocked();
         }
@@ -67,7 +84,7 @@ internal sealed class BatchScheduler
     private int StartStepsLocked(BatchStepKind kind)
     {
         int started = 0;
-        foreach (IBatchStep step in _steps)
+        foreach (IBatchStep step in _steps.Values)
         {
             if (step.Kind == kind && step.TryStartLocked()) started++;
         }

@@ -1,6 +1,7 @@
 using Pinyon.Budgets;
+using Pinyon.Messages;
 
-namespace Pinyon.Messages;
+namespace Pinyon;
 
 /// <summary>
 /// Carries requests between cluster members. The implementation for real networks is <c>PeerTransport</c> in
