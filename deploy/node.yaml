@@ -24,8 +24,8 @@ services:
       timeout: 4s
       start_period: 10s
     restart: on-failure
-    # The sum of --migration-timeout and --drain-timeout, plus 5 s.
-    stop_grace_period: 40s
+    # 1 s for each 4 MB of cache memory to migrate, plus --migration-timeout, --drain-timeout and 5 s.
+    stop_grace_period: 104s
     # The cache memory, plus 128 MB for the process, plus headroom for large requests and messages.
     mem_limit: 768m
     # Each of up to 1,000 peer connections uses a thread, and so does each blocking load.

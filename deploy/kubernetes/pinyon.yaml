@@ -53,7 +53,7 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: pinyon, app.kubernetes.io/instance: "pinyon"}
     spec:
-      terminationGracePeriodSeconds: 45
+      terminationGracePeriodSeconds: 109
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:

@@ -150,9 +150,9 @@ public sealed class PinyonOptions
     public long MaxInFlightBytes { get; set; } = MemoryPlan.Embedded.MessageBytes;
 
     /// <summary>
-    /// How long shutdown may spend migrating this node's entries to other members. Entries that are not migrated in
-    /// time are lost. The range is zero to one day. The default is 25 seconds, which leaves 5 seconds of the host's
-    /// default <c>ShutdownTimeout</c> for the application's requests.
+    /// How long shutdown waits for a migration of this node's entries that makes no progress. The remaining entries are
+    /// then lost. The range is zero to one day, and the default is 25 seconds. A stopping host also ends the migration
+    /// after five sixths of its <c>HostOptions.ShutdownTimeout</c>, so raise that timeout for a large cache.
     /// </summary>
     public TimeSpan MigrationTimeout { get; set; } = TimeSpan.FromSeconds(25);
 

@@ -23,7 +23,7 @@ internal sealed class NodeLeaver(
     public void Stop() => lifetime.StopApplication();
 
     /// <summary>
-    /// Migrates the node's entries to other members and leaves the cluster, within the migration timeout. The process
+    /// Migrates the node's entries to other members and leaves the cluster, unless the migration stalls. The process
     /// keeps running, so that the caller can send the outcome to its client. The caller must then call
     /// <see cref="Stop"/>.
     /// </summary>

@@ -1,4 +1,3 @@
-using System.Runtime.InteropServices;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.Extensions.Logging.Console;
 using Microsoft.Extensions.Options;
@@ -20,6 +19,7 @@ using Pinyon.Server.Rest.Cluster;
 using Pinyon.Server.Rest.Data;
 using Pinyon.Server.Rest.OpenApi;
 using Pinyon.Server.Shell;
+using Pinyon.Server.Supervision;
 using Pinyon.Server.Telemetry;
 
 namespace Pinyon.Server;
@@ -80,13 +80,8 @@ internal static class ServerHost
     /// <returns>The exit code of the process.</returns>
     public static async Task<int> RunAsync(WebApplication app)
     {
-        // Treat SIGHUP, which is sent when the terminal closes, as a graceful stop. Under nohup the signal remains
-        // ignored.
-        using var hangUp = PosixSignalRegistration.Create(PosixSignal.SIGHUP, signal =>
-        {
-            signal.Cancel = true;
-            app.Lifetime.StopApplication();
-        });
+        var membership = app.Services.GetRequiredService<NodeHostedService>();
+        using var signals = new StopSignalHandler(app.Lifetime, membership);
         try
         {
             await app.StartAsync();
@@ -101,7 +96,7 @@ internal static class ServerHost
 
         await Task.Delay(Timeout.InfiniteTimeSpan, TimeProvider.System, app.Lifetime.ApplicationStopping)
             .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
-        await app.Services.GetRequiredService<NodeHostedService>().LeaveAsync();
+        await membership.LeaveAsync();
         await app.StopAsync();
         return ExitCodes.Ok;
     }

@@ -405,10 +405,14 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// <param name="cancellationToken">
     /// Stops waiting for the migration. Entries that have not been migrated are lost when the node stops.
     /// </param>
-    public Task LeaveAsync(CancellationToken cancellationToken = default)
+    public Task LeaveAsync(CancellationToken cancellationToken = default) =>
+        LeaveUntilStalledAsync(Timeout.InfiniteTimeSpan, cancellationToken);
+
+    /// <inheritdoc cref="SlotCoordinator.LeaveAsync"/>
+    internal Task LeaveUntilStalledAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         using var scope = CallerContext.Leave();
-        return _slots.LeaveAsync(cancellationToken);
+        return _slots.LeaveAsync(timeout, cancellationToken);
     }
 
     /// <summary>Stops the node and frees its memory. Stop all code that uses the node first.</summary>

@@ -82,6 +82,22 @@ public sealed class InterruptedMigrationTests(ITestOutputHelper output)
         await cluster.SeesAsync(cluster.Nodes[0], 1);
     }
 
+    [Fact]
+    public async Task Node_WhoseMigrationMakesProgress_OutlastsItsTimeoutUntilASecondSignal()
+    {
+        await using var cluster = LocalCluster.WithFreePorts(2);
+        await StartAsync(cluster, cluster.Nodes, ["--migration-timeout", "4s", .. Slowly]);
+        await FillAsync(cluster);
+        RunningProcess leaving = cluster.Nodes[1].Process;
+
+        Signals.SendTerminate(leaving.Id);
+        await leaving.LineAsync("bytes so far", Cancellation);
+        Signals.SendTerminate(leaving.Id);
+
+        (await leaving.ExitAsync(Cancellation)).ShouldBe(0, leaving.Output);
+        leaving.Output.ShouldContain("The shutdown was cut short.");
+    }
+
     private static async Task StartAsync(LocalCluster cluster, IReadOnlyList<ServerNode> nodes, params string[] flags)
     {
         await Task.WhenAll(nodes.Select(node => node.StartAsync([.. FlagsOf(cluster), .. flags])));

@@ -33,7 +33,10 @@ public sealed class KubernetesTests(Engine engine)
     [InlineData("--set settings.http-cert=node.pem", "scheme: HTTPS")]
     [InlineData("--set zone.fieldPath=status.hostIP", "ZONE, valueFrom: {fieldRef: {fieldPath: \"status.hostIP\"")]
     [InlineData("--set zone.topologyKey=example.com/rack", "- topologyKey: example.com/rack")]
-    [InlineData("--set migrationSeconds=100", "terminationGracePeriodSeconds: 115")]
+    [InlineData("--set migrationSeconds=100", "terminationGracePeriodSeconds: 179")]
+    [InlineData("--set settings.memory-bytes=4GB", "terminationGracePeriodSeconds: 1069")]
+    [InlineData("--set-json settings.memory-bytes=4294967296", "terminationGracePeriodSeconds: 1069")]
+    [InlineData("--set settings.memory-bytes=null,resources.limits.memory=1.5Gi", "GracePeriodSeconds: 429")]
     [InlineData("--set settings.migration-timeout=100s || true", "settings.migration-timeout is set by the chart")]
     public async Task Chart_WithAValue_FollowsIt(string flags, string expected)
     {

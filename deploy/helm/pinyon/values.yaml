@@ -32,7 +32,10 @@ settings:
 
 # How long a deleted pod continues to serve, so that the Service stops routing to it before the node leaves.
 preStopSeconds: 5
-# The maximum times for which a leaving node migrates its entries, and then waits for in-flight requests.
+# The pod's grace period lets a leaving node migrate all of settings.memory-bytes at this rate, which suits tiny entries
+# on a slow core. The pod exits as soon as its migration is complete.
+migrationMegabytesPerSecond: 4
+# How long a leaving node waits for a migration that makes no progress, and then for in-flight requests.
 migrationSeconds: 30
 drainSeconds: 5
 # The pause between pods in a rolling upgrade, after the new pod is ready. Replicas resync during this pause.

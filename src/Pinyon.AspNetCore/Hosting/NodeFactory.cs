@@ -4,6 +4,7 @@ using System.Net.Sockets;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.AspNetCore.Monitoring;
 using Pinyon.Diagnostics;
@@ -152,6 +153,7 @@ internal static class NodeFactory
         {
             Membership = GetMembership(services, options, key) as IJoinableMembershipProvider,
             Lifetime = services.GetService<IHostApplicationLifetime>(),
+            ShutdownTimeout = services.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout,
             Node = options.MigratesSlots && server is not null ? node : null,
         };
     }

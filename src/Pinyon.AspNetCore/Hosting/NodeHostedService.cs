@@ -20,7 +20,11 @@ namespace Pinyon.AspNetCore.Hosting;
 internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, PeerIdentity? identity)
     : IHostedLifecycleService, IAsyncDisposable, IDisposable
 {
+    /// <summary>The part of the host's shutdown timeout for the migration. The rest is for running requests.</summary>
+    private const double MigrationShare = 5.0 / 6;
+
     private readonly Lock _lock = new();
+    private readonly CancellationTokenSource _migrationCancellation = new();
 
     /// <summary>Cancelled when the node begins to stop, which ends a start that is still in progress.</summary>
     private readonly CancellationTokenSource _stopping = new();
@@ -54,6 +58,12 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
     /// </summary>
     public IHostApplicationLifetime? Lifetime { get; init; }
 
+    /// <summary>The host's <see cref="HostOptions.ShutdownTimeout"/>.</summary>
+    public TimeSpan ShutdownTimeout { get; init; }
+
+    /// <summary>Whether <see cref="LeaveAsync"/> is running.</summary>
+    public bool IsLeaving => _leaveTask is { IsCompleted: false };
+
     private bool HasHostStarted => Lifetime?.ApplicationStarted.IsCancellationRequested is true;
 
     public Task StartingAsync(CancellationToken cancellationToken) => JoinAsync().WaitAsync(cancellationToken);
@@ -81,19 +91,28 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
 
     public Task StartedAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 
-    public Task StoppingAsync(CancellationToken cancellationToken) => LeaveAsync(cancellationToken);
+    public async Task StoppingAsync(CancellationToken cancellationToken)
+    {
+        CallerContext.LeaveInAsyncMethod();
+        if (ShutdownTimeout > TimeSpan.Zero) _migrationCancellation.CancelAfter(ShutdownTimeout * MigrationShare);
+        await using CancellationTokenRegistration registration = cancellationToken.Register(CancelMigration);
+        await LeaveAsync();
+    }
+
+    /// <summary>Makes the leave stop waiting for its migration, which loses the remaining entries.</summary>
+    public void CancelMigration() => _migrationCancellation.Cancel();
 
     /// <summary>
     /// Leaves the cluster gracefully. First migrates this node's entries to other members while it still serves
     /// requests, and then announces the leave. Later calls return the task of the first call.
     /// </summary>
-    public Task LeaveAsync(CancellationToken cancellationToken = default)
+    public Task LeaveAsync()
     {
         using var scope = CallerContext.Leave();
         lock (_lock)
         {
             if (_startTask is null) return Task.CompletedTask;
-            return _leaveTask ??= LeaveCoreAsync(_startTask, cancellationToken);
+            return _leaveTask ??= LeaveCoreAsync(_startTask);
         }
     }
 
@@ -177,18 +196,17 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
         }
     }
 
-    private async Task LeaveCoreAsync(Task start, CancellationToken cancellationToken)
+    private async Task LeaveCoreAsync(Task start)
     {
         await _stopping.CancelAsync();
         await start.ConfigureAwait(
             ConfigureAwaitOptions.SuppressThrowing | ConfigureAwaitOptions.ContinueOnCapturedContext);
         if (!_isMember) return;
 
-        using var migrationTimeout = CancellationTokenSource.CreateLinkedTokenSource(cancellationToken);
-        migrationTimeout.CancelAfter(setup.Options.MigrationTimeout);
         if (Node is not null)
         {
-            await Node.LeaveAsync(migrationTimeout.Token).ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
+            await Node.LeaveUntilStalledAsync(setup.Options.MigrationTimeout, _migrationCancellation.Token)
+                .ConfigureAwait(ConfigureAwaitOptions.SuppressThrowing);
         }
 
         if (Membership is not null) await Membership.LeaveAsync();

@@ -35,6 +35,7 @@ internal sealed class DoctorCommand() : CliCommand("doctor", "Check the cluster,
             Run("certificates", CertificateCheck.Run),
             Run("file descriptors", FileDescriptorCheck.Run),
             Run("memory", MemoryCheck.Run),
+            Run("leave duration", LeaveDurationCheck.Run),
             Run("replicas", ReplicaCheck.Run),
         ];
         return new Diagnosis(cluster.GetReports().Count(), checks);

@@ -40,7 +40,7 @@ internal sealed class LeaveCommand : CliCommand
         context.Terminal.Warn(
             $"The migration did not complete, so entries of {Format.Count(result.RemainingSlots, "slot", "slots")} "
                 + "may be lost.",
-            "The migration reached the node's --migration-timeout, or no other member accepted the slots.");
+            "The migration stalled for the node's --migration-timeout, or no other member accepted the slots.");
         return ExitCode.ProblemsFound;
     }
 

@@ -299,15 +299,15 @@ internal static class Settings
             + "container engines kill a stopping process.",
             "A longer drain timeout lets more requests finish during shutdown, but slows restarts.")
             { Default = "5s", Min = "0s", Max = "1h" },
-        new("--migration-timeout TIME", "How long shutdown may spend migrating this node's entries to other members. "
-            + "Entries that are not migrated in time are lost. The default is enough for several gigabytes.",
-            "A node with many entries needs a longer migration timeout. Configure the process supervisor to wait "
-            + "for this timeout plus --drain-timeout before it kills a stopping node.")
+        new("--migration-timeout TIME", "How long shutdown waits for a migration of this node's entries that makes no "
+            + "progress. The remaining entries are then lost. A migration that makes progress continues until it is "
+            + "complete, or until a second signal arrives.",
+            "A longer timeout tolerates longer stalls of other members. The process supervisor must wait for the "
+            + "migration, whose duration pinyon doctor estimates, plus this timeout and --drain-timeout.")
             { Default = "30s", Min = "0s", Max = "1h" },
         new("--migration-rate SIZE", "The maximum bytes per second that this node migrates to other members. The "
             + "default is about 10 Gbit/s. Migration to a joining member is slower during its first minute.",
-            "A lower rate leaves more network and CPU to clients, but joins and shutdowns take longer, and may exceed "
-            + "--migration-timeout.")
+            "A lower rate leaves more network and CPU to clients, but joins and shutdowns take longer.")
             { Key = nameof(PinyonOptions.MigrationBytesPerSecond), Default = "1GB", Min = "1KB" },
     ];
 

@@ -1,11 +1,14 @@
 using System.Globalization;
 using System.Net.Sockets;
+using System.Text;
+using Pinyon.AspNetCore.Hosting;
+using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server.Supervision;
 
 /// <summary>
-/// Notifies systemd when the server is ready and when it is stopping, and sends watchdog keep-alive messages. See
-/// sd_notify(3).
+/// Notifies systemd when the server is ready and when it is stopping, extends the stop timeout while the node leaves,
+/// and sends watchdog keep-alive messages. See sd_notify(3).
 /// </summary>
 /// <remarks>
 /// The keep-alive messages are sent from the thread pool, which also serves clients, so they stop if the process or the
@@ -17,9 +20,15 @@ internal sealed partial class SystemdNotifier : IDisposable
 {
     private const int KeepAlivesPerTimeout = 3;
 
+    private static readonly TimeSpan ExtensionInterval = TimeSpan.FromSeconds(5);
+
+    /// <summary>The time that each extension of the stop timeout asks for, in addition to the drain timeout.</summary>
+    private static readonly TimeSpan Extension = TimeSpan.FromSeconds(30);
+
     private readonly string _socketPath;
     private readonly ILogger _logger;
     private readonly ITimer? _watchdog;
+    private ITimer? _extender;
     private bool _hasFailed;
 
     private SystemdNotifier(string socket, WebApplication app)
@@ -28,7 +37,7 @@ internal sealed partial class SystemdNotifier : IDisposable
         _logger = app.Logger;
         app.Lifetime.ApplicationStarted.Register(
             () => app.Services.GetRequiredService<PinyonNode>().WhenJoined(() => Send("READY=1"u8)));
-        app.Lifetime.ApplicationStopping.Register(() => Send("STOPPING=1"u8));
+        app.Lifetime.ApplicationStopping.Register(() => OnStopping(app.Services));
         if (GetWatchdogInterval() is { } interval)
         {
             _watchdog = TimeProvider.System.CreateTimer(_ => Send("WATCHDOG=1"u8), null, interval, interval);
@@ -44,7 +53,26 @@ internal sealed partial class SystemdNotifier : IDisposable
             ? new SystemdNotifier(socket, app)
             : null;
 
-    public void Dispose() => _watchdog?.Dispose();
+    public void Dispose()
+    {
+        _watchdog?.Dispose();
+        _extender?.Dispose();
+    }
+
+    // The extensions are finite, because a leave ends when it makes no progress.
+    private void OnStopping(IServiceProvider services)
+    {
+        Send("STOPPING=1"u8);
+        var membership = services.GetRequiredService<NodeHostedService>();
+        TimeSpan timeout = services.GetRequiredService<ServerOptions>().DrainTimeout + Extension;
+        byte[] message = Encoding.ASCII.GetBytes($"EXTEND_TIMEOUT_USEC={(long)timeout.TotalMicroseconds}");
+        _extender = TimeProvider.System.CreateTimer(Extend, null, ExtensionInterval, ExtensionInterval);
+
+        void Extend(object? state)
+        {
+            if (membership.IsLeaving) Send(message);
+        }
+    }
 
     private static TimeSpan? GetWatchdogInterval()
     {

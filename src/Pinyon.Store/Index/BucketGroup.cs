@@ -140,9 +140,9 @@ internal readonly unsafe struct BucketGroup(byte* start, int buckets)
         while (true)
         {
             byte* bucket = start + home * BucketBytes;
-            for (int position = 0; position < EntriesPerBucket; position++)
+            int position = new ReadOnlySpan<uint>(bucket, EntriesPerBucket).IndexOf(0u);
+            if (position >= 0)
             {
-                if (((uint*)bucket)[position] != 0) continue;
                 ((uint*)bucket)[position] = entry;
                 bucket[TagsOffset + position] = (byte)hash;
                 start[CountOffset]++;

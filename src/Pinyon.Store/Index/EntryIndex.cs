@@ -152,7 +152,12 @@ internal sealed unsafe class EntryIndex
     public void Prefetch(scoped ReadOnlySpan<uint> entries)
     {
         if (!Sse.IsSupported) return;
-        foreach (uint entry in entries) Sse.Prefetch0(_entries.GetAddress(entry));
+        foreach (uint entry in entries)
+        {
+            // Entries are not aligned to cache lines, so even a short key often ends in the next line.
+            Sse.Prefetch0(_entries.GetAddress(entry));
+            Sse.Prefetch0(_entries.GetAddress(entry) + CacheLineBytes);
+        }
     }
 
     /// <summary>
@@ -512,17 +517,7 @@ internal sealed unsafe class EntryIndex
     private int CopyGroupWithHashes(ulong hash, Span<uint> references, Span<ulong> hashes)
     {
         int count = GetGroup(hash).CopyTo(references);
-        if (Sse.IsSupported)
-        {
-            // Prefetch all entries before hashing the first one, so that the cache misses overlap. Entries are not
-            // aligned to cache lines, so even a short key often ends in the next line.
-            foreach (uint entry in references[..count])
-            {
-                Sse.Prefetch0(_entries.GetAddress(entry));
-                Sse.Prefetch0(_entries.GetAddress(entry) + CacheLineBytes);
-            }
-        }
-
+        Prefetch(references[..count]);
         for (int i = 0; i < count; i++) hashes[i] = _entries.ComputeHash(references[i]);
         return count;
     }

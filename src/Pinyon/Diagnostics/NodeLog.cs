@@ -90,8 +90,8 @@ internal static partial class NodeLog
 
     [LoggerMessage(21, LogLevel.Warning,
         "Slot migration timed out with {Slots:N0} slots left; up to {Missing:N0} of {Entries:N0} entries were not "
-        + "migrated. Increase {Option} so that a stopping node has time to migrate all its entries.")]
-    public static partial void MigrationTimedOut(ILogger logger, int slots, long missing, long entries, string option);
+        + "migrated. {Advice}")]
+    public static partial void MigrationTimedOut(ILogger logger, int slots, long missing, long entries, string advice);
 
     [LoggerMessage(22, LogLevel.Warning,
         "Dropped {Count:N0} entries after a member's outage. They may have been deleted during the outage, and the "

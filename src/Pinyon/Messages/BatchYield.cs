@@ -7,7 +7,7 @@ namespace Pinyon.Messages;
 /// </remarks>
 internal static class BatchYield
 {
-    private const int ItemsPerYield = 256;
+    public const int ItemsPerYield = 256;
 
     /// <summary>
     /// Returns whether the loop should yield after processing the item at index <paramref name="index"/>.

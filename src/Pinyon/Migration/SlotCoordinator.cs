@@ -25,6 +25,9 @@ internal sealed class SlotCoordinator(
     /// <summary>The maximum number of processes outside the member list whose slots this node tracks.</summary>
     public const int MaxUnlistedPeers = 256;
 
+    /// <summary>How many times a leave may send the node's keys before more keys no longer count as progress.</summary>
+    private const int MaxLeavePasses = 4;
+
     /// <summary>The run ID in the status of all members that start a cluster together, without joining.</summary>
     private const ulong FoundingRunId = 0;
 
@@ -108,24 +111,32 @@ internal sealed class SlotCoordinator(
     }
 
     /// <summary>Hands over all slots and replicas, for a graceful leave.</summary>
-    public async Task LeaveAsync(CancellationToken cancellationToken)
+    /// <param name="timeout">The time without progress after which this method gives up and returns.</param>
+    /// <param name="cancellationToken">Stops waiting.</param>
+    public async Task LeaveAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         bool isFirst = !node.IsLeaving;
         node.IsLeaving = true;
         if (!HasStarted) return;
+
+        // Only scanned keys count as progress, and only a limited number of them. Neither the clients' writes nor
+        // scans that keep starting over can then prolong the leave forever.
+        ScanActivity scans = replication.Scans;
+        long maxAcceptedKeys = scans.AcceptedKeys + MaxLeavePasses * scanners.Sum(scanner => scanner.KeyCount);
+        Task handOver = HandOverAsync();
+        node.Tasks.Observe(handOver);
         try
         {
-            Apply(static machine => machine.OnLeaving());
-            await WaitUntilAsync(static machine => machine.CanExit, cancellationToken);
-
-            // Deliver the final status, so that no member takes this node's exit for a loss of slots.
-            Apply(static machine => machine.OnRoundRequested());
-            await WaitUntilAsync(static machine => machine.CanExit, cancellationToken);
+            TimeSpan remaining = timeout;
+            while (!await handOver.CompletesWithinAsync(remaining, node.TimeProvider, cancellationToken))
+            {
+                remaining = timeout - scans.IdleTime;
+                if (remaining <= TimeSpan.Zero || scans.AcceptedKeys > maxAcceptedKeys) return;
+            }
         }
-        catch (OperationCanceledException) when (isFirst)
+        finally
         {
-            LogUnmigratedSlots();
-            throw;
+            if (isFirst && !handOver.IsCompleted) LogUnmigratedSlots(cancellationToken.IsCancellationRequested);
         }
     }
 
@@ -479,13 +490,27 @@ internal sealed class SlotCoordinator(
         await Task.Yield(); // Do not run the caller's code on a connection's thread.
     }
 
-    private void LogUnmigratedSlots()
+    private async Task HandOverAsync()
+    {
+        Apply(static machine => machine.OnLeaving());
+        await WaitUntilAsync(static machine => machine.CanExit, CancellationToken.None);
+
+        // Deliver the final status, so that no member takes this node's exit for a loss of slots.
+        Apply(static machine => machine.OnRoundRequested());
+        await WaitUntilAsync(static machine => machine.CanExit, CancellationToken.None);
+    }
+
+    private void LogUnmigratedSlots(bool isCancelled)
     {
         SlotSet slots = views.Current.States.Migrating;
         long entries = scanners.Sum(scanner => scanner.CountEntries(slots));
         long missing = entries - MigrationScans.Sum(scan => scan.Entries);
         if (missing <= 0) return;
-        NodeLog.MigrationTimedOut(node.Logger, slots.Count, missing, entries, node.DescribeOption("MigrationTimeout"));
+        string advice = isCancelled
+            ? "The shutdown was cut short. Send a server only one signal, and give an application a longer "
+                + "HostOptions.ShutdownTimeout."
+            : $"It made no progress. Check the other members, or increase {node.DescribeOption("MigrationTimeout")}.";
+        NodeLog.MigrationTimedOut(node.Logger, slots.Count, missing, entries, advice);
     }
 
     /// <summary>A copy of the state machine's outputs, which is carried out without the lock.</summary>

@@ -150,7 +150,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             IsDraining = slot => views.Current.States.Draining.Contains(slot),
         };
         Replicas = new GroupReplicator(options, replicated, views, replication, node, replicaTimeout);
-        SlotScanner = new SlotScanner(_store, _reader, Replicas.Sender, replication.Outages, node);
+        SlotScanner = new SlotScanner(_store, _reader, Replicas.Sender, replication, node);
         _readReporter = new ReadReporter(_store, _reader, Replicas.Sender, views, node);
         _hitReporter = NearCache is null
             ? null

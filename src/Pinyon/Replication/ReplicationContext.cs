@@ -14,5 +14,7 @@ internal sealed class ReplicationContext(NodeContext node)
 
     public OutageHistory Outages { get; } = new(node);
 
+    public ScanActivity Scans { get; } = new(node.Time);
+
     public PatchLog Patches { get; } = new(node.MemoryPlan.QueueBytes);
 }

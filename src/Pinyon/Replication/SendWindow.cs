@@ -1,4 +1,5 @@
 using Pinyon.Cluster;
+using Pinyon.Messages;
 
 namespace Pinyon.Replication;
 
@@ -7,13 +8,17 @@ namespace Pinyon.Replication;
 /// </summary>
 /// <param name="sender">Sends the batches.</param>
 /// <param name="scan">The scan that finds the keys.</param>
+/// <param name="activity">The activity of all scans of this node.</param>
 /// <param name="node">The shared services of this node.</param>
-internal sealed class SendWindow(ReplicationSender sender, SlotScan scan, NodeContext node)
+internal sealed class SendWindow(ReplicationSender sender, SlotScan scan, ScanActivity activity, NodeContext node)
 {
-    // Each batch is small enough to be sent on the TCP connection for small requests. Batches of several megabytes were
-    // several times slower, and their buffers caused full garbage collections that delayed clients. The limit on
-    // unacknowledged bytes (the send window) is low too, because replies to clients share the connection and the CPU.
-    // Only a leaving node uses a high limit, because it loses the entries that it does not migrate in time.
+    // Each batch fits in one frame. Batches of several megabytes were several times slower, and their buffers caused
+    // full garbage collections that delayed clients.
+    //
+    // The limit on unacknowledged bytes (the window) must cover a round trip. Any further bytes only wait in a queue,
+    // where they delay the clients' requests on the same connection. The window therefore grows while batches take less
+    // than twice the shortest round trip, and shrinks otherwise, as in delay-based congestion control (Brakmo and
+    // Peterson, "TCP Vegas", 1995). A leaving node has a higher minimum, so that busy clients cannot starve its scans.
     //
     // At full speed, a scan saturates one core on both nodes, and delays client requests by milliseconds. A scan to a
     // joining member is not urgent, because the previous owner keeps serving, so it is throttled.
@@ -21,11 +26,17 @@ internal sealed class SendWindow(ReplicationSender sender, SlotScan scan, NodeCo
     /// <summary>The maximum size of a batch in bytes, unless it consists of a single larger entry.</summary>
     private const int MaxBatchBytes = 60 << 10;
 
+    /// <summary>The most entries that the receiver applies without switching threads.</summary>
+    private const int MaxBatchEntries = BatchYield.ItemsPerYield - 1;
+
     /// <summary>The message overhead of one entry in bytes, in addition to its key and stored value.</summary>
     private const int ItemOverheadBytes = 64;
 
-    private const int WindowBytes = 2 * MaxBatchBytes;
-    private const int WindowBytesWhileLeaving = 2 << 20;
+    private const int MinWindowBytes = 2 * MaxBatchBytes;
+    private const int MinWindowBytesWhileLeaving = 2 << 20;
+
+    /// <summary>The part of a large value that the peer protocol's flow control lets travel per round trip.</summary>
+    private const int StreamedBytesPerRoundTrip = 1 << 20;
 
     /// <summary>The maximum number of entries in a throttled batch: about a quarter of a millisecond of work.</summary>
     public const int MaxThrottledEntries = 64;
@@ -36,19 +47,24 @@ internal sealed class SendWindow(ReplicationSender sender, SlotScan scan, NodeCo
     private const int ThrottledEntryCost = 2 << 10;
 
     private readonly List<ReplicaWrite> _batch = [];
-    private readonly Queue<(Task Call, long Bytes)> _inFlight = [];
+    private readonly Queue<(Task<TimeSpan> RoundTrip, long Bytes)> _inFlight = [];
     private long _batchBytes;
     private long _bytesInFlight;
+    private long _windowBytes;
+    private TimeSpan _minRoundTrip = TimeSpan.MaxValue;
     private bool _isThrottled = scan.IsThrottled();
 
-    /// <summary>Adds a key to the current batch. If the batch is full, sends it first.</summary>
-    public async ValueTask AddAsync(ReplicaWrite write)
+    private long WindowBytes => Math.Max(_windowBytes, node.IsLeaving ? MinWindowBytesWhileLeaving : MinWindowBytes);
+
+    /// <summary>Adds a key to the current batch. Returns false if the batch is full.</summary>
+    public bool TryAdd(in ReplicaWrite write)
     {
         long bytes = write.Bytes + ItemOverheadBytes;
-        bool isFull = _batchBytes + bytes > MaxBatchBytes || (_isThrottled && _batch.Count == MaxThrottledEntries);
-        if (isFull) await StartBatchAsync();
+        if (_batch.Count == (_isThrottled ? MaxThrottledEntries : MaxBatchEntries)) return false;
+        if (_batch.Count > 0 && _batchBytes + bytes > MaxBatchBytes) return false;
         _batch.Add(write);
         _batchBytes += bytes;
+        return true;
     }
 
     /// <summary>Starts sending the current batch, once the rate limits and the window allow it.</summary>
@@ -56,37 +72,64 @@ internal sealed class SendWindow(ReplicationSender sender, SlotScan scan, NodeCo
     {
         if (_batch.Count == 0) return;
         CancellationToken cancellationToken = scan.CancellationToken;
-        await node.MigrationRateLimiter.ThrottleAsync(_batch.Sum(static write => write.Bytes), cancellationToken);
+        await node.MigrationRateLimiter.ThrottleAsync(_batchBytes - _batch.Count * ItemOverheadBytes, cancellationToken);
         long throttledCost = _batchBytes + _batch.Count * ThrottledEntryCost;
         if (_isThrottled) await scan.Throttle.ThrottleAsync(throttledCost, cancellationToken);
-        while (_inFlight.Count > 0
-            && _bytesInFlight + _batchBytes > (node.IsLeaving ? WindowBytesWhileLeaving : WindowBytes))
+
+        long bytes = Math.Min(_batchBytes, StreamedBytesPerRoundTrip);
+        while (_inFlight.Count > 0 && !HasSpaceFor(bytes))
         {
-            (Task call, long sent) = _inFlight.Dequeue();
-            await call;
+            (Task<TimeSpan> call, long sent) = _inFlight.Dequeue();
+            TimeSpan roundTrip = await call;
             _bytesInFlight -= sent;
+            if (roundTrip < _minRoundTrip) _minRoundTrip = roundTrip;
+            long change = roundTrip < 2 * _minRoundTrip ? sent : -sent / 2;
+            _windowBytes = Math.Min(WindowBytes + change, node.MemoryPlan.QueueBytes);
         }
 
-        _inFlight.Enqueue((SendUntilAcceptedAsync([.. _batch]), _batchBytes));
-        _bytesInFlight += _batchBytes;
+        _inFlight.Enqueue((SendUntilAcceptedAsync([.. _batch], bytes), bytes));
+        _bytesInFlight += bytes;
         _batch.Clear();
         _batchBytes = 0;
         _isThrottled = scan.IsThrottled();
     }
 
     /// <summary>Waits for the batches in flight.</summary>
-    public Task WhenSentAsync() => Task.WhenAll(_inFlight.Select(static each => each.Call));
+    public Task WhenSentAsync() => Task.WhenAll(_inFlight.Select(static each => each.RoundTrip));
 
-    private async Task SendUntilAcceptedAsync(ReplicaWrite[] batch)
+    // Beyond the smallest window, all scans of this node share one memory limit.
+    private bool HasSpaceFor(long bytes)
     {
-        await Task.Yield(); // Yield so that this batch is read and sent while the scan collects the next keys.
-        IReadOnlyList<ReplicaWrite> refused = await sender.SendAsync(scan.Member, batch);
-        for (int refusals = 1; refused.Count > 0; refusals++)
+        if (_bytesInFlight + bytes <= MinWindowBytes) return true;
+        if (_isThrottled || _bytesInFlight + bytes > WindowBytes) return false;
+        return activity.BytesInFlight + bytes <= node.MemoryPlan.QueueBytes;
+    }
+
+    // Returns the duration of one round trip, including all queueing and retries.
+    private async Task<TimeSpan> SendUntilAcceptedAsync(ReplicaWrite[] batch, long bytes)
+    {
+        long startedAt = node.TimeProvider.GetTimestamp();
+        activity.AddBytesInFlight(bytes);
+        try
         {
-            await Task.Delay(ReplicationStream.GetRetryDelay(refusals), node.TimeProvider, scan.CancellationToken);
-            refused = await sender.SendAsync(scan.Member, refused);
+            await Task.Yield(); // Yield so that this batch is read and sent while the scan collects the next keys.
+            IReadOnlyList<ReplicaWrite> refused = await sender.SendAsync(scan.Member, batch);
+            for (int refusals = 1; refused.Count > 0; refusals++)
+            {
+                await Task.Delay(ReplicationStream.GetRetryDelay(refusals), node.TimeProvider, scan.CancellationToken);
+                refused = await sender.SendAsync(scan.Member, refused);
+            }
+        }
+        finally
+        {
+            activity.AddBytesInFlight(-bytes);
         }
 
         scan.CountSent(batch);
+        activity.OnAccepted(batch.Length);
+
+        // A large value is alone in its batch, and needs several round trips.
+        double roundTrips = 1 + (double)batch[0].Bytes / StreamedBytesPerRoundTrip;
+        return node.TimeProvider.GetElapsedTime(startedAt) / roundTrips;
     }
 }

@@ -41,8 +41,15 @@ internal sealed class SlotScan(string member, SlotSet slots, TimeProvider time, 
     /// <summary>Counts a batch that the member has accepted.</summary>
     public void CountSent(ReplicaWrite[] writes)
     {
-        int entries = writes.Count(static write => write.IsCounted);
-        int bytes = writes.Sum(static write => write.IsCounted ? write.Bytes : 0);
+        int entries = 0;
+        int bytes = 0;
+        foreach (ref readonly ReplicaWrite write in writes.AsSpan())
+        {
+            if (!write.IsCounted) continue;
+            entries++;
+            bytes += write.Bytes;
+        }
+
         Interlocked.Add(ref _entries, entries);
         Interlocked.Add(ref _bytes, bytes);
         MigrationCounters?.EntriesMigrated.Add(entries);

@@ -13,10 +13,10 @@ namespace Pinyon.Replication;
 /// <param name="store">The group's store.</param>
 /// <param name="reader">Assigns the scanned keys to their slots.</param>
 /// <param name="sender">Sends the batches of entries.</param>
-/// <param name="outages">Tells whether the member may have missed removals.</param>
+/// <param name="context">The history of outages, and the activity of all scans.</param>
 /// <param name="node">The shared services of this node.</param>
 internal sealed class SlotScanner(
-    EntryStore store, EntryReader reader, ReplicationSender sender, OutageHistory outages, NodeContext node)
+    EntryStore store, EntryReader reader, ReplicationSender sender, ReplicationContext context, NodeContext node)
 {
     // The scan collects keys, and a SendWindow sends them in batches. Each entry is read when its batch is sent, so the
     // member receives the latest state.
@@ -32,6 +32,9 @@ internal sealed class SlotScanner(
 
     /// <inheritdoc cref="EntryStore.UnevictableUsage"/>
     public double UnevictableUsage => store.UnevictableUsage;
+
+    /// <summary>The number of entries and tombstones in all slots.</summary>
+    public long KeyCount => store.Statistics.Entries + store.Statistics.Tombstones;
 
     /// <summary>Returns the number of entries in some slots whose versions are at most the given one.</summary>
     public long CountEntries(SlotSet slots, ulong maxVersion = ulong.MaxValue)
@@ -58,7 +61,7 @@ internal sealed class SlotScanner(
 
         // The store can forget a tombstone at any time. Sending the tombstones before reading the watermarks ensures
         // that each removal is in one of the two.
-        if (outages.GetMissedSince(scan.Member) is not 0 and var missedSince)
+        if (context.Outages.GetMissedSince(scan.Member) is not 0 and var missedSince)
         {
             await ScanAsync(scan, slots, includesEntries: false);
             await ReportForgottenRemovalsAsync(scan, slots, missedSince);
@@ -71,7 +74,7 @@ internal sealed class SlotScanner(
     private async Task ScanAsync(SlotScan scan, SlotSet slots, bool includesEntries)
     {
         if (sender.IsDisposed) return;
-        var window = new SendWindow(sender, scan, node);
+        var window = new SendWindow(sender, scan, context.Scans, node);
         List<ReplicaWrite> found = includesEntries ? [.. FindHotKeys(slots)] : [];
         var collector = new KeyCollector(slots, includesEntries, found, reader);
         try
@@ -84,7 +87,11 @@ internal sealed class SlotScanner(
                 scan.CancellationToken.ThrowIfCancellationRequested();
                 if (sender.IsDisposed) return;
                 position = store.Scan(position, KeysPerStep, node.EntryTime.Now, ref collector, ref collector);
-                foreach (ReplicaWrite write in found) await window.AddAsync(write);
+                for (int i = 0; i < found.Count; i++)
+                {
+                    while (!window.TryAdd(found[i])) await window.StartBatchAsync();
+                }
+
                 found.Clear();
             }
             while (position != 0);

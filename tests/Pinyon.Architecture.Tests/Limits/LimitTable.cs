@@ -350,12 +350,12 @@ internal static class LimitTable
         new()
         {
             Resource = "Entries of a slot migration or resync that the receiver has not acknowledged",
-            Bound = "{SendWindow.WindowBytes:bytes} for each group and receiver, or "
-                + "{SendWindow.WindowBytesWhileLeaving:bytes} while this node is leaving",
+            Bound = "{MemoryPlan.MaxQueueBytes:bytes} in total, or less in a small container, plus "
+                + "{SendWindow.MinWindowBytes:bytes} or one entry for each group and receiver",
             Time = "{ReplicationSender.BackgroundTimeout} for each call",
             WhenFull = "The migration pauses",
             Shown = ["node.migration.bytes"],
-            Test = "MigrationThrottleTests.Leave_ToAMemberThatDoesNotAnswer_HasOnlyItsWindowInFlight",
+            Test = "LeaveDurationTests.Leave_OfANodeWithLittleMemory_SharesOneWindowAmongAllMembers",
         },
         new()
         {

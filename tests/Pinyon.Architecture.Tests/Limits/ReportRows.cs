@@ -25,7 +25,7 @@ internal static class ReportRows
         {
             Resource = "Waiting for the outcome of `POST /v1/node/leave`",
             Bound = "One request for each client connection; all share one migration",
-            Time = "{--migration-timeout}",
+            Time = "{--migration-timeout} without progress",
             WhenFull = "The response says how many slots were not migrated",
             Test = "RestClusterTests.Leave_WhoseMigrationTimesOut_SaysSoAndExplainsTheNodesStateMeanwhile",
         },

@@ -52,6 +52,8 @@ public sealed class DoctorCommandTests
             Healthy().WithMember(2, member => member with { Weight = 3 }),
         ["warning memory: The cluster cannot absorb the loss of one member: the group 'default' would need 120%"] =
             Healthy().WithGroup(0, group => group with { UnevictableUsage = 0.8 }),
+        ["note leave duration: node2 needs about 1m 41s"] =
+            Healthy().WithGroup(2, group => group with { Statistics = NoTraffic with { Entries = 15_000_000 } }),
         ["warning replicas: The group 'default' needs 2 members"] = Healthy(members: 1),
         ["warning replicas: All members are in the zone east"] =
             Healthy().WithMember(0, member => member with { Zone = "east" }),

@@ -15,7 +15,7 @@ spec:
     metadata:
       labels: {{ include "pinyon.labels" . }}
     spec:
-      terminationGracePeriodSeconds: {{ add .Values.preStopSeconds .Values.migrationSeconds .Values.drainSeconds 5 }}
+      terminationGracePeriodSeconds: {{ include "pinyon.gracePeriod" . }}
       automountServiceAccountToken: false
       enableServiceLinks: false
       securityContext:
