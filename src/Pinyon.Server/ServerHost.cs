@@ -3,6 +3,8 @@ using Microsoft.Extensions.Logging.Console;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.Budgets;
+using Pinyon.Operations;
+using Pinyon.Resp.Keyspaces;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
 using Pinyon.Server.Configuration;
@@ -138,6 +140,7 @@ internal static class ServerHost
         services.AddSingleton<MemberList>();
         services.AddSingleton<NodeLeaver>();
         services.AddSingleton(provider => provider.GetRequiredService<PinyonNode>().Reports);
+        services.AddSingleton(provider => CreateCollectionConverter(provider, options));
         services.AddSingleton<IRestEndpoints, DataEndpoints>();
         services.AddSingleton<IRestEndpoints, ClusterEndpoints>();
         services.AddSingleton<OpenApiEndpoints>();
@@ -153,7 +156,8 @@ internal static class ServerHost
         }
         else
         {
-            services.AddHostedService<RespProcedureHost>();
+            services.AddSingleton<RespProcedureHost>();
+            services.AddHostedService(provider => provider.GetRequiredService<RespProcedureHost>());
         }
 
         if (options.ExpectedMembers.Count > 0) services.AddSingleton<IServerTask, ExpectedMembersWatcher>();
@@ -161,6 +165,18 @@ internal static class ServerHost
         services.AddSingleton(ShellTerminal.Open());
         services.AddSingleton<ShellInterpreter>();
         services.AddSingleton<IServerTask, NodeShell>();
+    }
+
+    private static CollectionConverter CreateCollectionConverter(IServiceProvider provider, ServerOptions options)
+    {
+        RespProcedure procedure = options.HasRespPort
+            ? provider.GetRequiredService<RespHost>().Server.Features.GetRequired<RespProcedure>()
+            : provider.GetRequiredService<RespProcedureHost>().Procedure;
+        return new CollectionConverter(
+            procedure.CollectionBudget,
+            provider.GetRequiredService<BatchLimiter>(),
+            provider.GetRequiredService<StreamingResponse>(),
+            GroupStoreFactory.GetMaxCollectionBytes(options.Node.MemoryPlan.EntryBytes));
     }
 
     private static long GetRequestBodyBudget(ServerOptions options) =>

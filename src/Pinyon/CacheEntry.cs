@@ -25,6 +25,9 @@ public readonly record struct CacheEntry(
     /// <summary>Whether the value is stale or private.</summary>
     internal CacheStatus CacheStatus { get; init; }
 
+    /// <summary>The data type. Only the export of a collection reads a value that is not a string.</summary>
+    internal EntryType Type { get; init; }
+
     /// <summary>Whether the value has expired, and is returned under <see cref="GroupOptions.StaleIfError"/>.</summary>
     public bool IsStale => CacheStatus.IsStale;
 

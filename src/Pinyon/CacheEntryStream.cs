@@ -35,6 +35,8 @@ public sealed class CacheEntryStream : Stream
 
     internal CacheStatus CacheStatus => _entry.CacheStatus;
 
+    internal EntryType Type => _entry.Type;
+
     /// <summary>The application-defined flags that were stored with the value.</summary>
     public uint Flags => _entry.Flags;
 

@@ -42,6 +42,6 @@ public readonly record struct CacheValue(
     /// </summary>
     public bool IsHot { get; init; }
 
-    /// <summary>The data type. Only the restore of a dump stores a value that is not a string.</summary>
+    /// <summary>The data type. Only the import of a collection stores a value that is not a string.</summary>
     internal EntryType Type { get; init; }
 }

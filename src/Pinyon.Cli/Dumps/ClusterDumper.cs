@@ -28,8 +28,9 @@ internal sealed class ClusterDumper(
         }
 
         writer.Complete();
-        bool isComplete = !exporter.UsedFallback;
-        return new DumpSummary(header.Groups, exporter.Entries, writer.Length, exporter.Changed, isComplete);
+        bool isComplete = !exporter.UsedFallback && exporter.TooLarge == 0;
+        return new DumpSummary(
+            header.Groups, exporter.Entries, writer.Length, exporter.Changed, exporter.TooLarge, isComplete);
     }
 
     /// <summary>Estimates the number of entries from statistics that include replicas. 0 means unknown.</summary>

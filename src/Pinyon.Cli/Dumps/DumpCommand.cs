@@ -30,6 +30,13 @@ internal sealed class DumpCommand : CliCommand
         // Unless the dump went to a file, it may occupy standard output.
         PrintSummary(context, summary, usesOutput: destination.IsFile);
         if (summary.Complete) return ExitCode.Success;
+        if (summary.TooLarge > 0)
+        {
+            terminal.Warn(
+                $"Left out {Format.Count(summary.TooLarge, "collection", "collections")} that the node cannot export.",
+                "Dump again through a node that has more memory beyond its --memory.");
+            return ExitCode.ProblemsFound;
+        }
 
         terminal.Warn(
             "Keys can be missing, because a member was down during the dump.",

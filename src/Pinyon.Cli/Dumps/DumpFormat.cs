@@ -7,11 +7,11 @@ namespace Pinyon.Cli.Dumps;
 /// record  = kind:u8 metadataLength:u32 valueLength:u32 metadata value checksum:u32
 /// header  : createdAt:varint groupCount:varint groupName:string*
 /// entry   : groupIndex:varint keyLength:u16 key expiresAt:varint idleMs:varint flags:varint
-///           contentType:string tagCount:u8 tag:string* [type:string]
+///           contentType:string tagCount:u8 tag:string* type:string
 /// </code>
 /// Integers are little-endian, a varint has seven bits per byte, and a string is a varint length followed by UTF-8.
 /// Times are Unix milliseconds. Zero or an empty string means that a field is absent. Only entries have a value.
-/// Version 1 has no types, and therefore no Redis collections.
+/// An entry with a type is a Redis collection, and its value is an item sequence as in docs/protocols/rest.md.
 /// <para>
 /// A checksum is the CRC-32 of all preceding bytes of the file, except for the earlier checksums. It therefore also
 /// detects missing, repeated and reordered records. A file without the end record is truncated.
@@ -19,10 +19,7 @@ namespace Pinyon.Cli.Dumps;
 /// </remarks>
 internal static class DumpFormat
 {
-    public const byte Version = 2;
-
-    /// <summary>The oldest version that can be read.</summary>
-    public const byte MinVersion = 1;
+    public const byte Version = 3;
 
     public const byte HeaderKind = 1;
     public const byte EntryKind = 2;

@@ -45,7 +45,7 @@ internal sealed class DumpReader(string name, Stream input, SafeFileHandle? file
         _checksum.Append(magic);
         Span<byte> version = stackalloc byte[1];
         Read(version);
-        if (version[0] is < DumpFormat.MinVersion or > DumpFormat.Version)
+        if (version[0] != DumpFormat.Version)
         {
             throw new CommandException(
                 ExitCode.Failed,
@@ -102,7 +102,7 @@ internal sealed class DumpReader(string name, Stream input, SafeFileHandle? file
             Flags = ReadOptionalNumber(fields),
             ContentType = fields.ReadString() is { Length: > 0 } contentType ? contentType : null,
             Tags = ReadStrings(fields, fields.ReadByte()),
-            Type = fields.BaseStream.Position < _metadataLength ? fields.ReadString() : null,
+            Type = fields.ReadString() is { Length: > 0 } type ? type : null,
             Value = _value.AsSpan(0, isLarge ? 0 : _valueLength).ToArray(),
             LargeValue = isLarge ? GetLargeValue() : null,
         };

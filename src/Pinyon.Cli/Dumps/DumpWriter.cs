@@ -72,7 +72,7 @@ internal sealed class DumpWriter : IDisposable
         _fields.Write(entry.ContentType ?? "");
         _fields.Write(checked((byte)(entry.Tags?.Count ?? 0)));
         foreach (string tag in entry.Tags ?? []) _fields.Write(tag);
-        if (entry.Type is not null) _fields.Write(entry.Type);
+        _fields.Write(entry.Type ?? "");
         BeginRecord(DumpFormat.EntryKind, valueLength);
     }
 

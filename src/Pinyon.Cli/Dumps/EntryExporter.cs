@@ -12,6 +12,9 @@ internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWr
     /// <summary>The number of large values that changed or were removed between the scan and their download.</summary>
     public long Changed { get; private set; }
 
+    /// <summary>The number of collections that the node has too little memory to export.</summary>
+    public long TooLarge { get; private set; }
+
     /// <summary>Whether any page came from a fallback node, because a member was down.</summary>
     public bool UsedFallback { get; private set; }
 
@@ -95,15 +98,22 @@ internal sealed class EntryExporter(NodeClient client, TimeProvider time, DumpWr
         try
         {
             using NodeResponse response = await client.SendAsync(request, cancellationToken);
-            bool isExpectedLength = response.Length == scanned.Length && scanned.Length <= DumpFormat.MaxValueBytes;
+
+            // A scan does not know the length of a large collection's item sequence.
+            long? length = entry.Type is null ? scanned.Length : response.Length;
+            bool isExpectedLength = response.Length == length && length <= DumpFormat.MaxValueBytes;
             if (!isExpectedLength) throw NodeException.FromInvalidResponse(client.Address);
 
-            await writer.WriteEntryAsync(entry, (int)scanned.Length, response.CopyToAsync);
+            await writer.WriteEntryAsync(entry, (int)length!, response.CopyToAsync);
             Entries++;
         }
         catch (NodeException exception) when (exception.ExitCode is ExitCode.NotFound or ExitCode.ConditionFailed)
         {
             Changed++;
+        }
+        catch (NodeException exception) when (exception.Status == 413)
+        {
+            TooLarge++;
         }
     }
 }

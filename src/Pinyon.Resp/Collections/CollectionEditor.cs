@@ -1,6 +1,7 @@
 using System.IO.Hashing;
 using System.Runtime.InteropServices;
 using System.Security.Cryptography;
+using Pinyon.Budgets;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Store;
 using Pinyon.Transactions;
@@ -19,13 +20,14 @@ internal sealed class CollectionEditor : IDisposable
     // A collection is one entry, so it expires, is evicted and migrates as a whole. Its value has one of two formats:
     //
     //     packed   0 · item · item · …
-    //     paged    CollectionHeader, which starts with 1 · extent · extent · … · spare space
+    //     paged    CollectionHeader, which starts with 2 · extent · extent · … · spare space
     //
     // A packed collection is the single leaf of an ItemTree, and each change rewrites it. When that leaf splits, the
     // collection becomes paged for good: each node gets an extent, and a change is a patch of a few ranges. The value
     // grows by an eighth at a time, and is rewritten when less than a quarter of it is in use.
 
-    private const byte PackedFormat = 0;
+    public const byte PackedFormat = 0;
+
     private const byte PagedFormat = 2;
     private const int MaxLevel = 16;
     private const int HashBits = 32;
@@ -78,6 +80,8 @@ internal sealed class CollectionEditor : IDisposable
 
     private ReadOnlySpan<byte> Key => _key.AsSpan(0, _keyLength);
 
+    private bool NeedsPages => !Items.Root.IsLeaf || Index.Count > 0;
+
     /// <summary>The length to which patches can grow the collection.</summary>
     private int MaxLength => _keyspace.View.MaxCollectionLength - AttributeBytes;
 
@@ -91,19 +95,13 @@ internal sealed class CollectionEditor : IDisposable
     private long MaxCompactedLength => Math.Min(
         Math.Min(_keyspace.View.MaxRewrittenLength, MaxBufferLength / 2), Heap.Budget.MaxBytes / CompactionDivisor);
 
-    /// <summary>Opens a key's collection, which is empty if the key is missing. Dispose it exactly once.</summary>
-    /// <exception cref="CacheException">The key has a value of another type, which is Redis's WRONGTYPE.</exception>
-    public static CollectionEditor Open(Keyspace keyspace, ReadOnlySpan<byte> key, EntryType type, OpenMode mode)
+    /// <summary>Creates an empty collection without a key, for <see cref="ToStoredValue"/>. Dispose it once.</summary>
+    public static CollectionEditor Create(EntryType type, MemoryBudget budget)
     {
         CollectionEditor editor = _unused ?? new CollectionEditor();
         _unused = null;
-        editor._keyspace = keyspace;
-        editor.Heap.Budget = keyspace.CollectionBudget;
+        editor.Heap.Budget = budget;
         editor._type = type;
-        editor._mode = mode;
-        if (key.Length > editor._key.Length) editor._key = new byte[2 * key.Length];
-        key.CopyTo(editor._key);
-        editor._keyLength = key.Length;
         editor.Items.Reset(type switch
         {
             EntryType.List => ItemOrder.Position,
@@ -111,6 +109,19 @@ internal sealed class CollectionEditor : IDisposable
             _ => ItemOrder.Hash,
         });
         editor.Index.Reset(ItemOrder.Hash);
+        return editor;
+    }
+
+    /// <summary>Opens a key's collection, which is empty if the key is missing. Dispose it exactly once.</summary>
+    /// <exception cref="CacheException">The key has a value of another type, which is Redis's WRONGTYPE.</exception>
+    public static CollectionEditor Open(Keyspace keyspace, ReadOnlySpan<byte> key, EntryType type, OpenMode mode)
+    {
+        CollectionEditor editor = Create(type, keyspace.CollectionBudget);
+        editor._keyspace = keyspace;
+        editor._mode = mode;
+        if (key.Length > editor._key.Length) editor._key = new byte[2 * key.Length];
+        key.CopyTo(editor._key);
+        editor._keyLength = key.Length;
         try
         {
             if (mode is OpenMode.Replace) editor.InheritSeed();
@@ -193,11 +204,33 @@ internal sealed class CollectionEditor : IDisposable
         }
 
         if (_header.Format is PagedFormat) return WritePatch();
-        if (!Items.Root.IsLeaf || Index.Count > 0) return WritePaged();
+        if (NeedsPages) return WritePaged();
         if (!Items.Root.IsChanged) return null;
 
         Items.Root.Splice(0, 0, 1)[0] = PackedFormat;
         return Write(Items.Root.Bytes);
+    }
+
+    /// <summary>Returns the value of a collection without a key. The caller has reserved the value's memory.</summary>
+    /// <exception cref="CacheException">The entry would be longer than <paramref name="maxEntryLength"/>.</exception>
+    public byte[] ToStoredValue(int maxEntryLength)
+    {
+        if (!NeedsPages && Items.Root.Length <= ExtentAllocator.MaxNodeLength)
+        {
+            return [PackedFormat, .. Items.Root.Bytes];
+        }
+
+        // A collection that was exported at the size limit must fit again, although its leaves now split elsewhere.
+        // Other collections retain the free space in their leaves, so that the next insertions do not split them all.
+        int maxLength = maxEntryLength - AttributeBytes;
+        if (CollectionHeader.Size + MeasureExtents(Items.Root) + MeasureExtents(Index.Root) > maxLength)
+        {
+            Items.FillLeaves();
+            Index.FillLeaves();
+        }
+
+        PlaceInNewValue(maxLength);
+        return CopyNewValue();
     }
 
     public void Dispose()
@@ -216,6 +249,10 @@ internal sealed class CollectionEditor : IDisposable
         if (!Heap.HasEntered) _unused = this;
         Heap.Clear();
     }
+
+    // Returns the stored size of a node and its descendants, which must all be loaded.
+    private static long MeasureExtents(TreeNode node) =>
+        ExtentAllocator.GetCapacity(node.Length) + (node.IsLeaf ? 0 : node.Children.Sum(each => MeasureExtents(each!)));
 
     // Keeps the order of the replaced collection, so that its scans need not start over.
     private void InheritSeed()
@@ -262,14 +299,23 @@ internal sealed class CollectionEditor : IDisposable
         long remainingBytes = MaxBufferLength;
         Detach(Items, Items.Root, ref remainingBytes);
         Detach(Index, Index.Root, ref remainingBytes);
-        _header = new CollectionHeader { Format = PagedFormat, Seed = _header.Seed, End = CollectionHeader.Size };
-        PlaceTrees();
-
+        PlaceInNewValue(MaxLength);
         Heap.Add(_header.End);
+        return Write(CopyNewValue());
+    }
+
+    private void PlaceInNewValue(int maxLength)
+    {
+        _header = new CollectionHeader { Format = PagedFormat, Seed = _header.Seed, End = CollectionHeader.Size };
+        PlaceTrees(maxLength);
+    }
+
+    private byte[] CopyNewValue()
+    {
         byte[] value = new byte[_header.End];
         MemoryMarshal.Write(value, _header);
         foreach (TreeNode node in _changed) node.Bytes.CopyTo(value.AsSpan(node.StoredOffset));
-        return Write(value);
+        return value;
     }
 
     private string? WritePatch()
@@ -278,7 +324,7 @@ internal sealed class CollectionEditor : IDisposable
         bool isSparse = entry.Length > MaxRetainedLength && _header.UsedBytes < entry.Length / 4;
         if (isSparse && _header.UsedBytes <= MaxCompactedLength) return WritePaged();
 
-        PlaceTrees();
+        PlaceTrees(MaxLength);
         if (_changed.Count == 0 && _extents.IsUnchanged) return null;
         _extents.LinkFreedExtents();
         int end = _header.End;
@@ -317,27 +363,28 @@ internal sealed class CollectionEditor : IDisposable
         }
     }
 
-    private void PlaceTrees()
+    private void PlaceTrees(int maxLength)
     {
         if (Index.Count == 0) Free(Index.Root);
-        _header.Items = Place(Items.Root, sortKey: 0);
-        _header.Index = Index.Count == 0 ? default : Place(Index.Root, sortKey: 0);
+        _header.Items = Place(Items.Root, sortKey: 0, maxLength);
+        _header.Index = Index.Count == 0 ? default : Place(Index.Root, sortKey: 0, maxLength);
         _header.ItemsLevel = (byte)Items.Root.Level;
         _header.IndexLevel = (byte)Index.Root.Level;
     }
 
     // Gives a node and its loaded descendants extents of the right size, and collects those that have changed.
-    private NodeReference Place(TreeNode node, ulong sortKey)
+    private NodeReference Place(TreeNode node, ulong sortKey, int maxLength)
     {
         for (int i = 0; !node.IsLeaf && i < node.Children.Count; i++)
         {
-            if (node.Children[i] is { } child) node.SetReference(i, Place(child, node.References[i].SortKey));
+            if (node.Children[i] is not { } child) continue;
+            node.SetReference(i, Place(child, node.References[i].SortKey, maxLength));
         }
 
         if (ExtentAllocator.GetCapacity(node.Length) != ExtentAllocator.GetCapacity(node.StoredLength)) Free(node);
         if (node.StoredOffset == 0)
         {
-            node.StoredOffset = _extents.Allocate(node.Length, MaxLength);
+            node.StoredOffset = _extents.Allocate(node.Length, maxLength);
             node.MarkChanged(0, node.Length);
         }
 

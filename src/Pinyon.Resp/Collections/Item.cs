@@ -49,6 +49,15 @@ internal readonly ref struct Item(ReadOnlySpan<byte> name, ReadOnlySpan<byte> va
         Value.CopyTo(destination[(position + Name.Length)..]);
     }
 
+    /// <summary>Writes an unsigned LEB128 number, and returns its length.</summary>
+    public static int WriteNumber(Span<byte> destination, int number)
+    {
+        int length = 0;
+        for (; number >= 0x80; number >>= 7) destination[length++] = (byte)(number | 0x80);
+        destination[length] = (byte)number;
+        return length + 1;
+    }
+
     private static int GetNumberLength(int number) => (int.Log2(number) / 7) + 1;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
@@ -71,13 +80,5 @@ internal readonly ref struct Item(ReadOnlySpan<byte> name, ReadOnlySpan<byte> va
         }
 
         throw CollectionErrors.Malformed();
-    }
-
-    private static int WriteNumber(Span<byte> destination, int number)
-    {
-        int length = 0;
-        for (; number >= 0x80; number >>= 7) destination[length++] = (byte)(number | 0x80);
-        destination[length] = (byte)number;
-        return length + 1;
     }
 }

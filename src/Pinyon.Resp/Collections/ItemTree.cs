@@ -165,10 +165,13 @@ internal sealed class ItemTree(CollectionEditor editor)
     }
 
     /// <summary>Inserts an item, whose bytes must not be part of this tree.</summary>
-    public void Insert(ItemPosition position, scoped Item item)
+    /// <param name="position">The position of the new item.</param>
+    /// <param name="item">The item.</param>
+    /// <param name="hasHighestKey">Whether the item's sort key is known to be above all others.</param>
+    public void Insert(ItemPosition position, scoped Item item, bool hasHighestKey = false)
     {
         (TreeNode leaf, int offset) = position;
-        bool isAppended = offset == leaf.Length && Order is not ItemOrder.Hash;
+        bool isAppended = offset == leaf.Length && (Order is not ItemOrder.Hash || hasHighestKey);
         item.WriteTo(leaf.Splice(offset, 0, item.EncodedLength));
         AddToCounts(leaf, 1);
         SplitIfFull(leaf, isAppended ? offset : null);
@@ -208,6 +211,14 @@ internal sealed class ItemTree(CollectionEditor editor)
     {
         ArgumentOutOfRangeException.ThrowIfGreaterThan(count, Count - start);
         while (count > 0) count -= Remove(Seek(start), count);
+    }
+
+    /// <summary>Rebuilds a tree that has never been stored, so that its leaves are as full as possible.</summary>
+    public void FillLeaves()
+    {
+        TreeNode old = Root;
+        Root = new TreeNode(level: 0, editor.Heap);
+        MoveItemsToEnd(old);
     }
 
     public TreeNode GetChild(TreeNode branch, int index)
@@ -258,6 +269,27 @@ internal sealed class ItemTree(CollectionEditor editor)
         _loadedLeaves.Clear();
         _loadedLeafBytes = 0;
         return Root;
+    }
+
+    private void MoveItemsToEnd(TreeNode node)
+    {
+        for (int i = 0; !node.IsLeaf && i < node.Children.Count; i++)
+        {
+            MoveItemsToEnd(node.Children[i]!);
+            node.Children[i] = null;
+        }
+
+        if (node.IsLeaf && Order is ItemOrder.Hash) SortByHash(node);
+        ulong previousKey = 0;
+        for (int next = 0; node.IsLeaf && next < node.Length;)
+        {
+            var item = Item.Read(node.Bytes, ref next);
+            ulong sortKey = GetSortKey(item);
+            Insert(Seek(Count), item, hasHighestKey: sortKey > previousKey);
+            previousKey = sortKey;
+        }
+
+        node.Discard();
     }
 
     private Item GetFirstItem(TreeNode node)

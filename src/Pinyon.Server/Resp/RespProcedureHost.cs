@@ -1,4 +1,5 @@
 using Pinyon.Resp;
+using Pinyon.Resp.Keyspaces;
 using Pinyon.Server.Configuration;
 
 namespace Pinyon.Server.Resp;
@@ -11,9 +12,11 @@ internal sealed class RespProcedureHost : IHostedService
 {
     public RespProcedureHost(PinyonNode node, ServerOptions options)
     {
-        RespServerFactory.RegisterProcedure(node);
+        Procedure = RespServerFactory.RegisterProcedure(node);
         if (options.KeyspaceEvents is { } classes) node.KeyEvents.Notifier.SetDefault(classes);
     }
+
+    public RespProcedure Procedure { get; }
 
     public Task StartAsync(CancellationToken cancellationToken) => Task.CompletedTask;
 

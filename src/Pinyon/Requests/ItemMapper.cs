@@ -99,6 +99,7 @@ internal static class ItemMapper
             CacheStatus = result.CacheStatus,
             OmittedLength = result.OmittedLength,
             Stream = result.Stream,
+            Type = result.Type,
         };
     }
 

@@ -36,6 +36,13 @@ internal static class TransactionRows
         },
         new()
         {
+            Resource = "Size of a Redis collection that REST or a dump imports or exports",
+            Bound = "A third of the working memory for an import, and half for an export",
+            WhenFull = "413. `dump` and `load` skip the collection, and say so",
+            Test = "CollectionImportTests.Import_BeyondTheLimit_IsTooLarge",
+        },
+        new()
+        {
             Resource = "Missing keys that are watched for changes, on every member and in every group",
             Bound = "65,536, or less in a small container",
             WhenFull = "The key that was watched first counts as changed",

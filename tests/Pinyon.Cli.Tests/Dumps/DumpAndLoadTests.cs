@@ -58,13 +58,16 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
         await using TestServer source = await TestServer.StartAsync("--resp", $"{sourcePort}");
         await using TestServer target = await TestServer.StartAsync("--resp", $"{targetPort}");
         IEnumerable<string> additions = Enumerable.Range(0, 2000).Select(i => $"SADD large {i:d100}");
-        await SendToRedisPortAsync(sourcePort, ["HSET small a 1", .. additions]);
+        await SendToRedisPortAsync(sourcePort, ["HSET small a 1", "ZADD z 2.5 m", "RPUSH l b a", .. additions]);
 
         (await _cli.RunAsync("dump", DumpFile, "--node", source.Address)).ShouldSucceed();
         (await _cli.RunAsync("load", DumpFile, "--node", target.Address)).ShouldSucceed();
 
         (await SendToRedisPortAsync(targetPort, "HGET small a", "SCARD large", $"SISMEMBER large {1234:d100}"))
             .ShouldBe("$1\r\n1\r\n:2000\r\n:1\r\n+OK\r\n");
+        (await SendToRedisPortAsync(targetPort, "ZSCORE z m", "LINDEX l 1"))
+            .ShouldBe("$3\r\n2.5\r\n$1\r\na\r\n+OK\r\n");
+        (await File.ReadAllTextAsync(DumpFile, Encoding.Latin1, Token)).ShouldContain("list\u0002\u0001b\u0001a");
         (await ScanAsync(target, "default")).ShouldBeEmpty("a scan returns collections only on request");
     }
 
@@ -134,7 +137,7 @@ public sealed class DumpAndLoadTests : IAsyncLifetime
 
         await ShouldBeRefusedAsync([.. dump, 0], "is damaged");
         await ShouldBeRefusedAsync([.. "{\"a\": \"file of JSON\"}"u8], "is not a file that 'pinyon dump' wrote");
-        await ShouldBeRefusedAsync([.. "PINYDUMP"u8, 3], "format version 3");
+        await ShouldBeRefusedAsync([.. "PINYDUMP"u8, 2], "format version 2");
         (await ScanAsync(_source, "default")).ShouldBeEmpty();
 
         async Task ShouldBeRefusedAsync(byte[] bytes, string error)

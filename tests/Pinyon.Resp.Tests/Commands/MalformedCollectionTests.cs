@@ -1,6 +1,8 @@
+using Pinyon.Resp.Collections;
+
 namespace Pinyon.Resp.Tests.Commands;
 
-/// <summary>Tests collections with arbitrary bytes, which a client can store by loading a crafted dump.</summary>
+/// <summary>Tests collections with arbitrary bytes, which a faulty member can send.</summary>
 public sealed class MalformedCollectionTests
 {
     private const string Items = "ITEMS";
@@ -55,7 +57,9 @@ public sealed class MalformedCollectionTests
             int refusals = 0;
             for (int round = 0; round < 150; round++)
             {
-                await group.SetAsync("k", new CacheValue(Damage(intact, random)) { Type = entry.Type });
+                byte[] damaged = Damage(intact, random);
+                Record.Exception(() => new CollectionExporter(entry.Type, damaged))?.ShouldBeOfType<CacheException>();
+                await group.SetAsync("k", new CacheValue(damaged) { Type = entry.Type });
                 string[] replies = await client.PipelineAsync(commands);
                 replies.ShouldAllBe(reply => !reply.Contains("internal error"));
                 if (replies[0].Contains("not a valid collection")) refusals++;

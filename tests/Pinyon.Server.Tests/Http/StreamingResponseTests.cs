@@ -111,7 +111,7 @@ public sealed class StreamingResponseTests
     public async Task OpenApiDocument_ThatTheClientDoesNotRead_EndsItsConnection()
     {
         var streaming = new StreamingResponse(_time);
-        var described = new DataEndpoints(null!, null!, streaming, _time, NullLogger<DataEndpoints>.Instance);
+        var described = new DataEndpoints(null!, null!, null!, streaming, _time, NullLogger<DataEndpoints>.Instance);
         var endpoints = new OpenApiEndpoints([described], new HostingEnvironment(), streaming);
         RestHandler send = endpoints.Operations.Single().Handler;
 

@@ -68,6 +68,14 @@ internal sealed class RequestBody(RequestBodyReader reader, int maxBytes) : IDis
         reader.OnBufferDiscarded(size);
     }
 
+    /// <summary>Hands the bytes over to a caller that needs them only briefly, and keeps the reservation.</summary>
+    public ReadOnlyMemory<byte> TakeBytes()
+    {
+        ReadOnlyMemory<byte> bytes = Bytes;
+        DiscardBytes();
+        return bytes;
+    }
+
     public void Dispose()
     {
         DiscardBytes();

@@ -3,7 +3,6 @@ using System.IO.Pipelines;
 using Microsoft.AspNetCore.Connections;
 using Microsoft.Extensions.Primitives;
 using Pinyon.Budgets;
-using Pinyon.Store;
 
 namespace Pinyon.Server.Http.Limits;
 
@@ -48,9 +47,6 @@ internal sealed class RequestBodyReader(
 
     /// <summary>The size limit for all bodies, in bytes.</summary>
     public int MaxBytes => maxBytes;
-
-    /// <summary>The size limit for a restored collection, which may use the memory of all bodies.</summary>
-    public int MaxCollectionBytes => (int)Math.Clamp(maxTotalBytes, maxBytes, StoreOptions.MaxOversizedValueBytesLimit);
 
     /// <summary>The memory that is currently reserved for in-flight request bodies, in bytes.</summary>
     public long ReservedBytes => _growingBodies.UsedBytes + _wholeBodies.UsedBytes;

@@ -68,19 +68,52 @@ internal sealed class StreamingResponse(TimeProvider time)
     /// <param name="type">The object's JSON metadata.</param>
     /// <param name="bytes">The approximate size of the response, which determines the timeout.</param>
     /// <param name="memory">The memory that the response holds until it has been sent.</param>
-    public async Task SendJsonAsync<T>(
-        HttpContext context, T body, JsonTypeInfo<T> type, long bytes, BatchReservation memory)
+    public Task SendJsonAsync<T>(HttpContext context, T body, JsonTypeInfo<T> type, long bytes, BatchReservation memory)
+    {
+        context.Response.ContentType = "application/json; charset=utf-8";
+        return SendReservedAsync(context, bytes, memory, async cancellationToken =>
+        {
+            await using var output = new ProgressReportingStream(context.Response.Body, memory);
+            await JsonSerializer.SerializeAsync(output, body, type, cancellationToken);
+            context.Response.BodyWriter.Write("\n"u8);
+        });
+    }
+
+    /// <summary>Sends parts of any size as the response body, with the limits of <see cref="SendJsonAsync"/>.</summary>
+    public Task SendPartsAsync(
+        HttpContext context, IEnumerable<ReadOnlyMemory<byte>> parts, long length, BatchReservation memory)
+    {
+        context.Response.ContentLength = length;
+        if (HttpMethods.IsHead(context.Request.Method)) return Task.CompletedTask;
+
+        return SendReservedAsync(context, length, memory, async cancellationToken =>
+        {
+            PipeWriter writer = context.Response.BodyWriter;
+            foreach (ReadOnlyMemory<byte> part in parts)
+            {
+                for (int offset = 0; offset < part.Length; offset += SmallChunkSize)
+                {
+                    writer.Write(part.Span.Slice(offset, Math.Min(SmallChunkSize, part.Length - offset)));
+                    if (writer.UnflushedBytes < SmallChunkSize) continue;
+                    memory.OnSent((int)writer.UnflushedBytes);
+                    await writer.FlushAsync(cancellationToken);
+                }
+            }
+
+            await writer.FlushAsync(cancellationToken);
+        });
+    }
+
+    private async Task SendReservedAsync(
+        HttpContext context, long bytes, BatchReservation memory, Func<CancellationToken, Task> writeBody)
     {
         using var timeout = new CancellationTokenSource(TransferTimeout.ForSize(bytes), time);
         using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, context.RequestAborted);
         try
         {
-            context.Response.ContentType = "application/json; charset=utf-8";
             await context.Response.StartAsync(linked.Token);
             memory.BeginSending(() => CancelUnlessDisposed(timeout));
-            await using var output = new ProgressReportingStream(context.Response.Body, memory);
-            await JsonSerializer.SerializeAsync(output, body, type, linked.Token);
-            context.Response.BodyWriter.Write("\n"u8);
+            await writeBody(linked.Token);
         }
         catch (OperationCanceledException) when (timeout.IsCancellationRequested)
         {

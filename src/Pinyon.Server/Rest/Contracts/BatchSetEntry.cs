@@ -25,7 +25,7 @@ internal sealed record BatchSetEntry : KeyedItem
     [Description("The flags that a scan of entries returned, for restoring the entry.")]
     public long? Flags { get; set; }
 
-    [Description("The type that a scan of entries returned, for restoring a Redis collection.")]
+    [Description("hash, set, zset or list, if the value is the item sequence of a Redis collection.")]
     public string? Type { get; set; }
 
     [Description("If true, the value is stored only if the key has no entry.")]

@@ -11,4 +11,7 @@ internal static class RestHeaders
 
     /// <summary>The response header with the percent-encoded cursor of the next page of entries.</summary>
     public const string NextCursor = "Pinyon-Next-Cursor";
+
+    /// <summary>The response header with the type of an exported Redis collection.</summary>
+    public const string Type = "Pinyon-Type";
 }

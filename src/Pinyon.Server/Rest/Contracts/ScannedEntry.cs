@@ -6,7 +6,7 @@ namespace Pinyon.Server.Rest.Contracts;
 /// <summary>An entry that a scan has found, with all the metadata that is needed to restore it.</summary>
 internal sealed record ScannedEntry : KeyedItem
 {
-    [Description("The length of the value in bytes.")]
+    [Description("The length of the value in bytes. For a collection whose value is absent, its size in the cache.")]
     [JsonRequired]
     public long Length { get; set; }
 

@@ -11,7 +11,11 @@ namespace Pinyon.Server.Rest.Data;
 /// that, each key has its own result, which names the key in the same encoding as the request.
 /// </summary>
 internal sealed partial class BatchHandler(
-    RequestBodyReader bodies, BatchLimiter batches, StreamingResponse streaming, ILogger logger)
+    RequestBodyReader bodies,
+    BatchLimiter batches,
+    CollectionConverter collections,
+    StreamingResponse streaming,
+    ILogger logger)
 {
     /// <summary>The memory for each byte of a body after it is parsed: as UTF-16 text, and again as bytes.</summary>
     private const long ParsedBytesPerByte = 3;
@@ -57,7 +61,8 @@ internal sealed partial class BatchHandler(
     public async Task SetAsync(RestRequest request)
     {
         using RequestBody body = await bodies.ReadAsync(request.Context, ApiArguments.MaxBatchBytes);
-        using BatchReservation memory = await ReserveAsync(body, request.Aborted);
+        using BatchReservation memory =
+            await ReserveAsync(body, CollectionConverter.StoredBytesPerByte, request.Aborted);
         IReadOnlyList<BatchSetEntry> entries =
             BatchBodyParser.Parse(body.Bytes.Span, Json.BatchSetRequest, EntriesExample).Entries;
 
@@ -81,7 +86,7 @@ internal sealed partial class BatchHandler(
     public async Task DeleteAsync(RestRequest request)
     {
         using RequestBody body = await bodies.ReadAsync(request.Context, ApiArguments.MaxBatchBytes);
-        using BatchReservation memory = await ReserveAsync(body, request.Aborted);
+        using BatchReservation memory = await ReserveAsync(body, ParsedBytesPerByte, request.Aborted);
         BatchDeleteRequest batch = BatchBodyParser.Parse(body.Bytes.Span, Json.BatchDeleteRequest, KeysExample);
 
         IReadOnlyList<BatchRemoveResult> results =
@@ -100,9 +105,8 @@ internal sealed partial class BatchHandler(
         await streaming.SendJsonAsync(request.Context, response, Json.BatchDeleteResponse, ReleaseBody(body), memory);
     }
 
-    private ValueTask<BatchReservation> ReserveAsync(RequestBody body, CancellationToken cancellationToken) =>
-        batches.ReserveAsync(
-            BatchBodyParser.CountItems(body.Bytes.Span), ParsedBytesPerByte * body.Bytes.Length, cancellationToken);
+    private ValueTask<BatchReservation> ReserveAsync(RequestBody body, long bytesPerByte, CancellationToken token) =>
+        batches.ReserveAsync(BatchBodyParser.CountItems(body.Bytes.Span), bytesPerByte * body.Bytes.Length, token);
 
     /// <summary>Releases a parsed body, so that an unread response does not hold it, and returns its length.</summary>
     private static int ReleaseBody(RequestBody body)
@@ -120,24 +124,25 @@ internal sealed partial class BatchHandler(
             _ => throw ApiException.Invalid($"The body needs either keys or keysBase64, as in {KeysExample}."),
         };
 
-    private static BatchWrite ToItem(BatchSetEntry entry)
+    private BatchWrite ToItem(BatchSetEntry entry)
     {
         if ((entry.Key is null) == (entry.KeyBase64 is null))
         {
             throw ApiException.Invalid("An entry needs either key or keyBase64.");
         }
 
+        ReadOnlyMemory<byte> bytes = entry.Value ?? throw ApiException.Invalid("An entry needs a value in base64.");
+        EntryType type = CollectionConverter.ParseType(entry.Type);
         CacheValue value = ApiArguments.Value(
-            entry.Value ?? throw ApiException.Invalid("An entry needs a value in base64."),
+            type is EntryType.String ? bytes : collections.Import(type, () => bytes, CancellationToken.None),
             entry.ContentType,
             ApiArguments.Duration("ttlMs", entry.TtlMs),
             ApiArguments.Duration("idleMs", entry.IdleMs),
             entry.Tags,
             ApiArguments.Flags(entry.Flags));
-        value = CollectionValues.WithType(value, entry.Type);
         ulong? version = entry.IfVersion is { } text ? ApiArguments.Version("ifVersion", text) : null;
         WriteCondition condition = ApiArguments.Condition(entry.IfAbsent is true, version);
-        return new BatchWrite(ApiArguments.Key(entry.GetKeyBytes()), value, condition);
+        return new BatchWrite(ApiArguments.Key(entry.GetKeyBytes()), value with { Type = type }, condition);
     }
 
     private ItemError? ToItemError(CacheException? exception, Func<CacheFailure, ApiError> describe)

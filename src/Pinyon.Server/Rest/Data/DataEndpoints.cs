@@ -11,6 +11,7 @@ namespace Pinyon.Server.Rest.Data;
 internal sealed class DataEndpoints(
     RequestBodyReader bodies,
     BatchLimiter batches,
+    CollectionConverter collections,
     StreamingResponse streaming,
     TimeProvider time,
     ILogger<DataEndpoints> logger) : IRestEndpoints
@@ -23,9 +24,9 @@ internal sealed class DataEndpoints(
     private static readonly RestResponse NotModified =
         new(304, "The entry matches If-None-Match.") { Headers = [ETag, RemainingTime] };
 
-    private readonly KeyReadHandler _reads = new(streaming, time);
-    private readonly KeyWriteHandler _writes = new(bodies);
-    private readonly BatchHandler _batches = new(bodies, batches, streaming, logger);
+    private readonly KeyReadHandler _reads = new(collections, streaming, time);
+    private readonly KeyWriteHandler _writes = new(bodies, collections);
+    private readonly BatchHandler _batches = new(bodies, batches, collections, streaming, logger);
     private readonly GroupHandler _groups = new(batches, streaming);
 
     // Requests are matched in this order, so the most frequent operation comes first.
@@ -39,7 +40,7 @@ internal sealed class DataEndpoints(
             [
                 new(200, "The value, with its stored content type.", typeof(Stream))
                 {
-                    Headers = [ETag, RemainingTime, Staleness],
+                    Headers = [ETag, RemainingTime, Staleness, ExportedType],
                 },
                 new(206, "A range of the value.", typeof(Stream)) { Headers = [ETag, RemainingTime, ContentRange] },
                 NotModified,

@@ -38,10 +38,10 @@ internal static class DataParameters
         new("flags", typeof(long), "The flags that a scan of entries returned, for restoring the entry.");
 
     public static readonly RestParameter CollectionType =
-        new("type", typeof(string), "The type that a scan of entries returned, for restoring a Redis collection.");
+        new("type", typeof(string), "hash, set, zset or list, if the body is the item sequence of a collection.");
 
     public static readonly RestParameter Collections = new(
-        "collections", typeof(bool), "If true, Redis collections are returned too, in an opaque encoding for backups.");
+        "collections", typeof(bool), "If true, Redis collections are returned too, as item sequences.");
 
     public static readonly RestParameter Amount =
         new("by", typeof(long), "The amount to add, which may be negative. Defaults to 1.");
@@ -83,6 +83,9 @@ internal static class DataParameters
 
     public static readonly RestParameter Staleness = RestParameter.Header(
         "Cache-Status", "Present if the value has expired and is served because its origin fails (RFC 9211).");
+
+    public static readonly RestParameter ExportedType = RestParameter.Header(
+        RestHeaders.Type, "hash, set, zset or list, if the body is the item sequence of a collection.");
 
     public static readonly RestParameter NextCursor = RestParameter.Header(
         RestHeaders.NextCursor, "The cursor of the next page, percent-encoded. Absent on the last page.");

@@ -32,7 +32,7 @@ internal sealed class GroupHandler(BatchLimiter batches, StreamingResponse strea
             : await request.Keyspace.ScanEntriesAsync(scan, request.Aborted);
         var response = new ScanEntriesResponse
         {
-            Entries = [.. page.Entries.Select(ToScannedEntry)],
+            Entries = [.. page.Entries.Select(CollectionConverter.Export).Select(ToScannedEntry)],
             FromFallback = page.IsFromFallback ? true : null,
             Cursor = page.IsLast ? null : page.Next.ToString(),
         };
@@ -86,7 +86,7 @@ internal sealed class GroupHandler(BatchLimiter batches, StreamingResponse strea
             IdleMs = JsonFields.Milliseconds(entry.TimeToIdle),
             Tags = entry.Tags.Count > 0 ? entry.Tags : null,
             Flags = entry.Flags != 0 ? entry.Flags : null,
-            Type = CollectionValues.GetTypeName(entry.Type),
+            Type = CollectionConverter.GetTypeName(entry.Type),
         };
     }
 }

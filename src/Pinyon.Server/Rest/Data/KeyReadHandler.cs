@@ -9,9 +9,10 @@ using Pinyon.Server.Rest.Contracts;
 namespace Pinyon.Server.Rest.Data;
 
 /// <summary>Handles the REST requests that read one key.</summary>
+/// <param name="collections">Exports Redis collections.</param>
 /// <param name="streaming">Streams large values to the client.</param>
 /// <param name="time">The clock for <see cref="HalfCloseTimeout"/>.</param>
-internal sealed class KeyReadHandler(StreamingResponse streaming, TimeProvider time)
+internal sealed class KeyReadHandler(CollectionConverter collections, StreamingResponse streaming, TimeProvider time)
 {
     /// <summary>
     /// How long a request for a load lease continues after its client has finished sending. Such a client has usually
@@ -187,6 +188,7 @@ internal sealed class KeyReadHandler(StreamingResponse streaming, TimeProvider t
         }
 
         WriteContentHeaders(context, value.ContentType, value.Flags);
+        if (value.Type is not EntryType.String) return collections.ExportAsync(context, value);
         if (range is null) return streaming.SendAsync(context, value, value.Length);
 
         long last = Math.Min(range.Last ?? long.MaxValue, value.Length - 1);

@@ -8,7 +8,8 @@ namespace Pinyon.Server.Rest.Data;
 
 /// <summary>Handles the REST requests that change one key.</summary>
 /// <param name="bodies">Reads uploaded values within the memory budget for request bodies.</param>
-internal sealed class KeyWriteHandler(RequestBodyReader bodies)
+/// <param name="collections">Imports Redis collections.</param>
+internal sealed class KeyWriteHandler(RequestBodyReader bodies, CollectionConverter collections)
 {
     private static readonly ProblemResponse NotFound = new(ApiError.KeyNotFound);
     private static readonly ProblemResponse ConditionFailed = new(ApiError.ConditionFailed);
@@ -21,16 +22,19 @@ internal sealed class KeyWriteHandler(RequestBodyReader bodies)
         IHeaderDictionary headers = request.Context.Request.Headers;
         CacheValue value = ReadMetadata(request.Query, request.Context.Request.ContentType);
         uint flags = ApiArguments.Flags(request.Query.GetInt64(DataParameters.Flags));
+        EntryType type = CollectionConverter.ParseType(request.Query.GetString(DataParameters.CollectionType));
         var conditions = Preconditions.Parse(headers);
         LoadLeaseToken? lease = ReadLease(headers, conditions);
         if (headers.ContentRange.Count > 0) throw ApiException.Invalid("Send the whole value, without Content-Range.");
 
         // 2. Receive the whole value, so that an upload that breaks off stores nothing.
-        string? typeName = request.Query.GetString(DataParameters.CollectionType);
-        int maxBytes = typeName is null ? bodies.MaxBytes : bodies.MaxCollectionBytes;
+        bool isCollection = type is not EntryType.String;
+        int maxBytes = isCollection ? collections.MaxImportBytes : bodies.MaxBytes;
         using RequestBody body = await bodies.ReadUpToAsync(request.Context, maxBytes, yieldsWhenStalled: false);
-        value = ApiArguments.WithFlags(value with { Bytes = body.Bytes }, flags);
-        value = CollectionValues.WithType(value, typeName);
+        using BatchReservation? memory =
+            isCollection ? await collections.ReserveImportAsync(body, request.Aborted) : null;
+        Memory<byte> bytes = isCollection ? collections.Import(type, body.TakeBytes, request.Aborted) : body.Bytes;
+        value = ApiArguments.WithFlags(value with { Bytes = bytes, Type = type }, flags);
 
         // 3. Send the value to the key's owner.
         WriteCondition? condition = lease is { } token
