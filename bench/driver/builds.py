@@ -74,10 +74,9 @@ def build_baseline(checkout):
 
     progress("Building the worker for the baseline")
     assemblies = baseline.server.parent
-    is_prerelease = b"CacheGroup\0" not in (assemblies / "Pinyon.dll").read_bytes()
     shutil.rmtree(output, ignore_errors=True)
     dotnet_build("bench/Pinyon.Benchmarks", "--artifacts-path", output, "-p:TreatWarningsAsErrors=false",
-                 f"-p:BaselineAssemblies={assemblies}", f"-p:BaselineIsPrerelease={is_prerelease}")
+                 f"-p:BaselineAssemblies={assemblies}")
     return baseline
 
 
