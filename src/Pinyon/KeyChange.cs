@@ -15,15 +15,6 @@ internal enum KeyChange : byte
     /// <summary>An increment changed or created the value.</summary>
     Incremented,
 
-    /// <summary>An append changed or created the value.</summary>
-    Appended,
-
-    /// <summary>A write of a range changed or created the value.</summary>
-    RangeSet,
-
-    /// <summary>A caller removed the entry's time to live.</summary>
-    Persisted,
-
     /// <summary>A caller changed the entry's time to live or time to idle.</summary>
     ExpirationChanged,
 

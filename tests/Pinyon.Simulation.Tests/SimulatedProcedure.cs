@@ -12,8 +12,11 @@ internal static class SimulatedProcedure
     private const string Missing = "-";
 
     /// <summary>Returns the argument that applies <paramref name="operation"/> to <paramref name="keys"/>.</summary>
-    public static byte[] CreateArgument(Operation operation, string[] keys) =>
-        Encoding.ASCII.GetBytes(string.Join(' ', [$"{operation.Kind}", $"{operation.Value}", .. keys]));
+    public static byte[] CreateArgument(Operation operation, string[] keys)
+    {
+        long? value = operation.Kind is OperationKind.Append ? operation.Argument : operation.Value;
+        return Encoding.ASCII.GetBytes(string.Join(' ', [$"{operation.Kind}", $"{value}", .. keys]));
+    }
 
     /// <summary>Returns the value that each key had before the transaction, or null if the key was missing.</summary>
     public static long?[] ParseResult(ReadOnlySpan<byte> result) => Array.ConvertAll(
@@ -34,6 +37,7 @@ internal static class SimulatedProcedure
         string previous = exists ? Encoding.ASCII.GetString(old) : Missing;
         if (kind is OperationKind.Set or OperationKind.GetAndSet) view.Set(key, value, view.CreateAttributes());
         if (kind is OperationKind.Delete or OperationKind.GetAndRemove) view.Remove(key);
+        if (kind is OperationKind.Append) view.WriteRange(key, old.Length, value);
         return previous;
     }
 }

@@ -1,5 +1,6 @@
-using System.Text;
+using Pinyon.Requests;
 using Pinyon.TestKit.Histories;
+using Pinyon.Transactions;
 
 namespace Pinyon.Simulation.Tests;
 
@@ -37,21 +38,20 @@ internal sealed class UpdateRequest(
         long digits = world.NextValue();
         Operation append = client.Begin(node, OperationKind.Append) with { Argument = digits };
         return SendAsync(append, async () =>
-            append with { Length = (int)await Group.AppendAsync(key, Bytes(digits)) });
+            append with { Length = $"{await TransactAsync(append)}{digits}".Length });
     }
 
     private Task GetAndSetAsync()
     {
         long value = world.NextValue();
         Operation swap = client.Begin(node, OperationKind.GetAndSet, value);
-        return SendAsync(swap, async () =>
-            swap with { Before = ValueOf(await Group.GetAndSetAsync(key, Bytes(value))) });
+        return SendAsync(swap, async () => swap with { Before = await TransactAsync(swap) });
     }
 
     private Task GetAndRemoveAsync()
     {
         Operation take = client.Begin(node, OperationKind.GetAndRemove);
-        return SendAsync(take, async () => take with { Before = ValueOf(await Group.GetAndRemoveAsync(key)) });
+        return SendAsync(take, async () => take with { Before = await TransactAsync(take) });
     }
 
     private Task ExpireAsync()
@@ -59,7 +59,7 @@ internal sealed class UpdateRequest(
         long life = world.Random.Next(1, MaxTimeToLive);
         Operation expire = client.Begin(node, OperationKind.Expire) with { Argument = life };
         return SendAsync(expire, async () =>
-            await Group.ExpireAsync(key, TimeSpan.FromMilliseconds(life))
+            (await Group.ChangeExpirationAsync(key, new() { TimeToLive = TimeSpan.FromMilliseconds(life) })).IsStored
                 ? expire
                 : expire with { Outcome = OperationOutcome.Failed });
     }
@@ -78,8 +78,14 @@ internal sealed class UpdateRequest(
         }
     }
 
-    private static CacheValue Bytes(long value) => new(Encoding.ASCII.GetBytes(value.ToString()));
-
-    private static long? ValueOf(CacheEntry? entry) =>
-        entry is { } found ? long.Parse(Encoding.ASCII.GetString(found.Value.Span)) : null;
+    // Applies an update in a transaction, as Redis commands do, and returns the key's previous value.
+    private async Task<long?> TransactAsync(Operation update)
+    {
+        byte[] argument = SimulatedProcedure.CreateArgument(update, [key]);
+        var call = new ProcedureCall(SimulatedProcedure.Name, TransactionKind.Update, [new CacheKey(key)], argument);
+        ItemOutcome outcome = await Group.TransactAsync(call);
+        if (outcome.Error is { } error) throw error;
+        outcome.IsExecuted.ShouldBeTrue();
+        return SimulatedProcedure.ParseResult(outcome.Value.Span)[0];
+    }
 }

@@ -34,11 +34,6 @@ public sealed class EntryTypeTests
                 await ShouldBeWrongTypeAsync(group.GetOrLeaseAsync("k", TimeSpan.FromSeconds(1)));
                 await ShouldBeWrongTypeAsync(group.AsL2Cache().ReadAsync("k", null, isForL1: false, null, default));
                 await ShouldBeWrongTypeAsync(group.IncrementAsync("k"));
-                await ShouldBeWrongTypeAsync(group.AppendAsync("k", Value));
-                await ShouldBeWrongTypeAsync(group.SetRangeAsync("k", 0, Value));
-                await ShouldBeWrongTypeAsync(group.SetRangeAsync("k", 0, default));
-                await ShouldBeWrongTypeAsync(group.GetAndSetAsync("k", Value));
-                await ShouldBeWrongTypeAsync(group.GetAndRemoveAsync("k"));
                 ((await group.GetManyAsync(["k", "other"]))[0].Error?.Failure).ShouldBe(CacheFailure.WrongType);
                 (await group.TouchAsync("k")).ShouldBe(before);
             }

@@ -8,7 +8,7 @@ internal sealed class UpdateCodec : DetailCodec<PeerUpdate>
     public override PeerUpdate? Read(ref MessageReader message)
     {
         var update = new PeerUpdate((PeerUpdateKind)message.ReadByte(), message.ReadInt64());
-        return update.IsValid ? update : null;
+        return Enum.IsDefined(update.Kind) ? update : null;
     }
 
     protected override void Write(PeerUpdate detail, ref MessageWriter message)

@@ -84,10 +84,8 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
     /// <param name="lookup">The lookup result, without the value.</param>
     /// <param name="pin">The pinned memory, or null if the entry was not found. The caller must dispose it.</param>
     /// <param name="valueOffset">The offset of the value in the pinned bytes, after the prefix.</param>
-    /// <param name="servesStale">Whether an entry in its stale-if-error period is found if its origin fails.</param>
     /// <returns>False if the store's limit on pinned memory is reached.</returns>
-    public bool TryPin(
-        in CacheKey key, out EntryLookupResult lookup, out EntryPin? pin, out int valueOffset, bool servesStale = false)
+    public bool TryPin(in CacheKey key, out EntryLookupResult lookup, out EntryPin? pin, out int valueOffset)
     {
         long now = Locks.GetTime(key.Hash);
         lookup = new EntryLookupResult(EntryState.Absent);
@@ -101,7 +99,7 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         if (pin is null) return true;
 
         lookup = Evaluate(key.Bytes.Span, key.Slot, pin.Info, prefix, now, out valueOffset);
-        if (servesStale) ApplyStaleIfError(key.Hash, ref lookup);
+        ApplyStaleIfError(key.Hash, ref lookup);
         if (lookup.State is EntryState.Found) return true;
 
         pin.Dispose();

@@ -63,11 +63,8 @@ internal sealed class KeyspaceNotifier : IViewObserver
         {
             KeyChange.Set or KeyChange.SetWithExpiration or KeyChange.Loaded => ("set", KeyspaceEventClasses.Strings),
             KeyChange.Incremented => ("incrby", KeyspaceEventClasses.Strings),
-            KeyChange.Appended => ("append", KeyspaceEventClasses.Strings),
-            KeyChange.RangeSet => ("setrange", KeyspaceEventClasses.Strings),
             KeyChange.Removed => ("del", KeyspaceEventClasses.Generic),
             KeyChange.ExpirationChanged => ("expire", KeyspaceEventClasses.Generic),
-            KeyChange.Persisted => ("persist", KeyspaceEventClasses.Generic),
             KeyChange.Expired => ("expired", KeyspaceEventClasses.Expired),
             KeyChange.Evicted => ("evicted", KeyspaceEventClasses.Evicted),
             KeyChange.Created => ("new", KeyspaceEventClasses.NewKey),

@@ -63,7 +63,7 @@ internal static class PeerOperations
         },
         new(PeerOperation.RenewReadLease, Urgent, []) { MinItems = 0, MaxItems = 0 },
         new(PeerOperation.Update,
-            Writes | ForOwner | LargeReplies | NotRepeatable | BuffersValue,
+            Writes | ForOwner | NotRepeatable | BuffersValue,
             [Found, NotFound, Stored, ConditionFailed, NotANumber, Overflow, WrongType, .. NoSpace, .. Refusals])
         {
             AppliedStatuses = [Found, Stored],
@@ -226,16 +226,16 @@ internal static class PeerOperations
         {
             ConditionFailed => HasCondition(operation, item),
             NotFound when operation is PeerOperation.Replicate => item.State?.Chain is not null,
-            NotFound => item.Update is null or { NeedsEntry: true },
-            Stored => item.Update is null or { NeedsEntry: false },
+            NotFound => item.Update is null or { ChangesExpiration: true },
+            Stored => item.Update is null or { ChangesExpiration: false },
             Unchanged => item.Detail is CachedCopy,
             _ => true,
         };
 
     // Returns whether the write is conditional. Replicate always is, because it applies only if its version is higher
-    // than the replica's. Persist is too, because it applies only if the entry has a time to live.
-    private static bool HasCondition(PeerOperation operation, in PeerItem item) => operation is PeerOperation.Replicate
-        || item.When is not Condition.Always || item.Update?.Has(UpdateTraits.RemovesTimeToLive) == true;
+    // than the replica's.
+    private static bool HasCondition(PeerOperation operation, in PeerItem item) =>
+        operation is PeerOperation.Replicate || item.When is not Condition.Always;
 
     private static bool Has(this PeerOperation operation, OperationTraits trait) =>
         operation.GetDefinition().Has(trait);

@@ -76,8 +76,8 @@ internal readonly record struct PeerResult(
     public string ErrorMessage => (Detail as PeerError)?.Message ?? "";
 
     /// <summary>
-    /// Additional entry metadata in results of <see cref="PeerOperation.Touch"/> and
-    /// <see cref="PeerOperation.Update"/>, and of a read that returns only part of the value; otherwise null.
+    /// Additional entry metadata in results of <see cref="PeerOperation.Touch"/>, and of a read that returns only part
+    /// of the value; otherwise null.
     /// </summary>
     public PeerEntryMetadata? Metadata
     {

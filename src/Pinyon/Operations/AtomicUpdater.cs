@@ -1,5 +1,4 @@
 using Pinyon.Entries;
-using Pinyon.Entries.LargeValues;
 using Pinyon.Messages;
 using Pinyon.Store;
 using Pinyon.Timing;
@@ -7,21 +6,17 @@ using Pinyon.Transactions;
 
 namespace Pinyon.Operations;
 
-/// <summary>
-/// Applies atomic read-modify-write operations, such as increment, append and expire, to entries in the local store.
-/// </summary>
-internal sealed class AtomicUpdater(
-    EntryEditor entries, LargeValueReader largeValues, HybridClock clock, MonotonicTime time)
+/// <summary>Applies increments and changes of expiration atomically to entries in the local store.</summary>
+internal sealed class AtomicUpdater(EntryEditor entries, HybridClock clock, MonotonicTime time)
 {
     // An update is a compare-and-set loop. It runs at the owner, so a retry needs no network round trip:
     //
     //   1  read the entry           version 7, "41"
-    //   2  validate and compute     stop if the entry is missing, is not a number, would be too large, and so on
+    //   2  validate and compute     stop if the entry is missing, is not a number, would overflow, and so on
     //   3  assign a version         9, which is above 7; stop if it is past the write's deadline
     //   4  write if still at 7      start again if the entry expired, or was evicted or invalidated, in between
     //
-    // A large previous value that the update returns is pinned in the store until it has been read, not copied. As in
-    // every conditional write, an entry that is stale, invalidated or a cached "not found" counts as absent.
+    // As in every conditional write, a stale or invalidated entry or a cached "not found" counts as absent.
 
     /// <summary>Applies the atomic update in <see cref="PeerItem.Update"/> to the item's key.</summary>
     /// <param name="item">
@@ -36,51 +31,26 @@ internal sealed class AtomicUpdater(
     /// </returns>
     public PeerResult Apply(in PeerItem item, ulong notAfter)
     {
-        while (TryLookup(item, out EntryLookupResult lookup, out EntryMetadata metadata))
+        while (true)
         {
-            PeerResult? result = TryApply(item, lookup, metadata, notAfter);
-            if (result?.Stream is null) lookup.Stream?.Dispose();
-            if (result is { } final) return final;
+            // A value that is too long for a number is returned as empty, which is not a number either.
+            EntryLookupResult lookup = item.Update!.ChangesExpiration
+                ? entries.Reader.Peek(item.Key, out EntryMetadata metadata)
+                : entries.Reader.Lookup(item.Key, ValueTransforms.MaxNumberLength, out metadata);
+            if (TryApply(item, lookup, metadata, notAfter) is { } result) return result;
         }
-
-        return new PeerResult(PeerStatus.Busy);
-    }
-
-    /// <summary>Reads the entry's metadata, and its value if the update returns it or computes with it.</summary>
-    /// <returns>
-    /// False if the update must return a large previous value, but the store's limit on pinned memory is reached.
-    /// </returns>
-    private bool TryLookup(in PeerItem item, out EntryLookupResult lookup, out EntryMetadata metadata)
-    {
-        EntryReader reader = entries.Reader;
-        metadata = default;
-        if (item.Update!.ReturnsOldValue)
-        {
-            lookup = reader.Lookup(item.Key, PeerResult.MaxInlineValueLength);
-            return lookup.State is not EntryState.TooLarge || largeValues.TryOpenPinned(item.Key, out lookup);
-        }
-
-        lookup = item.Update switch
-        {
-            { ChangesExpiration: true } => reader.Peek(item.Key, out metadata),
-            // A longer value is returned as empty, which is not a number either.
-            { Kind: PeerUpdateKind.Increment } =>
-                reader.Lookup(item.Key, ValueTransforms.MaxNumberLength, out metadata),
-            _ => reader.Touch(item.Key, out metadata),
-        };
-        return true;
     }
 
     // Runs steps 2 to 4, and returns null if the update must start again.
     private PeerResult? TryApply(
         in PeerItem item, in EntryLookupResult lookup, in EntryMetadata metadata, ulong notAfter)
     {
-        if (CheckPreconditions(item, lookup, metadata) is { } rejection) return rejection;
-        ReadOnlyMemory<byte> value = item.Value;
+        if (CheckPreconditions(item, lookup) is { } rejection) return rejection;
+        ReadOnlyMemory<byte> sum = default;
         if (item.Update!.Kind is PeerUpdateKind.Increment)
         {
             ReadOnlyMemory<byte>? old = lookup.VisibleVersion == 0 ? default(ReadOnlyMemory<byte>?) : lookup.Value;
-            PeerStatus? failure = ValueTransforms.TryIncrement(item, old, out value);
+            PeerStatus? failure = ValueTransforms.TryIncrement(item, old, out sum);
             if (failure is { } status) return new PeerResult(status, Version: lookup.VisibleVersion);
         }
 
@@ -88,17 +58,16 @@ internal sealed class AtomicUpdater(
         if (options.Version > notAfter) return WriteRules.DeadlineExceeded(options.Version);
         if (entries.Reader.WasInvalidatedSince(item.Key, lookup, metadata)) return null;
 
-        return Write(item, lookup, metadata, value.Span, options, out long length) switch
+        PeerStatus success = lookup.VisibleVersion == 0 ? PeerStatus.Stored : PeerStatus.Found;
+        return Write(item, lookup, metadata, sum.Span, options) switch
         {
-            WriteStatus.Stored or WriteStatus.Removed =>
-                CreateResult(item.Update, lookup, metadata, length, options.Version, value),
+            WriteStatus.Stored => new PeerResult(success, sum, Version: options.Version),
             WriteStatus.ConditionFailed or WriteStatus.NotFound => null,
             var refusal => WriteRules.Refused(refusal),
         };
     }
 
-    private static PeerResult? CheckPreconditions(
-        in PeerItem item, in EntryLookupResult lookup, in EntryMetadata metadata)
+    private static PeerResult? CheckPreconditions(in PeerItem item, in EntryLookupResult lookup)
     {
         PeerUpdate update = item.Update!;
         bool exists = lookup.VisibleVersion != 0;
@@ -112,39 +81,24 @@ internal sealed class AtomicUpdater(
             return new PeerResult(PeerStatus.WrongType);
         }
 
-        if (!exists && update.NeedsEntry) return new PeerResult(PeerStatus.NotFound);
-        return update.Has(UpdateTraits.RemovesTimeToLive) && metadata.ExpiresAt == 0
-            ? WriteRules.ConditionFailed(lookup.VisibleVersion)
-            : null;
+        return !exists && update.ChangesExpiration ? new PeerResult(PeerStatus.NotFound) : null;
     }
 
     private WriteStatus Write(
         in PeerItem item,
         in EntryLookupResult lookup,
         in EntryMetadata metadata,
-        ReadOnlySpan<byte> value,
-        in WriteOptions options,
-        out long length)
+        ReadOnlySpan<byte> sum,
+        in WriteOptions options)
     {
-        PeerUpdate update = item.Update!;
-        length = value.Length;
-        if (update.Has(UpdateTraits.Removes)) return entries.Remove(item.Key, options);
-        if (update.ChangesExpiration)
+        if (item.Update!.ChangesExpiration)
         {
             return entries.SetExpiration(item.Key, lookup, metadata, WithExpiration(item, metadata, options));
         }
 
-        bool isNew = lookup.VisibleVersion == 0 || update.ReturnsOldValue;
+        bool isNew = lookup.VisibleVersion == 0;
         EntryAttributes attributes = isNew ? CreateAttributes(item) : EntryAttributes.Of(lookup, metadata);
-        if (update.Kind is PeerUpdateKind.Increment || update.ReturnsOldValue)
-        {
-            return entries.Write(item.Key, value, attributes, options).Status;
-        }
-
-        long oldLength = isNew ? 0 : metadata.Length;
-        long offset = update.Has(UpdateTraits.HasOffset) ? update.Amount : oldLength;
-        length = Math.Max(oldLength, offset + value.Length);
-        return entries.WriteRange(item.Key, lookup.VisibleVersion, metadata, offset, value, attributes, options);
+        return entries.Write(item.Key, sum, attributes, options).Status;
     }
 
     private EntryAttributes CreateAttributes(in PeerItem item) =>
@@ -158,38 +112,12 @@ internal sealed class AtomicUpdater(
 
     private WriteOptions WithExpiration(in PeerItem item, in EntryMetadata metadata, in WriteOptions options)
     {
-        PeerUpdate update = item.Update!;
-        long expiresAt = update.Has(UpdateTraits.RemovesTimeToLive) ? 0 : metadata.ExpiresAt;
-        if (update.Has(UpdateTraits.SetsTimeToLive)) expiresAt = ExpirationPolicy.ToAbsolute(item.TimeToLive, time.Now);
+        PeerUpdateKind kind = item.Update!.Kind;
+        long expiresAt = ExpirationPolicy.ToAbsolute(item.TimeToLive, time.Now);
         return options with
         {
-            ExpiresAt = expiresAt,
-            TimeToIdle = update.Has(UpdateTraits.SetsTimeToIdle) ? item.TimeToIdle : metadata.TimeToIdle,
-        };
-    }
-
-    private static PeerResult CreateResult(
-        PeerUpdate update,
-        in EntryLookupResult lookup,
-        in EntryMetadata metadata,
-        long length,
-        ulong version,
-        ReadOnlyMemory<byte> value)
-    {
-        var resultMetadata =
-            new PeerEntryMetadata(update.ChangesExpiration ? metadata.Length : length, lookup.VisibleVersion);
-        ReadOnlyMemory<byte> returned = update.Kind is PeerUpdateKind.Increment ? value : default;
-        if (lookup.VisibleVersion == 0)
-        {
-            return new PeerResult(PeerStatus.Stored, returned, Version: version) { Metadata = resultMetadata };
-        }
-
-        returned = update.ReturnsOldValue ? lookup.Value : returned;
-        return new PeerResult(PeerStatus.Found, returned, lookup.Flags, version, lookup.TimeToLive)
-        {
-            ContentType = lookup.ContentType,
-            Metadata = resultMetadata,
-            Stream = lookup.Stream,
+            ExpiresAt = kind is PeerUpdateKind.Idle ? metadata.ExpiresAt : expiresAt,
+            TimeToIdle = kind is PeerUpdateKind.Expire ? metadata.TimeToIdle : item.TimeToIdle,
         };
     }
 }

@@ -22,7 +22,7 @@ internal sealed class EntryMutator(
     /// <summary>Changes parts of entries, for atomic updates and transactions.</summary>
     public EntryEditor Editor { get; } = new(reader, largeValues, writer, times, time);
 
-    private AtomicUpdater Updater => field ??= new(Editor, largeValues.Reader, clock, time);
+    private AtomicUpdater Updater => field ??= new(Editor, clock, time);
 
     /// <summary>Applies a set, a delete, an update or a set with a load lease, and returns the result.</summary>
     public PeerResult Apply(in KeyWrite write) => write.Operation switch

@@ -111,7 +111,7 @@ internal sealed class KeyWriter(
 
         // Update whether the key is marked as hot (eligible for near caches), but only if the write replaces or removes
         // the whole entry. Partial updates such as increment leave the mark unchanged.
-        bool replacesEntry = write.Operation.IsForOwner() && item.Update is null or { ReturnsOldValue: true };
+        bool replacesEntry = write.Operation.IsForOwner() && item.Update is null;
         if (replacesEntry) hotKeys.Mark(item.Key.Hash, item.IsHot);
         return result;
     }

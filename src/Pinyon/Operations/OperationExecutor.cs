@@ -230,7 +230,7 @@ internal sealed class OperationExecutor(
         }
         else if (write.Operation.IsForOwner() && write.Operation.IsApplied(result.Status))
         {
-            bool isRemoval = write.Operation is PeerOperation.Delete || item.Update?.Has(UpdateTraits.Removes) is true;
+            bool isRemoval = write.Operation is PeerOperation.Delete;
             sequence.Record(new ReplicaWrite(item.Key, result.Version, isRemoval, index));
         }
 

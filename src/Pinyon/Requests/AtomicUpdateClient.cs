@@ -5,7 +5,7 @@ using Pinyon.Messages;
 namespace Pinyon.Requests;
 
 /// <summary>
-/// Performs atomic updates, such as increment and append, for callers on this node. Validates the arguments, sends the
+/// Performs atomic updates, such as an increment, for callers on this node. Validates the arguments, sends the
 /// update to the key's owner and decodes the result.
 /// </summary>
 internal sealed class AtomicUpdateClient(RequestRouter router)
@@ -22,54 +22,6 @@ internal sealed class AtomicUpdateClient(RequestRouter router)
         return Utf8Parser.TryParse(result.Value.Span, out long sum, out int read) && read == result.Value.Length
             ? sum
             : throw CreateOutcomeUnknown();
-    }
-
-    public async ValueTask<long> AppendAsync(CacheKey key, CacheValue value, CancellationToken cancellationToken)
-    {
-        PeerItem item = ItemMapper.ToItem(key, value) with { Update = new(PeerUpdateKind.Append) };
-        return GetMetadata(await SendUpdateAsync(item, cancellationToken)).Length;
-    }
-
-    public async ValueTask<long> SetRangeAsync(
-        CacheKey key, long offset, CacheValue value, CancellationToken cancellationToken)
-    {
-        ArgumentOutOfRangeException.ThrowIfNegative(offset);
-        if (value.Bytes.IsEmpty)
-        {
-            if (await TouchAsync(key, cancellationToken) is not { } entry) return 0;
-            return entry.Type is EntryType.String ? entry.Length : throw FailureMapper.CreateWrongTypeException();
-        }
-
-        PeerItem item = ItemMapper.ToItem(key, value) with { Update = new(PeerUpdateKind.SetRange, offset) };
-        return GetMetadata(await SendUpdateAsync(item, cancellationToken)).Length;
-    }
-
-    public async ValueTask<CacheEntry?> GetAndSetAsync(
-        CacheKey key, CacheValue value, CancellationToken cancellationToken)
-    {
-        PeerItem item = ItemMapper.ToItem(key, value) with { Update = new(PeerUpdateKind.GetAndSet) };
-        return ToPreviousEntry(await SendUpdateAsync(item, cancellationToken));
-    }
-
-    public async ValueTask<CacheEntry?> GetAndRemoveAsync(CacheKey key, CancellationToken cancellationToken)
-    {
-        PeerItem item = ItemMapper.ToItem(key) with { Update = new(PeerUpdateKind.GetAndRemove) };
-        return ToPreviousEntry(await SendUpdateAsync(item, cancellationToken));
-    }
-
-    /// <summary>
-    /// Changes an entry's time to live, and optionally its time to idle, as <paramref name="kind"/> specifies.
-    /// </summary>
-    /// <returns>True if the entry exists and was changed.</returns>
-    public async ValueTask<bool> SetExpirationAsync(
-        CacheKey key,
-        PeerUpdateKind kind,
-        TimeSpan? timeToLive,
-        TimeSpan? timeToIdle,
-        CancellationToken cancellationToken)
-    {
-        PeerItem item = CreateExpirationItem(key, kind, timeToLive, timeToIdle);
-        return (await SendUpdateAsync(item, cancellationToken)).Status is PeerStatus.Found;
     }
 
     /// <inheritdoc cref="CacheGroup.ChangeExpirationAsync"/>
@@ -126,17 +78,6 @@ internal sealed class AtomicUpdateClient(RequestRouter router)
 
     private ValueTask<PeerResult> SendUpdateAsync(in PeerItem item, CancellationToken cancellationToken) =>
         router.ExecuteAsync(PeerOperation.Update, item, cancellationToken);
-
-    private static CacheEntry? ToPreviousEntry(in PeerResult result) => result.Status is PeerStatus.Found
-        ? new CacheEntry(
-            result.Value, result.Flags, GetMetadata(result).OldVersion, ItemMapper.ToTimeSpan(result.TimeToLive))
-        {
-            ContentType = result.ContentType,
-        }
-        : null;
-
-    private static PeerEntryMetadata GetMetadata(in PeerResult result) =>
-        result.Metadata ?? throw CreateOutcomeUnknown();
 
     // Creates the error for an update that was sent, but whose reply does not show whether it was applied.
     private static CacheException CreateOutcomeUnknown() =>

@@ -107,14 +107,14 @@ internal static class FailureMapper
         outcome.Error ?? (outcome.Result.Type is EntryType.String ? null : CreateWrongTypeException());
 
     // Returns whether the request was certainly not applied: it was never sent, or was rejected as too large or busy.
-    // For a transaction, or an update that returns the old value, such a rejection proves nothing, because the write
-    // may have been applied and only its large reply rejected.
+    // For a transaction, such a rejection proves nothing, because the write may have been applied and only its large
+    // reply rejected.
     private static bool WasNotApplied(PeerException exception, in PeerItem item)
     {
         if (exception.WasNeverSent) return true;
 
         bool wasRejected = exception is { IsReplyFailure: false, Failure: PeerFailure.TooLarge or PeerFailure.Busy };
-        return wasRejected && item.Transaction is null && item.Update is not { ReturnsOldValue: true };
+        return wasRejected && item.Transaction is null;
     }
 
     private static ItemOutcome Fail(CacheFailure failure, string message) =>

@@ -106,11 +106,9 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         return group.Executor.TryWrite(new KeyWrite(operation, slotted, item.Value.Span), mayWait: true, out write);
     }
 
-    // An update that returns the old value is excluded, because that value can be a stream.
     private bool CanWrite(PeerOperation operation, in PeerItem item)
     {
-        bool isSupported = operation is PeerOperation.Set or PeerOperation.Delete
-            || item.Update is { ReturnsOldValue: false };
+        bool isSupported = operation is PeerOperation.Set or PeerOperation.Delete or PeerOperation.Update;
         return isSupported && item.Stream is null && AcceptsWrites;
     }
 

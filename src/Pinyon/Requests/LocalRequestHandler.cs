@@ -29,12 +29,6 @@ internal sealed class LocalRequestHandler(LocalGroup localGroup, NodeContext nod
             if (waitsForLoader) await Task.Yield();
         }
 
-        // An atomic update returns the previous value as a stream if that value is large.
-        if (!call.StreamsLargeValue && results[0].Stream is not null)
-        {
-            results[0] = await results[0].ReadToEndAsync(cancellationToken);
-        }
-
         for (int i = 0; i < results.Length; i++)
         {
             call.Outcomes[batch.Indexes[i]] = new ItemOutcome(results[i]) { Rank = batch.Target.OutcomeRank };

@@ -248,7 +248,7 @@ internal static class Messages
     private static PeerUpdate AnyUpdate(Random random)
     {
         PeerUpdateKind kind = random.GetItems(Enum.GetValues<PeerUpdateKind>(), 1)[0];
-        return new PeerUpdate(kind, kind is PeerUpdateKind.SetRange ? AnyTime(random) : (long)AnyNumber(random));
+        return new PeerUpdate(kind, (long)AnyNumber(random));
     }
 
     private static PeerTransaction AnyTransaction(Random random, CacheKey first)
@@ -305,7 +305,7 @@ internal static class Messages
         };
         return random.Next(4) switch
         {
-            0 => result with { Metadata = new PeerEntryMetadata(AnyTime(random), AnyNumber(random), AnyTime(random)) },
+            0 => result with { Metadata = new PeerEntryMetadata(AnyTime(random), AnyTime(random)) },
             1 => result with { Page = AnyPage(random) },
             2 => result with { Detail = AnyResultDetail(random) },
             _ => result,

@@ -156,7 +156,7 @@ public sealed class RequestCodecTests
     public void Read_NumberOfItems_IsAsTheOperationHasIt()
     {
         PeerItem[] two = [new("k"), new("l")];
-        var append = new PeerUpdate(PeerUpdateKind.Append);
+        var expire = new PeerUpdate(PeerUpdateKind.Expire);
 
         foreach (PeerOperation operation in Messages.Operations)
         {
@@ -171,7 +171,7 @@ public sealed class RequestCodecTests
         Validate(Of(PeerOperation.ExchangeSlotStatus, two)).ShouldBe(ProtocolError.TooManyItems);
         Validate(Of(PeerOperation.DropEntries, two)).ShouldBe(ProtocolError.TooManyItems);
         Validate(Of(PeerOperation.ListSubscriptions, two)).ShouldBe(ProtocolError.TooManyItems);
-        Validate(Of(PeerOperation.Update, [.. two.Select(item => item with { Update = append })]))
+        Validate(Of(PeerOperation.Update, [.. two.Select(item => item with { Update = expire })]))
             .ShouldBe(ProtocolError.TooManyItems);
         Validate(Of(PeerOperation.Get, [.. Enumerable.Repeat(two[0], 100_000)])).ShouldBe(ProtocolError.None);
         Validate(Of(PeerOperation.Get, [.. Enumerable.Repeat(two[0], 100_001)])).ShouldBe(ProtocolError.TooManyItems);
@@ -209,7 +209,7 @@ public sealed class RequestCodecTests
         JudgeSet(item with { Type = EntryType.List }).ShouldBe(ProtocolError.None);
         JudgeSet(item with { Type = EntryType.List + 1 }).ShouldBe(ProtocolError.Unsupported);
         JudgeSet(item with { ContentType = "a\r\nb" }).ShouldBe(ProtocolError.Malformed);
-        JudgeSet(item with { Update = new PeerUpdate(PeerUpdateKind.Append) }).ShouldBe(ProtocolError.WrongDetail);
+        JudgeSet(item with { Update = new PeerUpdate(PeerUpdateKind.Expire) }).ShouldBe(ProtocolError.WrongDetail);
         JudgeSet(item with { Scan = new PeerScan(0, 1) }).ShouldBe(ProtocolError.WrongDetail);
 
         byte[] conditional = Messages.BytesOf(Of(PeerOperation.Set, item with { When = Condition.IfVersion }));
@@ -259,7 +259,6 @@ public sealed class RequestCodecTests
         JudgeUpdate(new PeerUpdate(PeerUpdateKind.Increment, -1)).ShouldBe(ProtocolError.None);
         JudgeUpdate(null).ShouldBe(ProtocolError.WrongDetail);
         JudgeUpdate(new PeerUpdate((PeerUpdateKind)99)).ShouldBe(ProtocolError.BadDetail);
-        JudgeUpdate(new PeerUpdate(PeerUpdateKind.SetRange, -1)).ShouldBe(ProtocolError.BadDetail);
 
         static ProtocolError JudgeUpdate(PeerUpdate? update) =>
             Validate(Of(PeerOperation.Update, new PeerItem("k") { Update = update }));

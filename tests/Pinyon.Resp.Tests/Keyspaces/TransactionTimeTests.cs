@@ -57,7 +57,7 @@ public sealed class TransactionTimeTests : IAsyncDisposable
 
             _time.AutoAdvanceAmount = TimeSpan.FromMilliseconds(1);
             string reply = update is null
-                ? $":{await group.AppendAsync("k", new("1"u8.ToArray()), TestContext.Current.CancellationToken)}"
+                ? $":{await group.IncrementAsync("k", cancellationToken: TestContext.Current.CancellationToken)}"
                 : (await _client.PipelineAsync(update))[0];
             _time.AutoAdvanceAmount = TimeSpan.Zero;
 

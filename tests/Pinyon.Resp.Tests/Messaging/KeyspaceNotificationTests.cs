@@ -31,11 +31,11 @@ public sealed class KeyspaceNotificationTests
             await subscriber.CallAsync($"SUBSCRIBE __keyspace@0__:{key}");
 
             await writer.PipelineAsync($"SET {key} 1 EX 60", $"INCR {key}", $"PERSIST {key}");
-            await cluster.Virtual.Nodes[2].GetGroup().AppendAsync(key, new CacheValue("0"u8.ToArray()));
+            await cluster.Virtual.Nodes[2].GetGroup().IncrementAsync(key);
             await writer.PipelineAsync($"DEL {key}", $"DEL {key}", $"SET {key} 1 PX 500");
 
             string[] expected =
-                ["new", "set", "expire", "incrby", "persist", "append", "del", "new", "set", "expire", "expired"];
+                ["new", "set", "expire", "incrby", "persist", "incrby", "del", "new", "set", "expire", "expired"];
             foreach (string name in expected) (await subscriber.ReadReplyAsync()).Items[2].Text.ShouldBe(name);
             (await subscriber.IsSilentAsync(TimeSpan.FromSeconds(5))).ShouldBeTrue();
         });

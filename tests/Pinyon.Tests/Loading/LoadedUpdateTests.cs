@@ -67,7 +67,7 @@ public sealed class LoadedUpdateTests : IAsyncDisposable
     {
         await LoadAsync(ScriptedLoader.Text("nut"));
 
-        (await On('b').PersistAsync("pine", Cancellation)).ShouldBeTrue();
+        (await On('b').ExpireAsync("pine", ExpirationChange.Never, Cancellation)).ShouldBeTrue();
 
         (await On('a').GetAsync("pine", Cancellation)).ShouldNotBeNull().TimeToLive.ShouldBeNull();
     }
@@ -78,7 +78,7 @@ public sealed class LoadedUpdateTests : IAsyncDisposable
         await LoadAsync(LoadResult.NotFound);
 
         (await On('b').IncrementAsync("pine", 5, cancellationToken: Cancellation)).ShouldBe(5);
-        (await On('c').GetAndRemoveAsync("pine", Cancellation)).ShouldNotBeNull();
+        (await On('c').RemoveAsync("pine", Cancellation)).ShouldBeTrue();
 
         (await On('a').TouchAsync("pine", Cancellation)).ShouldBeNull();
         _loader.Calls.Count.ShouldBe(1, "updates load nothing");

@@ -11,7 +11,7 @@ public sealed class NearCacheUpdateTests : IAsyncDisposable
 
     public ValueTask DisposeAsync() => _cluster.DisposeAsync();
 
-    public static TheoryData<string> Updates => ["increment", "append", "range", "swap", "take", "expire", "persist"];
+    public static TheoryData<string> Updates => ["increment", "expire", "persist"];
 
     [Theory]
     [MemberData(nameof(Updates))]
@@ -24,15 +24,7 @@ public sealed class NearCacheUpdateTests : IAsyncDisposable
         await UpdateAsync(update);
 
         (_cluster.IsNearCached('b'), _cluster.IsNearCached('c')).ShouldBe((false, false));
-        (await _cluster.GetAsync('b')).ShouldBe(update switch
-        {
-            "increment" => "42",
-            "append" => "411",
-            "range" => "11",
-            "swap" => "1",
-            "take" => null,
-            _ => "41",
-        });
+        (await _cluster.GetAsync('b')).ShouldBe(update is "increment" ? "42" : "41");
     }
 
     [Fact]
@@ -58,7 +50,7 @@ public sealed class NearCacheUpdateTests : IAsyncDisposable
         await cluster.On('b').IncrementAsync(cluster.Key, cancellationToken: Cancellation);
 
         (await cluster.On('b').ExplainAsync(cluster.Key, Cancellation)).IsHot.ShouldBeTrue();
-        await cluster.On('b').GetAndSetAsync(cluster.Key, new CacheValue("1"u8.ToArray()), Cancellation);
+        await cluster.On('b').SetAsync(cluster.Key, new CacheValue("1"u8.ToArray()), Cancellation);
         (await cluster.On('b').ExplainAsync(cluster.Key, Cancellation)).IsHot.ShouldBeFalse();
     }
 
@@ -76,30 +68,17 @@ public sealed class NearCacheUpdateTests : IAsyncDisposable
 
     private async Task UpdateAsync(string update)
     {
-        var one = new CacheValue("1"u8.ToArray());
         CacheGroup group = _cluster.On('c');
         switch (update)
         {
             case "increment":
                 await group.IncrementAsync(_cluster.Key, cancellationToken: Cancellation);
                 break;
-            case "append":
-                await group.AppendAsync(_cluster.Key, one, Cancellation);
-                break;
-            case "range":
-                await group.SetRangeAsync(_cluster.Key, 0, one, Cancellation);
-                break;
-            case "swap":
-                await group.GetAndSetAsync(_cluster.Key, one, Cancellation);
-                break;
-            case "take":
-                await group.GetAndRemoveAsync(_cluster.Key, Cancellation);
-                break;
             case "expire":
                 await group.ExpireAsync(_cluster.Key, TimeSpan.FromSeconds(9), Cancellation);
                 break;
             default:
-                await group.PersistAsync(_cluster.Key, Cancellation);
+                await group.ExpireAsync(_cluster.Key, ExpirationChange.Never, Cancellation);
                 break;
         }
     }

@@ -19,18 +19,18 @@ public sealed class ConcurrentChangeTests : IDisposable
 
     [Theory]
     [InlineData("expire", 2)]
-    [InlineData("append", 2)]
-    [InlineData("append", 100_000)]
+    [InlineData("increment", 2)]
+    [InlineData("expire", 100_000)]
     [InlineData("compare-and-set", 2)]
     public void Write_WhoseEntryIsInvalidatedAfterItsLookup_DoesNotRestoreTheEntry(string write, int length)
     {
         var entries = new TestEntries(_store, new HybridClock(_time), new MonotonicTime(new FakeTimeProvider()));
-        var set = new PeerItem("k", new byte[length]) { Tags = ["tree"u8.ToArray()] };
+        var set = new PeerItem("k", Enumerable.Repeat((byte)'7', length).ToArray()) { Tags = ["tree"u8.ToArray()] };
         ulong version = entries.Apply(PeerOperation.Set, set).Version;
         PeerItem item = write switch
         {
             "expire" => new("k", TimeToLive: 1000) { Update = new(PeerUpdateKind.Expire) },
-            "append" => new("k") { Update = new(PeerUpdateKind.Append) },
+            "increment" => new("k") { Update = new(PeerUpdateKind.Increment) },
             _ => set with { When = Condition.IfVersion, ExpectedVersion = version },
         };
 
@@ -38,7 +38,8 @@ public sealed class ConcurrentChangeTests : IDisposable
         _time.Interrupt(skippedReads: 0, () => entries.Watermarks.RaiseTag("tree"u8, version));
         entries.Apply(item.Update is null ? PeerOperation.Set : PeerOperation.Update, item);
 
-        entries.Apply(PeerOperation.Get, new PeerItem("k")).Value.Length.ShouldBe(0);
+        byte[] expected = write is "increment" ? [(byte)'0'] : [];
+        entries.Apply(PeerOperation.Get, new PeerItem("k")).Value.ToArray().ShouldBe(expected);
     }
 
     [Fact]

@@ -26,8 +26,6 @@ public sealed class EntryUpdateTests : IDisposable
 
     [Theory]
     [InlineData(PeerUpdateKind.Increment, "42")]
-    [InlineData(PeerUpdateKind.Append, "411")]
-    [InlineData(PeerUpdateKind.SetRange, "41")]
     internal void Change_OfAnEntry_KeepsItsFlagsTimesAndTags(PeerUpdateKind kind, string expected)
     {
         Set("41", timeToLive: 10_000, timeToIdle: 8_000, flags: 7, tags: ["tree"]);
@@ -44,24 +42,18 @@ public sealed class EntryUpdateTests : IDisposable
 
     [Theory]
     [InlineData(PeerUpdateKind.Increment, "1")]
-    [InlineData(PeerUpdateKind.Append, "")]
-    [InlineData(PeerUpdateKind.SetRange, "\0")]
-    [InlineData(PeerUpdateKind.GetAndSet, "")]
     internal void Change_WithoutAnEntry_CreatesOneFromTheItem(PeerUpdateKind kind, string expected)
     {
         PeerResult result = Update(kind, "", amount: 1, flags: 9, timeToLive: 500);
 
         result.Status.ShouldBe(PeerStatus.Stored);
-        result.Metadata!.OldVersion.ShouldBe(0UL);
         PeerResult now = Get();
         (Text(now), now.Flags, now.TimeToLive, now.Version).ShouldBe((expected, 9U, 500, result.Version));
     }
 
     [Theory]
-    [InlineData(PeerUpdateKind.GetAndRemove)]
     [InlineData(PeerUpdateKind.Expire)]
     [InlineData(PeerUpdateKind.ExpireAndIdle)]
-    [InlineData(PeerUpdateKind.Persist)]
     internal void Change_OfAMissingKey_DoesNothing(PeerUpdateKind kind)
     {
         Update(kind, "", timeToLive: 500).ShouldBe(new PeerResult(PeerStatus.NotFound));
@@ -82,43 +74,13 @@ public sealed class EntryUpdateTests : IDisposable
     }
 
     [Fact]
-    public void GetAndSet_OfAnEntry_ReturnsTheOldEntryAndReplacesAllOfIt()
-    {
-        ulong before = Set("old", timeToLive: 10_000, flags: 7, tags: ["tree"]);
-
-        PeerResult result = Update(PeerUpdateKind.GetAndSet, "new", flags: 8);
-
-        (result.Status, Text(result), result.Flags, result.TimeToLive)
-            .ShouldBe((PeerStatus.Found, "old", 7U, 10_000));
-        result.Metadata.ShouldBe(new PeerEntryMetadata(3, before));
-        PeerResult now = Get();
-        (Text(now), now.Flags, now.TimeToLive).ShouldBe(("new", 8U, 0));
-        _entries.Watermarks.RaiseTag("tree"u8, now.Version);
-        Text(Get()).ShouldBe("new", "the tag went with the old entry");
-    }
-
-    [Fact]
-    public void GetAndRemove_OfAnEntry_ReturnsItAndLeavesATombstone()
-    {
-        ulong before = Set("old", flags: 7);
-
-        PeerResult result = Update(PeerUpdateKind.GetAndRemove, "");
-
-        (result.Status, Text(result), result.Flags).ShouldBe((PeerStatus.Found, "old", 7U));
-        result.Metadata!.OldVersion.ShouldBe(before);
-        Get().Status.ShouldBe(PeerStatus.NotFound);
-        _store.Write(Key.StoreKey, "late"u8, new WriteOptions(result.Version - 1, When: Condition.IfNewer), now: 0)
-            .Status.ShouldBe(WriteStatus.ConditionFailed);
-    }
-
-    [Fact]
     public void Expire_OfAnEntry_SetsTheTimeToLiveAndKeepsTheTimeToIdle()
     {
         ulong before = Set("nut", timeToLive: 1_000, timeToIdle: 5_000);
 
         PeerResult result = Update(PeerUpdateKind.Expire, "", timeToLive: 60_000);
 
-        (result.Status, result.Metadata).ShouldBe((PeerStatus.Found, new PeerEntryMetadata(3, before)));
+        result.Status.ShouldBe(PeerStatus.Found);
         result.Version.ShouldBeGreaterThan(before);
         Get().TimeToLive.ShouldBe(60_000);
         _time.Advance(TimeSpan.FromMilliseconds(4_999));
@@ -141,27 +103,11 @@ public sealed class EntryUpdateTests : IDisposable
     }
 
     [Fact]
-    public void Persist_OfAnEntry_RemovesTheTimeToLiveOrFailsWithoutOne()
-    {
-        Set("nut", timeToLive: 1_000);
-
-        PeerResult first = Update(PeerUpdateKind.Persist, "");
-        PeerResult second = Update(PeerUpdateKind.Persist, "");
-
-        first.Status.ShouldBe(PeerStatus.Found);
-        second.ShouldBe(new PeerResult(PeerStatus.ConditionFailed, Version: first.Version));
-        _time.Advance(TimeSpan.FromDays(1));
-        Text(Get()).ShouldBe("nut");
-    }
-
-    [Fact]
     public void Update_PastItsDeadline_IsRejectedAndChangesNothing()
     {
         ulong version = Set("41");
 
-        IEnumerable<PeerUpdateKind> all = Enum.GetValues<PeerUpdateKind>();
-        // the entry has no time to live to remove
-        foreach (PeerUpdateKind kind in all.Where(one => one is not PeerUpdateKind.Persist))
+        foreach (PeerUpdateKind kind in Enum.GetValues<PeerUpdateKind>())
         {
             var item = new PeerItem(Key) { Update = new PeerUpdate(kind) };
             PeerResult result = _entries.Apply(PeerOperation.Update, item, notAfter: version);
@@ -202,18 +148,6 @@ public sealed class EntryUpdateTests : IDisposable
         Update(PeerUpdateKind.Increment, "", amount).ShouldBe(new PeerResult(expected, Version: version));
 
         (Text(Get()), Get().Version).ShouldBe((value, version));
-    }
-
-    [Fact]
-    public void Append_BeyondTheStore_IsTooLargeAndChangesNothing()
-    {
-        Set("nut");
-
-        Update(PeerUpdateKind.Append, new string('x', 2 << 20)).Status.ShouldBe(PeerStatus.TooLarge);
-        Update(PeerUpdateKind.SetRange, "x", amount: StoreOptions.MaxValueBytesLimit).Status
-            .ShouldBe(PeerStatus.TooLarge);
-
-        Text(Get()).ShouldBe("nut");
     }
 
     [Fact]

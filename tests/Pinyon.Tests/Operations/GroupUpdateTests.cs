@@ -60,92 +60,19 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Nodes))]
-    public async Task AppendAndSetRange_ReturnTheLength(string node)
-    {
-        (await On(node).AppendAsync(_key, Value("pine"), Cancellation)).ShouldBe(4);
-        (await On(node).AppendAsync(_key, Value("cone"), Cancellation)).ShouldBe(8);
-        (await On(node).SetRangeAsync(_key, 4, Value("apple!"), Cancellation)).ShouldBe(10);
-        (await On(node).SetRangeAsync(_key, 99, Value(""), Cancellation)).ShouldBe(10, "nothing to put");
-
-        (await TextAsync("c")).ShouldBe("pineapple!");
-    }
-
-    [Theory]
-    [MemberData(nameof(Nodes))]
-    public async Task SetRange_EmptyRangeOfAMissingKey_CreatesNoEntry(string node)
-    {
-        (await On(node).SetRangeAsync(_key, 7, Value(""), Cancellation)).ShouldBe(0);
-
-        (await TextAsync("c")).ShouldBeNull();
-    }
-
-    [Theory]
-    [InlineData("a", 64 << 20)]
-    [InlineData("b", 64 << 20)]
-    [InlineData("b", long.MaxValue)]
-    public async Task SetRange_BeyondWhatTheOwnerCanHold_IsTooLarge(string node, long offset)
-    {
-        CacheException error = await Should.ThrowAsync<CacheException>(
-            On(node).SetRangeAsync(_key, offset, Value("x"), Cancellation).AsTask());
-
-        error.Failure.ShouldBe(CacheFailure.TooLarge);
-    }
-
-    [Theory]
-    [MemberData(nameof(Nodes))]
-    public async Task GetAndSet_ReturnsThePreviousEntry(string node)
-    {
-        (await On(node).GetAndSetAsync(_key, Value("one"), Cancellation)).ShouldBeNull();
-        ulong version = (await On(node).TouchAsync(_key, Cancellation)).ShouldNotBeNull().Version;
-
-        CacheEntry before = (await On(node).GetAndSetAsync(_key, Value("two"), Cancellation)).ShouldNotBeNull();
-
-        (Text(before), before.Version).ShouldBe(("one", version));
-        (await TextAsync("c")).ShouldBe("two");
-    }
-
-    [Theory]
-    [MemberData(nameof(Nodes))]
-    public async Task GetAndRemove_ReturnsTheEntryAndRemovesIt(string node)
-    {
-        (await On(node).GetAndRemoveAsync(_key, Cancellation)).ShouldBeNull();
-        await SetAsync("nut");
-
-        Text((await On(node).GetAndRemoveAsync(_key, Cancellation)).ShouldNotBeNull()).ShouldBe("nut");
-
-        (await On(node).GetAndRemoveAsync(_key, Cancellation)).ShouldBeNull();
-    }
-
-    [Theory]
-    [InlineData(60 << 10)]
-    [InlineData(70 << 10)]
-    [InlineData(3 << 20)]
-    public async Task GetAndSet_OfAnyLength_IsAppliedOnceAndReturnsIt(int length)
-    {
-        await SetAsync(new string('x', length));
-
-        CacheEntry before = (await On("a").GetAndSetAsync(_key, Value("new"), Cancellation)).ShouldNotBeNull();
-
-        before.Value.Length.ShouldBe(length);
-        (await TextAsync("c")).ShouldBe("new");
-        _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), PeerOperation.Update).ShouldBe(1);
-    }
-
-    [Theory]
-    [MemberData(nameof(Nodes))]
     public async Task ExpireAndPersist_OfAnEntry_ChangeItsExpiration(string node)
     {
         (await On(node).ExpireAsync(_key, TimeSpan.FromSeconds(5), Cancellation)).ShouldBeFalse();
         await SetAsync("nut");
-        (await On(node).PersistAsync(_key, Cancellation)).ShouldBeFalse("it does not expire");
 
         (await On(node).ExpireAsync(_key, TimeSpan.FromSeconds(5), Cancellation)).ShouldBeTrue();
         (await On("c").GetIfPresentAsync(_key, Cancellation)).ShouldNotBeNull()
             .TimeToLive.ShouldBe(TimeSpan.FromSeconds(5));
-        (await On(node).PersistAsync(_key, Cancellation)).ShouldBeTrue();
+        (await On(node).ExpireAsync(_key, ExpirationChange.Never, Cancellation)).ShouldBeTrue();
         (await On("c").GetIfPresentAsync(_key, Cancellation)).ShouldNotBeNull().TimeToLive.ShouldBeNull();
 
-        (await On(node).ExpireAsync(_key, null, TimeSpan.FromSeconds(3), Cancellation)).ShouldBeTrue();
+        var idle = new ExpirationChange { TimeToIdle = TimeSpan.FromSeconds(3) };
+        (await On(node).ChangeExpirationAsync(_key, idle, default, Cancellation)).IsStored.ShouldBeTrue();
         (await On(node).TouchAsync(_key, Cancellation)).ShouldNotBeNull().TimeToIdle.ShouldBe(TimeSpan.FromSeconds(3));
         _cluster.Time.Advance(TimeSpan.FromSeconds(4));
         (await TextAsync("c")).ShouldBeNull();
@@ -204,7 +131,6 @@ public sealed class GroupUpdateTests : IAsyncDisposable
         foreach ((Func<ValueTask> send, CacheFailure failure) in ((Func<ValueTask>, CacheFailure)[])
         [
             (async () => await On("a").IncrementAsync(_key, 1, cancellationToken: Cancellation), Unknown),
-            (async () => await On("a").AppendAsync(_key, Value("x"), Cancellation), Unknown),
             (async () => await On("a").TouchAsync(_key, Cancellation), CacheFailure.InvalidReply),
         ])
         {
@@ -242,11 +168,10 @@ public sealed class GroupUpdateTests : IAsyncDisposable
     public void Arguments_Invalid_AreRejectedImmediately()
     {
         Should.Throw<ArgumentOutOfRangeException>(
-            () => On("a").SetRangeAsync(_key, -1, Value("x"), Cancellation).AsTask());
-        Should.Throw<ArgumentOutOfRangeException>(
             () => On("a").ExpireAsync(_key, TimeSpan.Zero, Cancellation).AsTask());
+        var negative = new ExpirationChange { TimeToIdle = TimeSpan.FromTicks(-1) };
         Should.Throw<ArgumentOutOfRangeException>(
-            () => On("a").ExpireAsync(_key, null, TimeSpan.FromTicks(-1), Cancellation).AsTask());
+            () => On("a").ChangeExpirationAsync(_key, negative, default, Cancellation).AsTask());
         Should.Throw<ArgumentException>(
             () => On("a").IncrementAsync(default, cancellationToken: Cancellation).AsTask());
     }

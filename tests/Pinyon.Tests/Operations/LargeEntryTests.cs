@@ -41,21 +41,6 @@ public sealed class LargeEntryTests : IAsyncDisposable
 
     [Theory]
     [MemberData(nameof(Nodes))]
-    public async Task GetAndSet_LargeOldValue_ReturnsItsBytes(string node)
-    {
-        byte[] old = new byte[Large];
-        new Random(1).NextBytes(old);
-        await On(node).SetAsync(_keys[0], new CacheValue(old), Token);
-
-        CacheEntry before = (await On(node).GetAndSetAsync(_keys[0], new CacheValue(old), Token)).ShouldNotBeNull();
-        CacheEntry last = (await On(node).GetAndRemoveAsync(_keys[0], Token)).ShouldNotBeNull();
-
-        before.Value.Span.SequenceEqual(old).ShouldBeTrue();
-        last.Value.Span.SequenceEqual(old).ShouldBeTrue();
-    }
-
-    [Theory]
-    [MemberData(nameof(Nodes))]
     public async Task OpenRead_PastItsTimeToLive_ReloadsIt(string node)
     {
         await On(node).GetAsync(_keys[0], Token);

@@ -165,46 +165,6 @@ public sealed class LargeValueTests : IAsyncDisposable
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task GetAndSet_LargeOldValue_IsReadInPlace()
-    {
-        byte[] value = await SetAsync("k", Large);
-        long before = GC.GetAllocatedBytesForCurrentThread();
-        PeerReply reply = await SendAsync(Swap("k"));
-        (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(Megabyte);
-
-        using PeerReply whole = await reply.ReadToEndAsync(Token);
-
-        whole.Results.Single().Value.ToArray().ShouldBe(value);
-        (await Group.GetAsync("k", Token)).ShouldNotBeNull().Length.ShouldBe(0);
-    }
-
-    [Fact]
-    [Trait("Tier", "integration")]
-    public async Task GetAndSet_AtThePinLimit_TakesThePinOfAnotherReader()
-    {
-        await SetAsync("one", Large);
-        byte[] old = await SetAsync("two", Large);
-        using PeerReply first = await SendAsync(Get("one"));
-
-        using PeerReply whole = await (await SendAsync(Swap("two"))).ReadToEndAsync(Token);
-
-        whole.Results.Single().Value.ToArray().ShouldBe(old);
-    }
-
-    [Fact]
-    public async Task GetAndSet_OldValueCannotBePinned_IsBusyAndChangesNothing()
-    {
-        await SetAsync("one", Large);
-        await SetAsync("two", Large);
-        using PeerReply first = await SendAsync(Swap("one"));
-
-        (await SendAsync(Swap("two"))).Results.Single().Status.ShouldBe(PeerStatus.Busy);
-
-        (await Group.GetAsync("two", Token)).ShouldNotBeNull().Length.ShouldBe(Large);
-    }
-
-    [Fact]
-    [Trait("Tier", "integration")]
     public async Task Set_LargeValueInChunks_IsReceivedDirectlyIntoTheStore()
     {
         byte[] value = RandomBytes(Large);
@@ -303,17 +263,6 @@ public sealed class LargeValueTests : IAsyncDisposable
         byte[] bytes = new byte[entry.Length];
         await stream.ReadExactlyAsync(bytes, Token);
         return bytes;
-    }
-
-    private static PeerRequest Swap(string key)
-    {
-        PeerItem item = new PeerItem(new CacheKey(key)) with { Update = new PeerUpdate(PeerUpdateKind.GetAndSet) };
-        return Get(key) with
-        {
-            Operation = PeerOperation.Update,
-            Header = new PeerHeader(0, 0, IsRedirected: true, NotAfter: ulong.MaxValue),
-            Items = [item],
-        };
     }
 
     private static PeerRequest Get(params string[] keys) => new(

@@ -188,9 +188,9 @@ public sealed class LocalAccessTests
             foreach (CacheGroup each in cluster.GetGroups()) each.Local.Observer = observer;
             CacheGroup group = cluster.GetRemoteGroup("k");
 
-            await group.SetAsync("k", Nut);
+            await group.SetAsync("k", new CacheValue("1"u8.ToArray()));
             await group.TrySetAsync("k", Nut, WriteCondition.IfAbsent);
-            await group.AppendAsync("k", Nut);
+            await group.IncrementAsync("k");
             await group.RemoveAsync("k");
             await group.RemoveAsync("k");
             await group.GetAsync("k");
@@ -198,7 +198,7 @@ public sealed class LocalAccessTests
             await cluster.AdvanceAsync(TimeSpan.FromSeconds(5));
 
             observer.Changes.ShouldBe(
-                ["Set k", "Appended k", "Removed k", "Loaded k", "ExpirationChanged k", "Expired k"]);
+                ["Set k", "Incremented k", "Removed k", "Loaded k", "ExpirationChanged k", "Expired k"]);
         });
 
     [Fact]

@@ -109,12 +109,12 @@ public sealed class LyingOwnerTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task GetAndSet_AnsweredWithNotFound_IsNotTreatedAsAMiss()
+    public async Task Increment_AnsweredWithNotFound_IsNotTreatedAsAMiss()
     {
         Answer(_ => new PeerResult(PeerStatus.NotFound));
 
-        CacheException error = await Should.ThrowAsync<CacheException>(_cluster.On('b').GetAndSetAsync(
-            _cluster.Key, new CacheValue("one"u8.ToArray()), Cancellation).AsTask());
+        CacheException error = await Should.ThrowAsync<CacheException>(_cluster.On('b').IncrementAsync(
+            _cluster.Key, cancellationToken: Cancellation).AsTask());
 
         error.Failure.ShouldBe(CacheFailure.OutcomeUnknown);
     }

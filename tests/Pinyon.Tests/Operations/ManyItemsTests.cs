@@ -49,7 +49,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
         PeerReply reply = AtOnce(Send(PeerOperation.Update, [item], Token));
         long allocated = GC.GetAllocatedBytesForCurrentThread() - before;
 
-        (reply.Results[0].Status, reply.Results[0].Metadata!.Length).ShouldBe((PeerStatus.Found, Large));
+        reply.Results[0].Status.ShouldBe(PeerStatus.Found);
         allocated.ShouldBeLessThan(Large / 2);
     }
 

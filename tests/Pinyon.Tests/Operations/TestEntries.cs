@@ -6,6 +6,7 @@ using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Store;
 using Pinyon.Timing;
+using Pinyon.Transactions;
 
 namespace Pinyon.Tests.Operations;
 
@@ -14,20 +15,30 @@ internal sealed class TestEntries
 {
     private readonly EntryReader _reader;
     private readonly EntryMutator _entries;
+    private readonly HybridClock _clock;
 
-    public TestEntries(
-        EntryStore store, HybridClock clock, MonotonicTime time, int maxValueBytes = StoreOptions.MaxValueBytesLimit)
+    public TestEntries(EntryStore store, HybridClock clock, MonotonicTime time)
     {
         var times = new ExpirationPolicy(new GroupOptions { Name = PinyonNodeOptions.DefaultGroup }, seed: 0);
+        _clock = clock;
         _reader = new EntryReader(store, Watermarks, time);
         var largeValues = new LargeValueStore(
             new LargeValueReader(_reader, TimeProvider.System),
             new LargeValueWriter(store, time, TimeProvider.System, new BackgroundTasks(NullLogger.Instance)));
-        var writer = new EntryWriter(store, _reader.Locks) { MaxValueBytes = maxValueBytes };
+        var writer = new EntryWriter(store, _reader.Locks) { MaxValueBytes = StoreOptions.MaxValueBytesLimit };
         _entries = new EntryMutator(_reader, largeValues, writer, times, clock, time);
     }
 
     public InvalidationWatermarks Watermarks { get; } = new(bytes: 1 << 16);
+
+    /// <summary>Writes a range of a value, as a transaction does.</summary>
+    public WriteStatus WriteRange(CacheKey key, long offset, byte[] bytes)
+    {
+        EntryLookupResult lookup = _reader.Peek(key, out EntryMetadata metadata);
+        EntryAttributes attributes = lookup.VisibleVersion == 0 ? default : EntryAttributes.Of(lookup, metadata);
+        WriteOptions options = EntryEditor.CompareAndSet(lookup.Version, _clock.Next(lookup.Version));
+        return _entries.Editor.WriteRange(key, lookup.VisibleVersion, metadata, offset, bytes, attributes, options);
+    }
 
     public PeerResult Apply(PeerOperation operation, in PeerItem item, ulong notAfter = ulong.MaxValue)
     {

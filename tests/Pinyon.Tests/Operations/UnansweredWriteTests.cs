@@ -100,9 +100,9 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
             arrived.SetResult();
             return ValueTask.CompletedTask;
         };
-        Task append = On("a").AppendAsync(_key, new CacheValue("early"u8.ToArray()), Cancellation).AsTask();
+        Task increment = On("a").IncrementAsync(_key, cancellationToken: Cancellation).AsTask();
         _cluster.Time.Advance(TimeSpan.FromSeconds(3.1));
-        (await Should.ThrowAsync<CacheException>(append)).Failure.ShouldBe(CacheFailure.OutcomeUnknown);
+        (await Should.ThrowAsync<CacheException>(increment)).Failure.ShouldBe(CacheFailure.OutcomeUnknown);
 
         onItsWay.SetResult();
         await arrived.Task.WaitAsync(Cancellation);

@@ -21,13 +21,12 @@ public sealed class UnknownOutcomeTests
     }
 
     [Theory]
-    [InlineData(PeerFailure.Unreachable, CacheFailure.OutcomeUnknown, CacheFailure.OutcomeUnknown)]
-    [InlineData(PeerFailure.TimedOut, CacheFailure.OutcomeUnknown, CacheFailure.OutcomeUnknown)]
-    [InlineData(PeerFailure.InvalidMessage, CacheFailure.OutcomeUnknown, CacheFailure.OutcomeUnknown)]
-    [InlineData(PeerFailure.TooLarge, CacheFailure.TooLarge, CacheFailure.OutcomeUnknown)]
-    [InlineData(PeerFailure.Busy, CacheFailure.Busy, CacheFailure.OutcomeUnknown)]
-    internal void Failure_OfAnUpdate_IsARefusalOnlyIfItsReplyIsSmall(
-        PeerFailure failure, CacheFailure ofSmallReply, CacheFailure ofOldValue)
+    [InlineData(PeerFailure.Unreachable, CacheFailure.OutcomeUnknown)]
+    [InlineData(PeerFailure.TimedOut, CacheFailure.OutcomeUnknown)]
+    [InlineData(PeerFailure.InvalidMessage, CacheFailure.OutcomeUnknown)]
+    [InlineData(PeerFailure.TooLarge, CacheFailure.TooLarge)]
+    [InlineData(PeerFailure.Busy, CacheFailure.Busy)]
+    internal void Failure_OfAnUpdate_IsARefusalOnlyIfItWasRejected(PeerFailure failure, CacheFailure expected)
     {
         var exception = new PeerException(failure, "b is away");
         foreach (PeerUpdateKind kind in Enum.GetValues<PeerUpdateKind>())
@@ -35,14 +34,13 @@ public sealed class UnknownOutcomeTests
             var update = new PeerUpdate(kind);
             PeerItem item = new PeerItem("k") with { Update = update };
 
-            FailureMapper.ToException(exception, PeerOperation.Update, item).Failure
-                .ShouldBe(update.ReturnsOldValue ? ofOldValue : ofSmallReply, $"{kind}");
+            FailureMapper.ToException(exception, PeerOperation.Update, item).Failure.ShouldBe(expected, $"{kind}");
         }
 
         FailureMapper.ToException(
             new PeerException(failure, "b is away") { WasNeverSent = true },
             PeerOperation.Update,
-            new PeerItem("k") { Update = new PeerUpdate(PeerUpdateKind.GetAndSet) })
+            new PeerItem("k") { Update = new PeerUpdate(PeerUpdateKind.Increment) })
             .Failure.ShouldNotBe(CacheFailure.OutcomeUnknown);
     }
 

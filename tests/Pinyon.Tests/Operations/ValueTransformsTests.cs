@@ -53,38 +53,12 @@ public sealed class ValueTransformsTests
         Change(PeerUpdateKind.Increment, null, start, 5)
             .ShouldBe(expected is null ? (PeerStatus.NotANumber, "") : (null, expected));
 
-    [Theory]
-    [InlineData(null, "ab", "ab")]
-    [InlineData("x", "", "x")]
-    [InlineData("x", "ab", "xab")]
-    public void Append_AddsAtTheEnd(string? old, string bytes, string expected) =>
-        Change(PeerUpdateKind.Append, old, bytes).ShouldBe((null, expected));
-
-    [Theory]
-    [InlineData(null, 0, "ab", "ab")]
-    [InlineData(null, 2, "ab", "\0\0ab")]
-    [InlineData("xyz", 0, "ab", "abz")]
-    [InlineData("xyz", 2, "ab", "xyab")]
-    [InlineData("xyz", 5, "ab", "xyz\0\0ab")]
-    public void SetRange_AtAnOffset_OverwritesTheBytesThere(string? old, long offset, string bytes, string expected) =>
-        Change(PeerUpdateKind.SetRange, old, bytes, offset).ShouldBe((null, expected));
-
-    [Theory]
-    [InlineData(99)]
-    [InlineData(long.MaxValue)]
-    public void SetRange_BeyondTheMaxValueSize_IsRejectedBeforeAnythingIsAllocated(long offset) =>
-        Change(PeerUpdateKind.SetRange, "x", "ab", offset).ShouldBe((PeerStatus.TooLarge, ""));
-
-    [Fact]
-    public void Append_BeyondTheMaxValueSize_IsRejected() =>
-        Change(PeerUpdateKind.Append, new string('x', 99), "ab").ShouldBe((PeerStatus.TooLarge, ""));
-
     private static (PeerStatus?, string) Change(PeerUpdateKind kind, string? old, string bytes, long amount = 0)
     {
         var item = new PeerItem("k", Encoding.ASCII.GetBytes(bytes)) { Update = new PeerUpdate(kind, amount) };
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 4 << 20 });
         var time = new FakeTimeProvider();
-        var entries = new TestEntries(store, new HybridClock(time), new MonotonicTime(time), maxValueBytes: 100);
+        var entries = new TestEntries(store, new HybridClock(time), new MonotonicTime(time));
         if (old is not null) entries.Apply(PeerOperation.Set, new PeerItem("k", Encoding.ASCII.GetBytes(old)));
 
         PeerStatus status = entries.Apply(PeerOperation.Update, item).Status;

@@ -82,7 +82,6 @@ public sealed class FallbackUpdateTests
 
         (await group.TrySetAsync(Key, ValueOf("two"), WriteCondition.IfVersion(version))).IsStored.ShouldBeFalse();
         (await group.RemoveAsync(Key, version)).ShouldBeFalse();
-        (await group.GetAndRemoveAsync(Key)).ShouldBeNull();
         (await group.ExpireAsync(Key, TimeSpan.FromSeconds(1))).ShouldBeFalse();
 
         await ReconnectOwnerAsync(cluster);
@@ -95,7 +94,7 @@ public sealed class FallbackUpdateTests
     public void Update_OfAValueThatTheFallbackNodeLoaded_ReplacesTheOwnersEntry(bool changesOnlyTheExpiration)
     {
         GroupOptions options = ChangingCluster.Group();
-        options.Loader = new ScriptedLoader().LoadAsync;
+        options.Loader = (_, _, _) => new(ScriptedLoader.Text("1"));
         options.LoadScheduler = new ImmediateScheduler();
         ChangingCluster.Run(Members, options, async cluster =>
         {
@@ -105,7 +104,7 @@ public sealed class FallbackUpdateTests
             await group.GetAsync(Key);
 
             if (changesOnlyTheExpiration) (await group.ExpireAsync(Key, TimeSpan.FromHours(1))).ShouldBeTrue();
-            else await group.AppendAsync(Key, ValueOf("!"));
+            else await group.IncrementAsync(Key);
             CacheEntry updated = (await group.GetIfPresentAsync(Key)).ShouldNotBeNull();
 
             await ReconnectOwnerAsync(cluster);

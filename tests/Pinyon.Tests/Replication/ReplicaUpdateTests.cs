@@ -20,7 +20,7 @@ public sealed class ReplicaUpdateTests : IAsyncDisposable
     {
         var created = new CacheValue("40"u8.ToArray(), Flags: 7, TimeSpan.FromSeconds(60));
         await _cluster.On(writer).IncrementAsync(_cluster.Key, 1, created, Cancellation);
-        await _cluster.On(writer).AppendAsync(_cluster.Key, new CacheValue("0"u8.ToArray()), Cancellation);
+        await _cluster.On(writer).IncrementAsync(_cluster.Key, 369, cancellationToken: Cancellation);
         await _cluster.On(writer).IncrementAsync(_cluster.Key, 5, cancellationToken: Cancellation);
 
         PeerResult owner = await _cluster.StoredAtAsync(_cluster.Owner);
@@ -38,22 +38,10 @@ public sealed class ReplicaUpdateTests : IAsyncDisposable
 
         await _cluster.On("b").ExpireAsync(_cluster.Key, TimeSpan.FromSeconds(9), Cancellation);
         (await _cluster.StoredAtAsync(_cluster.Replica)).TimeToLive.ShouldBe(9_000);
-        await _cluster.On("b").PersistAsync(_cluster.Key, Cancellation);
+        await _cluster.On("b").ExpireAsync(_cluster.Key, ExpirationChange.Never, Cancellation);
 
         PeerResult replica = await _cluster.StoredAtAsync(_cluster.Replica);
         (replica.Status, replica.TimeToLive).ShouldBe((PeerStatus.Found, 0));
-    }
-
-    [Fact]
-    public async Task GetAndRemove_LeavesATombstoneAtTheReplica()
-    {
-        await _cluster.SetAsync("a", "nut");
-        ulong version = (await _cluster.StoredAtAsync(_cluster.Replica)).Version;
-
-        await _cluster.On("b").GetAndRemoveAsync(_cluster.Key, Cancellation);
-
-        (await _cluster.TextAtAsync(_cluster.Replica)).ShouldBeNull();
-        (await _cluster.SendAsync(_cluster.Replica, version, "nut")).Status.ShouldBe(PeerStatus.ConditionFailed);
     }
 
     [Fact]
@@ -64,8 +52,7 @@ public sealed class ReplicaUpdateTests : IAsyncDisposable
 
         await Should.ThrowAsync<CacheException>(
             _cluster.On("b").IncrementAsync(_cluster.Key, cancellationToken: Cancellation).AsTask());
-        await _cluster.On("b").PersistAsync(_cluster.Key, Cancellation);
-        await _cluster.On("b").GetAndRemoveAsync("nothing", Cancellation);
+        await _cluster.On("b").ExpireAsync("nothing", ExpirationChange.Never, Cancellation);
 
         _cluster.Sent(_cluster.Replica).ShouldBe(before);
     }

@@ -20,7 +20,7 @@ public sealed class TransactionIsolationTests
     [InlineData("touch", "3", "new half")]
     [InlineData("read-only transaction", "new half", "new half")]
     [InlineData("set", "", "other half")]
-    [InlineData("append", "4", "new! half")]
+    [InlineData("expire", "True 3", "new half")]
     [InlineData("remove", "True", "nil half")]
     [InlineData("clear", "", "nil nil")]
     public async Task Operation_DuringATransaction_TakesEffectAfterIt(string operation, string result, string values)
@@ -139,8 +139,9 @@ public sealed class TransactionIsolationTests
                 return $"{(await group.TouchAsync("a", none))?.Length}";
             case "read-only transaction":
                 return group.TryRun("get a; get b", TransactionKind.ReadOnly)!;
-            case "append":
-                return $"{await group.AppendAsync("a", new CacheValue("!"u8.ToArray()), none)}";
+            case "expire":
+                bool exists = await group.ExpireAsync("a", TimeSpan.FromHours(3), none);
+                return $"{exists} {(await group.TouchAsync("a", none))?.TimeToLive?.TotalHours:F0}";
             case "remove":
                 return $"{await group.RemoveAsync("a", none)}";
             case "set":

@@ -11,8 +11,7 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
     // A stream pins its value, which keeps the store from reusing the value's memory. The store limits pinned memory,
     // and a client can read slowly, even deliberately. So that no caller has to wait for a slow reader, the oldest
     // streams are unpinned until the new value fits. An unpinned stream continues while its entry is unchanged, and
-    // fails if the entry is replaced. Values that are being sent to replicas, and previous values that updates return,
-    // are never unpinned early.
+    // fails if the entry is replaced. Values that are being sent to replicas are never unpinned early.
 
     private readonly Lock _lock = new();
     private readonly LinkedList<PinnedValueStream> _pinned = [];
@@ -29,7 +28,7 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
     /// <returns>The lookup result, which includes a stream if the entry was found.</returns>
     public EntryLookupResult Open(in CacheKey key, Index start)
     {
-        if (TryOpenPinned(key, out EntryLookupResult lookup, start, servesStale: true))
+        if (TryOpenPinned(key, start, out EntryLookupResult lookup))
         {
             if (lookup.Stream is not PinnedValueStream stream) return lookup;
             // Add the stream to the list of streams that may be unpinned, with a callback that removes it when it is
@@ -47,17 +46,13 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
         return lookup with { Stream = unpinned, OmittedLength = skipped };
     }
 
-    /// <summary>
-    /// Opens a key's value as a stream that stays pinned until it is disposed, so that the value remains readable after
-    /// the entry is replaced.
-    /// </summary>
+    /// <summary>Opens a key's value as a pinned stream.</summary>
     /// <returns>False if the limit on pinned memory is reached and no stream can be unpinned.</returns>
-    public bool TryOpenPinned(
-        in CacheKey key, out EntryLookupResult lookup, Index start = default, bool servesStale = false)
+    private bool TryOpenPinned(in CacheKey key, Index start, out EntryLookupResult lookup)
     {
         EntryPin? pin;
         int valueOffset;
-        while (!reader.TryPin(key, out lookup, out pin, out valueOffset, servesStale))
+        while (!reader.TryPin(key, out lookup, out pin, out valueOffset))
         {
             if (!UnpinOldest()) return false;
         }
