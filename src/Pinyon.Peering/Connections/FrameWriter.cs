@@ -2,6 +2,7 @@ using System.Buffers;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Transfers;
+using Pinyon.Timing;
 
 namespace Pinyon.Peering.Connections;
 

@@ -4,6 +4,7 @@ using Pinyon.Budgets;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
 using Pinyon.Peering.Transfers;
+using Pinyon.Timing;
 
 namespace Pinyon.Peering.Connections;
 

@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.PubSub;

@@ -1,6 +1,5 @@
 using System.Runtime.InteropServices;
 using System.Text;
-using Pinyon.Messages;
 using Pinyon.PubSub;
 using Pinyon.Reports;
 using Pinyon.Resp.Codec;

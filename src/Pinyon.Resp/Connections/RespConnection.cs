@@ -22,6 +22,9 @@ internal sealed class RespConnection : IDisposable
     private const int ReadBytes = 16 << 10;
     private const int MinReadBytes = 2 << 10;
 
+    /// <summary>The largest ratio of the input buffer's capacity to the received part of a command.</summary>
+    private const int MaxGrowthFactor = 16;
+
     /// <summary>The size of the commands that one round of the loop dispatches at most.</summary>
     private const int MaxRoundBytes = 64 << 10;
 
@@ -335,6 +338,11 @@ internal sealed class RespConnection : IDisposable
         if (Input.Length >= _server.Options.MaxWaitingCommandBytes && !CanWriteMore()) return false;
         int expectedBytes = _dispatcher.Parser.ExpectedBytes;
         int maxUsefulCapacity = expectedBytes > Input.Length ? expectedBytes + ReadBytes : int.MaxValue;
+
+        // Doubling copies a large value again and again, but keeps a client from taking memory that it does not fill.
+        int missingBytes = expectedBytes - Input.Length;
+        bool growsAtOnce = missingBytes > MinReadBytes && expectedBytes <= MaxGrowthFactor * (long)Input.Length;
+        if (growsAtOnce && _server.HasSpareMemory(expectedBytes)) Input.TryEnsureFree(missingBytes, maxUsefulCapacity);
         if (Input.TryEnsureFree(MinReadBytes, maxUsefulCapacity)) return true;
 
         // Try once more after registering, because memory may have been released in between.

@@ -167,6 +167,9 @@ internal sealed class RespServer : IAsyncDisposable
         ConnectionLog.LimitExceeded(Logger, session.RemoteEndPoint, reason);
     }
 
+    /// <summary>Returns whether so little buffer memory is used that some may be spent on speed.</summary>
+    public bool HasSpareMemory(long addedBytes = 0) => Buffers.UsedBytes + addedBytes < Buffers.MaxBytes / 4;
+
     /// <summary>
     /// Frees the <see cref="ExcessBytes"/> by closing the clients that have not read for the longest time.
     /// </summary>

@@ -1,9 +1,9 @@
 using System.Runtime.CompilerServices;
-using Pinyon.Messages;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Timing;
 using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Execution;
@@ -40,9 +40,6 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     /// <summary>Replaces <see cref="MaxValueBytes"/> for a pipeline without a reservation.</summary>
     public const int MaxUnreservedValueBytes = 32 << 10;
 
-    /// <summary>Pipelines reserve memory only while less than one part in this many of the budget is used.</summary>
-    private const int BudgetDivisor = 4;
-
     private readonly List<ForwardedCommand> _commands = [];
     private List<Task>? _prerequisites;
     private OrderedBatch? _batch;
@@ -74,9 +71,6 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
 
     /// <summary>Whether the pipeline has a single command, which therefore needs no ordering.</summary>
     public bool HasOneCommand => _commands.Count == 1;
-
-    /// <summary>Whether so little of the buffer budget is used that memory may be spent on speed.</summary>
-    public bool HasSpareMemory => session.Server.Buffers.UsedBytes < session.Server.Buffers.MaxBytes / BudgetDivisor;
 
     /// <summary>The batch of the commands. It may be used once <see cref="RunAsync"/> has been called.</summary>
     public OrderedBatch Batch => _batch ??= CreateBatch();
@@ -254,7 +248,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     {
         if (_isFullSized) return true;
 
-        _isFullSized = HasSpareMemory && session.Server.Buffers.TryReserve(MaxValueBytes);
+        _isFullSized = session.Server.HasSpareMemory() && session.Server.Buffers.TryReserve(MaxValueBytes);
         if (_isFullSized) _reservedBytes += MaxValueBytes;
         return _isFullSized;
     }

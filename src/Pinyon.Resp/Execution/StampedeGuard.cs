@@ -1,8 +1,8 @@
-using Pinyon.Messages;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Store;
+using Pinyon.Timing;
 using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Execution;

@@ -92,7 +92,7 @@ internal static class ValueReplies
         {
             int length = await MakeRoomAsync(pipeline.Session, output);
             int largeLength = LargeChunkBytes - output.Length;
-            bool mayGrow = largeLength > length && pipeline.HasSpareMemory;
+            bool mayGrow = largeLength > length && pipeline.Session.Server.HasSpareMemory();
             if (mayGrow && output.Buffer.TryEnsureFree(largeLength)) length = largeLength;
 
             length = (int)Math.Min(length, stream.Length - stream.Position);

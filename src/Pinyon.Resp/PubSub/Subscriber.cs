@@ -1,5 +1,4 @@
 using Pinyon.Budgets;
-using Pinyon.Messages;
 using Pinyon.PubSub;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;

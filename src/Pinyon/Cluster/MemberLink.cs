@@ -1,6 +1,7 @@
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
+using Pinyon.Timing;
 
 namespace Pinyon.Cluster;
 

@@ -5,6 +5,7 @@ using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.Replication;
+using Pinyon.Timing;
 
 namespace Pinyon.Operations;
 

@@ -6,6 +6,7 @@ using Pinyon.Diagnostics;
 using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Routing;
+using Pinyon.Timing;
 
 namespace Pinyon.Replication;
 

@@ -1,6 +1,7 @@
 using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.Routing;
+using Pinyon.Timing;
 
 namespace Pinyon.Reports;
 

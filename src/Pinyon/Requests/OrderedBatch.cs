@@ -1,6 +1,7 @@
 using System.Runtime.InteropServices;
 using Pinyon.Messages;
 using Pinyon.Store;
+using Pinyon.Timing;
 using Pinyon.Transactions;
 
 namespace Pinyon.Requests;

@@ -6,6 +6,7 @@ using Pinyon.Entries;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.Operations;
+using Pinyon.Timing;
 
 namespace Pinyon.Requests;
 

@@ -6,6 +6,7 @@ using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Sockets;
 using Pinyon.Testing.InProcess;
+using Pinyon.Timing;
 
 namespace Pinyon.Peering.Tests.Connections;
 

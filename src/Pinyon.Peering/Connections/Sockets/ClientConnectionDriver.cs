@@ -1,4 +1,5 @@
 using Pinyon.Messages;
+using Pinyon.Timing;
 
 namespace Pinyon.Peering.Connections.Sockets;
 

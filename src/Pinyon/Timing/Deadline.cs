@@ -1,4 +1,4 @@
-namespace Pinyon.Messages;
+namespace Pinyon.Timing;
 
 /// <summary>The point in time by which a request must be answered, measured on the monotonic clock.</summary>
 internal readonly struct Deadline

@@ -1,4 +1,4 @@
-namespace Pinyon.Messages;
+namespace Pinyon.Timing;
 
 /// <summary>
 /// Delays the frames that one thread writes to any peer connection, so that each connection sends them in a single

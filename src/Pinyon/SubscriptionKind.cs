@@ -1,4 +1,4 @@
-namespace Pinyon.Messages;
+namespace Pinyon;
 
 /// <summary>The namespaces of publish/subscribe. The numeric values are part of the wire format.</summary>
 internal enum SubscriptionKind : byte

@@ -1,4 +1,4 @@
-namespace Pinyon.Messages;
+namespace Pinyon.Timing;
 
 /// <summary>A connection to a member whose outgoing frames a <see cref="WriteCoalescer"/> can delay.</summary>
 internal interface IFlushable
