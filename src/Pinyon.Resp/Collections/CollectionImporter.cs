@@ -1,6 +1,5 @@
 using System.Buffers.Binary;
 using Pinyon.Budgets;
-using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.Collections;
 

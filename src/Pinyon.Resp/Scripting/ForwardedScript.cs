@@ -31,6 +31,9 @@ internal sealed class ForwardedScript(Command row, StoredCommand stored, ScriptC
         finally
         {
             pipeline.Batch.Release(_index);
+
+            // The next script may wait for a lock whose holder needs this memory.
+            pipeline.Session.Memory.Release();
         }
     }
 }

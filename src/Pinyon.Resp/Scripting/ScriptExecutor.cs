@@ -6,7 +6,6 @@ using Pinyon.Resp.Execution;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting.Lua;
 using Pinyon.Resp.Tracking;
-using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Scripting;
 

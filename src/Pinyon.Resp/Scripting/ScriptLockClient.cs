@@ -1,5 +1,4 @@
 using Pinyon.Requests;
-using Pinyon.Resp.Keyspaces;
 using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Scripting;

@@ -283,7 +283,7 @@ internal static class Settings
             { Default = "64MB", DefaultText = "64MB, or less in a small container", Min = "1KB", Max = "64MB" },
         new("--max-in-flight SIZE", "The memory budget for large messages (above 64 KB) that are in transit between "
             + "members. When the budget is used up, requests wait, and fail with 503 if they time out. Stored large "
-            + "values are streamed in chunks and do not count.",
+            + "values are streamed in chunks, and count with at most 1 MB each.",
             "A larger message budget lets members send more batches and loaded values at once, but needs memory in "
             + "addition to --memory. A message uses up to twice its size while it is encoded or decoded.")
         {

@@ -2,7 +2,6 @@ using System.Diagnostics.Metrics;
 using System.Security.Cryptography;
 using Pinyon.Blocking;
 using Pinyon.Resp;
-using Pinyon.Resp.Cluster;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Transport;
 using Pinyon.Server.Access;

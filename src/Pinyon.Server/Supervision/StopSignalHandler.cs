@@ -21,8 +21,9 @@ internal sealed class StopSignalHandler : IDisposable
         _registrations = Array.ConvertAll(Signals, signal => PosixSignalRegistration.Create(signal, context =>
         {
             context.Cancel = true;
-            bool isRepeated = TimeProvider.System.GetElapsedTime(_firstSignalAt.Value) > DuplicateInterval;
-            if (isRepeated && signal is not PosixSignal.SIGHUP) membership.CancelMigration();
+            bool isRepeated = signal is not PosixSignal.SIGHUP
+                && TimeProvider.System.GetElapsedTime(_firstSignalAt.Value) > DuplicateInterval;
+            if (isRepeated) membership.CancelMigration();
             lifetime.StopApplication();
         }));
 

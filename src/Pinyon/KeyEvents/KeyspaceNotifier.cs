@@ -3,7 +3,6 @@ using System.Collections.Immutable;
 using System.Globalization;
 using System.Text;
 using Pinyon.Cluster;
-using Pinyon.Messages;
 using Pinyon.PubSub;
 
 namespace Pinyon.KeyEvents;

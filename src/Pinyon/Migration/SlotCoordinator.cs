@@ -123,6 +123,7 @@ internal sealed class SlotCoordinator(
         // scans that keep starting over can then prolong the leave forever.
         ScanActivity scans = replication.Scans;
         long maxAcceptedKeys = scans.AcceptedKeys + MaxLeavePasses * scanners.Sum(scanner => scanner.KeyCount);
+        scans.RestartIdleTime();
         Task handOver = HandOverAsync();
         node.Tasks.Observe(handOver);
         try
@@ -130,8 +131,11 @@ internal sealed class SlotCoordinator(
             TimeSpan remaining = timeout;
             while (!await handOver.CompletesWithinAsync(remaining, node.TimeProvider, cancellationToken))
             {
-                remaining = timeout - scans.IdleTime;
-                if (remaining <= TimeSpan.Zero || scans.AcceptedKeys > maxAcceptedKeys) return;
+                if (timeout == TimeSpan.Zero || scans.AcceptedKeys > maxAcceptedKeys) return;
+
+                // A batch that waits for a low rate limit has not stalled.
+                remaining = timeout + node.MigrationRateLimiter.LongestDelay - scans.IdleTime;
+                if (remaining <= TimeSpan.Zero) return;
             }
         }
         finally

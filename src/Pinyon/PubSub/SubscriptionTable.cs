@@ -1,5 +1,3 @@
-using Pinyon.Messages;
-
 namespace Pinyon.PubSub;
 
 /// <summary>The subscriptions of this node's clients.</summary>

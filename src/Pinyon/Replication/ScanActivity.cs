@@ -16,7 +16,7 @@ internal sealed class ScanActivity(MonotonicTime time)
     /// <summary>The number of scanned entries and tombstones that members have accepted.</summary>
     public long AcceptedKeys => Volatile.Read(ref _acceptedKeys);
 
-    /// <summary>The time since a member last accepted scanned keys, or since the node started.</summary>
+    /// <summary>The time since a member last accepted scanned keys, or since <see cref="RestartIdleTime"/>.</summary>
     public TimeSpan IdleTime => TimeSpan.FromMilliseconds(time.Now - Volatile.Read(ref _acceptedAt));
 
     public void AddBytesInFlight(long bytes) => Interlocked.Add(ref _bytesInFlight, bytes);
@@ -24,6 +24,8 @@ internal sealed class ScanActivity(MonotonicTime time)
     public void OnAccepted(int keyCount)
     {
         Interlocked.Add(ref _acceptedKeys, keyCount);
-        Volatile.Write(ref _acceptedAt, time.Now);
+        RestartIdleTime();
     }
+
+    public void RestartIdleTime() => Volatile.Write(ref _acceptedAt, time.Now);
 }

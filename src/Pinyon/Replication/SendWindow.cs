@@ -72,7 +72,8 @@ internal sealed class SendWindow(ReplicationSender sender, SlotScan scan, ScanAc
     {
         if (_batch.Count == 0) return;
         CancellationToken cancellationToken = scan.CancellationToken;
-        await node.MigrationRateLimiter.ThrottleAsync(_batchBytes - _batch.Count * ItemOverheadBytes, cancellationToken);
+        long entryBytes = _batchBytes - _batch.Count * ItemOverheadBytes;
+        await node.MigrationRateLimiter.ThrottleAsync(entryBytes, cancellationToken);
         long throttledCost = _batchBytes + _batch.Count * ThrottledEntryCost;
         if (_isThrottled) await scan.Throttle.ThrottleAsync(throttledCost, cancellationToken);
 

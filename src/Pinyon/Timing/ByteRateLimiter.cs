@@ -18,6 +18,9 @@ internal sealed class ByteRateLimiter(long bytesPerSecond, TimeProvider time)
     private readonly Lock _lock = new();
     private TimeSpan _nextFreeAt;
 
+    /// <summary>The longest time for which a sender has been told to wait.</summary>
+    public TimeSpan LongestDelay { get; private set; }
+
     /// <summary>
     /// Counts <paramref name="bytes"/> against the rate limit, and waits until enough time has passed to send those
     /// bytes and all previously counted bytes at the permitted rate.
@@ -30,7 +33,9 @@ internal sealed class ByteRateLimiter(long bytesPerSecond, TimeProvider time)
             TimeSpan now = time.GetElapsedTime(_start);
             if (_nextFreeAt < now - MaxBurst) _nextFreeAt = now - MaxBurst;
             _nextFreeAt += TimeSpan.FromSeconds((double)bytes / bytesPerSecond);
-            return _nextFreeAt > now ? Task.Delay(_nextFreeAt - now, time, cancellationToken) : Task.CompletedTask;
+            TimeSpan delay = _nextFreeAt - now;
+            if (delay > LongestDelay) LongestDelay = delay;
+            return delay > TimeSpan.Zero ? Task.Delay(delay, time, cancellationToken) : Task.CompletedTask;
         }
     }
 }

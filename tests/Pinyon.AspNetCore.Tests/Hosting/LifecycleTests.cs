@@ -70,7 +70,7 @@ public sealed class LifecycleTests
         CacheGroup group = GroupOf(second);
         NodeHostedService service = second.Services.GetServices<IHostedService>().OfType<NodeHostedService>().Single();
 
-        service.LeaveAsync(Token).IsCompleted.ShouldBeTrue("only a node that has begun to join has to leave");
+        service.LeaveAsync().IsCompleted.ShouldBeTrue("only a node that has begun to join has to leave");
         first.Node.Membership.ShouldBeOfType<GossipMembership>().Current.Members.ShouldHaveSingleItem();
         await group.ClearAsync(Token);
 

@@ -1,4 +1,3 @@
-using Pinyon.Resp.Cluster;
 using Pinyon.Testing;
 
 namespace Pinyon.Resp.Tests.Cluster;

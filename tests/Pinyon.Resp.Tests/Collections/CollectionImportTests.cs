@@ -1,6 +1,5 @@
 using Pinyon.Budgets;
 using Pinyon.Resp.Collections;
-using Pinyon.Resp.Keyspaces;
 
 namespace Pinyon.Resp.Tests.Collections;
 

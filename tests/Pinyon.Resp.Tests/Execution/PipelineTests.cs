@@ -107,6 +107,28 @@ public sealed class PipelineTests
     });
 
     [Fact]
+    public void Pipeline_OfScriptsOnALargeValue_HoldsNoMemoryWhileAScriptWaitsForItsLock() =>
+        Run(_ => { }, async cluster =>
+        {
+            string call = $"EVAL return#redis.call('get',KEYS[1]) 1 {cluster.KeyOwnedBy(1)}";
+            TestClient client = cluster.Connect();
+            await client.CallAsync("SET", cluster.KeyOwnedBy(1), CreateBytes(200_000));
+            await client.CallAsync(call);
+            cluster.Virtual.Delay(cluster.Virtual.Nodes[1], TimeSpan.FromMilliseconds(5));
+            List<bool> isReserved = [];
+
+            Task<string[]> replies = client.PipelineAsync(call, call);
+            while (!replies.IsCompleted)
+            {
+                isReserved.Add(cluster.Servers[0].ValueMemory.UsedBytes > 0);
+                await cluster.Virtual.AdvanceAsync(TimeSpan.FromMilliseconds(1));
+            }
+
+            (await replies).ShouldBe([":200000", ":200000"]);
+            isReserved.Zip(isReserved.Skip(1)).Count(change => change is (false, true)).ShouldBe(2);
+        });
+
+    [Fact]
     public void Pipeline_OfSimpleAndOtherTransactions_RunsAndRepliesInOrder() => Run(_ => { }, async cluster =>
     {
         const string Commands = "MULTI|INCR @|EXEC|MULTI|INCR @|INCR other|EXEC|MULTI|INCR @|EXEC|MULTI|INCR @|GET|EXEC"

@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.PubSub;
 using Pinyon.Resp.Connections;
 

@@ -3,6 +3,7 @@ using System.Security.Cryptography.X509Certificates;
 using System.Text.Json;
 using Microsoft.AspNetCore.Builder;
 using Microsoft.Extensions.DependencyInjection;
+using Pinyon.AspNetCore.Hosting;
 using Pinyon.Reports;
 using Pinyon.Server.Access;
 using Pinyon.Server.Tests.Configuration;
@@ -164,14 +165,15 @@ public sealed class RestClusterTests : IAsyncDisposable
 
     [Fact]
     [Trait("Tier", "integration")]
-    public async Task Leave_WhoseMigrationTimesOut_SaysSoAndExplainsTheNodesStateMeanwhile()
+    public async Task Leave_WhoseMigrationIsCutShort_SaysSoAndExplainsTheNodesStateMeanwhile()
     {
-        (RestClient a, _) = await StartBothAsync("--allow-leave", "--migration-rate=1KB", "--migration-timeout=2s");
+        (RestClient a, _) = await StartBothAsync("--allow-leave", "--migration-rate=1KB");
         for (int i = 0; i < 40; i++) await a.SendAsync($"PUT /v1/groups/default/keys/key{i}", new string('v', 50_000));
 
         Task<RestReply> leave = a.SendAsync("POST /v1/node/leave?wait=true");
 
         await Wait.UntilAsync(async () => (await a.SendAsync("GET /v1/node")).Text.Contains("is leaving the cluster"));
+        _servers[0].App.Services.GetRequiredService<NodeHostedService>().CancelMigration();
         JsonElement result = (await leave).ShouldHaveStatus(200).Json;
         result.GetProperty("completed").GetBoolean().ShouldBeFalse();
         result.GetProperty("remainingSlots").GetInt32().ShouldBeGreaterThan(0);

@@ -21,12 +21,23 @@ public sealed class LeaveDurationTests
     });
 
     [Fact]
+    public void Leave_WhoseRateLimitDelaysEachBatchBeyondTheTimeout_LosesNothing() => RunSlowLeave(
+        async (cluster, leave) =>
+        {
+            await leave;
+            await cluster.StopAsync('b');
+
+            foreach (CacheKey key in Keys) (await cluster.GetAsync('a', key)).ShouldBe(Value);
+        },
+        bytesPerSecond: 15_000);
+
+    [Fact]
     public void Leave_WhoseScanStallsWhileClientsWrite_EndsAfterItsTimeout() => RunSlowLeave(async (cluster, leave) =>
     {
         await cluster.PassAsync(5_000);
         RefuseEntries(cluster, request => request.Items.Length > 1);
 
-        (await WriteUntilAsync(cluster, leave)).TotalSeconds.ShouldBeInRange(2, 3.1);
+        (await WriteUntilAsync(cluster, leave)).TotalSeconds.ShouldBeInRange(2.6, 3.7, "a batch also waits 0.6 s");
         cluster.Log.Texts.ShouldContain(line => line.Contains("It made no progress."));
     });
 
@@ -107,11 +118,11 @@ public sealed class LeaveDurationTests
         return duration;
     }
 
-    // Starts a leave of b that needs ten seconds.
-    private static void RunSlowLeave(Func<ChangingCluster, Task, Task> test) =>
+    // Starts a leave of b that needs ten seconds at the default rate.
+    private static void RunSlowLeave(Func<ChangingCluster, Task, Task> test, long bytesPerSecond = 100_000) =>
         ChangingCluster.Run("a", ChangingCluster.Group(), async cluster =>
         {
-            cluster.MigrationBytesPerSecond = 100_000;
+            cluster.MigrationBytesPerSecond = bytesPerSecond;
             await JoinAsync(cluster, "b", "ab");
             foreach (CacheKey key in Keys) await cluster.SetAsync('b', key, Value);
             await test(cluster, cluster['b'].LeaveUntilStalledAsync(MigrationTimeout, CancellationToken.None));

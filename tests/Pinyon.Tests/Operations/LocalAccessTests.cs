@@ -1,10 +1,8 @@
 using System.Buffers;
 using System.Text;
 using Pinyon.Entries;
-using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.Requests;
-using Pinyon.Store;
 using Pinyon.TestKit;
 using Pinyon.Tests.NearCaching;
 using Pinyon.Tests.Replication;

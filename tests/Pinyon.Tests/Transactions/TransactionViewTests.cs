@@ -1,4 +1,3 @@
-using System.Text;
 using Pinyon.Messages;
 using Pinyon.Tests.Operations;
 using Pinyon.Transactions;

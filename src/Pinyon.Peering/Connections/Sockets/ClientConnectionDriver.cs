@@ -1,4 +1,3 @@
-using Pinyon.Messages;
 using Pinyon.Timing;
 
 namespace Pinyon.Peering.Connections.Sockets;

@@ -3,7 +3,6 @@ using System.Text;
 using Pinyon.Budgets;
 using Pinyon.Resp.Collections;
 using Pinyon.Resp.Commands;
-using Pinyon.Resp.Keyspaces;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http.Limits;
 using Pinyon.Server.Http.Responses;
