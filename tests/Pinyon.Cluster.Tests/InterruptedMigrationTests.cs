@@ -63,7 +63,7 @@ public sealed class InterruptedMigrationTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Node_WhoseMigrationTimesOut_ExitsAndLogsWhatWasNotMigrated()
+    public async Task Node_WhoseMigrationIsCutShort_ExitsAndLogsWhatWasNotMigrated()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
         await StartAsync(cluster, cluster.Nodes, ["--migration-timeout", "200ms", "--drain-timeout", "1s", .. Slowly]);

@@ -62,7 +62,7 @@ internal sealed class ScriptExchange : IDisposable
     {
         if (Cache.Find(sha.Span) is { } script) return script;
         if (sha.Length != ShaLength) return null;
-        await BroadcastAsync([(byte)Kind.Request, .. sha.Span, .. Encoding.UTF8.GetBytes(_node.View.Self.Name)]);
+        await BroadcastAsync([(byte)Kind.Request, .. sha.Span, .. Encoding.UTF8.GetBytes(_node.Self.Name)]);
         return Cache.Find(sha.Span);
     }
 
@@ -72,7 +72,7 @@ internal sealed class ScriptExchange : IDisposable
         // A member answers before it confirms the broadcast. Concurrent calls see each other's answers.
         int killed = Volatile.Read(ref _killedAnswers);
         int unkillable = Volatile.Read(ref _unkillableAnswers);
-        await BroadcastAsync([(byte)Kind.Kill, .. Encoding.UTF8.GetBytes(_node.View.Self.Name)]);
+        await BroadcastAsync([(byte)Kind.Kill, .. Encoding.UTF8.GetBytes(_node.Self.Name)]);
         if (Volatile.Read(ref _killedAnswers) != killed) return null;
         return Volatile.Read(ref _unkillableAnswers) == unkillable
             ? "NOTBUSY No scripts in execution right now."
@@ -135,9 +135,6 @@ internal sealed class ScriptExchange : IDisposable
     private Task AnswerAsync(ReadOnlySpan<byte> memberName, byte[] answer)
     {
         string member = Encoding.UTF8.GetString(memberName);
-        if (member == _node.View.Self.Name) return ReceiveAsync(answer);
-        return _node.View.FindLink(member) is { } link
-            ? _node.Channels.SendAsync(link, Channel, answer, CancellationToken.None)
-            : Task.CompletedTask;
+        return member == _node.Self.Name ? ReceiveAsync(answer) : _node.Channels.SendAsync(member, Channel, answer);
     }
 }

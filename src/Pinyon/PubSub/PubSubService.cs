@@ -133,6 +133,12 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
             .Select(sent => new Broadcaster.MemberFailure(sent.First, sent.Second!))]);
     }
 
+    /// <summary>Sends a message on an internal channel to the named member, and ignores a failure.</summary>
+    public Task SendAsync(string member, CacheKey channel, ReadOnlyMemory<byte> message) =>
+        views.Current.FindLink(member) is { } link
+            ? SendAsync(link, channel, message, CancellationToken.None)
+            : Task.CompletedTask;
+
     /// <summary>Sends a message to the subscribers of an internal channel on one member.</summary>
     /// <returns>The error if the member may have missed the message; otherwise null.</returns>
     public async Task<CacheException?> SendAsync(

@@ -27,7 +27,7 @@ internal static class ReportRows
             Bound = "One request for each client connection; all share one migration",
             Time = "{--migration-timeout} without progress",
             WhenFull = "The response says how many slots were not migrated",
-            Test = "RestClusterTests.Leave_WhoseMigrationTimesOut_SaysSoAndExplainsTheNodesStateMeanwhile",
+            Test = "RestClusterTests.Leave_WhoseMigrationIsCutShort_SaysSoAndExplainsTheNodesStateMeanwhile",
         },
         new()
         {

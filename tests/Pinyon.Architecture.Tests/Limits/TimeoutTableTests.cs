@@ -26,6 +26,9 @@ public sealed partial class TimeoutTableTests
         "PeerListener.PollInterval", "PeerSynchronizer.LogInterval", "PendingRequests", "ReadLoopWatchdog",
         "UnstoredCopyCounter", "ViewPublisher", "BatchScheduler",
 
+        // Timers of Redis's cluster mode, which the page of limits lists.
+        "ClientAddressDirectory", "ClusterPortLookup",
+
         // The ranges of timers and numbers.
         "ItemMapper.MaxMilliseconds", "MemoryBudget.MaxTimeout",
 

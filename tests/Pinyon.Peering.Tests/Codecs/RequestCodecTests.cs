@@ -58,11 +58,7 @@ public sealed class RequestCodecTests
             "GetReport", "ReadTransaction", "WriteTransaction", "UpdateTransaction", "CountSubscribers",
             "ListSubscriptions", "WatchKeys", "ReportChanges", "ProbeMembers", "AnnounceRemoval",
         ]);
-        Enum.GetNames<PeerUpdateKind>().ShouldBe(
-        [
-            "Increment", "Append", "SetRange", "GetAndSet", "GetAndRemove", "Expire", "ExpireAndIdle", "Persist",
-            "Idle",
-        ]);
+        Enum.GetNames<PeerUpdateKind>().ShouldBe(["Increment", "Expire", "ExpireAndIdle", "Idle"]);
         Enum.GetNames<Condition>().ShouldBe(["Always", "IfAbsent", "IfPresent", "IfVersion", "IfNewer"]);
     }
 
