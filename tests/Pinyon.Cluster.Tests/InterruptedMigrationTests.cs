@@ -63,16 +63,18 @@ public sealed class InterruptedMigrationTests(ITestOutputHelper output)
     }
 
     [Fact]
-    public async Task Node_WhoseMigrationIsCutShort_ExitsAndLogsWhatWasNotMigrated()
+    public async Task Node_WhoseMigrationStalls_ExitsAndLogsWhatWasNotMigrated()
     {
         await using var cluster = LocalCluster.WithFreePorts(2);
-        await StartAsync(cluster, cluster.Nodes, ["--migration-timeout", "200ms", "--drain-timeout", "1s", .. Slowly]);
+        await StartAsync(cluster, cluster.Nodes, "--migration-timeout", "200ms", "--drain-timeout", "1s");
         await FillAsync(cluster);
 
         RunningProcess leaving = cluster.Nodes[1].Process;
         long start = TimeProvider.System.GetTimestamp();
+        Signals.Freeze(cluster.Nodes[0].Process.Id);
         Signals.SendTerminate(leaving.Id);
         int exit = await leaving.ExitAsync(Cancellation);
+        Signals.Thaw(cluster.Nodes[0].Process.Id);
 
         output.WriteLine($"It ended after {TimeProvider.System.GetElapsedTime(start).TotalSeconds:0.0} s");
         exit.ShouldBe(0, leaving.Output);

@@ -62,8 +62,12 @@ internal sealed class LeaveCommand : CliCommand
             "Save them with 'pinyon dump', and add --force to stop the node anyway.");
     }
 
-    private static bool CanAcceptSlots(MemberInfo member) =>
-        member is { Weight: > 0, Report: not null } && MemberText.GetState(member) is not MemberText.Leaving;
+    private static bool CanAcceptSlots(MemberInfo member) => member switch
+    {
+        { Weight: 0 } => false,
+        { Report: null } => member.State is "alive", // A busy member's report can be late.
+        _ => MemberText.GetState(member) is not MemberText.Leaving,
+    };
 
     private static async Task<LeaveResult> LeaveAsync(
         CommandContext context, NodeInfo node, CancellationToken cancellationToken)

@@ -64,6 +64,14 @@ public sealed class LeaveCommandTests
     }
 
     [Fact]
+    public async Task Leave_WhileTheReportOfAReachableMemberIsLate_NeedsNoForce()
+    {
+        TestCli cli = CreateCli(Healthy(members: 2).WithoutReport(2, state: "alive"), _ => Outcome(remainingSlots: 0));
+
+        (await cli.RunAsync("leave")).ExitCode.ShouldBe(ExitCode.Success);
+    }
+
+    [Fact]
     public async Task Leave_OfAServerThatDoesNotAllowIt_NamesTheFlag()
     {
         await using TestServer server = await TestServer.StartAsync();
