@@ -12,6 +12,9 @@ internal enum AccessFrequency : byte
     /// <summary>The entry was not accessed.</summary>
     Never,
 
+    /// <summary>The entry is too new to be judged by its accesses, like a session that has just started.</summary>
+    New,
+
     /// <summary>The entry was accessed once.</summary>
     Once,
 

@@ -6,15 +6,12 @@ namespace Pinyon.Peering.Codecs;
 
 /// <summary>
 /// Wire format: version u64 | marks u8 | refresh ms i64 | stale-if-error ms i64 | remaining idle ms i64 | known until
-/// u64. Bits 3 and 4 of the marks are the access frequency. With the mark for patches, these fields follow: value
-/// length u32 | checksum u64 | count u32 | for each patch: base version u64 | base checksum u64 | length u32 | ranges.
+/// u64 | access frequency u8. With the mark for patches, these fields follow: value length u32 | checksum u64 |
+/// count u32 | for each patch: base version u64 | base checksum u64 | length u32 | ranges.
 /// With the mark for a validator, the validator precedes those fields: length u16 | ASCII.
 /// </summary>
 internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
 {
-    private const int FrequencyShift = 3;
-    private const int FrequencyMask = 3;
-
     [Flags]
     private enum Marks : byte
     {
@@ -22,9 +19,10 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
         Removed = 1,
         Negative = 2,
         Provisional = 4,
-        ForOwner = 32,
-        Patches = 64,
-        Validator = 128,
+        ForOwner = 8,
+        Patches = 16,
+        Validator = 32,
+        All = 63,
     }
 
     public override PeerEntryState? Read(ref MessageReader message)
@@ -41,11 +39,12 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
             StaleIfError = message.ReadInt64(),
             IdleRemaining = message.ReadInt64(),
             KnownUntil = message.ReadUInt64(),
+            Frequency = (AccessFrequency)message.ReadByte(),
             Validator = marks.HasFlag(Marks.Validator) ? message.ReadText() : null,
-            Frequency = (AccessFrequency)(((int)marks >> FrequencyShift) & FrequencyMask),
         };
         bool hasNegativeDuration = (state.RefreshIn | state.StaleIfError | state.IdleRemaining) < 0;
-        if (version == 0 || hasNegativeDuration) return null;
+        if (version == 0 || hasNegativeDuration || state.Frequency > AccessFrequency.Repeatedly) return null;
+        if (marks > Marks.All) return null;
         if (state.Validator is { } validator && !LoadResultValidator.IsValidValidator(validator)) return null;
         if (!marks.HasFlag(Marks.Patches)) return state;
         return !state.IsRemoved && ReadChain(ref message) is { } chain ? state with { Chain = chain } : null;
@@ -60,11 +59,12 @@ internal sealed class EntryStateCodec : DetailCodec<PeerEntryState>
             | (detail.Validator is null ? Marks.None : Marks.Validator)
             | (detail.Chain is null ? Marks.None : Marks.Patches);
         message.Write(detail.Version);
-        message.Write((byte)((int)marks | ((int)detail.Frequency << FrequencyShift)));
+        message.Write((byte)marks);
         message.Write(detail.RefreshIn);
         message.Write(detail.StaleIfError);
         message.Write(detail.IdleRemaining);
         message.Write(detail.KnownUntil);
+        message.Write((byte)detail.Frequency);
         if (detail.Validator is { } validator) message.Write(validator);
         if (detail.Chain is { } chain) WriteChain(chain, ref message);
     }

@@ -4,9 +4,19 @@ namespace Pinyon.Store.Eviction;
 internal static class HitCounts
 {
     /// <summary>The highest number of hits that <see cref="AccessFrequency"/> distinguishes.</summary>
-    public const int Max = AccessFrequency.Repeatedly - AccessFrequency.Never;
+    public const int Max = 2;
 
-    public static AccessFrequency ToFrequency(int hits) => AccessFrequency.Never + (byte)Math.Clamp(hits, 0, Max);
+    public static AccessFrequency ToFrequency(int hits) => hits switch
+    {
+        <= 0 => AccessFrequency.Never,
+        1 => AccessFrequency.Once,
+        _ => AccessFrequency.Repeatedly,
+    };
 
-    public static int FromFrequency(AccessFrequency frequency) => frequency - AccessFrequency.Never;
+    public static int FromFrequency(AccessFrequency frequency) => frequency switch
+    {
+        AccessFrequency.Repeatedly => Max,
+        AccessFrequency.Once => 1,
+        _ => 0,
+    };
 }

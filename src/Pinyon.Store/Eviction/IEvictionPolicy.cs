@@ -54,11 +54,11 @@ internal interface IEvictionPolicy
     AccessFrequency GetAccessFrequency(uint entry);
 
     /// <summary>
-    /// Treats an entry as recently used, because its copy in another store was accessed. Afterwards,
-    /// <see cref="GetAccessFrequency"/> returns at least <paramref name="frequency"/>.
+    /// Treats an entry as recently used, because its copy in another store is new or was accessed. Afterwards, the
+    /// entry has at least the number of hits that <paramref name="frequency"/> stands for.
     /// </summary>
     /// <param name="entry">The local entry.</param>
-    /// <param name="frequency"><see cref="AccessFrequency.Once"/> or <see cref="AccessFrequency.Repeatedly"/>.</param>
+    /// <param name="frequency">A frequency above <see cref="AccessFrequency.Never"/>.</param>
     void Promote(uint entry, AccessFrequency frequency);
 
     /// <summary>

@@ -137,7 +137,7 @@ internal sealed class MidpointLruPolicy : IEvictionPolicy
     public void Promote(uint entry, AccessFrequency frequency)
     {
         RaiseHits(entry, HitCounts.FromFrequency(frequency));
-        if (frequency is AccessFrequency.Once)
+        if (frequency is not AccessFrequency.Repeatedly)
         {
             // A single access may belong to a scan, so the entry stays in its sublist.
             GetSublist(entry).MoveToFront(entry);

@@ -207,8 +207,12 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         // here would count it twice.
     }
 
-    // The request that added the entry is not a hit.
-    public AccessFrequency GetAccessFrequency(uint entry) => HitCounts.ToFrequency(GetFrequency(entry) - 1);
+    public AccessFrequency GetAccessFrequency(uint entry)
+    {
+        // The request that added the entry is not a hit.
+        int hits = GetFrequency(entry) - 1;
+        return hits < HitCounts.Max && GetQueue(entry) == _grace ? AccessFrequency.New : HitCounts.ToFrequency(hits);
+    }
 
     public void Promote(uint entry, AccessFrequency frequency)
     {
@@ -218,7 +222,13 @@ internal sealed class WTinyLfuPolicy : IEvictionPolicy
         if (queue == GraceQueue) return;
 
         // An entry that was accessed repeatedly in another store skips the window and the admission check.
-        MoveToQueue(entry, _queues[queue], frequency is AccessFrequency.Repeatedly ? ProtectedQueue : queue);
+        int target = frequency switch
+        {
+            AccessFrequency.Repeatedly => ProtectedQueue,
+            AccessFrequency.New when queue != ProtectedQueue => GraceQueue,
+            _ => queue,
+        };
+        MoveToQueue(entry, _queues[queue], target);
         Rebalance();
     }
 

@@ -41,7 +41,7 @@ public sealed class DetailCodecsTests
             .ShouldBe(ProtocolError.BadDetail);
         Validate(PeerOperation.ReportReads, new ReadReport(0, AccessFrequency.Once, 0))
             .ShouldBe(ProtocolError.BadDetail);
-        Validate(PeerOperation.ReportReads, new ReadReport(1, (AccessFrequency)4, 0)).ShouldBe(ProtocolError.BadDetail);
+        Validate(PeerOperation.ReportReads, new ReadReport(1, (AccessFrequency)5, 0)).ShouldBe(ProtocolError.BadDetail);
         Validate(PeerOperation.ReportReads, new ReadReport(1, AccessFrequency.Once, -1))
             .ShouldBe(ProtocolError.BadDetail);
     }

@@ -141,6 +141,24 @@ public sealed class NewEntryTests(ITestOutputHelper output) : IDisposable
     }
 
     [Fact]
+    public void Sessions_ThatMigrateToAFullCache_Survive()
+    {
+        RequestPages("loop", 8 * LoopPages, ttl: 0);
+        string[] sessions = CreateKeys("session", 200);
+        foreach (string key in sessions) Set(key, bytes: 200, SessionTtl);
+
+        foreach (string key in sessions)
+        {
+            EntryUsage usage = _store.GetUsage(new EntryKey(key.Bytes()), _now)!.Value;
+            var copy = new WriteOptions(1, ExpiresAt: _now + SessionTtl) { Frequency = usage.Frequency };
+            _store.Write(new EntryKey($"copy-of-{key}".Bytes()), _value.AsSpan(0, 200), in copy, _now);
+        }
+
+        RequestPages("loop", LoopPages, ttl: 0);
+        sessions.Count(key => Has($"copy-of-{key}")).ShouldBe(sessions.Length);
+    }
+
+    [Fact]
     public void Sessions_NeverRead_GiveTheirSpaceBackAndCanBeWrittenAgain()
     {
         RequestPages("loop", 8 * LoopPages, ttl: 0);
