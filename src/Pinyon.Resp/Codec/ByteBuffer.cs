@@ -23,16 +23,17 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
     private const int MinCapacity = 4 << 10;
     private const int MaxCapacity = 1 << 30;
     private const int MaxSharedPoolBytes = MaxUncountedBytes;
-    public const int MaxPooledBytes = 1 << 20;
 
-    // The number of unused arrays of each size that the pools retain.
+    /// <summary>The capacity above which copying the contents is avoided, because it doubles their memory.</summary>
+    private const int MaxCopiedBytes = 1 << 20;
+
+    /// <summary>The number of unused arrays of each size that <see cref="MediumPool"/> retains.</summary>
     private const int MaxMediumArrays = 16;
-    private const int MaxLargeArrays = 2;
 
-    /// <summary>The pool for larger arrays, of which the shared pool would retain too many for a small heap.</summary>
-    private static readonly ArrayPool<byte> LargePool = ArrayPool<byte>.Create(MaxPooledBytes, MaxLargeArrays);
-
+    /// <summary>The pool for arrays of which the shared pool would retain too many for a small heap.</summary>
     private static readonly ArrayPool<byte> MediumPool = ArrayPool<byte>.Create(MaxMediumBytes, MaxMediumArrays);
+
+    private static readonly WeakArrayPool LargePool = new();
 
     private byte[] _array = [];
     private int _capacity;
@@ -41,6 +42,7 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
     private int _reservedBytes;
     private int _spareBytes;
     private bool _isShared;
+    private bool _isLent;
 
     public int Length => _end - _start;
 
@@ -62,6 +64,9 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
 
     /// <inheritdoc cref="FreeSpan"/>
     public Memory<byte> FreeMemory => _array.AsMemory(_end, _capacity - _end);
+
+    /// <summary>Whether other code refers to the array, so that its bytes must not be moved or reused.</summary>
+    private bool IsReferenced => _isShared || _isLent;
 
     public void Advance(int count) => _end += count;
 
@@ -86,21 +91,36 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
 
     /// <summary>
     /// Returns <paramref name="bytes"/> in memory that never changes. They are copied, unless they are most of this
-    /// buffer's array and that array is too large for a pool.
+    /// buffer's array and that array is very large.
     /// </summary>
     public ReadOnlyMemory<byte> Share(ReadOnlySpan<byte> bytes)
     {
-        bool isWorthSharing = _capacity > MaxPooledBytes && bytes.Length > _capacity / 4 * 3;
+        bool isWorthSharing = _capacity > MaxCopiedBytes && bytes.Length > _capacity / 4 * 3;
         if (!isWorthSharing || !_array.AsSpan().Overlaps(bytes, out int start)) return bytes.ToArray();
 
         _isShared = true;
         return _array.AsMemory(start, bytes.Length);
     }
 
+    /// <summary>
+    /// Returns <paramref name="bytes"/> in memory that does not change until <see cref="EndLoan"/>. They are copied
+    /// only if they are not in this buffer.
+    /// </summary>
+    public ReadOnlyMemory<byte> Lend(ReadOnlySpan<byte> bytes)
+    {
+        if (!_array.AsSpan().Overlaps(bytes, out int start)) return bytes.ToArray();
+
+        _isLent = true;
+        return _array.AsMemory(start, bytes.Length);
+    }
+
+    /// <summary>Lets the buffer reuse the memory that <see cref="Lend"/> has returned.</summary>
+    public void EndLoan() => _isLent = false;
+
     /// <summary>Moves the contents to the end of another buffer with the same budget, if the budget allows.</summary>
     public bool TryMoveTo(ByteBuffer target)
     {
-        if (target.Length > 0)
+        if (target.Length > 0 || IsReferenced)
         {
             if (!target.TryAppend(Span)) return false;
             Clear();
@@ -130,7 +150,7 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
     {
         // A buffer has a reservation without an array if allocating its first array has failed.
         if (_capacity == 0 && !IsCounted) return;
-        GetPool(_capacity)?.Return(_array);
+        ReleaseArray();
         if (IsCounted) TryReserve(0);
         Forget();
     }
@@ -138,9 +158,8 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
     private static int RoundUp(long bytes) =>
         (int)BitOperations.RoundUpToPowerOf2((uint)Math.Clamp(bytes, MinCapacity, MaxCapacity));
 
-    private static ArrayPool<byte>? GetPool(int capacity) => capacity switch
+    private static ArrayPool<byte> GetPool(int capacity) => capacity switch
     {
-        0 or > MaxPooledBytes => null,
         > MaxMediumBytes => LargePool,
         > MaxSharedPoolBytes => MediumPool,
         _ => ArrayPool<byte>.Shared,
@@ -150,24 +169,28 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
     {
         try
         {
-            return Allocate();
+            return GetPool(capacity).Rent(capacity);
         }
         catch (OutOfMemoryException)
         {
             // Under a heap limit, a large array can be refused while half of the heap is free, because the collector
             // keeps unused memory committed. Only an aggressive collection returns all of that memory at once.
             GC.Collect(GC.MaxGeneration, GCCollectionMode.Aggressive, blocking: true, compacting: true);
-            return Allocate();
+            return GetPool(capacity).Rent(capacity);
         }
+    }
 
-        byte[] Allocate() => GetPool(capacity)?.Rent(capacity) ?? GC.AllocateUninitializedArray<byte>(capacity);
+    private void ReleaseArray()
+    {
+        if (_capacity > 0 && !IsReferenced) GetPool(_capacity).Return(_array);
+        _isShared = false;
+        _isLent = false;
     }
 
     private void Forget()
     {
         _array = [];
         _capacity = _start = _end = _reservedBytes = _spareBytes = 0;
-        _isShared = false;
     }
 
     private bool TryMakeRoom(long needed, int maxUsefulCapacity)
@@ -177,7 +200,7 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
         // Move the contents to the front only if that frees as many bytes as it copies, so that the cost stays linear,
         // or if a larger array would need the budget.
         bool isWorthMoving = _start >= Length || _capacity == MaxUncountedBytes;
-        if (needed <= _capacity && isWorthMoving && !_isShared)
+        if (needed <= _capacity && isWorthMoving && !IsReferenced)
         {
             Span.CopyTo(_array);
             _end = Length;
@@ -187,7 +210,7 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
 
         int doubled = RoundUp(Math.Max(needed, _capacity + 1L));
         int capacity = (int)Math.Max(needed, Math.Min(doubled, maxUsefulCapacity));
-        if (capacity > MaxPooledBytes && needed <= ExpectedLength) capacity = ExpectedLength;
+        if (capacity > MaxCopiedBytes && needed <= ExpectedLength) capacity = ExpectedLength;
         if (TryResize(capacity)) return true;
 
         // Doubling may overshoot the spare although the contents fit it.
@@ -200,12 +223,11 @@ internal sealed class ByteBuffer(MemoryBudget? budget, int maxOverdraftBytes = 0
         if (!TryReserve(capacity)) return false;
         byte[] array = Rent(capacity);
         Span.CopyTo(array);
-        GetPool(_capacity)?.Return(_array);
+        ReleaseArray();
         _array = array;
         _capacity = capacity;
         _end = Length;
         _start = 0;
-        _isShared = false;
         return true;
     }
 

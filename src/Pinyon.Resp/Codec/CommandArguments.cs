@@ -48,10 +48,6 @@ internal readonly ref struct CommandArguments
     /// <summary>Returns a form that can be run later. A large command is shared with its buffer, not copied.</summary>
     public StoredCommand Store(ByteBuffer input) => new(input.Share(Encoded), _ranges.ToArray());
 
-    /// <summary>Copies the command into an empty buffer without a budget. Clearing the buffer ends the copy.</summary>
-    public StoredCommand CopyTo(ByteBuffer buffer)
-    {
-        buffer.TryAppend(Encoded);
-        return new StoredCommand(buffer.Memory, _ranges.ToArray());
-    }
+    /// <summary>Returns a form that is valid until <see cref="ByteBuffer.EndLoan"/>, without copying.</summary>
+    public StoredCommand Borrow(ByteBuffer input) => new(input.Lend(Encoded), _ranges.ToArray());
 }

@@ -134,6 +134,7 @@ internal sealed class RespConnection : IDisposable
                     if (Output.Buffer.IsCounted) Output.Buffer.Trim();
                     await _dispatcher.CompleteAsync();
                     IsExecuting = false;
+                    Input.EndLoan();
                     Memory.Release();
                     _dispatcher.EndCommand();
 

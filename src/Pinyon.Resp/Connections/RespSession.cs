@@ -110,6 +110,9 @@ internal sealed class RespSession
     /// <summary>Returns a received command in a form that can be run later. A large command is not copied.</summary>
     public StoredCommand Store(CommandArguments arguments) => arguments.Store(_connection.Input);
 
+    /// <summary>Returns a received command in a form that is valid until the pending commands have completed.</summary>
+    public StoredCommand Borrow(CommandArguments arguments) => arguments.Borrow(_connection.Input);
+
     /// <summary>Returns the error reply if the client may not run a command on the selected database.</summary>
     public string? FindAccessError(Command command, CommandArguments arguments)
     {

@@ -15,7 +15,7 @@ internal sealed class ForwardedSet(DataCommand row, StoredCommand stored, int va
 
     public override void AddTo(Pipeline pipeline)
     {
-        // A large command is in a pooled buffer, which its key may outlive.
+        // A large command is in the input buffer, which its key may outlive.
         var key = new CacheKey(Stored.Encoded.Length > Pipeline.MaxCommandBytes ? Stored[1].ToArray() : Stored[1]);
         _index = pipeline.Batch.AddSet(key, Stored[valueIndex], timeToLive);
     }

@@ -2,6 +2,7 @@ using Pinyon.Entries;
 using Pinyon.Requests;
 using Pinyon.Resp.Codec;
 using Pinyon.Resp.Keyspaces;
+using Pinyon.Store;
 using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Execution;
@@ -43,6 +44,7 @@ internal static class LocalCommands
 
         using Transaction transaction = group.CreateTransaction(TransactionKind.ReadOnly);
         for (int i = 1; i < arguments.Count; i++) transaction.Declare(arguments[i]);
+        Prefetch(group, transaction.Keys);
         if (!transaction.TryBegin()) return false;
 
         int start = output.Length;
@@ -57,6 +59,17 @@ internal static class LocalCommands
 
         output.Truncate(start);
         return false;
+    }
+
+    private static void Prefetch(CacheGroup group, ReadOnlySpan<DeclaredKey> keys)
+    {
+        Span<ulong> hashes = stackalloc ulong[EntryStore.PrefetchCount];
+        for (int start = 0; start < keys.Length; start += hashes.Length)
+        {
+            int count = Math.Min(keys.Length - start, hashes.Length);
+            for (int i = 0; i < count; i++) hashes[i] = keys[start + i].Key.Hash;
+            group.Local.Prefetch(hashes[..count]);
+        }
     }
 
     private static bool TryWriteValues(Transaction transaction, CommandArguments arguments, RespWriter output)

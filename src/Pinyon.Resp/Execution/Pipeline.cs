@@ -43,7 +43,6 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     private readonly List<ForwardedCommand> _commands = [];
     private List<Task>? _prerequisites;
     private OrderedBatch? _batch;
-    private ByteBuffer? _largeSet;
     private int _keyCount;
     private long _commandBytes;
     private RespWriter? _earlyReplies;
@@ -108,9 +107,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     /// <param name="isMissing">Whether the command is a GET that has already missed.</param>
     public void Add(DataCommand command, CommandArguments arguments, long startedAt, bool isMissing)
     {
-        StoredCommand stored = IsLargeSet(command, arguments)
-            ? arguments.CopyTo(_largeSet = new ByteBuffer(budget: null))
-            : session.Store(arguments);
+        StoredCommand stored = IsLargeSet(command, arguments) ? session.Borrow(arguments) : session.Store(arguments);
         ForwardedCommand forwarded = command.Route switch
         {
             DataRoute.Get => new ForwardedGet(command, stored, isMissing),
@@ -178,7 +175,6 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
 
         await ValueReplies.CopyAsync(session, early[copied..], output);
         output.CountError(_earlyReplies?.ErrorCount ?? 0);
-        _largeSet?.Clear();
     }
 
     /// <summary>Replaces <see cref="Batch"/>, whose operations must all have been released.</summary>
@@ -208,9 +204,9 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
         _reservedBytes = 0;
     }
 
-    // Nothing refers to the value of a plain SET after its reply, so a pooled copy can replace a large-object array.
+    // Nothing refers to the value of a plain SET after its reply, so the value can stay in the input buffer.
     private static bool IsLargeSet(DataCommand command, CommandArguments arguments) =>
-        arguments.Encoded.Length is > MaxCommandBytes and <= ByteBuffer.MaxPooledBytes
+        arguments.Encoded.Length > MaxCommandBytes
         && command.Route is DataRoute.Set
         && SetOptions.TryParsePlain(command, arguments, out _, out _);
 

@@ -16,6 +16,9 @@ internal sealed class DeclaredKeySet
     private DeclaredKey[] _keys = new DeclaredKey[MaxUnindexedKeys];
     private int _count;
 
+    /// <summary>The position after the key that <see cref="Get"/> has returned last.</summary>
+    private int _nextPosition;
+
     /// <summary>The array into which <see cref="Copy"/> copies the next key.</summary>
     private byte[] _chunk = [];
     private int _usedBytes;
@@ -52,8 +55,11 @@ internal sealed class DeclaredKeySet
     /// <exception cref="InvalidOperationException">The set does not contain the key.</exception>
     public ref DeclaredKey Get(scoped ReadOnlySpan<byte> key)
     {
-        int index = IndexOf(key);
+        // Most commands use their keys in the order of their declaration.
+        bool isNext = _nextPosition < _count && key.SequenceEqual(_keys[_nextPosition].Key.Bytes.Span);
+        int index = isNext ? _nextPosition : IndexOf(key);
         if (index < 0) throw new InvalidOperationException("The transaction uses a key that it has not declared.");
+        _nextPosition = index + 1;
         return ref _keys[index];
     }
 
@@ -71,6 +77,7 @@ internal sealed class DeclaredKeySet
         }
 
         _count = 0;
+        _nextPosition = 0;
         _usedBytes = 0;
     }
 

@@ -60,8 +60,8 @@ internal static class RespConnectionRows
         new()
         {
             Resource = "Unused buffers of Redis clients above {ByteBuffer.MaxUncountedBytes:bytes}, kept for reuse",
-            Bound = "For each power of two, {ByteBuffer.MaxMediumArrays} up to {ByteBuffer.MaxMediumBytes:bytes}, and "
-                + "{ByteBuffer.MaxLargeArrays} up to {ByteBuffer.MaxPooledBytes:bytes}",
+            Bound = "For each power of two, {ByteBuffer.MaxMediumArrays} up to {ByteBuffer.MaxMediumBytes:bytes}. Larger "
+                + "ones are reused only until the next full garbage collection",
             WhenFull = "Further buffers are left to the garbage collector",
             Test = "RespWriterTests.Buffers_AfterABurst_AreMostlyNotRetained",
         },

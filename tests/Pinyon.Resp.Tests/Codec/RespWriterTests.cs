@@ -40,6 +40,44 @@ public sealed class RespWriterTests
         }
     }
 
+    [Theory]
+    [InlineData(100 << 10, true)]
+    [InlineData(3 << 20, true)]
+    [InlineData(3 << 20, false)]
+    public void LentOrSharedBytes_WhileBuffersAreReused_StayUnchanged(int length, bool isLent)
+    {
+        var buffer = new ByteBuffer(budget: null);
+        Fill(1);
+        ReadOnlyMemory<byte> bytes = isLent ? buffer.Lend(buffer.Span) : buffer.Share(buffer.Span);
+
+        buffer.Consume(length);
+        Fill(2);
+        buffer.Clear();
+        Fill(3);
+
+        bytes.Span.ContainsAnyExcept((byte)1).ShouldBeFalse();
+
+        void Fill(byte value)
+        {
+            buffer.TryEnsureFree(length, maxUsefulCapacity: length);
+            buffer.FreeSpan[..length].Fill(value);
+            buffer.Advance(length);
+        }
+    }
+
+    [Fact]
+    public void WeakArrayPool_ReusesAnArrayOfASimilarLengthOnce()
+    {
+        var pool = new WeakArrayPool();
+        byte[] array = pool.Rent(1_000);
+        pool.Return(array);
+
+        pool.Rent(1_001).ShouldNotBeSameAs(array);
+        pool.Rent(500).ShouldNotBeSameAs(array);
+        pool.Rent(950).ShouldBeSameAs(array);
+        pool.Rent(950).ShouldNotBeSameAs(array);
+    }
+
     [Fact]
     public void Write_BeyondTheBudget_SucceedsForOneWriterAtATime()
     {
