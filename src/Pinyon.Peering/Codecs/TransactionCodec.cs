@@ -3,7 +3,7 @@ using Pinyon.Messages;
 namespace Pinyon.Peering.Codecs;
 
 /// <summary>
-/// Wire format: procedure (string) | maximum result length u32 | maximum copied bytes u32 | origin u64 | hold ID u64
+/// Wire format: procedure (string) | maximum copied bytes u32 | origin u64 | hold ID u64
 /// | number of further keys u32 | for each further key: length u16 | key.
 /// </summary>
 /// <remarks>The transaction's first key is the key of the item, and <see cref="ItemCodec"/> fills it in.</remarks>
@@ -12,7 +12,6 @@ internal sealed class TransactionCodec : DetailCodec<PeerTransaction>
     public override PeerTransaction? Read(ref MessageReader message)
     {
         string procedure = message.ReadName();
-        int maxResultLength = message.ReadClampedInt32();
         int maxCopiedBytes = message.ReadClampedInt32();
         ulong origin = message.ReadUInt64();
         long holdId = (long)message.ReadUInt64();
@@ -29,7 +28,6 @@ internal sealed class TransactionCodec : DetailCodec<PeerTransaction>
 
         return new PeerTransaction(procedure, keys)
         {
-            MaxResultLength = maxResultLength,
             MaxCopiedBytes = maxCopiedBytes,
             Origin = origin,
             HoldId = holdId,
@@ -39,7 +37,6 @@ internal sealed class TransactionCodec : DetailCodec<PeerTransaction>
     protected override void Write(PeerTransaction detail, ref MessageWriter message)
     {
         message.Write(detail.Procedure);
-        message.Write((uint)detail.MaxResultLength);
         message.Write((uint)detail.MaxCopiedBytes);
         message.Write(detail.Origin);
         message.Write((ulong)detail.HoldId);

@@ -113,7 +113,7 @@ internal sealed class SplitRead(DataCommand row, StoredCommand stored) : SplitCo
             if (length > maxLength || !pipeline.Session.Server.Buffers.TryReserve(maxLength)) return default;
 
             _reservedBytes += maxLength;
-            ProcedureCall limited = part.Call! with { MaxResultLength = maxLength, MaxCopiedBytes = maxLength };
+            ProcedureCall limited = part.Call! with { MaxCopiedBytes = maxLength };
             outcome = await pipeline.Group.TransactAsync(limited);
         }
 

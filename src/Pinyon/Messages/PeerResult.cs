@@ -93,7 +93,7 @@ internal readonly record struct PeerResult(
     public int OmittedLength => Detail switch
     {
         PeerEntryMetadata whole => (int)Math.Clamp(whole.Length - Length, 0, int.MaxValue),
-        TransactionSize size => size.Length,
+        TransactionSize size when Status is PeerStatus.NeedsMemory => size.Length,
         _ => 0,
     };
 

@@ -11,9 +11,6 @@ internal sealed record PeerTransaction(string Procedure, CacheKey[] Keys) : Peer
     /// <summary>The maximum length of a procedure's name, in characters.</summary>
     public const int MaxProcedureLength = 64;
 
-    /// <summary>The length in bytes of the longest result that the caller accepts.</summary>
-    public int MaxResultLength { get; init; } = int.MaxValue;
-
     /// <summary>
     /// The total length of the stored values that the procedure may copy to the heap, for which the caller has reserved
     /// memory. A procedure that needs more changes nothing, and the status is <see cref="PeerStatus.NeedsMemory"/>.

@@ -75,7 +75,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
     private long EstimateResultBytes(PeerTransaction transaction)
     {
         // A caller that has reserved memory knows the length, which can include values that the transaction creates.
-        int limit = Math.Min(GetResultLimit(transaction), transaction.MaxCopiedBytes);
+        int limit = Math.Min(MaxResultLength, transaction.MaxCopiedBytes);
         if (transaction.MaxCopiedBytes is 0 or (> MemoryBudget.MaxUncountedBytes and < int.MaxValue)) return limit;
 
         long bytes = 0;
@@ -133,8 +133,6 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
     private static bool AreColocated(ClusterView view, CacheKey[] keys) =>
         view.IsServingAll(keys) || keys.DistinctBy(static key => key.Slot).Count() == 1;
 
-    private int GetResultLimit(PeerTransaction transaction) => Math.Min(transaction.MaxResultLength, MaxResultLength);
-
     private bool IsServingAll(ReadOnlySpan<DeclaredKey> keys)
     {
         ClusterView view = views.Current;
@@ -162,7 +160,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
             if (version > notAfter) return WriteRules.DeadlineExceeded(version);
 
             if (holdId != 0) WaitForExpirations(transaction);
-            PeerResult result = Invoke(procedure, transaction, item.Value, GetResultLimit(description));
+            PeerResult result = Invoke(procedure, transaction, item.Value);
             if (holdId != 0) HoldExpiringKeys(transaction, holdId);
             return result;
         }
@@ -188,8 +186,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
         }
     }
 
-    private static PeerResult Invoke(
-        Procedure procedure, Transaction transaction, ReadOnlyMemory<byte> argument, int maxResultLength)
+    private static PeerResult Invoke(Procedure procedure, Transaction transaction, ReadOnlyMemory<byte> argument)
     {
         try
         {
@@ -199,9 +196,9 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
                 return new PeerResult(PeerStatus.NeedsMemory) { Detail = new TransactionSize(neededBytes) };
             }
 
-            return result.Length <= maxResultLength
+            return result.Length <= transaction.MaxResultLength
                 ? new PeerResult(PeerStatus.Executed, result)
-                : new PeerResult(PeerStatus.ResultTooLarge) { Detail = new TransactionSize(result.Length) };
+                : new PeerResult(PeerStatus.ResultTooLarge);
         }
         catch (Exception exception)
         {

@@ -31,7 +31,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     // To bound memory, the reads of a round share the free part of MaxValueBytes equally. An owner returns only the
     // length of a longer value, and a later round repeats the read when that many bytes are free. Until then the read
     // is held: it counts as unfinished, so that a later write of the caller cannot overtake it. A transaction that
-    // writes and returns values gets a share like a read. If its values are longer, it changes nothing.
+    // returns values gets a share like a read. If its values are longer, it changes nothing.
 
     /// <summary>
     /// The number of blocked operations after which a round looks no further. Without it, planning would take
@@ -149,7 +149,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
     public async ValueTask<ItemOutcome> GetOutcomeAsync(int index, CancellationToken cancellationToken)
     {
         await RunUntilAsync(index, CancellationToken.None);
-        if (Entries[index].IsWrite || this[index] is not { OmittedLength: > 0, NeedsMemory: false }) return this[index];
+        if (Entries[index].IsWrite || !Entries[index].FitsOutsideBatch) return this[index];
 
         PeerOperation read = Entries[index].Operation;
         RoutedRequest call =
@@ -280,10 +280,8 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
             int maxLength = (int)Math.Min(entry.OmittedLength + share, MaxValueLength);
             if (entry.Item.Transaction is { } transaction)
             {
-                PeerTransaction limited = entry.IsWrite
-                    ? transaction with { MaxCopiedBytes = Math.Min(maxLength, transaction.MaxCopiedBytes) }
-                    : transaction with { MaxResultLength = maxLength };
-                items[i] = entry.Item with { Transaction = limited };
+                int maxCopiedBytes = Math.Min(maxLength, transaction.MaxCopiedBytes);
+                items[i] = entry.Item with { Transaction = transaction with { MaxCopiedBytes = maxCopiedBytes } };
                 continue;
             }
 
@@ -355,8 +353,7 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
             {
                 if (entry.State is State.Waiting) _unsentReads--;
                 _valueBytes += outcomes[i].Result.Length;
-                bool mayRepeat = !entry.IsWrite || outcomes[i].NeedsMemory;
-                entry.OmittedLength = mayRepeat ? outcomes[i].OmittedLength : 0;
+                entry.OmittedLength = outcomes[i].OmittedLength;
             }
 
             entry.State = GetNextState(entry);
@@ -408,6 +405,10 @@ internal sealed class OrderedBatch(RequestRouter router, int capacity)
 
         public readonly ref readonly ItemOutcome Outcome =>
             ref Outcomes is null ? ref NoOutcome : ref Outcomes[OutcomeIndex];
+
+        /// <summary>Whether a value was omitted only because of the batch's limits, and not the item's own.</summary>
+        public readonly bool FitsOutsideBatch =>
+            OmittedLength > 0 && OmittedLength <= (Item.Transaction?.MaxCopiedBytes ?? int.MaxValue);
 
         public readonly bool IsPlainSet => Operation is PeerOperation.Set && Item.When is Condition.Always;
     }

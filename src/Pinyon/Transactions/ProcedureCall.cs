@@ -12,9 +12,6 @@ internal sealed record ProcedureCall(string Name, TransactionKind Kind, CacheKey
     /// <inheritdoc cref="PeerTransaction.MaxKeys"/>
     public const int MaxKeys = PeerTransaction.MaxKeys;
 
-    /// <inheritdoc cref="PeerTransaction.MaxResultLength"/>
-    public int MaxResultLength { get; init; } = int.MaxValue;
-
     /// <inheritdoc cref="PeerTransaction.MaxCopiedBytes"/>
     public int MaxCopiedBytes { get; init; } = int.MaxValue;
 
@@ -27,7 +24,6 @@ internal sealed record ProcedureCall(string Name, TransactionKind Kind, CacheKey
     /// <inheritdoc cref="PeerTransaction.ToItem"/>
     public PeerItem ToItem() => new PeerTransaction(Name, Keys)
     {
-        MaxResultLength = MaxResultLength,
         MaxCopiedBytes = MaxCopiedBytes,
         Origin = Origin,
         HoldId = HoldId,

@@ -258,7 +258,6 @@ internal static class Messages
         {
             MaxCopiedBytes = random.Next(),
             HoldId = random.NextInt64(),
-            MaxResultLength = random.Next(),
             Origin = AnyNumber(random),
         };
     }

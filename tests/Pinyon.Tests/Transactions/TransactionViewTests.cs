@@ -124,18 +124,6 @@ public sealed class TransactionViewTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task Result_BeyondTheLimit_IsDroppedAfterTheWritesWereApplied()
-    {
-        const string Steps = "fill a 100; get a";
-        ProcedureCall call = Script.CreateCall(Steps) with { MaxResultLength = 106 };
-
-        PeerResult result = (await _group.TransactAsync(call)).Result;
-
-        (result.Status, result.OmittedLength).ShouldBe((PeerStatus.ResultTooLarge, 107));
-        _group.TryRun("range a 98 9").ShouldBe("xx");
-    }
-
-    [Fact]
     public void LocalUpdate_OfASmallValue_AllocatesNothing()
     {
         _group.TryRun("set k 1");
