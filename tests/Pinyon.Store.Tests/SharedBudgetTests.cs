@@ -38,6 +38,25 @@ public sealed class SharedBudgetTests : IDisposable
         ShouldBeConsistent();
     }
 
+    [Theory]
+    [InlineData(2)]
+    [InlineData(6)]
+    public void Write_InStoresOfTheMinimumSize_SucceedsInEachOfThem(int count)
+    {
+        long bytes = count * StoreOptions.MinBudgetBytes;
+        var budget = new SharedBudget(bytes, reservedBytes: bytes / 32, [.. Enumerable.Repeat(1.0, count)]);
+        var options = new StoreOptions { BudgetBytes = StoreOptions.MinBudgetBytes };
+        for (int i = 0; i < count; i++) _stores.Add(new EntryStore(options, budget.AddShare(1), fraction: 1));
+
+        foreach (EntryStore store in _stores)
+        {
+            for (int i = 0; i < 200; i++)
+            {
+                store.Write(new EntryKey($"k{i}".Bytes()), new byte[i], default, 0).Status.ShouldBe(WriteStatus.Stored);
+            }
+        }
+    }
+
     [Fact]
     public void Write_TwoFullStoresAndAnIdleOne_DivideTheBudgetByWeight()
     {

@@ -33,6 +33,9 @@ internal sealed class PagePool
     // it joins the pool.
     private const int JoiningPages = 64;
 
+    // With fewer pages for entries and the index, a shard refuses even small values.
+    private const int FewestEntryPages = 4;
+
     private readonly Lock _lock = new();
     private readonly List<PoolMember> _members = [];
     private readonly List<PoolMember> _leavingMembers = [];
@@ -89,7 +92,7 @@ internal sealed class PagePool
         {
             _members.Add(member);
             member.Account.Members.Add(member);
-            UpdateGuarantee(member);
+            UpdateMinimums();
             Charge(member, pages);
             while (_freePages < 0 && TryFreePages(member, -_freePages)) continue;
         }
@@ -105,6 +108,7 @@ internal sealed class PagePool
             member.HasLeft = true;
             member.Account.Members.Remove(member);
             _members.Remove(member);
+            UpdateMinimums();
             if (!TryFreeAllPages(member)) _leavingMembers.Add(member);
         }
     }
@@ -198,6 +202,18 @@ internal sealed class PagePool
     {
         member.GuaranteedPages = Math.Max((int)(member.Account.GuaranteedPages * member.Weight), member.MinPages);
         member.IsDenied = false;
+    }
+
+    // If the minimums exceeded the pool, the shards that write first would leave the last one too few pages to work.
+    private void UpdateMinimums()
+    {
+        int entryPages = PageCount - _members.Sum(static member => member.OverheadPages);
+        foreach (PoolMember member in _members)
+        {
+            int equalShare = entryPages / _members.Count;
+            member.MinEntryPages = Math.Clamp(equalShare, FewestEntryPages, PoolMember.DefaultMinEntryPages);
+            UpdateGuarantee(member);
+        }
     }
 
     // Moves pages from the free pages to a member, or back if the number is negative.

@@ -8,12 +8,21 @@ namespace Pinyon.Store.Budget;
 /// <param name="ownerId">The ID that marks the shard's pages in the pool's region.</param>
 internal abstract class PoolMember(PoolAccount account, short ownerId) : PageHolder
 {
+    /// <summary>The pages that a shard needs for entries, so that it can store any value below 16 KiB.</summary>
+    public const int DefaultMinEntryPages = 8;
+
     public PoolAccount Account => account;
 
     public short OwnerId => ownerId;
 
     /// <summary>The number of pages that the shard needs to work at all, including its fixed overhead.</summary>
-    public int MinPages { get; protected init; }
+    public int MinPages => OverheadPages + MinEntryPages;
+
+    /// <summary>The number of pages that the shard's objects and tables are charged for.</summary>
+    public int OverheadPages { get; protected init; }
+
+    /// <summary>The pages for entries that no other shard can take. It is lower in a very small pool.</summary>
+    public int MinEntryPages { get; set; } = DefaultMinEntryPages;
 
     /// <summary>The highest number of pages that the shard's index can cover.</summary>
     public int MaxPages { get; protected init; }

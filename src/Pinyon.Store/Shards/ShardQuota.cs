@@ -9,9 +9,6 @@ namespace Pinyon.Store.Shards;
 /// </summary>
 internal sealed class ShardQuota : PoolMember
 {
-    // The pages that a shard needs for entries, so that it can store any value below 16 KiB.
-    private const int MinEntryPages = 8;
-
     // The pages that one write can need in addition to its value: for partly filled blocks and for splitting a bucket
     // group of the index.
     private const int WritePages = 6;
@@ -36,7 +33,6 @@ internal sealed class ShardQuota : PoolMember
     private readonly SpaceReclaimer _reclaimer;
     private readonly Func<PoolMember, int, bool> _tryGrow;
     private readonly int _pageBytes;
-    private readonly int _overheadPages;
     // Whether a write has been short of pages since the last tick. Such a shard does not offer its unused pages.
     private bool _wasShort;
     private volatile bool _offersPages;
@@ -56,9 +52,8 @@ internal sealed class ShardQuota : PoolMember
         _reclaimer = reclaimer;
         _tryGrow = Account.Pool.TryGrow;
         _pageBytes = limits.PageBytes;
-        _overheadPages = ToPages(registry.OverheadBytes);
+        OverheadPages = ToPages(registry.OverheadBytes);
         Weight = limits.Pool.Weight;
-        MinPages = _overheadPages + MinEntryPages;
         MaxPages = Math.Max(limits.Pool.MaxPages, MinPages);
     }
 
@@ -68,7 +63,7 @@ internal sealed class ShardQuota : PoolMember
     private int HeadroomPages => WritePages + _registry.PageLimit / MarginDivisor;
 
     /// <summary>Adds the shard to its pool. The caller must not hold any shard's lock.</summary>
-    public void Join() => Account.Pool.Join(this, _overheadPages + _registry.PageLimit);
+    public void Join() => Account.Pool.Join(this, OverheadPages + _registry.PageLimit);
 
     /// <summary>Removes the closed shard from its pool. The caller must not hold any shard's lock.</summary>
     public void Leave() => Account.Pool.Leave(this);
@@ -91,7 +86,7 @@ internal sealed class ShardQuota : PoolMember
     /// <returns>False if the entry is too large for the pages that the shard may claim.</returns>
     public bool TryRequestPages(long bytes, int entryPages)
     {
-        if (_overheadPages + entryPages > GuaranteedPages) return TryClaimPages(bytes, entryPages);
+        if (OverheadPages + entryPages > GuaranteedPages) return TryClaimPages(bytes, entryPages);
         RequestPages(bytes);
         return true;
     }
@@ -117,7 +112,7 @@ internal sealed class ShardQuota : PoolMember
 
             // Let the eviction policy plan for the size that the shard can reach. With the current page limit as its
             // capacity, the policy would do the work of a full cache although no eviction is near.
-            _registry.Policy.Capacity = (long)(expectedPages - _overheadPages) * _pageBytes;
+            _registry.Policy.Capacity = (long)(expectedPages - OverheadPages) * _pageBytes;
         }
     }
 
@@ -217,10 +212,10 @@ internal sealed class ShardQuota : PoolMember
     private bool TryClaimPages(long bytes, int entryPages)
     {
         PagePool pool = Account.Pool;
-        if (_overheadPages + entryPages > pool.PageCount - pool.PageCount / UnclaimedPoolDivisor) return false;
+        if (OverheadPages + entryPages > pool.PageCount - pool.PageCount / UnclaimedPoolDivisor) return false;
 
         int pageLimit = entryPages + MinEntryPages + ToPages(Math.Max(_registry.PolicyGrowthBytes, 0));
-        int totalPages = _overheadPages + pageLimit;
+        int totalPages = OverheadPages + pageLimit;
         if (!RunUnlocked(pool.CanClaim, totalPages)) return false;
 
         // Make an ordinary request first, because free pages spare the shard's own entries.
