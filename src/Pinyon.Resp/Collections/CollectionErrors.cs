@@ -17,7 +17,7 @@ internal static class CollectionErrors
     public static CacheException TooLarge(int maxLength) => new(
         CacheFailure.TooLarge,
         $"A collection can have at most {maxLength} bytes. Divide it among several keys. "
-            + "The limit is a quarter of --memory, up to 512 MB.");
+            + "Above 256 MB of --memory, the limit is a quarter of it, up to 512 MB.");
 
     /// <summary>Throws if a union, intersection or difference, which is built on the heap, is too long.</summary>
     public static void ThrowIfResultTooLarge(long length, int maxLength)

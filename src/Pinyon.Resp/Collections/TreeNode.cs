@@ -139,7 +139,7 @@ internal sealed class TreeNode(int level, HeapAccount heap)
     {
         Bytes[start..].CopyTo(sibling.Splice(sibling.Length, 0, Length - start));
         Splice(start, Length - start, 0);
-        if (Capacity - Length > Math.Max(Length, ExtentAllocator.PageLength)) Reallocate(Length + MaxSpareBytes);
+        if (Capacity > Math.Max(Length, ExtentAllocator.PageLength) + MaxSpareBytes) Reallocate(Length + MaxSpareBytes);
         if (!IsLeaf)
         {
             int first = start / NodeReference.Size;

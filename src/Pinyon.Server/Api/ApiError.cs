@@ -42,7 +42,7 @@ internal sealed record ApiError(string Code, int Status, bool IsRetryable, strin
     public static readonly ApiError Overflow = Permanent("overflow", 409, "The sum does not fit into 64 bits.");
 
     public static readonly ApiError WrongType =
-        Permanent("wrong_type", 409, "The key holds a Redis collection. Read it with a Redis client.");
+        Permanent("wrong_type", 409, "The key holds a Redis collection. Use a Redis client, or collections=true.");
 
     public static readonly ApiError ConditionFailed =
         Permanent("condition_failed", 412, "The key's entry does not meet the condition of the request.");

@@ -236,8 +236,8 @@ internal static class LimitTable
         new()
         {
             Resource = "Memory for messages larger than {MemoryBudget.MaxUncountedBytes:bytes} (the message budget)",
-            Bound = "{--max-in-flight}, divided equally among ordinary requests, urgent requests, replies sent and "
-                + "replies received",
+            Bound = "Up to a quarter of {--max-in-flight} each for ordinary requests, urgent requests, replies sent "
+                + "and replies received, taken from the request memory",
             Time = "The request's deadline, or {MemoryBudget.StallTimeout} without progress while other messages are "
                 + "waiting",
             WhenFull = "Further messages wait in a queue and fail with 503 at their deadline",

@@ -31,6 +31,29 @@ public sealed class CollectionImportTests
     public void Import_BeyondTheLimit_IsTooLarge() =>
         Should.Throw<CacheException>(() => Import(EntryType.List, 300_000)).Failure.ShouldBe(CacheFailure.TooLarge);
 
+    [Theory]
+    [InlineData(EntryType.List, 100)]
+    [InlineData(EntryType.List, 1_000)]
+    [InlineData(EntryType.List, 2_000)]
+    [InlineData(EntryType.List, 4_000)]
+    [InlineData(EntryType.List, 8_000)]
+    [InlineData(EntryType.Set, 1_000)]
+    [InlineData(EntryType.Set, 4_000)]
+    internal void Import_OfItemsOfAnySize_NeedsAtMostOneAndAHalfTimesTheStoredSize(EntryType type, int itemBytes)
+    {
+        using var items = new MemoryStream();
+        using var writer = new BinaryWriter(items);
+        int count = 1_000_000 / itemBytes;
+        writer.Write7BitEncodedInt(count);
+        for (int i = 0; i < count; i++) writer.Write($"{i}".PadRight(itemBytes));
+        var budget = new MemoryBudget(maxBytes: 8 << 20);
+
+        using CollectionEditor editor =
+            CollectionImporter.Import(type, items.ToArray(), budget, CancellationToken.None);
+
+        budget.UsedBytes.ShouldBeLessThan(editor.ToStoredValue(8 << 20).Length * 3 / 2);
+    }
+
     private static byte[] Import(EntryType type, int maxLength)
     {
         using var items = new MemoryStream();

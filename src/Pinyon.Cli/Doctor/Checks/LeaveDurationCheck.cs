@@ -21,8 +21,8 @@ internal static class LeaveDurationCheck
             Severity.Note,
             $"{fullest.Name} needs about {Format.Duration(Estimate(fullest))} to migrate its entries when it stops, or "
                 + "longer with a low --migration-rate.",
-            "Let a stopping container run at least twice that long: set terminationGracePeriodSeconds in Kubernetes, "
-                + "or stop_grace_period in Compose.");
+            "Let a stopping container run twice that long plus 40 seconds: set terminationGracePeriodSeconds in "
+                + "Kubernetes, or stop_grace_period in Compose.");
     }
 
     private static TimeSpan Estimate(NodeInfo node) => TimeSpan.FromSeconds(Math.Ceiling(node.Groups.Sum(

@@ -62,6 +62,7 @@ internal sealed class CollectionConverter(
         await value.DisposeAsync();
 
         var exporter = new CollectionExporter(value.Type, stored);
+        context.Response.Headers.AcceptRanges = "none";
         context.Response.Headers[RestHeaders.Type] = GetTypeName(value.Type);
         await streaming.SendPartsAsync(context, exporter.GetParts(), exporter.Length, memory);
     }
