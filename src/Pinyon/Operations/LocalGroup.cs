@@ -409,13 +409,14 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// Looks up a large value and returns it as a stream that reads directly from the store, from the item's
     /// <see cref="PeerReadOptions.Start"/>. The result has no stream if no bytes follow that position.
     /// </summary>
-    public EntryLookupResult Open(in PeerItem item)
+    public async ValueTask<EntryLookupResult> OpenAsync(PeerItem item, CancellationToken cancellationToken)
     {
-        EntryLookupResult lookup = _largeValues.Reader.Open(item.Key, item.ReadOptions?.Start ?? Index.Start);
+        Index start = item.ReadOptions?.Start ?? Index.Start;
+        EntryLookupResult lookup = await _largeValues.Reader.OpenAsync(item.Key, start, cancellationToken);
         RecordHit(item.Key, lookup);
         if (lookup.Stream is not { Length: 0 }) return lookup;
 
-        lookup.Stream.Dispose();
+        await lookup.Stream.DisposeAsync();
         return lookup with { Stream = null };
     }
 

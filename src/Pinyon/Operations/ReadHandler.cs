@@ -71,8 +71,12 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             if (reply.Results[0].Status is PeerStatus.NotSent)
             {
                 bool isGranted = request.Items[0].IsForL1 && TryGrant(caller, request.Items[0]);
-                EntryLookupResult lookup = group.Open(request.Items[0]);
-                reply.SetFirst(ToResult(caller, request, request.Items[0].Key, lookup, isGranted));
+                EntryLookupResult lookup = await group.OpenAsync(request.Items[0], cancellationToken);
+
+                // The slot can have migrated, and lost its entries here, while the read waited for a pin.
+                CacheKey key = request.Items[0].Key;
+                bool isLost = views.Current.ShouldRedirect(key.Slot, request.Header, out var moved) && lookup.IsMissing;
+                reply.SetFirst(isLost ? moved : ToResult(caller, request, key, lookup, isGranted));
             }
 
             // 3. Load the missing keys. Count the loaded values against the memory budget for replies until this reply

@@ -80,8 +80,8 @@ internal static class FailureMapper
             PeerStatus.LoadFailed => Fail(CacheFailure.LoadFailed, outcome.Result.ErrorMessage),
             PeerStatus.Busy => Fail(
                 CacheFailure.Busy,
-                "The key's owner is overloaded: it could not start the load in time, "
-                    + "or has no free space for the value or the lease."),
+                "The key's owner is overloaded: too many loads or large values are in progress. Retry later, or give "
+                    + "it more memory or concurrent loads."),
             PeerStatus.TimedOut or PeerStatus.NotShared => Fail(
                 CacheFailure.TimedOut, "The key was not loaded within the request timeout or the load timeout."),
             PeerStatus.RejectedByFallback => Fail(CacheFailure.OwnerUnreachable, FallbackRefusedMessage),

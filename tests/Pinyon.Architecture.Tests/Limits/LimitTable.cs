@@ -261,8 +261,9 @@ internal static class LimitTable
             Resource = "Large values that are pinned in the store while they are being read",
             Bound = "1/{SharedShardState.QuotaDivisor} of the group's memory",
             Time = "Until the read completes or times out",
-            WhenFull = "The oldest value is unpinned, and its read fails if the value is then replaced",
-            Test = "LargeValueTests.OpenRead_AtThePinLimit_DoesNotWait",
+            WhenFull = "A read waits up to {LargeValueReader.GracePeriod}, and older reads lose their pins. If a value "
+                + "is replaced during a read without a pin, the reader's connection is closed",
+            Test = "LargeValueTests.OpenRead_AtThePinLimit_DoesNotWaitForASlowReader",
         },
         new()
         {

@@ -106,12 +106,26 @@ public sealed class LargeValueTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task OpenRead_AtThePinLimit_DoesNotWait()
+    public async Task OpenRead_AtThePinLimit_LetsAPromptReaderFinishItsReplacedValue()
+    {
+        byte[][] values = [.. await Task.WhenAll(Keys.Select(key => SetAsync(key, Large)))];
+        CacheEntry first = (await Group.OpenAsync(Keys[0], Token)).ShouldNotBeNull();
+
+        ValueTask<CacheEntry?> second = Group.OpenAsync(Keys[1], Token);
+        await SetAsync(Keys[0], 100);
+
+        (await ReadAsync(first)).AsSpan().SequenceEqual(values[0]).ShouldBeTrue();
+        (await ReadAsync((await second).ShouldNotBeNull())).AsSpan().SequenceEqual(values[1]).ShouldBeTrue();
+    }
+
+    [Fact]
+    public async Task OpenRead_AtThePinLimit_DoesNotWaitForASlowReader()
     {
         byte[][] values = [.. await Task.WhenAll(Keys.Select(key => SetAsync(key, Large)))];
 
-        CacheEntry[] slow = await Task.WhenAll(
-            Keys.Select(async key => (await Group.OpenAsync(key, Token)).ShouldNotBeNull()));
+        CacheEntry first = (await Group.OpenAsync(Keys[0], Token)).ShouldNotBeNull();
+        _cluster.Time.Advance(Second);
+        CacheEntry[] slow = [first, (await Group.OpenAsync(Keys[1], Token)).ShouldNotBeNull()];
 
         for (int i = 0; i < Keys.Length; i++)
         {
@@ -126,6 +140,7 @@ public sealed class LargeValueTests : IAsyncDisposable
         CacheEntry slow = (await Group.OpenAsync(Keys[0], Token)).ShouldNotBeNull();
         await using Stream stream = slow.Stream.ShouldNotBeNull();
         await stream.ReadExactlyAsync(new byte[100_000], Token);
+        _cluster.Time.Advance(Second);
         CacheEntry other = (await Group.OpenAsync(Keys[1], Token)).ShouldNotBeNull();
         await using Stream last = other.Stream.ShouldNotBeNull();
         await stream.ReadExactlyAsync(new byte[100_000], Token);

@@ -9,9 +9,12 @@ namespace Pinyon.Entries.LargeValues;
 internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
 {
     // A stream pins its value, which keeps the store from reusing the value's memory. The store limits pinned memory,
-    // and a client can read slowly, even deliberately. So that no caller has to wait for a slow reader, the oldest
-    // streams are unpinned until the new value fits. An unpinned stream continues while its entry is unchanged, and
+    // and a client can read slowly, even deliberately. A new reader therefore waits only briefly, and the oldest
+    // streams are then unpinned until its value fits. An unpinned stream continues while its entry is unchanged, and
     // fails if the entry is replaced. Values that are being sent to replicas are never unpinned early.
+
+    /// <summary>How long a stream keeps its pin although others wait, and how long a reader waits for a pin.</summary>
+    public static readonly TimeSpan GracePeriod = TimeSpan.FromMilliseconds(500);
 
     private readonly Lock _lock = new();
     private readonly LinkedList<PinnedValueStream> _pinned = [];
@@ -20,20 +23,23 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
     public PinWaitQueue Queue { get; } = new(time);
 
     /// <summary>
-    /// Opens a key's value as a stream, without waiting. The value is pinned if possible, but can be unpinned later to
-    /// make space for other readers.
+    /// Opens a key's value as a stream. The value is pinned if possible, but can be unpinned later to make space
+    /// for other readers.
     /// </summary>
     /// <param name="key">The key to look up.</param>
     /// <param name="start">The position in the value at which the stream starts.</param>
+    /// <param name="cancellationToken">Cancels waiting for a pin.</param>
     /// <returns>The lookup result, which includes a stream if the entry was found.</returns>
-    public EntryLookupResult Open(in CacheKey key, Index start)
+    public async ValueTask<EntryLookupResult> OpenAsync(CacheKey key, Index start, CancellationToken cancellationToken)
     {
-        if (TryOpenPinned(key, start, out EntryLookupResult lookup))
+        if (TryOpenPinned(key, start, out EntryLookupResult lookup)
+            || await Queue.WaitAsync(() => TryOpenPinned(key, start, out lookup), GracePeriod, cancellationToken))
         {
             if (lookup.Stream is not PinnedValueStream stream) return lookup;
             // Add the stream to the list of streams that may be unpinned, with a callback that removes it when it is
             // closed. Setting the callback needs no lock, because no other thread has the stream yet.
             stream.Closed = OnStreamClosed;
+            stream.PinnedAt = time.GetTimestamp();
             lock (_lock) stream.ListNode = _pinned.AddLast(stream);
             return lookup;
         }
@@ -54,7 +60,7 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
         int valueOffset;
         while (!reader.TryPin(key, out lookup, out pin, out valueOffset))
         {
-            if (!UnpinOldest()) return false;
+            if (!UnpinOldest(GracePeriod)) return false;
         }
 
         if (pin is null)
@@ -88,14 +94,16 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
     }
 
     /// <summary>
-    /// Pins an entry's raw bytes for a short operation, unpinning the oldest streams if necessary. Never waits.
+    /// Pins an entry's raw bytes for a short operation, without waiting. If necessary, unpins the oldest streams that
+    /// have had their pins for <paramref name="minAge"/>.
     /// </summary>
     /// <inheritdoc cref="EntryReader.TryPinStored"/>
-    public bool TryPin(in CacheKey key, out EntryPin? pin, out byte[] prefix, bool ignoresQuota = false)
+    public bool TryPin(
+        in CacheKey key, out EntryPin? pin, out byte[] prefix, bool ignoresQuota = false, TimeSpan minAge = default)
     {
         while (!reader.TryPinStored(key, out pin, out prefix, ignoresQuota))
         {
-            if (!UnpinOldest()) return false;
+            if (!UnpinOldest(minAge)) return false;
         }
 
         return true;
@@ -111,7 +119,7 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
     private bool TryPinEntry(in CacheKey key, out PinnedEntry? entry)
     {
         entry = null;
-        if (!TryPin(key, out EntryPin? pin, out byte[] prefix)) return false;
+        if (!TryPin(key, out EntryPin? pin, out byte[] prefix, minAge: GracePeriod)) return false;
         int valueOffset = prefix.Length > 0 ? EntryPrefix.Read(prefix).Length : 0;
         entry = pin is null
             ? new PinnedEntry(default, [], null)
@@ -122,17 +130,18 @@ internal sealed class LargeValueReader(EntryReader reader, TimeProvider time)
     private PinnedValueStream CreateStream(in CacheKey key, EntryPin pin, int valueOffset) =>
         new(reader, key, pin.Info, valueOffset) { Pin = pin, Closed = _ => Queue.SignalRelease() };
 
-    private bool UnpinOldest()
+    private bool UnpinOldest(TimeSpan minAge)
     {
         PinnedValueStream? oldest;
         lock (_lock)
         {
             oldest = _pinned.First?.Value;
-            if (oldest is not null) _pinned.RemoveFirst();
+            if (oldest is null || time.GetElapsedTime(oldest.PinnedAt) < minAge) return false;
+            _pinned.RemoveFirst();
         }
 
-        oldest?.Unpin();
-        return oldest is not null;
+        oldest.Unpin();
+        return true;
     }
 
     private void OnStreamClosed(PinnedValueStream stream)

@@ -37,6 +37,9 @@ internal sealed class PinnedValueStream(EntryReader reader, CacheKey key, EntryI
     /// </summary>
     public LinkedListNode<PinnedValueStream>? ListNode { get; set; }
 
+    /// <summary>The timestamp at which the stream was added to that list.</summary>
+    public long PinnedAt { get; set; }
+
     /// <summary>A callback that is invoked once, when the stream is disposed.</summary>
     public Action<PinnedValueStream>? Closed { get; set; }
 
