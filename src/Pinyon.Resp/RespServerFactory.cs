@@ -81,11 +81,9 @@ internal static class RespServerFactory
     private static void AddScripting(RespServer server)
     {
         var cache = new ScriptCache(server.Options.MaxScriptBytes / 4);
-        var locks = new ScriptLockTable(server.Time, server.Options.ScriptTimeout);
         ScriptEngine engine = server.Features.Set(new ScriptEngine(server));
-        ScriptProcedure procedure = server.Features.Set(new ScriptProcedure(engine, cache, locks));
+        ScriptProcedure procedure = server.Features.Set(new ScriptProcedure(engine, cache));
         server.Features.Set(new ScriptExchange(server, cache));
         server.Node.Procedures.Register(ScriptProcedure.Name, procedure.Receive);
-        server.Node.Procedures.Register(ScriptLockTable.ProcedureName, locks.Receive);
     }
 }

@@ -279,6 +279,29 @@ internal sealed class EntryStore : IDisposable
         }
     }
 
+    /// <summary>Returns whether a value of the given length fits in the store if other entries are evicted.</summary>
+    public bool CanHold(scoped EntryKey key, long length)
+    {
+        _share?.Activate();
+        return GetShard(key).LargeValues.CanHold(key.Bytes.Length, length);
+    }
+
+    /// <summary>Returns whether an entry with the given expiration is within the store's eviction scope.</summary>
+    public bool IsEvictable(long expiresAt, long timeToIdle) => _shared.EvictionScope.Includes(expiresAt, timeToIdle);
+
+    /// <summary>Reserves memory for entries that may not be evicted, until <see cref="ReleaseUnevictable"/>.</summary>
+    public bool TryReserveUnevictable(long bytes)
+    {
+        for (int attempt = 1; _share?.UnevictableQuota.TryAcquire(bytes, mayOverdraw: false) is false; attempt++)
+        {
+            if (!TryFreeMemory(attempt)) return false;
+        }
+
+        return true;
+    }
+
+    public void ReleaseUnevictable(long bytes) => _share?.UnevictableQuota.Release(bytes);
+
     /// <summary>
     /// Reserves store memory for a value that the caller will write incrementally, so that committing the value needs
     /// no further copy.

@@ -50,6 +50,12 @@ internal readonly record struct WriteOptions(
     /// </summary>
     public AccessFrequency Frequency { get; init; }
 
+    /// <summary>
+    /// Whether the writer has just released a reservation (<see cref="EntryStore.TryReserveUnevictable"/>) for this
+    /// write. The write may then overdraw the quota, in case another writer has taken that memory meanwhile.
+    /// </summary>
+    public bool IsReserved { get; init; }
+
     /// <summary>How long the written entry lives without an access, in milliseconds, or 0 for no limit.</summary>
     public long InitialIdleTime => IdleRemaining == 0 ? TimeToIdle : Math.Min(IdleRemaining, TimeToIdle);
 }

@@ -655,6 +655,17 @@ public sealed class CacheGroup
     /// <summary>Runs a registered procedure at the owner of its keys.</summary>
     internal async ValueTask<ItemOutcome> TransactAsync(ProcedureCall call) => (await TransactAsync([call]))[0];
 
+    /// <summary>Creates a transaction that spans several calls, and can use the keys of any owners.</summary>
+    internal TransactionCoordinator CreateCoordinator(TransactionMode mode) => _router.CreateCoordinator(mode);
+
+    /// <inheritdoc cref="TransactionCoordinator.CallAsync"/>
+    internal ValueTask<ItemOutcome[]> TransactAsync(TransactionCoordinator transaction, ProcedureCall[] calls) =>
+        transaction.CallAsync(_router, calls);
+
+    /// <inheritdoc cref="TransactionCoordinator.LockAsync"/>
+    internal ValueTask LockAsync(TransactionCoordinator transaction, CacheKey[] keys) =>
+        transaction.LockAsync(_router, keys);
+
     /// <inheritdoc cref="RequestRouter.LoadAtOwnerAsync"/>
     internal ValueTask<ItemOutcome> LoadAtOwnerAsync(CacheKey key, CancellationToken cancellationToken) =>
         _router.LoadAtOwnerAsync(key, cancellationToken);

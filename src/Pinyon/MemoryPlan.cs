@@ -143,6 +143,9 @@ internal sealed record MemoryPlan
     /// <summary>The size of a transaction's result, which has space for the largest value and its framing.</summary>
     public int MaxTransactionResultBytes => (int)(MaxBodyBytes + (64 * Kilobyte));
 
+    /// <summary>The memory for the locks and buffered writes of all distributed transactions at one owner.</summary>
+    public long TransactionBytes => MaxBodyBytes * 3 / 2;
+
     /// <summary>The memory for the keys and results of all batch requests in flight.</summary>
     public long BatchBytes => BodyBytes / 2;
 

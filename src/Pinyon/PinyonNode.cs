@@ -113,7 +113,6 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             };
             UnixClock = new UnixClock(_node.EntryTime!, options.TimeProvider);
             SnapshotProcedures.Register(_node.Procedures, UnixClock);
-            _node.ExpirationHolds.Register(_node.Procedures);
             Replication = new ReplicationContext(_node);
             var log = new ClusterEventLogger(_node);
             _views = _components.Add(new ViewPublisher(options, _node, log));
@@ -123,6 +122,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             _probe = options.Transport as IMemberProbe;
             Budgets = options.Transport.Budgets;
             RequestMemory = Budgets.Parent ?? new MemoryBudget(options.MemoryPlan.RequestBytes);
+            _node.TransactionMemory = new(options.MemoryPlan.TransactionBytes, parent: RequestMemory, share: 1.0 / 32);
             LocalGroup[] declared =
                 [.. options.Groups.Select(group => _components.Add(CreateLocalGroup(group, hasShare: true, options)))];
             _localGroups = _components.Add(new GroupRegistry(

@@ -29,6 +29,7 @@ internal static class DetailCodecs
         [15] = new ChangeReportCodec(),
         [16] = new ReadReportCodec(),
         [17] = new ReportRequestCodec(),
+        [18] = new TransactionControlCodec(),
         [32] = new SlotStatusCodec(),
         [33] = new ForgottenRemovalsCodec(),
         [34] = new UpcomingRemovalCodec(),

@@ -8,7 +8,7 @@ namespace Pinyon.Resp.Commands;
 
 /// <summary>The command <c>COPY source target [DB number] [REPLACE]</c>.</summary>
 /// <remarks>
-/// A transaction covers one group, and only the client's node knows which group a database number means. With the
+/// A procedure sees one group, and only the client's node knows which group a database number means. With the
 /// option <c>DB</c>, the command therefore runs there, and copies a snapshot of the entry.
 /// </remarks>
 internal static class CopyCommand
@@ -73,28 +73,33 @@ internal static class CopyCommand
         }
 
         PinyonNode node = session.Server.Node;
-        var sources = new SnapshotClient(node.GetGroup(session.GroupName), session);
-        KeySnapshot source = await sources.ReadAsync(keys[0], readsValue: true);
-        bool isCopied = source.Entry is not null
-            && await TryStoreAsync(session, node.GetGroup(targetGroup), keys[1], source, replaces);
-        IKeyspaceObserver? observer = session.Server.Features.GetRequired<RespProcedure>().Observer;
-        if (isCopied) observer?.OnEvent(targetGroup, KeyspaceEvent.CopyTo, keys[1].Bytes.Span);
+        CacheGroup group = node.GetGroup(targetGroup);
+        bool isCopied = false;
+        await SessionTransaction.RunAsync(session, async transaction =>
+        {
+            transaction.Coordinator.KeepsLocks = true;
+            var sources = new SnapshotClient(node.GetGroup(session.GroupName), session);
+            KeySnapshot source = await sources.ReadAsync(keys[0], readsValue: true);
+            isCopied = source.Entry is not null && await TryStoreAsync(session, group, keys[1], source, replaces);
+            if (!isCopied) return true;
+
+            await session.Server.Features.GetRequired<RespProcedure>().NotifyAfterCommitAsync(
+                transaction.Coordinator, group, [(KeyspaceEvent.CopyTo, keys[1].Bytes.ToArray())]);
+            return true;
+        });
         reply.WriteInteger(isCopied ? 1 : 0);
     }
 
-    // Returns false if the target exists and may not be replaced, or if another client creates it meanwhile.
+    // Returns false if the target exists and may not be replaced.
     private static async Task<bool> TryStoreAsync(
         RespSession session, CacheGroup group, CacheKey key, KeySnapshot source, bool replaces)
     {
         var targets = new SnapshotClient(group, session);
-        KeySnapshot target = replaces ? new KeySnapshot(key) : await targets.ReadAsync(key, readsValue: false);
-        if (target.Entry is not null) return false;
+        if (!replaces && (await targets.ReadAsync(key, readsValue: false)).Entry is not null) return false;
 
-        target.Entry = source.Entry;
-        target.Value = source.Value;
-        target.Change = SnapshotChange.Set;
-        target.MustBeUnchanged = !replaces;
-        return await targets.TryWriteAsync(TransactionKind.Update, [target]);
+        await targets.WriteAsync(
+            [new KeySnapshot(key) { Entry = source.Entry, Value = source.Value, Change = SnapshotChange.Set }]);
+        return true;
     }
 
     private static string? ParseOptions(

@@ -134,7 +134,6 @@ internal sealed class InfoReport
         InfoCounters counters = _server.Features.GetRequired<InfoCounters>();
         foreach ((string name, long value) in counters.Read()) _text.Add(name, value);
         _text.Add("instantaneous_ops_per_sec", counters.MeasureCommandRate());
-        _text.Add("script_routed_calls", _server.Features.GetRequired<ScriptEngine>().RoutedCalls);
 
         PubSubService channels = _server.Node.Channels;
         _text.Add("pubsub_channels", channels.Subscriptions.Count(SubscriptionKind.Channel));

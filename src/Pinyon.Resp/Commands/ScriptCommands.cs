@@ -57,7 +57,7 @@ internal static class ScriptCommands
     {
         if (arguments.Encoded.Length > ScriptProcedure.MaxCallBytes) return null;
         if (FindKeyError(arguments, session.Server.Options) is not null) return null;
-        if (session.Features.Get<TrackingClient>() is not null || ExpirationHold.IsActive(session)) return null;
+        if (session.Features.Get<TrackingClient>() is not null || SessionTransaction.IsOpen(session)) return null;
         ScriptCache cache = GetExchange(session).Cache;
         if ((isSha ? cache.Find(arguments[1]) : cache.FindBySource(arguments[1])) is not { } script) return null;
 
@@ -97,7 +97,7 @@ internal static class ScriptCommands
     private static ScriptCall CreateCall(
         RespSession session, Script script, CommandArguments arguments, bool isReadOnly)
     {
-        bool mayWrite = session.Grant?.AllowsGroup(session.GroupName, RespPermissions.Write) is true;
+        bool mayWrite = SessionTransaction.MayWrite(session);
         return new ScriptCall(
             script,
             ScriptProcedure.GetKeys(arguments),

@@ -215,7 +215,6 @@ internal sealed class CommandExecutor(RespSession session) : ICommandExecutor
     {
         CacheGroup group = Group;
         isMissing = false;
-        if (ExpirationHold.IsActive(session)) return false;
 
         // A pipeline sends a value in chunks, for which the output needs no memory of the budget.
         if (command.ReturnsValue && session.Server.IsOverdrawn) return false;

@@ -49,7 +49,7 @@ internal sealed class ForwardedTransaction : ForwardedCommand
         bool copies = _next is not null || _row.CopiesValues(Stored.Arguments);
         RespSession session = pipeline.Session;
         _call = RespProcedure.CreateCall(_kind, _row.GetKeys(Stored.Arguments), commands, session.Protocol, copies);
-        _index = pipeline.Batch.AddCall(ExpirationHold.Attach(session, pipeline.Group, _call), _returnsValue);
+        _index = pipeline.Batch.AddCall(_call, _returnsValue);
     }
 
     public override ValueTask WriteReplyAsync(Pipeline pipeline, RespWriter output)

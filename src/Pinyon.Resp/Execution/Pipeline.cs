@@ -47,6 +47,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     private long _commandBytes;
     private RespWriter? _earlyReplies;
     private SlotFilter _pendingSlots;
+    private PipelineOrder _order;
     private long _reservedBytes;
     private bool _isFullSized;
 
@@ -82,7 +83,8 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
     {
         // In a cluster of one node, the other commands wait instead, because they then run in order and atomically.
         if (command.Route is not DataRoute.Get && group.Local.IsOnlyMember) return false;
-        return OverlapGroup is null && HasRoom(command.CountKeys(arguments), arguments.Encoded.Length);
+        if (OverlapGroup is not null || !_order.MayOverlap(command, arguments)) return false;
+        return HasRoom(command.CountKeys(arguments), arguments.Encoded.Length);
     }
 
     /// <summary>Returns whether a script or a transaction may join the pending commands.</summary>
@@ -119,6 +121,7 @@ internal sealed class Pipeline(RespSession session, CacheGroup group, RespProced
             _ => new ForwardedTransaction(command, stored, _commands is [.., ForwardedTransaction last] ? last : null),
         };
         Add(forwarded, startedAt);
+        _order.Add(command, arguments);
 
         // No further command joins a pipeline with more keys.
         for (int i = Math.Min(command.CountKeys(arguments), MaxKeys) - 1; i >= 0; i--)

@@ -50,11 +50,9 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
             Keys.Add((key, AddToPart(partsBySlot, key.Slot, _nextKey)));
         }
 
-        bool needsTransaction = Row.Route is DataRoute.Count
-            || (joinsKeys && ExpirationHold.IsActive(pipeline.Session));
         foreach (Part part in Parts)
         {
-            bool isPlain = part.KeyNumbers is null && !needsTransaction;
+            bool isPlain = part.KeyNumbers is null && Row.Route is not DataRoute.Count;
             part.Index = isPlain ? AddOperation(pipeline, part.FirstKeyNumber) : AddTransaction(pipeline, part);
         }
     }
@@ -118,9 +116,8 @@ internal abstract class SplitCommand(DataCommand row, StoredCommand stored) : Fo
         }
 
         CacheKey[] keys = [.. keyNumbers.Select(GetKeyOfStep)];
-        ProcedureCall call =
+        part.Call =
             RespProcedure.CreateCall(Row.GetKind(Stored.Arguments), keys, command.Detach(), pipeline.Session.Protocol);
-        part.Call = ExpirationHold.Attach(pipeline.Session, pipeline.Group, call);
         return pipeline.Batch.AddCall(part.Call, returnsValues: false, isHeld: Row.Route is DataRoute.MultiGet);
     }
 

@@ -165,8 +165,15 @@ internal readonly struct Keyspace(
     /// <inheritdoc cref="ITransactionView.GetChangeStamp"/>
     public ulong GetChangeStamp(ReadOnlySpan<byte> key) => view.GetChangeStamp(key);
 
-    public void Notify(KeyspaceEvent keyspaceEvent, ReadOnlySpan<byte> key) =>
-        observer?.OnEvent(view.GroupName, keyspaceEvent, key);
+    /// <summary>Reports an event, as soon as the change is committed.</summary>
+    public void Notify(KeyspaceEvent keyspaceEvent, ReadOnlySpan<byte> key)
+    {
+        if (view is BufferedView buffer) buffer.Defer(key, CreateNotification(observer, view.GroupName, keyspaceEvent));
+        else observer?.OnEvent(view.GroupName, keyspaceEvent, key);
+    }
+
+    private static Action<byte[]> CreateNotification(IKeyspaceObserver? target, string group, KeyspaceEvent change) =>
+        key => target?.OnEvent(group, change, key);
 
     private static StringLookup Classify(bool exists, in TransactionEntry entry)
     {

@@ -89,7 +89,7 @@ internal sealed class MultiState(RespSession session) : IDisposable
     {
         if (command.Has(CommandFlags.NoMulti)) return "ERR Command not allowed inside a transaction";
         if (IsDirty) return null;
-        if (command is DataCommand data) QueuedKeys += data.CountKeys(arguments);
+        QueuedKeys += command.Keys.Count(arguments);
 
         int maxKeys = _options.MaxTransactionKeys;
         if (Commands.Count == maxKeys || QueuedKeys + Watches.Count > maxKeys)

@@ -5,6 +5,7 @@ using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Timing;
 using Pinyon.Transactions;
+using Pinyon.Transactions.Snapshots;
 
 namespace Pinyon.Resp.Keyspaces;
 
@@ -39,8 +40,6 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
 
     [ThreadStatic]
     private static CommandParser? _parser;
-
-    public SnapshotExecutor Snapshots { get; } = new(clock);
 
     public MemoryBudget CollectionBudget => budget;
 
@@ -110,7 +109,7 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         if (!outcome.NeedsMemory) return outcome.GetProcedureResult();
 
         int bytes = CopyLimit.GetNeededBytes(group, outcome.OmittedLength, call.MaxCopiedBytes);
-        await session.Memory.ReserveValuesAsync(bytes);
+        await SessionTransaction.ReserveValuesAsync(session, bytes);
         return await SendAsync(session, group, call with { MaxCopiedBytes = bytes });
     }
 
@@ -118,9 +117,19 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
     /// <exception cref="CacheException">The transaction failed.</exception>
     public async ValueTask<ReadOnlyMemory<byte>> SendAsync(RespSession session, CacheGroup group, ProcedureCall call)
     {
-        ItemOutcome outcome = await group.TransactAsync(ExpirationHold.Attach(session, group, call));
+        if (!group.Local.HasOneOwner(call.Keys)) return await RunOnSnapshotAsync(session, group, call);
+        ItemOutcome outcome = (await SessionTransaction.CallAsync(session, group, [call]))[0];
         return await GetRepliesAsync(session, group, call, outcome);
     }
+
+    /// <summary>Reports the events of commands that have run on a snapshot, once their writes are visible.</summary>
+    public Task NotifyAfterCommitAsync(
+        TransactionCoordinator transaction, CacheGroup group, List<(KeyspaceEvent Event, byte[] Key)> events) =>
+        transaction.DeferAsync(() =>
+        {
+            foreach ((KeyspaceEvent change, byte[] key) in events) Observer?.OnEvent(group.Name, change, key);
+            return Task.CompletedTask;
+        });
 
     private void RunHandler(ITransactionView view, DataCommand command, CommandArguments arguments, RespWriter reply)
     {
@@ -137,17 +146,45 @@ internal sealed class RespProcedure(CommandTable commands, UnixClock clock, Memo
         }
     }
 
-    private ValueTask<ReadOnlyMemory<byte>> RunOnSnapshotAsync(
+    // Serves commands whose keys have several owners, and owners that are embedded in an application and therefore
+    // know no commands. The keys stay locked from reading their copies until the changes are committed.
+    private async ValueTask<ReadOnlyMemory<byte>> RunOnSnapshotAsync(
         RespSession session, CacheGroup group, ProcedureCall call)
     {
+        if (call.Kind is TransactionKind.ReadOnly) return await RunOnSnapshotAsync(session, group, call, writer: null);
+
+        ReadOnlyMemory<byte> replies = default;
+        await SessionTransaction.RunAsync(session, async transaction =>
+        {
+            transaction.Coordinator.KeepsLocks |= call.Kind is TransactionKind.Update;
+            replies = await RunOnSnapshotAsync(session, group, call, transaction.Coordinator);
+            return true;
+        });
+        return replies;
+    }
+
+    private async ValueTask<ReadOnlyMemory<byte>> RunOnSnapshotAsync(
+        RespSession session, CacheGroup group, ProcedureCall call, TransactionCoordinator? writer)
+    {
         RespProtocol protocol = call.Name is Resp3Name ? RespProtocol.Resp3 : RespProtocol.Resp2;
-        return Snapshots.RunAsync(
-            new SnapshotClient(group, session),
-            call.Kind,
-            call.Keys,
-            GetAccessedKeys(call.Argument.Span),
-            view => new(Run(view, call.Argument.Span, protocol, view)),
-            Observer);
+        var client = new SnapshotClient(group, session);
+        while (true)
+        {
+            KeySnapshot[] snapshots = await client.ReadAsync(call.Keys, GetAccessedKeys(call.Argument.Span));
+            long maxCopiedBytes = session.Memory.ValueBytes / SnapshotClient.CopiesPerValue;
+            var view = new SnapshotView(group, snapshots, clock.EntryTime, maxCopiedBytes);
+            ReadOnlyMemory<byte> replies = Run(view, call.Argument.Span, protocol, observer: view);
+            if (view.RefusedBytes > 0)
+            {
+                await SessionTransaction.ReserveValuesAsync(session, SnapshotClient.CopiesPerValue * view.RefusedBytes);
+                continue;
+            }
+
+            if (writer is null) return replies;
+            await client.WriteAsync(snapshots);
+            await NotifyAfterCommitAsync(writer, group, view.Events);
+            return replies;
+        }
     }
 
     /// <exception cref="InvalidDataException">A command is malformed.</exception>

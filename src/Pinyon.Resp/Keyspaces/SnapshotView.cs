@@ -6,17 +6,14 @@ using Pinyon.Transactions.Snapshots;
 namespace Pinyon.Resp.Keyspaces;
 
 /// <summary>
-/// A view of copies of entries. It records which keys the commands depend on, which they change, and the keyspace
-/// events that are due once the changes have been written back.
+/// A view of copies of entries. It records which keys the commands change, and the keyspace events that are due once
+/// the changes have been committed.
 /// </summary>
 internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
 {
-    private const int BytesPerEvent = 40;
-
     private readonly Dictionary<CacheKey, KeySnapshot> _keys;
     private readonly EntryAttributes _defaults;
     private readonly long _maxCopiedBytes;
-    private long _addedBytes;
 
     /// <summary>The range that <see cref="TryRead"/> has returned last, which is stored without a copy.</summary>
     private ReadOnlyMemory<byte> _lastRead;
@@ -47,21 +44,6 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
     /// <inheritdoc cref="Transaction.RefusedBytes"/>
     public long RefusedBytes { get; private set; }
 
-    /// <summary>
-    /// The memory by which the values and events may grow, beyond which a write throws
-    /// <see cref="BufferLimitException"/>.
-    /// </summary>
-    public long MaxAddedBytes { get; set; } = long.MaxValue;
-
-    public bool IsFull => _addedBytes > MaxAddedBytes;
-
-    /// <summary>Prevents the changes and events so far from taking effect. The view must not be used again.</summary>
-    public void DiscardChanges()
-    {
-        foreach (KeySnapshot snapshot in _keys.Values) snapshot.Change = SnapshotChange.None;
-        Events.Clear();
-    }
-
     public bool MayCopy(long bytes)
     {
         long neededBytes = Math.Min(bytes, MaxResultLength);
@@ -71,7 +53,7 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
 
     public bool TryPeek(ReadOnlySpan<byte> key, out TransactionEntry entry)
     {
-        TransactionEntry? found = Read(key).Entry;
+        TransactionEntry? found = Find(key).Entry;
         entry = found.GetValueOrDefault();
         return found is not null;
     }
@@ -114,7 +96,7 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
 
     public WriteStatus WriteRange(ReadOnlySpan<byte> key, long offset, ReadOnlySpan<byte> bytes)
     {
-        KeySnapshot snapshot = Read(key);
+        KeySnapshot snapshot = Find(key);
         long length = Math.Max(snapshot.Value.Length, offset + bytes.Length);
         if (length > MaxResultLength) return WriteStatus.TooLarge;
 
@@ -126,7 +108,7 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
 
     public WriteStatus Patch(ReadOnlySpan<byte> key, ulong version, ValuePatch patch)
     {
-        KeySnapshot snapshot = Read(key);
+        KeySnapshot snapshot = Find(key);
         if (snapshot.Entry is not { } entry || entry.Version != version) return WriteStatus.NotFound;
         if (patch.Length > MaxResultLength) return WriteStatus.TooLarge;
 
@@ -138,7 +120,7 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
 
     public WriteStatus SetExpiration(ReadOnlySpan<byte> key, long expiresAt, long timeToIdle)
     {
-        KeySnapshot snapshot = Read(key);
+        KeySnapshot snapshot = Find(key);
         if (snapshot.Entry is not { } entry) return WriteStatus.NotFound;
 
         EntryAttributes attributes = entry.Attributes with { ExpiresAt = expiresAt, TimeToIdle = timeToIdle };
@@ -149,33 +131,22 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
 
     public bool Remove(ReadOnlySpan<byte> key)
     {
-        KeySnapshot snapshot = Read(key);
+        KeySnapshot snapshot = Find(key);
         bool existed = snapshot.Entry is not null;
-        CountAddedBytes(-snapshot.Value.Length);
         snapshot.Entry = null;
         snapshot.Value = default;
         snapshot.Change = SnapshotChange.Remove;
         return existed;
     }
 
-    public ulong GetChangeStamp(ReadOnlySpan<byte> key) => Read(key).Stamp;
+    public ulong GetChangeStamp(ReadOnlySpan<byte> key) => Find(key).Stamp;
 
-    public void OnEvent(string group, KeyspaceEvent keyspaceEvent, ReadOnlySpan<byte> key)
-    {
-        CountAddedBytes(BytesPerEvent + key.Length);
+    public void OnEvent(string group, KeyspaceEvent keyspaceEvent, ReadOnlySpan<byte> key) =>
         Events.Add((keyspaceEvent, key.ToArray()));
-    }
-
-    private void CountAddedBytes(long bytes)
-    {
-        _addedBytes += bytes;
-        if (IsFull) throw new BufferLimitException();
-    }
 
     private WriteStatus Store(KeySnapshot snapshot, ReadOnlyMemory<byte> value, in EntryAttributes attributes)
     {
         if (value.Length > MaxValueLength) return WriteStatus.TooLarge;
-        CountAddedBytes(value.Length - snapshot.Value.Length);
         snapshot.Entry = new TransactionEntry(value.Length, Version: 0, attributes);
         snapshot.Value = value;
         snapshot.Change = SnapshotChange.Set;
@@ -184,16 +155,9 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
 
     private ReadOnlyMemory<byte> GetRange(ReadOnlySpan<byte> key, long offset, int maxLength)
     {
-        ReadOnlyMemory<byte> value = Read(key).Value;
+        ReadOnlyMemory<byte> value = Find(key).Value;
         value = value[(int)Math.Min(offset, value.Length)..];
         return value[..Math.Min(maxLength, value.Length)];
-    }
-
-    private KeySnapshot Read(ReadOnlySpan<byte> key)
-    {
-        KeySnapshot snapshot = Find(key);
-        snapshot.MustBeUnchanged = true;
-        return snapshot;
     }
 
     private KeySnapshot Find(ReadOnlySpan<byte> key) => _keys[new CacheKey(key.ToArray())];

@@ -33,6 +33,16 @@ internal sealed class PublishCommand(string name, SubscriptionKind kind, string 
             : null;
     }
 
+    /// <summary>Returns the number of subscriptions in the cluster that would receive a valid call's message.</summary>
+    public async Task<long> CountReceiversAsync(RespSession session, StoredCommand call)
+    {
+        SubscriptionKind[] kinds = kind is SubscriptionKind.Channel ? [kind, SubscriptionKind.Pattern] : [kind];
+        SubscriptionCollector collector = session.Server.Node.Channels.Collector;
+        long[][] counts = await Task.WhenAll(
+            kinds.Select(each => collector.CountAsync(each, [new CacheKey(call[1])], CancellationToken.None)));
+        return counts.Sum(static count => count[0]);
+    }
+
     /// <summary>Publishes the message of a valid call, and returns the number of receivers in the cluster.</summary>
     public Task<long> StartAsync(RespSession session, StoredCommand call) => session.Server.Node.Channels
         .PublishAsync(new ChannelMessage(kind, session.GroupName, new CacheKey(call[1]), call[2]))

@@ -23,7 +23,6 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
     private readonly Lock _lock = new();
     private readonly ILogger _logger = server.Logger;
     private long? _lastLogAt;
-    private long _routedCalls;
     private bool _isDisposed;
 
     public RespServer Server => server;
@@ -44,14 +43,6 @@ internal sealed partial class ScriptEngine(RespServer server) : IDisposable
     /// their time limit together.
     /// </summary>
     public MemoryBudget ComputePermits { get; } = new(Processors, server.Time);
-
-    /// <summary>The number of commands that scripts have sent separately, and therefore not atomically.</summary>
-    public long RoutedCalls => Interlocked.Read(ref _routedCalls);
-
-    /// <summary>Whether this node's clients may run scripts that need more than their declared keys.</summary>
-    public bool AllowsRouting { get; set; } = true;
-
-    public void CountRoutedCall() => Interlocked.Increment(ref _routedCalls);
 
     /// <summary>
     /// Runs work that can take longer than a time slice. The work leaves the caller's thread, and all such work uses at

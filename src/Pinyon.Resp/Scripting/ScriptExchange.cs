@@ -125,8 +125,8 @@ internal sealed class ScriptExchange : IDisposable
     // Returns null if no client of this node is running a script.
     private Kind? KillOwnScripts()
     {
-        ScriptExecutor[] running =
-            [.. _server.Sessions.Select(static each => each.Features.Get<ScriptExecutor>()).OfType<ScriptExecutor>()];
+        ScriptDriver[] running =
+            [.. _server.Sessions.Select(static each => each.Features.Get<ScriptDriver>()).OfType<ScriptDriver>()];
         if (running.Length == 0) return null;
         int killed = running.Count(static script => script.TryKill());
         return killed > 0 ? Kind.Killed : Kind.Unkillable;

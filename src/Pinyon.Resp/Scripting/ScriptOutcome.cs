@@ -5,14 +5,11 @@ internal enum ScriptOutcome : byte
 {
     Completed,
 
-    /// <summary>The script is too long or too large, or its keys have several owners. Nothing was written.</summary>
-    NeedsSnapshot,
-
-    /// <summary>The script needs more than its declared keys. Nothing was written.</summary>
-    NeedsRouting,
-
-    /// <summary>A long script has locked one of the keys. The script has not started.</summary>
-    Locked,
+    /// <summary>
+    /// The script needs a distributed transaction: it is too long or too large, uses more than its declared keys, or
+    /// those have several owners. Nothing was written.
+    /// </summary>
+    NeedsLocks,
 
     /// <summary>Only the clock has ended the time slice, perhaps after a preemption. Nothing was written.</summary>
     OutOfTime,

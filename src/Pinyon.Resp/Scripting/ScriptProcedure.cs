@@ -4,6 +4,7 @@ using Pinyon.Resp.Codec;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting.Lua;
+using Pinyon.Store;
 using Pinyon.Transactions;
 
 namespace Pinyon.Resp.Scripting;
@@ -13,12 +14,15 @@ namespace Pinyon.Resp.Scripting;
 /// The argument is a header (the protocol, the permissions, and whether the script is read-only), the script's SHA-1,
 /// the client's command, and the script's source. The result is a <see cref="ScriptOutcome"/> and the reply.
 /// </remarks>
-internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, ScriptLockTable locks)
+internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
 {
     public const string Name = "script";
 
     /// <summary>The maximum size of a command and its script for an attempt at the owner.</summary>
     public const int MaxCallBytes = 48 << 10;
+
+    /// <summary>The maximum total size of the writes of an attempt, and the maximum size of one read.</summary>
+    private const int MaxBufferedBytes = 256 << 10;
 
     private const int HeaderBytes = 3;
     private const int ShaBytes = ScriptCache.ShaLength;
@@ -34,14 +38,14 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
 
     /// <summary>Makes the attempt on this node or at another owner.</summary>
     /// <exception cref="CacheException">The owner could not be reached, or its reply was lost.</exception>
-    public ValueTask<(ScriptOutcome Outcome, ReadOnlyMemory<byte> Reply)> RunAsync(
-        RespSession session, CacheGroup group, ScriptCall call, StoredCommand command)
+    public async ValueTask<(ScriptOutcome Outcome, ReadOnlyMemory<byte> Reply)> RunAsync(
+        CacheGroup group, ScriptCall call, StoredCommand command)
     {
-        if (IsTooLarge(call, command.Arguments)) return new((ScriptOutcome.NeedsSnapshot, default));
-        bool hasKeys = call.Keys.Length > 0;
-        bool needsRequest = hasKeys && ExpirationHold.IsActive(session);
-        if (!needsRequest && TryRunLocally(group, call, command.Arguments) is { } result) return new(result);
-        return hasKeys ? SendAsync(session, group, call, command) : new((ScriptOutcome.NeedsRouting, default));
+        if (IsTooLarge(call, command.Arguments)) return (ScriptOutcome.NeedsLocks, default);
+        if (TryRunLocally(group, call, command.Arguments) is { } result) return result;
+        return call.Keys.Length > 0 && group.Local.HasOneOwner(call.Keys)
+            ? Decode(await group.TransactAsync(Encode(call, command)))
+            : (ScriptOutcome.NeedsLocks, default);
     }
 
     /// <summary>Makes the attempt for another member.</summary>
@@ -89,7 +93,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
     /// <exception cref="CacheException">The owner could not be reached, or its reply was lost.</exception>
     public static (ScriptOutcome Outcome, ReadOnlyMemory<byte> Reply) Decode(in ItemOutcome outcome)
     {
-        if (outcome.CannotRunAtOwner) return (ScriptOutcome.NeedsSnapshot, default);
+        if (outcome.CannotRunAtOwner || outcome.IsLocked) return (ScriptOutcome.NeedsLocks, default);
 
         ReadOnlyMemory<byte> result = outcome.GetProcedureResult();
         return IsValidResult(result.Span)
@@ -98,10 +102,6 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
     }
 
     private static InvalidDataException Malformed() => new("The request to run a script is malformed.");
-
-    private static async ValueTask<(ScriptOutcome, ReadOnlyMemory<byte>)> SendAsync(
-        RespSession session, CacheGroup group, ScriptCall call, StoredCommand command) =>
-        Decode(await group.TransactAsync(ExpirationHold.Attach(session, group, Encode(call, command))));
 
     // The reply is copied to the client, whose later replies would be misread after an incomplete one.
     private static bool IsValidResult(ReadOnlySpan<byte> result) => result switch
@@ -114,27 +114,27 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache, Sc
     private (ScriptOutcome, ReadOnlyMemory<byte>) Run(
         ITransactionView view, ScriptCall call, CommandArguments arguments)
     {
-        if (locks.IsAnyLocked(view.GroupName, call.Keys)) return (ScriptOutcome.Locked, default);
-        var buffered = new BufferedView(view);
+        var buffered = new BufferedView(MaxBufferedBytes);
+        buffered.Attach(view);
         ReadOnlyMemory<byte> reply;
         try
         {
             using var run = new ScriptRun(engine, call, arguments, isBrief: true);
-            LuaStep step = run.RunSlice(buffered, buffered);
-            if (step is LuaStep.Called) return (ScriptOutcome.NeedsRouting, default);
+            LuaStep step = run.RunSlice(buffered);
             if (step is LuaStep.Paused && run.HasInstructionsLeft) return (ScriptOutcome.OutOfTime, default);
-            if (step is LuaStep.Paused) return (ScriptOutcome.NeedsSnapshot, default);
+            if (step is not LuaStep.Ended) return (ScriptOutcome.NeedsLocks, default);
             reply = run.Result;
         }
-        catch (Exception exception) when (exception is ScriptException or BufferLimitException)
+        catch (Exception error) when (error is ScriptException or BufferLimitException or InsufficientMemoryException)
         {
-            return (ScriptOutcome.NeedsSnapshot, default);
+            return (ScriptOutcome.NeedsLocks, default);
         }
 
         // The sender of a pipeline may have less memory for the reply. It is then told the length, and tries again.
-        if (!view.MayCopy(reply.Length)) return (ScriptOutcome.NeedsSnapshot, default);
+        if (!view.MayCopy(reply.Length)) return (ScriptOutcome.NeedsLocks, default);
 
-        string? error = buffered.Commit(engine.Observer);
-        return (ScriptOutcome.Completed, error is null ? reply : Encoding.UTF8.GetBytes($"-{error}\r\n"));
+        (WriteStatus status, EntryType type) = buffered.Commit();
+        string? refusal = KeyspaceErrors.ForStatus(status, type);
+        return (ScriptOutcome.Completed, refusal is null ? reply : Encoding.UTF8.GetBytes($"-{refusal}\r\n"));
     }
 }

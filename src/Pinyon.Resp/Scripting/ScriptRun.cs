@@ -58,18 +58,13 @@ internal sealed class ScriptRun : IDisposable
     /// <summary>The encoded result, after <see cref="LuaStep.Ended"/>.</summary>
     public ReadOnlyMemory<byte> Result { get; private set; }
 
-    /// <summary>Whether the <see cref="Pending"/> command needs nothing but declared keys.</summary>
-    public bool IsPendingDeclared =>
-        Pending.Row is DataCommand data && UsesOnlyDeclaredKeys(data, Pending.Call.Arguments);
-
     public bool HasInstructionsLeft => _state.HasInstructionsLeft;
 
     /// <summary>Runs the script for one time slice, or until it ends or calls a command that needs routing.</summary>
     /// <param name="view">The declared keys, or null if all commands with keys need routing.</param>
-    /// <param name="observer">Receives the keyspace events of the commands that run on the view.</param>
     /// <exception cref="ScriptException">The script has exceeded a limit.</exception>
     /// <exception cref="BufferLimitException">A command or its reply does not fit into the budget.</exception>
-    public LuaStep RunSlice(ITransactionView? view, IKeyspaceObserver? observer)
+    public LuaStep RunSlice(ITransactionView? view)
     {
         _state.StartSlice();
         while (true)
@@ -85,7 +80,7 @@ internal sealed class ScriptRun : IDisposable
             LuaStep step = _state.Resume(_pushedValues);
             _pushedValues = 0;
             if (step is LuaStep.Ended) Result = EncodeResult();
-            if (step is not LuaStep.Called || !TryExecute(view, observer)) return step;
+            if (step is not LuaStep.Called || !TryExecute(view)) return step;
         }
     }
 
@@ -115,7 +110,7 @@ internal sealed class ScriptRun : IDisposable
         return Reply.Detach();
     }
 
-    private bool TryExecute(ITransactionView? view, IKeyspaceObserver? observer)
+    private bool TryExecute(ITransactionView? view)
     {
         _command.Truncate(0);
         string? error = _values.TakeCommand(_command, out RespProtocol protocol);
@@ -129,7 +124,7 @@ internal sealed class ScriptRun : IDisposable
         }
         else if (view is not null && command is DataCommand data && UsesOnlyDeclaredKeys(data, arguments))
         {
-            Execute(data, arguments, view, observer);
+            Execute(data, arguments, view);
         }
         else if (command!.Name is "time")
         {
@@ -183,13 +178,12 @@ internal sealed class ScriptRun : IDisposable
         return command.FindSessionHandler(arguments) is null;
     }
 
-    private void Execute(
-        DataCommand command, CommandArguments arguments, ITransactionView view, IKeyspaceObserver? observer)
+    private void Execute(DataCommand command, CommandArguments arguments, ITransactionView view)
     {
         try
         {
             var keyspace = new Keyspace(
-                view, _engine.Server.Node.UnixClock, observer, view.MaxResultLength, _engine.CollectionBudget);
+                view, _engine.Server.Node.UnixClock, _engine.Observer, view.MaxResultLength, _engine.CollectionBudget);
             command.Handler(arguments, keyspace, Reply);
         }
         catch (CacheException exception)

@@ -11,21 +11,16 @@ namespace Pinyon.Resp.Transactions;
 internal sealed class MultiExecutor(RespSession session, MultiState state, RespWriter reply)
 {
     // The queue is divided into segments by barriers: commands such as SELECT and FLUSHDB, which the data commands
-    // around them must not overtake. All data commands of a segment go to their keys' owner as one transaction. The
-    // segment's other commands, such as PING and PUBLISH, run afterwards.
+    // around them must not overtake. The data commands and scripts of a segment are one transaction. The segment's
+    // other commands, such as PING and PUBLISH, run afterwards.
     //
     //   SET a   PUBLISH   INCR b  │ SELECT 1 │  SET c          runs as   (SET a, INCR b)  PUBLISH  SELECT 1  (SET c)
     //
-    // If the keys have several owners, the segment is sent as one transaction per slot instead, and a command with
-    // keys in several slots becomes another barrier. The order of the commands on each key is always kept.
+    // If one server owns all keys, the transaction is a single call. Otherwise DistributedExec runs it. The watched
+    // keys are checked within the first transaction.
     //
-    // Watched keys are checked before anything runs. Those that share the first transaction's owner or slot are checked
-    // within that transaction, and therefore atomically.
-
-    /// <summary>The number of transactions with possibly large replies that are sent at once.</summary>
-    private const int MaxConcurrentValueParts = 4;
-
-    private const int SeveralSlots = -1;
+    // A barrier cannot be undone, and sees no buffered writes. If several segments use keys, they therefore share an
+    // irrevocable transaction, which excludes other writers and stops time until the end.
 
     private readonly List<QueuedCommand> _queue = state.Commands;
     private readonly RespProcedure _procedure = session.Server.Features.GetRequired<RespProcedure>();
@@ -36,24 +31,64 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
 
     private bool _hasWatchedKeyChanged;
 
-    /// <summary>The end of the segment that has turned out to have several owners, or an earlier position.</summary>
-    private int _splitSegmentEnd;
-
     private CacheGroup Group => session.Server.Node.GetGroup(session.GroupName);
 
-    /// <exception cref="CacheException">
-    /// The watched keys could not be checked, or the transaction that checks them failed.
-    /// </exception>
+    /// <exception cref="CacheException">The first transaction failed.</exception>
     public async ValueTask RunAsync()
     {
         await session.Memory.ReserveKeysAsync(Math.Max(_queue.Count, state.QueuedKeys) + _watches.Length);
+        if (!HasKeysAroundBarrier() || !SessionTransaction.MayWrite(session))
+        {
+            await RunSegmentsAsync();
+            return;
+        }
+
+        await SessionTransaction.RunAsync(session, RunIrrevocablyAsync, TransactionMode.Irrevocable);
+    }
+
+    /// <summary>Writes the reply for a queue that a pipeline has sent as one transaction.</summary>
+    public async ValueTask WriteReplyAsync(TransactionPart whole, ItemOutcome outcome)
+    {
+        await CompleteAsync(whole, outcome);
+        Record(whole.Indexes);
+        reply.WriteArrayHeader(_queue.Count);
+        foreach (int index in whole.Indexes) await WriteAsync(_replies.Take(index));
+    }
+
+    private static bool IsScript(Command command) => command is ForwardableCommand;
+
+    private static bool IsBarrier(QueuedCommand queued)
+    {
+        if (queued.Row is DataCommand || IsScript(queued.Row)) return false;
+        return queued.Row.Has(CommandFlags.ReadOnly | CommandFlags.Write) || ChangesSession(queued.Row);
+    }
+
+    // Returns whether a command changes the database, protocol, permissions, tracking or scripts of later commands.
+    private static bool ChangesSession(Command command) =>
+        command.Name is "select" or "hello" or "auth" or "client|tracking" or "client|caching"
+            or "script|load" or "script|flush";
+
+    private bool HasKeysAroundBarrier()
+    {
+        if (!_queue.Exists(IsBarrier) || GetPending(0, _queue.Count) is not [.., int last] pending) return false;
+        return _queue[(_watches.Length > 0 ? 0 : pending[0])..last].Exists(IsBarrier);
+    }
+
+    private async ValueTask<bool> RunIrrevocablyAsync(SessionTransaction transaction)
+    {
+        transaction.Coordinator.HasWritten = true;
+        await RunSegmentsAsync();
+        return true;
+    }
+
+    private async ValueTask RunSegmentsAsync()
+    {
         using var executor = new CommandExecutor(session);
-        await using ExpirationHold? hold = MayUseKeyInSeveralTransactions() ? ExpirationHold.Begin(session) : null;
         int next = 0;
         do
         {
             // 1. Run the data commands up to the next barrier. The first round also checks the watched keys.
-            int barrier = await RunDataCommandsAsync(next);
+            int barrier = await RunSegmentAsync(next);
             if (_hasWatchedKeyChanged)
             {
                 reply.WriteNullArray();
@@ -72,46 +107,29 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
         while (next < _queue.Count);
     }
 
-    /// <summary>Writes the reply for a queue that a pipeline has sent as one transaction.</summary>
-    public async ValueTask WriteReplyAsync(TransactionPart whole, ItemOutcome outcome)
+    // Runs the data commands and scripts up to the next barrier, and returns the barrier's position.
+    private async ValueTask<int> RunSegmentAsync(int start)
     {
-        await CompleteAsync(whole, outcome);
-        reply.WriteArrayHeader(_queue.Count);
-        foreach (int index in whole.Indexes) await WriteAsync(_replies.Take(index));
-    }
-
-    private static bool IsBarrier(QueuedCommand queued) => queued.Row is DataCommand data
-        ? data.FindSessionHandler(queued.Call.Arguments) is not null
-        : queued.Row.Has(CommandFlags.ReadOnly | CommandFlags.Write) || ChangesSession(queued.Row);
-
-    // Returns whether a command changes the database, protocol, permissions or tracking of the commands after it.
-    private static bool ChangesSession(Command command) =>
-        command.Name is "select" or "hello" or "auth" or "client|tracking" or "client|caching";
-
-    private bool MayUseKeyInSeveralTransactions() => _queue.Exists(IsBarrier)
-        || (!Group.Local.IsOnlyMember && Enumerable.Range(0, _queue.Count).Any(HasSeveralSlots));
-
-    private bool HasSeveralSlots(int index) => IsPending(index)
-        && _queue[index].Row.Keys != KeyPositions.One
-        && GetSlot(index) == SeveralSlots;
-
-    // Runs the data commands from the given position to the next barrier, and returns the barrier's position.
-    private async ValueTask<int> RunDataCommandsAsync(int start)
-    {
-        if (start >= _splitSegmentEnd)
+        int end = _queue.FindIndex(start, IsBarrier) is >= 0 and var barrier ? barrier : _queue.Count;
+        await PrepareAsync(start, end);
+        int[] indexes = GetPending(start, end);
+        if (indexes.Length == 0 && _watches.Length == 0) return end;
+        try
         {
-            int segmentEnd = _queue.FindIndex(start, IsBarrier) is >= 0 and var barrier ? barrier : _queue.Count;
-            await PrepareAsync(start, segmentEnd);
-            if (await TryRunTogetherAsync(GetPending(start, segmentEnd))) return segmentEnd;
-            _splitSegmentEnd = segmentEnd;
-
-            // The replies of one slot are held while the next slot runs.
-            session.Memory.MinValueBytes = (long)SnapshotClient.CopiesPerValue * Group.TransactionHost.MaxResultLength;
+            if (!await TryRunAtOwnerAsync(indexes))
+            {
+                var distributed = new DistributedExec(session, _queue, _replies);
+                _hasWatchedKeyChanged = !await distributed.RunAsync(indexes, _watches);
+            }
+        }
+        catch (CacheException exception) when (start > 0)
+        {
+            // The reply has begun, so the failure cannot be reported for EXEC as a whole.
+            _replies.SetError(indexes, FailureErrors.ToError(exception));
         }
 
-        int end = start;
-        while (end < _splitSegmentEnd && !HasSeveralSlots(end)) end++;
-        await RunBySlotAsync(GetPending(start, end));
+        _watches = [];
+        if (!_hasWatchedKeyChanged) Record(indexes);
         return end;
     }
 
@@ -127,107 +145,40 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
             {
                 _replies.SetError([index], error);
             }
-            else if (tracker is not null && row.Has(CommandFlags.ReadOnly))
+            else if (tracker is not null && row is DataCommand data && row.Has(CommandFlags.ReadOnly))
             {
-                await tracker.OnReadingAsync((DataCommand)row, call.Arguments);
+                await tracker.OnReadingAsync(data, call.Arguments);
             }
         }
     }
 
-    // Runs commands as one transaction. Returns false if nothing ran because they must be split by slot.
-    private async ValueTask<bool> TryRunTogetherAsync(int[] indexes)
+    // Returns false if nothing has run, because the commands need a distributed transaction.
+    private async ValueTask<bool> TryRunAtOwnerAsync(int[] indexes)
     {
         CacheGroup group = Group;
-        await CheckWatchesAsync(except: watched => indexes.Length > 0 && watched.Group == group);
-        if (_hasWatchedKeyChanged || indexes.Length == 0) return true;
+        if (indexes.Length == 0 || indexes.Any(index => !TransactionPart.CanContain(_queue[index]))) return false;
+        if (SessionTransaction.IsOpen(session) || _watches.Any(watch => watch.Key.Group != group)) return false;
 
         var part = new TransactionPart(_queue, indexes, _watches, session.Protocol);
-        ItemOutcome outcome = (await RouteAsync([part]))[0];
-        if (outcome.CannotRunAtOwner) return false;
+        if (!group.Local.HasOneOwner(part.Call.Keys)) return false;
+        ItemOutcome outcome = await group.TransactAsync(part.Call);
+        if (outcome.CannotRunAtOwner || outcome.IsLocked) return false;
 
         await CompleteAsync(part, outcome);
         return true;
     }
 
-    private async ValueTask RunBySlotAsync(int[] indexes)
-    {
-        CacheGroup group = Group;
-        var slots = indexes.GroupBy(GetSlot).ToDictionary(slot => slot.Key, slot => slot.ToArray());
-
-        // Choose the lowest slot with a watched key, so that transactions on the same keys are checked at one owner.
-        int? guardedSlot = _watches.Select(watch => (int?)group.GetSlot(watch.Key.Key))
-            .Where(slot => slots.ContainsKey(slot!.Value)).Min();
-        await CheckWatchesAsync(except: watched => group.GetSlot(watched.Key) == guardedSlot);
-        if (!_hasWatchedKeyChanged && guardedSlot is { } first && slots.Remove(first, out int[]? guarded))
-        {
-            await SendAsync([new TransactionPart(_queue, guarded, _watches, session.Protocol)]);
-        }
-
-        if (_hasWatchedKeyChanged) return;
-        IEnumerable<TransactionPart> parts =
-            slots.Values.Select(slot => new TransactionPart(_queue, slot, watches: [], session.Protocol));
-        foreach (var similar in parts.GroupBy(static part => (part.Call.Kind, part.ReturnsValues)))
-        {
-            int size = similar.Key.ReturnsValues ? MaxConcurrentValueParts : slots.Count;
-            foreach (TransactionPart[] chunk in similar.Chunk(size)) await SendAsync(chunk);
-        }
-    }
-
-    // Compares watched keys with their current stamps, and leaves the excepted ones for a transaction to check.
-    private async ValueTask CheckWatchesAsync(Func<WatchedKey, bool> except)
-    {
-        if (_watches.Length == 0) return;
-        foreach (var watches in _watches.Where(watch => !except(watch.Key)).GroupBy(static watch => watch.Key.Group))
-        {
-            CacheKey[] keys = [.. watches.Select(static watch => watch.Key.Key)];
-            ulong[] stamps = await StampReader.ReadAsync(session, watches.Key, keys);
-            _hasWatchedKeyChanged |= !stamps.SequenceEqual(watches.Select(static watch => watch.Value));
-        }
-
-        _watches = Array.FindAll(_watches, watch => except(watch.Key));
-    }
-
-    // Sends parts of the same kind, with one request per owner.
-    private async ValueTask SendAsync(TransactionPart[] parts)
-    {
-        ItemOutcome[] outcomes = await RouteAsync(parts);
-        for (int i = 0; i < parts.Length; i++) await CompleteAsync(parts[i], outcomes[i]);
-    }
-
-    // The request is not cancelled when the connection closes, because that would leave a transaction half done.
-    private async ValueTask<ItemOutcome[]> RouteAsync(TransactionPart[] parts)
-    {
-        try
-        {
-            await session.Memory.ReserveValuesAsync(_replies.Bytes);
-            return await Group.TransactAsync(
-                Array.ConvertAll(parts, part => ExpirationHold.Attach(session, Group, part.Call)));
-        }
-        catch (CacheException exception)
-        {
-            return Array.ConvertAll(parts, _ => ItemOutcome.FromError(exception));
-        }
-    }
-
-    // Keeps the replies of a part. If watched keys remain, the part has checked them, and its failure fails EXEC.
     private async ValueTask CompleteAsync(TransactionPart part, ItemOutcome outcome)
     {
-        bool checksWatches = _watches.Length > 0;
-        _watches = [];
-        try
-        {
-            ReadOnlyMemory<byte> result = await _procedure.GetRepliesAsync(session, Group, part.Call, outcome);
-            _hasWatchedKeyChanged = checksWatches && result.IsEmpty;
-            if (_hasWatchedKeyChanged) return;
-            _replies.Set(part.Indexes, result);
-        }
-        catch (CacheException exception) when (!checksWatches)
-        {
-            _replies.SetError(part.Indexes, FailureErrors.ToError(exception));
-        }
+        ReadOnlyMemory<byte> result = await _procedure.GetRepliesAsync(session, Group, part.Call, outcome);
+        _hasWatchedKeyChanged = _watches.Length > 0 && result.IsEmpty;
+        if (!_hasWatchedKeyChanged) _replies.Set(part.Indexes, result);
+    }
 
+    private void Record(int[] indexes)
+    {
         var recorder = new CommandRecorder(session);
-        foreach (int index in part.Indexes)
+        foreach (int index in indexes)
         {
             (Command row, StoredCommand call) = _queue[index];
             recorder.Record(row, call.Arguments, recorder.GetTimestamp(), _replies.IsError(index));
@@ -237,6 +188,8 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     // Writes a reply as fast as the client reads. If the client has gone, the remaining commands still run.
     private async ValueTask WriteAsync(ReadOnlyMemory<byte> encoded)
     {
+        // Avoid waiting for the client while keys are locked.
+        if (SessionTransaction.IsOpen(session) && reply.Buffer.TryAppend(encoded.Span)) return;
         try
         {
             if (reply.Length >= RespConnection.FlushBytes) await session.FlushAsync();
@@ -288,16 +241,9 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     private int[] GetPending(int start, int end) => [.. Enumerable.Range(start, end - start).Where(IsPending)];
 
     // A data command without keys has no owner, so it runs afterwards like PING.
-    private bool IsPending(int index) => _queue[index].Row is DataCommand command
-        && command.CountKeys(_queue[index].Call.Arguments) > 0
-        && !_replies.Contains(index);
-
-    // Returns the slot of all keys of a data command, or SeveralSlots.
-    private int GetSlot(int index)
+    private bool IsPending(int index) => !_replies.Contains(index) && _queue[index] switch
     {
-        CacheGroup group = Group;
-        CacheKey[] keys = ((DataCommand)_queue[index].Row).GetKeys(_queue[index].Call.Arguments);
-        int slot = group.GetSlot(keys[0]);
-        return Array.TrueForAll(keys, key => group.GetSlot(key) == slot) ? slot : SeveralSlots;
-    }
+        (DataCommand command, var call) => command.CountKeys(call.Arguments) > 0,
+        var other => IsScript(other.Row),
+    };
 }

@@ -15,7 +15,7 @@ internal static class StampReader
     {
         RespProcedure procedure = session.Server.Features.GetRequired<RespProcedure>();
         ProcedureCall[] calls = Array.ConvertAll(keys, CreateQuery);
-        ItemOutcome[] outcomes = await group.TransactAsync(calls);
+        ItemOutcome[] outcomes = await SessionTransaction.CallAsync(session, group, calls);
         ulong[] stamps = new ulong[keys.Length];
         for (int i = 0; i < stamps.Length; i++)
         {
@@ -26,7 +26,8 @@ internal static class StampReader
         return stamps;
     }
 
-    private static ProcedureCall CreateQuery(CacheKey key)
+    /// <summary>Returns the call whose result is a key's change stamp, regardless of buffered writes.</summary>
+    public static ProcedureCall CreateQuery(CacheKey key)
     {
         using var query = new RespWriter();
         WatchProtocol.WriteQuery(query, key);

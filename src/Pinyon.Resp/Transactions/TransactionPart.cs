@@ -52,4 +52,8 @@ internal sealed class TransactionPart
     public bool ReturnsValues { get; }
 
     public ProcedureCall Call { get; }
+
+    /// <summary>Returns whether a command needs nothing but its keys, so that their owner can run it.</summary>
+    public static bool CanContain(QueuedCommand queued) =>
+        queued.Row is DataCommand data && data.FindSessionHandler(queued.Call.Arguments) is null;
 }

@@ -28,7 +28,7 @@ internal sealed class UnevictableQuota(UnevictableQuota? parent = null)
 
     /// <summary>Charges <paramref name="bytes"/> to the quota, unless that would exceed the limit.</summary>
     /// <param name="bytes">The number of bytes, above 0.</param>
-    /// <param name="mayOverdraw">Whether the bytes are for a new expiration of an unevictable entry.</param>
+    /// <param name="mayOverdraw">Whether the bytes were reserved, or only add an expiration to an entry.</param>
     public bool TryAcquire(long bytes, bool mayOverdraw)
     {
         long limit = mayOverdraw ? MaxBytes + MaxBytes / OverdraftDivisor : MaxBytes;

@@ -20,6 +20,15 @@ internal sealed class LargeValueAccessor(
 {
     private readonly WritePreconditionChecker _preconditions = new(registry);
 
+    public bool CanHold(int keyLength, long length)
+    {
+        lock (shardLock)
+        {
+            registry.ThrowIfClosed();
+            return length <= maxValueBytes && writer.TryRequestPages(keyLength, (int)length);
+        }
+    }
+
     public BeginWriteStatus BeginWrite(
         scoped EntryKey key, long length, long now, bool ignoresQuota, out UncommittedEntry? uncommitted)
     {

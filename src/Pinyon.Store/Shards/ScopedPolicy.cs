@@ -79,7 +79,8 @@ internal sealed unsafe class ScopedPolicy(
         long oldBytes = existing != 0 && IsUnevictable(existing) ? _entries.Next(existing) : 0;
         long newBytes = _scope.Includes(options.ExpiresAt, options.TimeToIdle) ? 0 : bytes;
         long growth = Math.Max(newBytes - oldBytes, 0);
-        if (growth > 0 && !_quota.TryAcquire(growth, mayOverdraw: changesOnlyExpiration && oldBytes > 0)) return false;
+        bool mayOverdraw = options.IsReserved || (changesOnlyExpiration && oldBytes > 0);
+        if (growth > 0 && !_quota.TryAcquire(growth, mayOverdraw)) return false;
 
         _acquiredBytes += growth;
         _isWriting = true;

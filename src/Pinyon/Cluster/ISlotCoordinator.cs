@@ -11,6 +11,9 @@ internal interface ISlotCoordinator
     /// </summary>
     bool IsResuming();
 
+    /// <summary>Counts a transaction that cannot restart. No slot is handed over while the count is above 0.</summary>
+    void ChangeHandOverPauses(int change);
+
     /// <summary>Asks a member for its slots again, because a request suggests that they have changed.</summary>
     void Recheck(Member member);
 

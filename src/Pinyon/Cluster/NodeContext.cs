@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Logging;
+using Pinyon.Budgets;
 using Pinyon.Cluster.Watermarks;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
@@ -50,7 +51,8 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     /// <summary>The procedures that front ends have registered for transactions.</summary>
     public ProcedureTable Procedures { get; } = new();
 
-    public ExpirationHoldTable ExpirationHolds { get; } = new();
+    /// <summary>The memory for the locks and buffered writes of distributed transactions.</summary>
+    public MemoryBudget TransactionMemory { get; set; } = new(maxBytes: 0);
 
     /// <inheritdoc cref="PinyonNodeOptions.MemoryPlan"/>
     public MemoryPlan MemoryPlan { get; init; } = MemoryPlan.Largest;

@@ -187,4 +187,10 @@ internal enum PeerOperation : byte
     /// entries. <see cref="PeerStatus.Busy"/> asks the sender to delay the removal.
     /// </summary>
     AnnounceRemoval,
+
+    /// <summary>
+    /// Renews, commits or aborts the receiver's part of a distributed transaction. The single item has a
+    /// <see cref="TransactionControl"/>. <see cref="PeerStatus.Conflict"/> means that the receiver has written nothing.
+    /// </summary>
+    ControlTransaction,
 }

@@ -129,7 +129,8 @@ internal static class PeerOperations
         },
         DefineTransaction(PeerOperation.ReadTransaction, Reads, []),
         DefineTransaction(PeerOperation.WriteTransaction, Writes, Refusals),
-        DefineTransaction(PeerOperation.UpdateTransaction, Writes | NotRepeatable, Refusals),
+        DefineTransaction(
+            PeerOperation.UpdateTransaction, Writes | NotRepeatable, [Conflict, .. NoSpace, .. Refusals]),
         new(PeerOperation.CountSubscribers, Broadcast, [Found]) { Detail = typeof(ChannelScope) },
         new(PeerOperation.ListSubscriptions, Broadcast | LargeReplies, [Found, TooLarge, Busy])
         {
@@ -149,6 +150,12 @@ internal static class PeerOperations
             MaxItems = 1,
             MinKeyLength = 1,
             MaxKeyLength = PeerItem.MaxPrefixLength,
+        },
+        new(PeerOperation.ControlTransaction, Urgent, [Executed, Conflict, OutOfMemory])
+        {
+            Detail = typeof(TransactionControl),
+            MaxItems = 1,
+            MaxKeyLength = 0,
         },
     ];
 

@@ -130,4 +130,13 @@ internal enum PeerStatus : byte
     /// <see cref="PeerReadOptions.IsPrivate"/>.
     /// </summary>
     NotShared,
+
+    /// <summary>The operation did not run, because a distributed transaction kept one of its keys locked.</summary>
+    Locked,
+
+    /// <summary>
+    /// The sender must abort its distributed transaction, and can start it again. An older transaction needs a key, a
+    /// slot is migrating, an entry was evicted, memory is short, or the locks have expired.
+    /// </summary>
+    Conflict,
 }

@@ -23,9 +23,9 @@ internal sealed record PeerTransaction(string Procedure, CacheKey[] Keys) : Peer
     public ulong Origin { get; init; }
 
     /// <summary>
-    /// The ID of an expiration hold, or zero. A member runs all transactions of a hold at the time of the first one.
+    /// The distributed transaction that this call belongs to, or null if the call is a whole transaction.
     /// </summary>
-    public long HoldId { get; init; }
+    public TransactionTicket? Ticket { get; init; }
 
     /// <summary>The encoded size in bytes of the keys after the first, which is the item's own key.</summary>
     public override long Bytes

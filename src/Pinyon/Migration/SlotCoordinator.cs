@@ -198,6 +198,18 @@ internal sealed class SlotCoordinator(
     });
 
     /// <inheritdoc/>
+    public void ChangeHandOverPauses(int change)
+    {
+        lock (_lock)
+        {
+            SlotStateMachine machine = _machine!;
+            machine.HandOverPauses += change;
+            bool isDue = machine.HandOverPauses == 0 && machine.Peers.Any(static peer => !peer.Migrating.IsEmpty);
+            if (isDue) Apply(static resumed => resumed.OnHandOverResumed());
+        }
+    }
+
+    /// <inheritdoc/>
     public bool IsResuming()
     {
         long now = node.Time.Now;

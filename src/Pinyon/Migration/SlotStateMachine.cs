@@ -137,6 +137,9 @@ internal sealed class SlotStateMachine
     /// <summary>How many slots fit on this node. The driver sets it before it reads a status.</summary>
     public SlotCapacity Capacity { get; set; }
 
+    /// <summary>The number of running transactions that cannot restart. No slot is sealed while there is one.</summary>
+    public int HandOverPauses { get; set; }
+
     /// <summary>
     /// The other members, and the processes that are not in the member list but may still have slots.
     /// </summary>
@@ -212,6 +215,9 @@ internal sealed class SlotStateMachine
         IsLeaving = true;
         OnRoundRequested();
     }
+
+    /// <summary>Seals the slots that are due, after <see cref="HandOverPauses"/> has returned to 0.</summary>
+    public void OnHandOverResumed() => Step();
 
     /// <summary>Asks every member for a fresh status. This is also the first event of a node that joins.</summary>
     public void OnRoundRequested()
@@ -499,6 +505,7 @@ internal sealed class SlotStateMachine
         {
             SlotSet candidates = Owned | peer.Sealed;
             SlotSet confirmed = peer.Synced & GetComplete(peer.Name);
+            if (HandOverPauses > 0) confirmed &= peer.Sealed;
             peer.Sealed = candidates & due & confirmed & peer.Replicated[_replicaCounts.Min];
             Owned = candidates - peer.Sealed;
         }

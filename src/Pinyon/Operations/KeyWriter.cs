@@ -5,6 +5,7 @@ using Pinyon.Loading.Leases;
 using Pinyon.Messages;
 using Pinyon.NearCaching;
 using Pinyon.Replication;
+using Pinyon.Transactions.Locking;
 
 namespace Pinyon.Operations;
 
@@ -34,6 +35,9 @@ internal sealed class KeyWriter(
 
     /// <summary>The locks under which keys are written.</summary>
     public required KeyLockTable Locks { get; init; }
+
+    /// <inheritdoc cref="LocalGroup.Locks"/>
+    public required LockManager TransactionLocks { get; init; }
 
     /// <summary>Receives the changes that callers make, or null if nobody listens.</summary>
     public IKeyObserver? Observer { get; set; }
@@ -125,6 +129,8 @@ internal sealed class KeyWriter(
 
     private PeerResult ApplyIfStillOwner(in KeyWrite write)
     {
+        bool isLocked = TransactionLocks.BlocksWrite(write.Item.Key.Hash) && write.Operation.IsForOwner();
+        if (isLocked) return new PeerResult(PeerStatus.Locked);
         if (write.Request is not { } request) return mutator.Apply(write);
         if (write.Operation is PeerOperation.Replicate) return intake.Receive(request, write.Item, write.Received);
 

@@ -9,6 +9,7 @@ using Pinyon.NearCaching;
 using Pinyon.Replication;
 using Pinyon.Routing;
 using Pinyon.Store;
+using Pinyon.Transactions.Locking;
 
 namespace Pinyon.Operations;
 
@@ -93,8 +94,9 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             UsesHashTags = UsesHashTags,
             Origin = options.HasLoader ? new OriginHealth(node.Time, options.MaxConcurrentLoads) : null,
         };
+        Locks = new LockManager(node.Clock, node.TimeProvider);
         _store.RetainsExpired = (hash, expiredAt) => KeyLocks.IsLiveInTransaction(hash, expiredAt)
-            || node.ExpirationHolds.Retains(hash, expiredAt, node.EntryTime);
+            || Locks.Retains(hash, expiredAt);
         _oversizedSlots = new OversizedSlotDetector(options, _store, node);
         _largeValues = new LargeValueStore(
             new LargeValueReader(_reader, node.TimeProvider),
@@ -160,10 +162,12 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         {
             LoadLeases = LoadLeases,
             Locks = KeyLocks,
+            TransactionLocks = Locks,
         };
         var received = new WriteValueReceiver(_largeValues.Writer, replicated, views);
         Executor = new OperationExecutor(this, received, views, node);
         Transactions = new TransactionRunner(this, entries.Editor, views, node);
+        Participants = new ParticipantTable(this, _store, views, node);
     }
 
     public string Name { get; }
@@ -193,8 +197,14 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// <summary>Applies the writes that have passed the first steps of <see cref="Executor"/>.</summary>
     public KeyWriter KeyWriter { get; }
 
-    /// <summary>The locks of the group's keys.</summary>
+    /// <summary>The locks that a thread holds while it changes keys.</summary>
     public KeyLockTable KeyLocks => _reader.Locks;
+
+    /// <summary>The locks that distributed transactions hold between their calls.</summary>
+    public LockManager Locks { get; }
+
+    /// <summary>This node's parts of the distributed transactions on this group's keys.</summary>
+    public ParticipantTable Participants { get; }
 
     /// <summary>Receives the changes of the keys that this node serves, or null if nobody listens.</summary>
     public IKeyObserver? Observer
@@ -566,6 +576,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             _hitReporter?.Tick(isEnabled: _readReporter.HasReplicas);
             _readReporter.Tick();
             LoadLeases.Tick();
+            Participants.Tick();
             _reader.Origin?.Tick();
             _oversizedSlots.Tick(_views.Current);
             FullGroupMonitor.Tick();
@@ -585,6 +596,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         using EntryStore store = _store;
         await using NearCacheCoordinator? nearCache = NearCache;
         using GroupReplicator replicas = Replicas;
+        Participants.Dispose();
         if (_readThrough is not null) await _readThrough.DisposeAsync();
     }
 }

@@ -4,6 +4,7 @@ using Pinyon.Cluster;
 using Pinyon.Loading;
 using Pinyon.Messages;
 using Pinyon.Replication;
+using Pinyon.Timing;
 
 namespace Pinyon.Operations;
 
@@ -29,6 +30,7 @@ internal sealed class OperationExecutor(
         return request.Operation switch
         {
             PeerOperation.Get or PeerOperation.Load => _reads.HandleAsync(request, caller, cancellation),
+            PeerOperation.ControlTransaction => group.Participants.ControlAsync(request),
             _ when request.Operation.IsLoadLeaseOperation() => ManageLoadLeasesAsync(request, cancellation),
             _ => RunAsync(request, caller, cancellation),
         };
@@ -57,6 +59,7 @@ internal sealed class OperationExecutor(
             if ((awaitsReplicas && !mayWait) || !sequence.TryInvalidate()) return false;
 
             PeerResult applied = Apply(write, sequence, index: 0);
+            if (applied.Status is PeerStatus.Locked) return false;
             result = awaitsReplicas ? sequence.ReplicateAndEndAsync(applied) : new(applied);
             if (awaitsReplicas) sequence = null;
             return true;
@@ -89,7 +92,9 @@ internal sealed class OperationExecutor(
         // 2. Invalidate near caches.
         await sequence.InvalidateAsync(request);
 
-        // 3. Apply each item, unless its deadline has passed or its slot has moved meanwhile.
+        // 3. Apply each item, unless its deadline has passed or its slot has moved meanwhile. If a distributed
+        //    transaction has locked a key, wait for that transaction first.
+        Deadline? lockDeadline = null;
         long replyBytes = 0;
         bool isCancelled = false;
         for (int i = 0; i < results.Length && !isCancelled; i++)
@@ -97,6 +102,12 @@ internal sealed class OperationExecutor(
             group.Prefetcher.Advance(request.Items, i);
             if (isRefused?[i] is true) continue;
             results[i] = replyBytes < maxReplyBytes ? Apply(request, i, sequence, received) : new(PeerStatus.NotSent);
+            if (results[i].Status is PeerStatus.Locked)
+            {
+                lockDeadline ??= group.Locks.CreateDeadline(request.Header);
+                results[i] = await RetryInTurnAsync(request, i, lockDeadline.Value, sequence, received);
+            }
+
             replyBytes += results[i].Value.Length;
             if (BatchYield.IsDueAfter(i)) isCancelled = await BatchYield.YieldAsync(cancellationToken);
         }
@@ -140,6 +151,8 @@ internal sealed class OperationExecutor(
         PeerResult[] results = request.Operation switch
         {
             PeerOperation.Scan => [await group.Scans.HandleAsync(request)],
+            PeerOperation.UpdateTransaction when request.Items[0].Transaction!.Ticket is { } ticket =>
+                await group.Participants.CallAsync(request, ticket, caller.MaxReplyBytes),
             _ when request.Operation.IsWrite() => await WriteAsync(request, caller.MaxReplyBytes, token),
             _ => await InspectAsync(request, caller.MaxReplyBytes, token),
         };
@@ -160,9 +173,16 @@ internal sealed class OperationExecutor(
     {
         var results = new PeerResult[request.Items.Length];
         long replyBytes = 0;
+        Deadline? lockDeadline = null;
         for (int i = 0; i < results.Length; i++)
         {
             results[i] = replyBytes < maxReplyBytes ? Inspect(request, request.Items[i]) : new(PeerStatus.NotSent);
+            if (results[i].Status is PeerStatus.Locked)
+            {
+                lockDeadline ??= group.Locks.CreateDeadline(request.Header);
+                results[i] = await RetryInTurnAsync(request, i, lockDeadline.Value, sequence: null, received: null);
+            }
+
             Count(results[i].Status);
             replyBytes += CountBytes(results[i]);
             if (BatchYield.IsDueAfter(i) && await BatchYield.YieldAsync(token)) token.ThrowIfCancellationRequested();
@@ -171,10 +191,16 @@ internal sealed class OperationExecutor(
         return results;
     }
 
+    private ValueTask<PeerResult> RetryInTurnAsync(
+        PeerRequest request, int index, Deadline deadline, WriteSequence? sequence, ReceivedValue? received) =>
+        group.Locks.RunInTurnAsync(request.Items[index], deadline, () =>
+            sequence is null ? Inspect(request, request.Items[index]) : Apply(request, index, sequence, received));
+
     private PeerResult Inspect(PeerRequest request, in PeerItem item)
     {
         if (item.Transaction is not null) return group.Transactions.Run(request, item, sequence: null);
         if (views.Current.ShouldRedirect(item.Key.Slot, request.Header, out PeerResult moved)) return moved;
+        if (group.Locks.BlocksRead(item.Key.Hash)) return new PeerResult(PeerStatus.Locked);
         return request.Operation is PeerOperation.Touch ? group.Touch(item.Key) : group.Explain(item.Key);
     }
 

@@ -3,6 +3,7 @@ using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Loading;
 using Pinyon.Messages;
+using Pinyon.Timing;
 
 namespace Pinyon.Operations;
 
@@ -27,6 +28,11 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     public async ValueTask<OperationResults> HandleAsync(
         PeerRequest request, Caller caller, CancellationToken cancellationToken)
     {
+        if (!group.Locks.IsEmpty && !await WaitForCommitsAsync(request))
+        {
+            return new(Array.ConvertAll(request.Items, static _ => new PeerResult(PeerStatus.Locked)));
+        }
+
         ClusterView view = views.Current;
         var reply = new ReplyBuilder(request.Items.Length, caller.MaxReplyBytes);
         BudgetReservation share = BudgetReservation.None;
@@ -98,6 +104,20 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             share.Dispose();
             throw;
         }
+    }
+
+    // Waits for the transactions that another client may already have seen at another owner. A transaction that locks
+    // a key later is concurrent with this read, so the read may precede it. Returns false after the timeout.
+    private async ValueTask<bool> WaitForCommitsAsync(PeerRequest request)
+    {
+        Deadline deadline = group.Locks.CreateDeadline(request.Header);
+        foreach (PeerItem item in Array.FindAll(request.Items, item => group.Locks.BlocksRead(item.Key.Hash)))
+        {
+            PeerResult turn = await group.Locks.RunInTurnAsync(item, deadline, static () => default);
+            if (turn.Status is PeerStatus.Locked) return false;
+        }
+
+        return true;
     }
 
     // Loads all missing keys in one call, so that a batch loader receives them together. The keys are always loaded on

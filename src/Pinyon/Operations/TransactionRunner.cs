@@ -58,6 +58,55 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
     /// </summary>
     public PeerResult ReadBeforeJoin(in PeerItem item) => RunLocked(item, notAfter: 0, sequence: null);
 
+    /// <summary>Opens keys for one step of a distributed transaction, at the time when that began.</summary>
+    /// <param name="time">The time by which entries expire.</param>
+    /// <param name="keys">The keys, which the distributed transaction has locked if it writes them.</param>
+    /// <param name="sequence">The sequence that replicates the writes, or null for a step that only reads.</param>
+    /// <param name="step">Uses the keys.</param>
+    public T RunAt<T>(long time, CacheKey[] keys, WriteSequence? sequence, Func<Transaction, T> step)
+    {
+        using var transaction = Transaction.Create(this, isReadOnly: sequence is null);
+        foreach (CacheKey key in keys) transaction.Declare(key);
+        LockKeys(transaction, time);
+        try
+        {
+            // The time is in the past, so another thread may be about to remove an entry that was alive then. Reading
+            // an entry's usage takes the store's lock, after which the entry is either gone or retained.
+            foreach (CacheKey key in keys) _ = entries.Reader.GetUsage(key);
+            return step(transaction);
+        }
+        finally
+        {
+            UnlockKeys(transaction, sequence, origin: 0);
+        }
+    }
+
+    /// <summary>Runs an item's procedure on an open transaction, or on a view that buffers its writes.</summary>
+    public PeerResult Invoke(in PeerItem item, Transaction transaction, ITransactionView view)
+    {
+        PeerTransaction call = item.Transaction!;
+        if (node.Procedures.Find(call.Procedure) is not { } procedure) return new(PeerStatus.NoSuchProcedure);
+        transaction.MaxCopiedBytes = call.MaxCopiedBytes;
+        try
+        {
+            ReadOnlyMemory<byte> result = procedure(view, item.Value);
+            if (transaction.RefusedBytes is > 0 and int neededBytes)
+            {
+                return new PeerResult(PeerStatus.NeedsMemory) { Detail = new TransactionSize(neededBytes) };
+            }
+
+            return result.Length <= MaxResultLength ? new(PeerStatus.Executed, result) : new(PeerStatus.ResultTooLarge);
+        }
+        catch (InsufficientMemoryException) when (view is BufferedView)
+        {
+            return new PeerResult(PeerStatus.TooLarge);
+        }
+        catch (Exception exception)
+        {
+            return new PeerResult(PeerStatus.ProcedureFailed) { Detail = new PeerError(exception.Message) };
+        }
+    }
+
     /// <summary>Estimates the length of a request's results, assuming that transactions return values.</summary>
     public long EstimateReplyBytes(PeerRequest request)
     {
@@ -100,11 +149,14 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
 
         transaction.HostState = sequence;
         LockKeys(transaction);
-        return true;
+        if (!IsBlocked(transaction)) return true;
+
+        End(transaction);
+        return false;
     }
 
     /// <inheritdoc/>
-    void ITransactionHost.End(Transaction transaction)
+    public void End(Transaction transaction)
     {
         using var sequence = (WriteSequence?)transaction.HostState;
         UnlockKeys(transaction, sequence, origin: 0);
@@ -146,64 +198,31 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
 
     private PeerResult RunLocked(in PeerItem item, ulong notAfter, WriteSequence? sequence)
     {
-        PeerTransaction description = item.Transaction!;
-        if (node.Procedures.Find(description.Procedure) is not { } procedure) return new(PeerStatus.NoSuchProcedure);
-
         using var transaction = Transaction.Create(this, isReadOnly: sequence is null);
-        foreach (CacheKey key in description.Keys) transaction.Declare(key);
-        transaction.MaxCopiedBytes = description.MaxCopiedBytes;
-        long holdId = description.HoldId;
-        long? heldTime = holdId == 0 ? null : node.ExpirationHolds.GetOrBegin(holdId, node.EntryTime.Now);
-        ulong version = LockKeys(transaction, heldTime);
+        foreach (CacheKey key in item.Transaction!.Keys) transaction.Declare(key);
+        ulong version = LockKeys(transaction);
         try
         {
             if (version > notAfter) return WriteRules.DeadlineExceeded(version);
-
-            if (holdId != 0) WaitForExpirations(transaction);
-            PeerResult result = Invoke(procedure, transaction, item.Value);
-            if (holdId != 0) HoldExpiringKeys(transaction, holdId);
-            return result;
+            return IsBlocked(transaction) ? new PeerResult(PeerStatus.Locked) : Invoke(item, transaction, transaction);
         }
         finally
         {
-            UnlockKeys(transaction, sequence, description.Origin);
+            UnlockKeys(transaction, sequence, item.Transaction.Origin);
         }
     }
 
-    // A hold's time is in the past, so another thread may be about to remove an entry that was alive then. Reading an
-    // entry's usage takes the store's lock, after which the entry is either gone or retained for the transaction.
-    private void WaitForExpirations(Transaction transaction)
+    // Returns whether a transaction must wait for a distributed one.
+    private bool IsBlocked(Transaction transaction)
     {
-        foreach (ref readonly DeclaredKey key in transaction.Keys) _ = entries.Reader.GetUsage(key.Key);
-    }
-
-    private void HoldExpiringKeys(Transaction transaction, long holdId)
-    {
-        foreach (ref readonly DeclaredKey key in transaction.Keys)
+        if (group.Locks.IsEmpty) return false;
+        foreach (ref readonly DeclaredKey declared in transaction.Keys)
         {
-            entries.Reader.Peek(key.Key, out EntryMetadata entry);
-            if (entry.ExpiresAt != 0 || entry.TimeToIdle != 0) node.ExpirationHolds.AddKey(holdId, key.Key.Hash);
+            ulong hash = declared.Key.Hash;
+            if (transaction.IsReadOnly ? group.Locks.BlocksRead(hash) : group.Locks.BlocksWrite(hash)) return true;
         }
-    }
 
-    private static PeerResult Invoke(Procedure procedure, Transaction transaction, ReadOnlyMemory<byte> argument)
-    {
-        try
-        {
-            ReadOnlyMemory<byte> result = procedure(transaction, argument);
-            if (transaction.RefusedBytes is > 0 and int neededBytes)
-            {
-                return new PeerResult(PeerStatus.NeedsMemory) { Detail = new TransactionSize(neededBytes) };
-            }
-
-            return result.Length <= transaction.MaxResultLength
-                ? new PeerResult(PeerStatus.Executed, result)
-                : new PeerResult(PeerStatus.ResultTooLarge);
-        }
-        catch (Exception exception)
-        {
-            return new PeerResult(PeerStatus.ProcedureFailed) { Detail = new PeerError(exception.Message) };
-        }
+        return false;
     }
 
     /// <summary>Locks a transaction's keys, and opens the transaction.</summary>

@@ -81,9 +81,15 @@ internal sealed class SubscriptionTable
         lock (_lock) return GetNames(kind).Count;
     }
 
-    public int CountSubscribers(SubscriptionKind kind, CacheKey name)
+    /// <summary>Returns the number of subscriptions of one kind that would receive a message on a channel.</summary>
+    public int CountSubscribers(SubscriptionKind kind, CacheKey channel)
     {
-        lock (_lock) return GetNames(kind).GetValueOrDefault(name)?.Length ?? 0;
+        lock (_lock)
+        {
+            return kind is SubscriptionKind.Pattern
+                ? _patterns.Where(each => Matches(each.Key, channel)).Sum(static each => each.Value.Length)
+                : GetNames(kind).GetValueOrDefault(channel)?.Length ?? 0;
+        }
     }
 
     /// <summary>Returns the subscribed channels or patterns that match a glob, or all for the empty glob.</summary>

@@ -82,6 +82,10 @@ internal static class FailureMapper
                 CacheFailure.Busy,
                 "The key's owner is overloaded: too many loads or large values are in progress. Retry later, or give "
                     + "it more memory or concurrent loads."),
+            PeerStatus.Locked => outcome with
+            {
+                Error = new(CacheFailure.Busy, "A long transaction or script has locked the key. Nothing was changed."),
+            },
             PeerStatus.TimedOut or PeerStatus.NotShared => Fail(
                 CacheFailure.TimedOut, "The key was not loaded within the request timeout or the load timeout."),
             PeerStatus.RejectedByFallback => Fail(CacheFailure.OwnerUnreachable, FallbackRefusedMessage),

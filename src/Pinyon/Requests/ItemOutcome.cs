@@ -36,11 +36,17 @@ internal readonly record struct ItemOutcome(PeerResult Result, CacheException? E
     /// <summary>Whether a procedure did not run, because it would copy <see cref="OmittedLength"/> bytes.</summary>
     public bool NeedsMemory => Result.Status is PeerStatus.NeedsMemory;
 
+    /// <summary>Whether the operation did not run, because a distributed transaction kept a key locked.</summary>
+    public bool IsLocked => Result.Status is PeerStatus.Locked;
+
     /// <summary>Whether a procedure has run, but its result was dropped because of its size.</summary>
     public bool IsResultTooLarge => Result.Status is PeerStatus.ResultTooLarge;
 
     /// <summary>Whether a procedure did not run, because its keys have several owners, or the owner lacks it.</summary>
     public bool CannotRunAtOwner => Result.Status is PeerStatus.SeveralOwners or PeerStatus.NoSuchProcedure;
+
+    /// <summary>Whether a procedure did not run, because its keys have several owners.</summary>
+    public bool HasSeveralOwners => Result.Status is PeerStatus.SeveralOwners;
 
     /// <summary>
     /// The position of the contacted member in the slot's preference list: 0 for the owner, and 1 or more for a

@@ -42,6 +42,10 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
     /// <summary>Returns the member that serves a slot at present.</summary>
     public Member GetOwner(int slot) => views.Current.GetCurrentOwner(slot);
 
+    /// <summary>Returns whether one member serves all of the keys at present, as far as this node knows.</summary>
+    public bool HasOneOwner(IEnumerable<CacheKey> keys) =>
+        IsOnlyMember || !keys.DistinctBy(key => GetOwner(GetSlot(key.Bytes.Span)).Name).Skip(1).Any();
+
     /// <inheritdoc cref="EntryStore.Prefetch"/>
     public void Prefetch(ReadOnlySpan<ulong> hashes) => group.Prefetch(hashes);
 
@@ -116,6 +120,9 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
         scoped EntryKey key, int slot, bool load, int maxLength, ref TSink sink, out LocalEntry entry)
         where TSink : IValueSink, allows ref struct
     {
+        entry = default;
+        if (group.Locks.BlocksRead(key.Hash)) return LocalReadStatus.NeedsRequest;
+
         EntryLookupResult lookup = group.Read(key, slot, maxLength, ref sink);
         if (lookup.State is EntryState.Found)
         {
@@ -128,7 +135,6 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
             return entry.Status;
         }
 
-        entry = default;
         if (lookup.State is EntryState.TooLarge) return LocalReadStatus.TooLarge;
         bool needsLoad = lookup.IsMissing && load && group.HasLoader;
         return needsLoad ? LocalReadStatus.NeedsRequest : LocalReadStatus.Miss;

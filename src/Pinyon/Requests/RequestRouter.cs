@@ -58,6 +58,8 @@ internal sealed class RequestRouter(
 
     public LoadLeaseClient Leases => field ??= new(this, LeaseWaiters, node.TimeProvider);
 
+    public TransactionCoordinator CreateCoordinator(TransactionMode mode) => new(this, mode, node);
+
     public L2Cache AsL2Cache() => new(this, node);
 
     /// <summary>Returns the deadline for a request that starts now.</summary>
@@ -222,6 +224,14 @@ internal sealed class RequestRouter(
         node.Meter.StartRequest(call.Operation, LocalGroup.Name, "_many") is { } watch
             ? watch.CompleteAsync(RouteBatchAsync(call, cancellationToken), ResultTags.ForBatch)
             : RouteBatchAsync(call, cancellationToken);
+
+    /// <summary>Sends an item to a given member, without redirects or failover.</summary>
+    public async Task<ItemOutcome> SendToAsync(RequestTarget target, PeerOperation operation, PeerItem item)
+    {
+        RoutedRequest call = CreateRequest(operation, [item]);
+        await SendBatchAsync(call, RoutedRequest.CreateSingleBatch(target with { Rank = 0 }), CancellationToken.None);
+        return call.Outcomes[0];
+    }
 
     private ValueTask<PeerResult> ExecuteCoreAsync(
         PeerOperation operation, in PeerItem item, CancellationToken cancellationToken)
@@ -422,8 +432,15 @@ internal sealed class RequestRouter(
         return new(Task.WhenAll(sends));
     }
 
-    private ValueTask SendBatchAsync(
-        RoutedRequest call, Batch batch, CancellationToken cancellationToken) => batch.Target.IsLocal
-        ? _localHandler.HandleAsync(call, batch, cancellationToken)
-        : _sender.SendBatchAsync(call, batch, attempts: 0, cancellationToken);
+    private ValueTask SendBatchAsync(RoutedRequest call, Batch batch, CancellationToken cancellationToken)
+    {
+        if (call.Targets is { } targets)
+        {
+            foreach (int index in batch.Indexes) targets[index] = batch.Target;
+        }
+
+        return batch.Target.IsLocal
+            ? _localHandler.HandleAsync(call, batch, cancellationToken)
+            : _sender.SendBatchAsync(call, batch, attempts: 0, cancellationToken);
+    }
 }

@@ -73,6 +73,9 @@ internal sealed record RoutedRequest(
     /// </summary>
     public HeldLease?[]? ReadLeases { get; set; }
 
+    /// <summary>Receives the member to which each item of a batch was last sent, unless it is null.</summary>
+    public RequestTarget[]? Targets { get; set; }
+
     /// <summary>
     /// Whether a large value is returned to the caller as a stream instead of being buffered. Only single-item requests
     /// use this.

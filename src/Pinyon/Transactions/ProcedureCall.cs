@@ -18,14 +18,11 @@ internal sealed record ProcedureCall(string Name, TransactionKind Kind, CacheKey
     /// <inheritdoc cref="PeerTransaction.Origin"/>
     public ulong Origin { get; init; }
 
-    /// <inheritdoc cref="PeerTransaction.HoldId"/>
-    public long HoldId { get; init; }
-
     /// <inheritdoc cref="PeerTransaction.ToItem"/>
-    public PeerItem ToItem() => new PeerTransaction(Name, Keys)
+    public PeerItem ToItem(TransactionTicket? ticket = null) => new PeerTransaction(Name, Keys)
     {
         MaxCopiedBytes = MaxCopiedBytes,
         Origin = Origin,
-        HoldId = HoldId,
+        Ticket = ticket,
     }.ToItem(Argument);
 }

@@ -5,7 +5,11 @@ namespace Pinyon.Transactions;
 /// <summary>The procedures that this node can run in transactions, by name.</summary>
 internal sealed class ProcedureTable
 {
-    private readonly ConcurrentDictionary<string, Procedure> _procedures = new(StringComparer.Ordinal);
+    /// <summary>The name of the procedure that does nothing, with which a transaction only locks keys.</summary>
+    public const string Empty = "empty";
+
+    private readonly ConcurrentDictionary<string, Procedure> _procedures =
+        new(StringComparer.Ordinal) { [Empty] = static (_, _) => default };
 
     /// <summary>Registers a procedure for all groups, and replaces any earlier procedure of the same name.</summary>
     public void Register(string name, Procedure procedure) => _procedures[name] = procedure;

@@ -53,6 +53,9 @@ internal sealed class Transaction : ITransactionView, IDisposable
     /// <inheritdoc cref="PeerTransaction.MaxCopiedBytes"/>
     public int MaxCopiedBytes { get; set; }
 
+    /// <inheritdoc cref="WriteOptions.IsReserved"/>
+    public bool HasReservedMemory { get; set; }
+
     /// <summary>The length that <see cref="MayCopy"/> has refused, or 0.</summary>
     public int RefusedBytes { get; private set; }
 
@@ -87,6 +90,7 @@ internal sealed class Transaction : ITransactionView, IDisposable
         transaction.IsReadOnly = isReadOnly;
         transaction.MaxCopiedBytes = int.MaxValue;
         transaction.RefusedBytes = 0;
+        transaction.HasReservedMemory = false;
         return transaction;
     }
 
@@ -204,7 +208,10 @@ internal sealed class Transaction : ITransactionView, IDisposable
         ulong conflictingVersion = 0;
         while (true)
         {
-            var options = new WriteOptions(NextVersion(declared, conflictingVersion), When: Condition.IfNewer);
+            var options = new WriteOptions(NextVersion(declared, conflictingVersion), When: Condition.IfNewer)
+            {
+                IsReserved = HasReservedMemory,
+            };
             WriteResult result = Entries.Write(declared.Key, value, attributes, options);
             if (result.Status is not WriteStatus.ConditionFailed) return Record(ref declared, result.Status, options);
             conflictingVersion = result.CurrentVersion;
@@ -367,7 +374,8 @@ internal sealed class Transaction : ITransactionView, IDisposable
     private WriteOptions PrepareChange(in DeclaredKey key, out EntryLookupResult lookup, out EntryMetadata metadata)
     {
         lookup = Entries.Reader.Peek(key.Key, out metadata);
-        return EntryEditor.CompareAndSet(lookup.Version, NextVersion(key, lookup.Version));
+        WriteOptions options = EntryEditor.CompareAndSet(lookup.Version, NextVersion(key, lookup.Version));
+        return options with { IsReserved = HasReservedMemory };
     }
 
     private ulong NextVersion(in DeclaredKey key, ulong storedVersion)

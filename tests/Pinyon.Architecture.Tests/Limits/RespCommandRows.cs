@@ -21,19 +21,27 @@ internal static class RespCommandRows
                 + "together half as much as the buffers of Redis clients, at least {RespOptions.MinScriptBytes:bytes}; "
                 + "{LuaValues.MaxReplyValues} values in a reply; {LuaState.MaxPatternSteps} steps in a pattern search"
                 + "; {LuaState.MaxHashedKeys} keys of a table besides its sequence",
-            Time = "{RespOptions.DefaultScriptTimeout}, or up to {ScriptExecutor.MaxTimeouts} times as long "
-                + "for a script that keeps sending separate writes",
+            Time = "{RespOptions.DefaultScriptTimeout}, or up to {ScriptDriver.MaxTimeouts} times as long "
+                + "for a script that uses undeclared keys and keeps writing",
             WhenFull = "The script gets an error. A further long script waits for up to "
                 + "{RespOptions.DefaultScriptTimeout}, and then gets `TRYAGAIN`",
             Test = "SandboxTests.HostileScript_Fails_AndChangesNothing",
         },
         new()
         {
-            Resource = "Scripts and `EXEC` calls that are not atomic, for which an owner retains expired keys",
-            Bound = "{ExpirationHoldTable.MaxHolds}",
-            Time = "{ExpirationHoldTable.MaxDuration}",
-            WhenFull = "The keys of the oldest call can expire before it ends",
-            Test = "ExpirationHoldTests.Hold_ThatIsNeverEnded_EndsAtALimit",
+            Resource = "Locks and buffered writes of all transactions that span several calls, at one owner",
+            Bound = "One and a half times the default of `--max-body`",
+            Time = "{TransactionParticipant.LeaseDuration} after the last message of the client's node",
+            WhenFull = "The transaction starts again. If it is too large by itself, `EXEC` fails and writes nothing, "
+                + "and a script publishes its writes early",
+            Test = "IsolationTests.Exec_WhoseWritesExceedTheBuffers_AppliesNothingAndFreesThem",
+        },
+        new()
+        {
+            Resource = "Undeclared keys and unsent publications of one script",
+            Bound = "{ScriptDriver.MaxUndeclaredKeys} keys and {ScriptDriver.MaxDeferredBytes:bytes}",
+            WhenFull = "The script starts again, and publishes its writes early",
+            Test = "IsolationTests.Purge_BesideWritersAndAJoin_LeavesNoUntaggedPage",
         },
         new()
         {
@@ -52,10 +60,11 @@ internal static class RespCommandRows
         },
         new()
         {
-            Resource = "Attempts of a command whose keys have several owners or an embedded owner",
-            Bound = "{SnapshotExecutor.MaxAttempts}",
-            WhenFull = "The command gets `TRYAGAIN`, and changes nothing",
-            Test = "RespProcedureTests.Incr_OfAKeyThatAlwaysChanges_GivesUp",
+            Resource = "Requests that wait for a key that a transaction or script has locked",
+            Bound = "As many as the connections allow",
+            Time = "About {LockManager.DefaultTimeout}, or {TransactionCoordinator.Timeout} for another transaction",
+            WhenFull = "The request fails as busy (`TRYAGAIN`), and changes nothing",
+            Test = "IsolationTests.Requests_BehindAnEndlessScript_FailInTime",
         },
         new()
         {

@@ -140,6 +140,8 @@ internal static class Messages
                 Announcement = IsYes(random) ? null : new(AnyNumber(random), AnyNumber(random), [AnyNumber(random), 7]),
             },
         PeerOperation.AnnounceRemoval => new UpcomingRemoval(AnyNumber(random), IsYes(random)),
+        PeerOperation.ControlTransaction =>
+            new TransactionControl(AnyNumber(random), AnyOf<TransactionAction>(random), random.Next()),
         PeerOperation.AcquireLoadLease => new LoadLeaseRequest
         {
             ReplacedVersion = AnyNumber(random),
@@ -257,7 +259,8 @@ internal static class Messages
         return new PeerTransaction(AnyText(random, 1, PeerTransaction.MaxProcedureLength), keys)
         {
             MaxCopiedBytes = random.Next(),
-            HoldId = random.NextInt64(),
+            Ticket = IsYes(random) ? null : new TransactionTicket(
+                AnyNumber(random), AnyNumber(random), AnyOf<TransactionMode>(random), IsYes(random), IsYes(random)),
             Origin = AnyNumber(random),
         };
     }

@@ -44,7 +44,7 @@ public sealed class ReplyCodecTests
         "Found", "NotFound", "Stored", "Moved", "DeadlineExceeded", "TooLarge", "NoSuchGroup", "NotSent", "LoadFailed",
         "ConditionFailed", "Busy", "TimedOut", "NotANumber", "Overflow", "RejectedByFallback", "Unchanged",
         "LoadLeaseGranted", "WrongType", "OutOfMemory", "Executed", "SeveralOwners", "NoSuchProcedure",
-        "ResultTooLarge", "ProcedureFailed", "NeedsMemory", "Refused", "NotShared",
+        "ResultTooLarge", "ProcedureFailed", "NeedsMemory", "Refused", "NotShared", "Locked", "Conflict",
     ]);
 
     [Theory]

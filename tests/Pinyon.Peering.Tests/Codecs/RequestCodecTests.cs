@@ -56,7 +56,7 @@ public sealed class RequestCodecTests
             "RenewReadLease", "Update", "Touch", "Scan", "ExchangeSlotStatus", "DropEntries", "Publish",
             "AcquireLoadLease", "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease", "ReportReads", "RemovePrefix",
             "GetReport", "ReadTransaction", "WriteTransaction", "UpdateTransaction", "CountSubscribers",
-            "ListSubscriptions", "WatchKeys", "ReportChanges", "ProbeMembers", "AnnounceRemoval",
+            "ListSubscriptions", "WatchKeys", "ReportChanges", "ProbeMembers", "AnnounceRemoval", "ControlTransaction",
         ]);
         Enum.GetNames<PeerUpdateKind>().ShouldBe(["Increment", "Expire", "ExpireAndIdle", "Idle"]);
         Enum.GetNames<Condition>().ShouldBe(["Always", "IfAbsent", "IfPresent", "IfVersion", "IfNewer"]);

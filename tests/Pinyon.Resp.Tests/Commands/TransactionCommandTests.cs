@@ -140,14 +140,15 @@ public sealed class TransactionCommandTests
     });
 
     [Fact]
-    public void Exec_WhileAKeyCannotBeWritten_FailsOnlyThatKeysCommands() => RespCluster.Run(3, async cluster =>
+    public void Exec_WhileAKeyCannotBeWritten_WritesNothing() => RespCluster.Run(3, async cluster =>
     {
         string up = cluster.KeyOwnedBy(1);
         string cut = await cluster.CutOffKeyAsync();
 
         string[] replies = await cluster.Connect().PipelineAsync("MULTI", $"INCR {up}", $"INCR {cut}", "EXEC");
 
-        replies[^1].ShouldStartWith("[:1, -TRYAGAIN");
+        replies[^1].ShouldStartWith("-TRYAGAIN");
+        await cluster.Connect().ExpectAsync($"GET {up} => (nil)");
     });
 
     [Fact]

@@ -33,7 +33,7 @@ public sealed class PipelineTests
             string[] keys = CreateKeys(30);
 
             (_, int roundTrips) = await cluster.CountRoundTripsAsync(
-                [.. keys.SelectMany(key => (string[])[$"SET a{key} v", $"INCR b{key}", $"DEL c{key}", $"GET d{key}"])]);
+                [.. keys.SelectMany(key => (string[])[$"SET a{key} v", $"INCR b{key}", $"DECR c{key}", $"GET d{key}"])]);
 
             roundTrips.ShouldBe(1);
         });
@@ -42,7 +42,7 @@ public sealed class PipelineTests
     [InlineData("SET k 1|SET k 2|SET k 3|GET k", "OK|OK|OK|3", 2)]
     [InlineData("INCR k|EXPIRE k 100|INCRBY k x|INCR k", ":1|:1|-ERR value is not an integer or out of range|:2", 1)]
     [InlineData("GET k|SET k 1|GET k|DEL k|GET k", "(nil)|OK|1|:1|(nil)", 5)]
-    [InlineData("SET k 1 NX|SET k 2 NX|APPEND k 3|STRLEN k|GET k", "OK|(nil)|:2|:2|13", 2)]
+    [InlineData("SET k 1 NX|SET k 2 NX|APPEND k 3|STRLEN k|GET k", "OK|(nil)|:2|:2|13", 3)]
     public void Pipeline_OnOneKey_RunsInOrderWithFewRoundTrips(string commands, string expected, int roundTrips) =>
         Run(_ => { }, async cluster =>
         {

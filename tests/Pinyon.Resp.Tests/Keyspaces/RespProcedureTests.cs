@@ -13,7 +13,7 @@ public sealed class RespProcedureTests
     [InlineData(RespProcedure.Resp2Name, "*2\r\n$3\r\nGET\r\n$99\r\n")]
     [InlineData(RespProcedure.Resp2Name, "*0\r\n")]
     [InlineData(RespProcedure.Resp2Name, "*2\r\n$4\r\nINCR\r\n$10\r\nundeclared\r\n")]
-    [InlineData(SnapshotProcedures.WriteAll, "\u0001\0\0\0k")]
+    [InlineData(SnapshotProcedures.WriteChanges, "\u0001\0\0\0k")]
     [InlineData(SnapshotProcedures.ReadValues, "\u00FF\u00FF\u00FF\u00FF")]
     public void Transaction_WithAMalformedArgument_FailsAndChangesNothing(string procedure, string argument) =>
         RespCluster.Run(2, async cluster =>
@@ -43,23 +43,6 @@ public sealed class RespProcedureTests
             await Task.WhenAll(Enumerable.Range(0, 100).Select(n => cluster.Connect(n % 2).CallAsync("INCR", key)));
 
         replies.ShouldBe(Enumerable.Range(1, 100).Select(n => $":{n}"), ignoreOrder: true);
-    });
-
-    [Fact]
-    public void Incr_OfAKeyThatAlwaysChanges_GivesUp() => RespCluster.Run(1, async cluster =>
-    {
-        var owner = await cluster.Virtual.AddAsync();
-        string key = Enumerable.Range(0, 100).Select(n => $"n{n}").First(k => cluster.Virtual.GetOwner(k) == owner);
-        int attempts = 0;
-        owner.Node.Procedures.Register(SnapshotProcedures.WriteAll, (_, _) =>
-        {
-            attempts++;
-            return new[] { (byte)WriteStatus.ConditionFailed };
-        });
-
-        await cluster.Connect().ExpectAsync($"INCR {key} => -TRYAGAIN…");
-
-        attempts.ShouldBe(SnapshotExecutor.MaxAttempts);
     });
 
     [Fact]

@@ -64,7 +64,7 @@ public sealed class SandboxTests
     [InlineData("while true do redis.call('get', KEYS[1]) end", Timeout)]
     [InlineData("tostring(setmetatable({}, {__tostring = function() while 1 do pcall(error) end end}))", "too long")]
     [InlineData("local s = 'x' while true do s = s .. s end", "not enough memory")]
-    [InlineData("redis.call('setrange', KEYS[1], 3e6, 'x')", "not enough memory for its writes")]
+    [InlineData("while true do redis.call('append', KEYS[1], 'x') end", Timeout)]
     [InlineData("return string.rep('x', 1e9)", "not enough memory")]
     [InlineData("local function f() return 1 + f() end return f()", "not enough memory")]
     [InlineData("local t = setmetatable({}, {__tostring = tostring}) return tostring(t)", "stack overflow")]

@@ -70,7 +70,7 @@ public sealed class ScriptCommandTests
     [InlineData(0)]
     [InlineData(1)]
     [InlineData(2)]
-    public void EndlessScript_DelaysNoCommand_AndAnyNodeKillsIt(int killer) => RespCluster.Run(2, async cluster =>
+    public void EndlessScript_DelaysNoOtherKey_AndAnyNodeKillsIt(int killer) => RespCluster.Run(2, async cluster =>
     {
         await cluster.AddAsync();
         string key = cluster.KeyOwnedBy(1);
@@ -78,7 +78,7 @@ public sealed class ScriptCommandTests
         looping.Send("EVAL", "redis.call('set', KEYS[1], 1) while true do end", 1, key);
         (await looping.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
 
-        await cluster.Connect(killer).ExpectAsync($"GET {key} => (nil)\nSCRIPT KILL => OK");
+        await cluster.Connect(killer).ExpectAsync($"GET {cluster.KeyOwnedBy(1, "other")} => (nil)\nSCRIPT KILL => OK");
         (await looping.ReadAsync()).ShouldStartWith("-ERR Script killed by user");
         await looping.ExpectAsync($"EVAL return(redis.call('get',KEYS[1])) 1 {key} => (nil)");
     });
@@ -92,7 +92,6 @@ public sealed class ScriptCommandTests
         const string Script = "redis.call('incr', KEYS[1]) redis.call('incr', KEYS[2]) for i = 1, 4e7 do end return 1";
         string[] keys = [cluster.KeyOwnedBy(0), cluster.KeyOwnedBy(1)];
         TestClient running = cluster.Connect();
-        await running.ExpectAsync("CONFIG SET script-undeclared-keys 0 => OK");
         running.Send("EVAL", Script, 2, keys[0], keys[1]);
         (await running.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
 
@@ -168,18 +167,18 @@ public sealed class ScriptCommandTests
             const string Increment = "local old = redis.call('mget', unpack(KEYS)) " + Delay
                 + "for i, key in ipairs(KEYS) do redis.call('set', key, (old[i] or 0) + 1) end return 1";
 
-            // The script pauses once in each run: on the snapshot, and then between its routed reads and writes.
-            time!.TimerDelay = TimeSpan.FromSeconds(20);
+            // The script pauses once in each attempt, between its reads and its writes.
+            time!.TimerDelay = TimeSpan.FromSeconds(8);
             client.Send(["EVAL", Increment, keys.Length, .. keys]);
             (await client.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
             TestClient competitor = cluster.Connect(await cluster.AddAsync());
             string migrated = keys.First(key => cluster.Virtual.GetOwner(key) == cluster.Virtual.Nodes[^1]);
-            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(20));
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(8));
             time.TimerDelay = TimeSpan.Zero;
 
             competitor.Send("EVAL", "return redis.call('incr', KEYS[1])", 1, migrated);
             (await competitor.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
-            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(20));
+            await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(8));
 
             (await client.ReadAsync()).ShouldBe(":1");
             (await competitor.ReadAsync()).ShouldBe(":2");
@@ -187,7 +186,7 @@ public sealed class ScriptCommandTests
         options: new RespOptions { ScriptTimeout = TimeSpan.FromMinutes(1) });
 
     [Fact]
-    public void LongScript_OnValuesTooLargeToCopy_SaysWhatToDo() => RespCluster.Run(
+    public void LongScript_OnValuesTooLargeToCopy_ReadsOnlyWhatItNeeds() => RespCluster.Run(
         1,
         async cluster =>
         {
@@ -196,19 +195,16 @@ public sealed class ScriptCommandTests
             string[] keys = [.. Enumerable.Range(0, (limit / 1_000_000) + 1).Select(static i => $"k{i}")];
             foreach (string key in keys) await client.CallAsync("SETRANGE", key, 999_999, "x");
 
-            (await client.CallAsync(["EVAL", Delay, keys.Length, .. keys])).ShouldContain("Use fewer commands");
-
-            await client.ExpectAsync("CONFIG SET script-undeclared-keys 0 => OK");
-            (await client.CallAsync(["EVAL", "return redis.call('get', 'undeclared')", keys.Length, .. keys]))
-                .ShouldContain("script-undeclared-keys forbids");
+            const string Script = Delay + "return #redis.call('getrange', KEYS[1], 0, 39999)";
+            (await client.CallAsync(["EVAL", Script, keys.Length, .. keys])).ShouldBe(":40000");
         },
         node => node.Configure(options => options.MemoryBytes = 256 << 20));
 
     [Fact]
-    public void Script_ThatHasWritten_IsNotKilled() => RespCluster.Run(2, async cluster =>
+    public void Script_ThatHasPublishedWrites_IsNotKilled() => RespCluster.Run(2, async cluster =>
     {
         TestClient running = cluster.Connect();
-        running.Send("EVAL", "redis.call('set', 'undeclared', 1) for i = 1, 4e7 do end return 1", 0);
+        running.Send("EVAL", "redis.call('set', 'k', 1) redis.call('dbsize') for i = 1, 4e7 do end return 1", 0);
         (await running.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
         await cluster.Connect(1).ExpectAsync("SCRIPT KILL => -UNKILLABLE…");
         (await running.ReadAsync()).ShouldBe(":1");
@@ -255,31 +251,16 @@ public sealed class ScriptCommandTests
             TestClient writing = cluster.Connect();
             writing.Send("EVAL", Script, 1, "k");
             (await writing.IsSilentAsync(TimeSpan.FromMilliseconds(50))).ShouldBeTrue();
-            (await cluster.Connect().CallAsync("EVAL", "return 1", 1, "k")).ShouldStartWith("-TRYAGAIN");
+            TestClient waiting = cluster.Connect();
+            waiting.Send("EVAL", "return 1", 1, "k");
+            (await waiting.IsSilentAsync(TimeSpan.FromMilliseconds(50))).ShouldBeTrue();
             (await writing.ReadAsync()).ShouldContain("it has exceeded 120 ms");
+            (await waiting.ReadAsync()).ShouldBe(":1");
 
             string reply = await writing.CallAsync("EVAL", "redis.call('del', 'undeclared') while true do end", 0);
             reply.ShouldContain("it has exceeded 10 ms");
         },
         options: new RespOptions { ScriptTimeout = TimeSpan.FromMilliseconds(10) });
-
-    [Fact]
-    public void LockTable_FilledByACrashedHolder_GrantsLocksOnceTheyHaveExpired() => RespCluster.Run(1, async cluster =>
-    {
-        var timeout = TimeSpan.FromSeconds(1);
-        var table = new ScriptLockTable(cluster.Servers[0].Time, timeout);
-        var view = new SnapshotView(cluster.Virtual.Nodes[0].GetGroup(), [], 0, 0);
-        TryLock([.. Enumerable.Range(0, ScriptLockTable.MaxLocks).Select(static i => new CacheKey($"k{i}"))])
-            .ShouldBeTrue();
-        TryLock([new CacheKey("other")]).ShouldBeFalse();
-
-        await cluster.Virtual.AdvanceAsync(ScriptLockTable.TimeoutsPerLock * timeout);
-
-        TryLock([new CacheKey("other")]).ShouldBeTrue();
-
-        bool TryLock(CacheKey[] keys) =>
-            !table.Receive(view, ScriptLockTable.CreateRequest(Guid.NewGuid(), TimeSpan.FromHours(1), keys)).IsEmpty;
-    });
 
     [Fact]
     [Trait("Tier", "integration")]
@@ -299,32 +280,6 @@ public sealed class ScriptCommandTests
             SISMEMBER set new2500 => :1
             TTL set => :9
             """);
-    });
-
-    [Fact]
-    public void UndeclaredKeys_AreCounted_AndCanBeForbidden() => RespCluster.Run(1, async cluster =>
-    {
-        TestClient client = cluster.Connect();
-        await client.ExpectAsync("""
-            EVAL return(redis.call('incr','a')) 0 => :1
-            CONFIG SET script-undeclared-keys 0 => OK
-            EVAL return(redis.call('incr','a')) 0 => -ERR The script needs more than its declared keys…
-            EVAL redis.call('incr',KEYS[1]);redis.call('incr','b') 1 a => -ERR The script needs more than its…
-            EVAL return(redis.call('incr','a')) 1 a => :2
-            """);
-        (await client.CallAsync("INFO", "stats")).ShouldContain("script_routed_calls:1");
-    });
-
-    [Fact]
-    [Trait("Tier", "integration")]
-    public void ForbiddingUndeclaredKeys_DoesNotStopARunningScript() => RespCluster.Run(1, async cluster =>
-    {
-        const string Script = "redis.call('incr', 'a') for i = 1, 4e7 do end return redis.call('incr', 'a')";
-        TestClient running = cluster.Connect();
-        running.Send("EVAL", Script, 0);
-        (await running.IsSilentAsync(TimeSpan.FromMilliseconds(10))).ShouldBeTrue();
-        await cluster.Connect().ExpectAsync("CONFIG SET script-undeclared-keys 0 => OK");
-        (await running.ReadAsync()).ShouldBe(":2");
     });
 
     [Fact]

@@ -11,13 +11,10 @@ public sealed class ScriptMessageTests
 {
     private static readonly CacheKey[] Keys = [new("key")];
 
-    [Theory]
-    [InlineData(ScriptLockTable.ProcedureName, 5)]
-    [InlineData(ScriptLockTable.ProcedureName, 29)]
-    [InlineData(ScriptProcedure.Name, 5)]
-    public void Request_WithAWrongLength_IsRefused(string procedure, int length) => RespCluster.Run(1, async cluster =>
+    [Fact]
+    public void Request_WithAWrongLength_IsRefused() => RespCluster.Run(1, async cluster =>
     {
-        PeerResult result = await SendAsync(cluster, procedure, new byte[length]);
+        PeerResult result = await SendAsync(cluster, ScriptProcedure.Name, new byte[5]);
 
         result.ErrorMessage.ShouldNotBeNull().ShouldContain("malformed");
     });
@@ -37,20 +34,6 @@ public sealed class ScriptMessageTests
 
             result.ErrorMessage.ShouldNotBeNull().ShouldContain("malformed");
         });
-
-    [Fact]
-    public void Lock_ThatIsRequestedForAYear_ExpiresLikeAnyOther() => RespCluster.Run(1, async cluster =>
-    {
-        TestClient client = cluster.Connect();
-        byte[] request = ScriptLockTable.CreateRequest(Guid.NewGuid(), TimeSpan.FromDays(365), Keys);
-        await SendAsync(cluster, ScriptLockTable.ProcedureName, request);
-        await cluster.Virtual.AdvanceAsync(1.5 * RespOptions.DefaultScriptTimeout);
-
-        client.Send("EVAL return(1) 1 key");
-
-        (await client.IsSilentAsync(RespOptions.DefaultScriptTimeout / 4)).ShouldBeTrue();
-        (await client.ReadAsync()).ShouldBe(":1");
-    });
 
     [Fact]
     public void BigNumber_FromAnotherOwner_IsAValidReply() => RespCluster.Run(2, async cluster =>

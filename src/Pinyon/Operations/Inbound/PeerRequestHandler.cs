@@ -78,7 +78,7 @@ internal sealed class PeerRequestHandler(
             : await HandleControlMessageAsync(group, view, request, cancellationToken);
 
         // Let the invalidations of a write reach the sender's tracking clients before the write's reply does.
-        if (KeyEvents.Grantor.IsActive && request.Operation.IsWrite() && !request.Operation.IsUrgent())
+        if (KeyEvents.Grantor.IsActive && AppliesClientWrites(request.Operation))
         {
             await KeyEvents.Grantor.WaitForDeliveryAsync();
         }
@@ -95,7 +95,11 @@ internal sealed class PeerRequestHandler(
         };
     }
 
-    private static bool IsForExecutor(PeerOperation operation) => operation.NeedsStorage() && !operation.IsBroadcast();
+    private static bool IsForExecutor(PeerOperation operation) =>
+        (operation.NeedsStorage() && !operation.IsBroadcast()) || operation is PeerOperation.ControlTransaction;
+
+    private static bool AppliesClientWrites(PeerOperation operation) =>
+        (operation.IsWrite() && !operation.IsUrgent()) || operation is PeerOperation.ControlTransaction;
 
     private ValueTask<OperationResults> ExecuteAsync(
         LocalGroup group, PeerRequest request, GrantedLease? readLease, CancellationToken cancellationToken)

@@ -15,7 +15,4 @@ internal sealed class KeySnapshot(CacheKey key)
     public ReadOnlyMemory<byte> Value { get; set; }
 
     public SnapshotChange Change { get; set; }
-
-    /// <summary>Whether writing back requires the key to still have <see cref="Stamp"/>.</summary>
-    public bool MustBeUnchanged { get; set; }
 }

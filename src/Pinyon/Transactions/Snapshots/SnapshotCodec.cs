@@ -14,7 +14,7 @@ internal static class SnapshotCodec
 {
     // A list is a sequence of snapshots. Numbers are little-endian, and "bytes" are preceded by a 32-bit length.
     //
-    //   snapshot:  key (bytes)   stamp (8)   change (1)   must be unchanged (1)   has entry (1)   [ entry ]
+    //   snapshot:  key (bytes)   stamp (8)   change (1)   has entry (1)   [ entry ]
     //   entry:     length (8)   version (8)   time to live (8)   expiration date (8)   time to idle (8)   flags (4)
     //              type (1)   content type (bytes)   tags (bytes)   value (bytes)
     //
@@ -45,7 +45,7 @@ internal static class SnapshotCodec
         {
             WriteBytes(output, snapshot.Key.Bytes.Span);
             WriteNumber(output, (long)snapshot.Stamp);
-            output.Write([(byte)snapshot.Change, ToByte(snapshot.MustBeUnchanged), ToByte(snapshot.Entry is not null)]);
+            output.Write([(byte)snapshot.Change, ToByte(snapshot.Entry is not null)]);
             if (snapshot.Entry is not { Attributes: var attributes } entry) continue;
 
             WriteNumber(output, entry.Length);
@@ -80,7 +80,6 @@ internal static class SnapshotCodec
             {
                 Stamp = (ulong)reader.ReadNumber(),
                 Change = (SnapshotChange)reader.ReadNumber(sizeof(byte)),
-                MustBeUnchanged = reader.ReadNumber(sizeof(byte)) != 0,
             };
             bool hasEntry = reader.ReadNumber(sizeof(byte)) != 0;
             if (hasEntry && !TryReadEntry(ref reader, clock, snapshot)) return false;

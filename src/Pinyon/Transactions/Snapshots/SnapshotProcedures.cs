@@ -5,7 +5,7 @@ namespace Pinyon.Transactions.Snapshots;
 
 /// <summary>
 /// The procedures that every node has. With them, a caller can run logic that the keys' owner does not know: it reads
-/// snapshots of the keys, changes the snapshots, and writes them back on condition that the keys are unchanged.
+/// snapshots of the keys, changes the snapshots, and writes them back while it holds the keys' locks.
 /// </summary>
 /// <remarks>
 /// The argument of every procedure is a list of snapshots in <see cref="SnapshotCodec"/> format. The result of a read
@@ -20,18 +20,14 @@ internal static class SnapshotProcedures
     /// <summary>Reads entries with their values.</summary>
     public const string ReadValues = "read";
 
-    /// <summary>Writes all changes, or none if a key that must be unchanged has changed.</summary>
-    public const string WriteAll = "write-all";
-
-    /// <summary>Writes all changes except those of keys that must be unchanged but have changed.</summary>
-    public const string WriteUnchanged = "write-unchanged";
+    /// <summary>Writes the changes.</summary>
+    public const string WriteChanges = "write";
 
     public static void Register(ProcedureTable procedures, UnixClock clock)
     {
         procedures.Register(ReadMetadata, (view, argument) => Read(view, argument, clock, readsValues: false));
         procedures.Register(ReadValues, (view, argument) => Read(view, argument, clock, readsValues: true));
-        procedures.Register(WriteAll, (view, argument) => Write(view, argument, clock, skipsChangedKeys: false));
-        procedures.Register(WriteUnchanged, (view, argument) => Write(view, argument, clock, skipsChangedKeys: true));
+        procedures.Register(WriteChanges, (view, argument) => Write(view, Decode(argument, clock)));
     }
 
     private static ReadOnlyMemory<byte> Read(
@@ -64,16 +60,10 @@ internal static class SnapshotProcedures
         }
     }
 
-    private static byte[] Write(
-        ITransactionView view, ReadOnlyMemory<byte> argument, UnixClock clock, bool skipsChangedKeys)
+    private static byte[] Write(ITransactionView view, KeySnapshot[] snapshots)
     {
-        KeySnapshot[] snapshots = Decode(argument, clock);
-        KeySnapshot[] unchanged = Array.FindAll(
-            snapshots, each => !each.MustBeUnchanged || view.GetChangeStamp(each.Key.Bytes.Span) == each.Stamp);
-        if (unchanged.Length < snapshots.Length && !skipsChangedKeys) return [(byte)WriteStatus.ConditionFailed];
-
         // Remove keys last, so that a renamed key keeps its value if the new entry is refused.
-        foreach (KeySnapshot snapshot in unchanged.OrderBy(static each => each.Change is SnapshotChange.Remove))
+        foreach (KeySnapshot snapshot in snapshots.OrderBy(static each => each.Change is SnapshotChange.Remove))
         {
             WriteStatus status = Apply(view, snapshot);
             if (status is not WriteStatus.Stored) return [(byte)status];

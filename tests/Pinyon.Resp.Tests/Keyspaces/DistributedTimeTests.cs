@@ -1,11 +1,7 @@
-using Microsoft.Extensions.Time.Testing;
-using Pinyon.Timing;
-using Pinyon.Transactions;
-
 namespace Pinyon.Resp.Tests.Keyspaces;
 
-/// <summary>Tests that no key expires in a script or EXEC that runs as several transactions.</summary>
-public sealed class ExpirationHoldTests
+/// <summary>Tests that no key expires in a script or EXEC that runs as several calls.</summary>
+public sealed class DistributedTimeTests
 {
     /// <summary>Lua code that takes a few milliseconds of virtual time, because a long script pauses.</summary>
     private const string Pause = "for i = 1, 6e6 do end";
@@ -57,7 +53,7 @@ public sealed class ExpirationHoldTests
         });
 
     [Fact]
-    public void Exec_ThatWaitsForItsClient_DelaysOnlyTheRemovalOfItsOwnKeys() => Run(2, async cluster =>
+    public void Exec_ThatWaitsForItsClient_HoldsNoKey() => Run(2, async cluster =>
     {
         string a = cluster.KeyOwnedBy(0, "a");
         string b = cluster.KeyOwnedBy(1, "b");
@@ -72,31 +68,11 @@ public sealed class ExpirationHoldTests
         client.IsReading = false;
         client.Send("EXEC");
         await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(2));
-        (await CountExpiredAsync(other)).ShouldBeInRange(1, 2); // A key can share its bit with the held key.
+        (await CountExpiredAsync(other)).ShouldBe(3);
 
         client.IsReading = true;
         (await client.ReadReplyAsync()).Raw[^8..].ShouldBe(":2\r\n:3\r\n");
-        await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(2));
-        (await CountExpiredAsync(other)).ShouldBe(3);
     });
-
-    [Fact]
-    public void Hold_ThatIsNeverEnded_EndsAtALimit()
-    {
-        var time = new FakeTimeProvider();
-        var clock = new MonotonicTime(time);
-        var holds = new ExpirationHoldTable();
-        for (int id = 1; id <= ExpirationHoldTable.MaxHolds + 1; id++)
-        {
-            holds.GetOrBegin(id, now: id);
-            holds.AddKey(id, keyHash: 7);
-        }
-
-        holds.Retains(keyHash: 7, expirationTime: 2, clock).ShouldBeFalse();
-        holds.Retains(keyHash: 7, expirationTime: 3, clock).ShouldBeTrue();
-        time.Advance(2 * ExpirationHoldTable.MaxDuration);
-        holds.Retains(keyHash: 7, expirationTime: 3, clock).ShouldBeFalse();
-    }
 
     private static void Run(int nodes, Func<RespCluster, Task> test) => RespCluster.Run(nodes, test);
 

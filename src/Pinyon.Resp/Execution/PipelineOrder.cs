@@ -1,0 +1,60 @@
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Keyspaces;
+
+namespace Pinyon.Resp.Execution;
+
+/// <summary>Decides which commands must wait for a pipeline's earlier commands on other keys.</summary>
+/// <remarks>
+/// Clients take a lock with a conditional write and release it with a delete, in the same pipelines as the commands
+/// that the lock protects. Later commands therefore wait for a conditional write, and a delete waits for earlier
+/// writes. A series of equal commands is a bulk operation, and still shares its round trips.
+/// </remarks>
+internal struct PipelineOrder
+{
+    private DataCommand? _lastWrite;
+    private bool _hasDifferentWrites;
+    private Condition _lastCondition;
+
+    private enum Condition
+    {
+        None,
+        IfAbsent,
+        IfPresent,
+    }
+
+    /// <summary>Returns whether a command may take effect before the added commands on other keys.</summary>
+    public readonly bool MayOverlap(DataCommand command, CommandArguments arguments)
+    {
+        if (_lastWrite is null) return true;
+        if (_lastCondition is not Condition.None)
+        {
+            return command == _lastWrite && GetCondition(command, arguments) == _lastCondition;
+        }
+
+        bool isDelete = command.Name is "del" or "unlink" or "getdel";
+        return !isDelete || (command == _lastWrite && !_hasDifferentWrites);
+    }
+
+    public void Add(DataCommand command, CommandArguments arguments)
+    {
+        if (!command.Has(CommandFlags.Write)) return;
+        _hasDifferentWrites |= _lastWrite is not null && _lastWrite != command;
+        _lastWrite = command;
+        _lastCondition = GetCondition(command, arguments);
+    }
+
+    private static Condition GetCondition(DataCommand command, CommandArguments arguments)
+    {
+        const int FirstOption = 3;
+        if (command.Name is "setnx" or "msetnx" or "hsetnx" or "renamenx") return Condition.IfAbsent;
+        if (command.Name is not ("set" or "pinyon.set")) return Condition.None;
+        for (int i = FirstOption; i < arguments.Count; i++)
+        {
+            if (arguments.Is(i, "NX"u8)) return Condition.IfAbsent;
+            if (arguments.Is(i, "XX"u8)) return Condition.IfPresent;
+        }
+
+        return Condition.None;
+    }
+}

@@ -1,0 +1,83 @@
+using Pinyon.Budgets;
+using Pinyon.Requests;
+using Pinyon.Resp.Connections;
+using Pinyon.Transactions;
+
+namespace Pinyon.Resp.Keyspaces;
+
+/// <summary>
+/// The distributed transaction in which a session runs an <c>EXEC</c>, a script, or a command whose keys have several
+/// owners. While it is open, all of the session's procedure calls belong to it.
+/// </summary>
+internal sealed class SessionTransaction(TransactionCoordinator coordinator)
+{
+    /// <summary>The limiters of which the transaction holds one permit each. They outlast a restart.</summary>
+    private readonly List<MemoryBudget> _permits = [];
+
+    public TransactionCoordinator Coordinator => coordinator;
+
+    public static bool IsOpen(RespSession session) => session.Features.Get<SessionTransaction>() is not null;
+
+    public static bool MayWrite(RespSession session) =>
+        session.Grant?.AllowsGroup(session.GroupName, RespPermissions.Write) is true;
+
+    /// <summary>Runs <paramref name="body"/> in the session's open transaction, or else in a new one.</summary>
+    /// <param name="session">The session.</param>
+    /// <param name="body">Returns false to abort a new transaction. It runs again after each conflict.</param>
+    /// <param name="mode">The mode of a new transaction, if the client may write.</param>
+    /// <inheritdoc cref="TransactionCoordinator.RunAsync" path="/exception"/>
+    public static async ValueTask RunAsync(
+        RespSession session,
+        Func<SessionTransaction, ValueTask<bool>> body,
+        TransactionMode mode = TransactionMode.Locking)
+    {
+        if (session.Features.Get<SessionTransaction>() is { } open)
+        {
+            await body(open);
+            return;
+        }
+
+        // A client that may not write gets no locks, with which it could stall the clients that may.
+        if (!MayWrite(session)) mode = TransactionMode.Optimistic;
+        CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
+        SessionTransaction transaction = session.Features.Set(new SessionTransaction(group.CreateCoordinator(mode)));
+        try
+        {
+            await transaction.Coordinator.RunAsync(() => body(transaction));
+        }
+        finally
+        {
+            session.Features.Remove<SessionTransaction>();
+            transaction._permits.ForEach(static limiter => limiter.Release(1));
+        }
+    }
+
+    /// <summary>Runs procedures in the session's open transaction, or else each as a transaction by itself.</summary>
+    public static ValueTask<ItemOutcome[]> CallAsync(RespSession session, CacheGroup group, ProcedureCall[] calls) =>
+        session.Features.Get<SessionTransaction>() is { } open
+            ? group.TransactAsync(open.Coordinator, calls)
+            : group.TransactAsync(calls);
+
+    /// <summary>Waits like <see cref="CommandMemory.ReserveValuesAsync"/>, but never while holding locks.</summary>
+    public static ValueTask ReserveValuesAsync(RespSession session, long bytes) =>
+        session.Features.Get<SessionTransaction>() is { } open
+            ? open.Coordinator.WaitForResourceAsync(session.Memory.ReserveValuesAsync(bytes))
+            : session.Memory.ReserveValuesAsync(bytes);
+
+    /// <summary>Takes one permit until the transaction ends, and never waits for it while holding locks.</summary>
+    /// <exception cref="CacheException">No permit became free in time.</exception>
+    public ValueTask TakePermitAsync(MemoryBudget limiter, TimeSpan timeout)
+    {
+        return _permits.Contains(limiter) ? default : coordinator.WaitForResourceAsync(WaitAsync());
+
+        async ValueTask WaitAsync()
+        {
+            if (!await limiter.WaitAsync(1, timeout, CancellationToken.None))
+            {
+                throw new CacheException(CacheFailure.Busy, "The node is busy with long scripts. Nothing was written.");
+            }
+
+            _permits.Add(limiter);
+        }
+    }
+}

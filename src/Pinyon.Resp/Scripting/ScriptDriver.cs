@@ -1,0 +1,212 @@
+using Pinyon.Requests;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Execution;
+using Pinyon.Resp.Keyspaces;
+using Pinyon.Resp.PubSub;
+using Pinyon.Resp.Scripting.Lua;
+using Pinyon.Resp.Tracking;
+using Pinyon.Transactions;
+
+namespace Pinyon.Resp.Scripting;
+
+/// <summary>
+/// Runs a script on the client's node in one attempt of a distributed transaction. It gives the script time slices, and
+/// sends each command to the owner of its keys, which locks them at their first use.
+/// </summary>
+internal sealed class ScriptDriver(RespSession session, SessionTransaction transaction)
+{
+    /// <summary>The multiple of the script timeout for which a script can run if it keeps writing.</summary>
+    public const int MaxTimeouts = 12;
+
+    /// <summary>The number of undeclared keys beyond which a script becomes irrevocable.</summary>
+    public const int MaxUndeclaredKeys = 5_000;
+
+    /// <summary>The total size of the unsent publications beyond which a script becomes irrevocable.</summary>
+    public const int MaxDeferredBytes = 64 << 10;
+
+    /// <summary>The number of time slices after which a script leaves its processor idle for a millisecond.</summary>
+    private const int SlicesPerPause = 16;
+
+    /// <summary>The same for a script whose commands end its slices early.</summary>
+    private const int StepsPerPause = 1024;
+
+    /// <summary>The number of used-up time slices after which a script needs a permit to compute further.</summary>
+    private const int MaxSlicesWithoutPermit = 50;
+
+    private readonly RespServer _server = session.Server;
+    private readonly ScriptEngine _engine = session.Server.Features.GetRequired<ScriptEngine>();
+    private readonly CacheGroup _group = session.Server.Node.GetGroup(session.GroupName);
+    private readonly TransactionCoordinator _coordinator = transaction.Coordinator;
+    private readonly HashSet<ulong> _undeclaredKeys = [];
+    private TimeSpan _timeLimit = session.Server.Options.ScriptTimeout;
+    private long _startedAt;
+    private int _usedSlices;
+    private int _deferredBytes;
+    private volatile Progress _progress;
+
+    /// <summary>A script leaves <see cref="Running"/> only once, so that a killed script never writes.</summary>
+    private enum Progress
+    {
+        Running,
+        Killed,
+        HasPublishedWrites,
+    }
+
+    private TimeSpan RemainingTime => _timeLimit - _server.Time.GetElapsedTime(_startedAt);
+
+    /// <summary>Stops the script after its current time slice, unless it is irrevocable and has written.</summary>
+    public bool TryKill() => TryEnter(Progress.Killed);
+
+    /// <summary>Returns the script's encoded reply.</summary>
+    /// <exception cref="ScriptException">The script is invalid, or has exceeded a limit.</exception>
+    public async ValueTask<ReadOnlyMemory<byte>> RunAsync(ScriptCall call, StoredCommand command)
+    {
+        _coordinator.MayBecomeIrrevocable = true;
+        session.Features.Set(this);
+        try
+        {
+            // The script's own time starts after these waits.
+            await transaction.TakePermitAsync(_engine.Permits, _timeLimit);
+            await _group.LockAsync(_coordinator, call.Keys);
+            _startedAt = _server.Time.GetTimestamp();
+
+            using ScriptRun run = await _engine.RunInTurnAsync(
+                () => new ScriptRun(_engine, call, command.Arguments, isBrief: false));
+            Func<LuaStep> runSlice = () => run.RunSlice(view: null);
+            for (int steps = 1; ; steps++)
+            {
+                ThrowIfStopped();
+                LuaStep step = await _engine.RunInTurnAsync(runSlice);
+                if (step is LuaStep.Ended) return run.Result;
+                if (step is LuaStep.Paused) await PauseAsync();
+                else await ExecuteAsync(call, run.Pending.Row, run.Pending.Call, run.Reply);
+                if (steps % StepsPerPause == 0) await SleepAsync();
+            }
+        }
+        finally
+        {
+            _coordinator.KeepsLocks = true;
+            session.Features.Remove<ScriptDriver>();
+        }
+    }
+
+    private bool TryEnter(Progress next)
+    {
+        Interlocked.CompareExchange(ref _progress, next, Progress.Running);
+        return _progress == next;
+    }
+
+    private void ThrowIfStopped()
+    {
+        if (_progress is Progress.Killed) throw new ScriptException("ERR Script killed by user with SCRIPT KILL...");
+        _coordinator.ThrowIfAborted();
+        if (RemainingTime > TimeSpan.Zero) return;
+
+        string writes = _progress is Progress.HasPublishedWrites ? ". Its writes so far have been applied" : "";
+        throw new ScriptException($"ERR Script killed: it has exceeded {_timeLimit.TotalMilliseconds:F0} ms{writes}");
+    }
+
+    private async ValueTask PauseAsync()
+    {
+        // A script that has published writes must not fail for lack of a permit.
+        if (++_usedSlices == MaxSlicesWithoutPermit && _progress is Progress.Running)
+        {
+            long waitStartedAt = _server.Time.GetTimestamp();
+            await transaction.TakePermitAsync(_engine.ComputePermits, RemainingTime);
+            _startedAt += _server.Time.GetTimestamp() - waitStartedAt;
+        }
+
+        if (_usedSlices % SlicesPerPause == 0) await SleepAsync();
+    }
+
+    private Task SleepAsync() => Task.Delay(TimeSpan.FromMilliseconds(1), _server.Time, CancellationToken.None);
+
+    private async ValueTask ExecuteAsync(ScriptCall call, Command row, StoredCommand inner, RespWriter reply)
+    {
+        string? error = session.FindAccessError(row, inner.Arguments);
+        if (row is PublishCommand) error ??= PublishCommand.FindError(session, inner.Arguments);
+        if (error is not null)
+        {
+            reply.WriteError(error);
+            return;
+        }
+
+        bool isWrite = row.Has(CommandFlags.Write);
+        if (isWrite && _coordinator.Mode is TransactionMode.Irrevocable) TryEnter(Progress.HasPublishedWrites);
+        ThrowIfStopped();
+        if (isWrite && _undeclaredKeys.Count > 0) ExtendTimeLimit();
+        switch (row)
+        {
+            case DataCommand data when CanSend(data, inner.Arguments):
+                await SendAsync(call, data, inner, reply);
+                break;
+            case PublishCommand publish:
+                await PublishAfterCommitAsync(publish, inner, reply);
+                break;
+            default:
+                await ExecuteHereAsync(row, inner, reply);
+                break;
+        }
+
+        static bool CanSend(DataCommand row, CommandArguments arguments) =>
+            row.CountKeys(arguments) > 0 && row.FindSessionHandler(arguments) is null;
+    }
+
+    // A script that finds its own keys, such as those of a large tag, gets more time as long as it keeps writing.
+    private void ExtendTimeLimit()
+    {
+        TimeSpan timeout = _server.Options.ScriptTimeout;
+        TimeSpan extended = _server.Time.GetElapsedTime(_startedAt) + timeout;
+        _timeLimit = extended < MaxTimeouts * timeout ? extended : MaxTimeouts * timeout;
+    }
+
+    private async ValueTask SendAsync(ScriptCall call, DataCommand row, StoredCommand inner, RespWriter reply)
+    {
+        ProcedureCall procedure = RespProcedure.CreateCall(row, inner, reply.Protocol);
+        if (_undeclaredKeys.Count <= MaxUndeclaredKeys)
+        {
+            IEnumerable<CacheKey> undeclared = procedure.Keys.Where(key => !call.Declares(key.Bytes.Span));
+            _undeclaredKeys.UnionWith(undeclared.Select(static key => key.Hash));
+            if (_undeclaredKeys.Count > MaxUndeclaredKeys) _coordinator.BecomeIrrevocable();
+        }
+
+        if (session.Features.Get<TrackingClient>() is { } tracker && row.Has(CommandFlags.ReadOnly))
+        {
+            await tracker.OnReadingAsync(row, inner.Arguments);
+        }
+
+        try
+        {
+            _coordinator.KeepsLocks = row.ReturnedItems is not null;
+            ReadOnlyMemory<byte> encoded =
+                await _server.Features.GetRequired<RespProcedure>().SendAsync(session, _group, procedure);
+            if (ReplyFrames.GetLength(encoded.Span) == encoded.Length) reply.WriteRaw(encoded.Span);
+            else reply.WriteError("ERR The key's owner sent a malformed reply.");
+        }
+        catch (CacheException exception) when (exception.Failure is CacheFailure.TooLarge)
+        {
+            reply.WriteError(FailureErrors.ToError(exception));
+        }
+    }
+
+    // The script may still restart, and a subscriber must find its writes. It therefore gets only the receivers' count.
+    private async ValueTask PublishAfterCommitAsync(PublishCommand row, StoredCommand inner, RespWriter reply)
+    {
+        _deferredBytes += inner.Encoded.Length;
+        if (_deferredBytes > MaxDeferredBytes) _coordinator.BecomeIrrevocable();
+        reply.WriteInteger(await row.CountReceiversAsync(session, inner));
+        await _coordinator.DeferAsync(() => row.StartAsync(session, inner));
+    }
+
+    private async ValueTask ExecuteHereAsync(Command row, StoredCommand inner, RespWriter reply)
+    {
+        // A command on the whole database, such as SCAN or FLUSHDB, sees no buffered writes and cannot be undone.
+        _coordinator.HasWritten |= row.Has(CommandFlags.Write);
+        if (row is not DataCommand && _coordinator.HasWritten) _coordinator.BecomeIrrevocable();
+
+        using var executor = new CommandExecutor(session);
+        executor.TryExecute(row, inner.Arguments, reply);
+        await executor.CompleteAsync(reply);
+    }
+}

@@ -1,0 +1,133 @@
+using Pinyon.Requests;
+using Pinyon.Resp.Codec;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Keyspaces;
+using Pinyon.Transactions;
+
+namespace Pinyon.Resp.Transactions;
+
+/// <summary>Runs queued data commands and scripts, whose keys have any owners, as one transaction.</summary>
+internal sealed class DistributedExec(RespSession session, List<QueuedCommand> queue, QueuedReplies replies)
+{
+    // The commands run in rounds, with one call for each owner. A script, or a command whose own keys have several
+    // owners, runs alone between two rounds. The first round also locks and checks the watched keys.
+    //
+    //   SET a   SET b   INCR a  │ RENAME a b │  GET b        node 1: SET a, INCR a  │ RENAME │
+    //                                                        node 2: SET b          │        │ GET b
+
+    /// <summary>The number of calls in one round, which bounds the memory of their replies.</summary>
+    private const int MaxCallsPerRound = 16;
+
+    private readonly CacheGroup _group = session.Server.Node.GetGroup(session.GroupName);
+    private readonly RespProcedure _procedure = session.Server.Features.GetRequired<RespProcedure>();
+
+    /// <summary>Whether commands share a call only within a slot, because this node has mistaken an owner.</summary>
+    private bool _groupsBySlot;
+
+    /// <summary>Stores the replies. Returns false, and writes nothing, if a watched key has changed.</summary>
+    /// <inheritdoc cref="TransactionCoordinator.RunAsync" path="/exception"/>
+    public async ValueTask<bool> RunAsync(int[] indexes, KeyValuePair<WatchedKey, ulong>[] watches)
+    {
+        // The replies of one call are held while the next one runs.
+        session.Memory.MinValueBytes = (long)SnapshotClient.CopiesPerValue * _group.TransactionHost.MaxResultLength;
+        bool isUnchanged = false;
+        await SessionTransaction.RunAsync(session, async transaction =>
+        {
+            isUnchanged = await RunAttemptAsync(transaction.Coordinator.Mode, indexes, watches);
+            return isUnchanged;
+        });
+        return isUnchanged;
+    }
+
+    private async ValueTask<bool> RunAttemptAsync(
+        TransactionMode mode, int[] indexes, KeyValuePair<WatchedKey, ulong>[] watches)
+    {
+        foreach (int index in indexes) replies.Take(index);
+
+        // Check a watched key together with the first commands, if it is in their group and they can be undone.
+        var checks = watches.ToLookup(watch => watch.Key.Group == _group && mode is not TransactionMode.Irrevocable);
+        foreach (var ofGroup in checks[false].GroupBy(static watch => watch.Key.Group))
+        {
+            if (!await RunRoundAsync(ofGroup.Key, [.. ofGroup], parts: [])) return false;
+        }
+
+        int next = 0;
+        KeyValuePair<WatchedKey, ulong>[] uncheckedWatches = [.. checks[true]];
+        while (next < indexes.Length || uncheckedWatches.Length > 0)
+        {
+            TransactionPart[] parts = PlanRound(indexes, ref next);
+            if (!await RunRoundAsync(_group, uncheckedWatches, parts)) return false;
+            uncheckedWatches = [];
+            if (parts.Length == 0 && next < indexes.Length) await RunAloneAsync(indexes[next++]);
+        }
+
+        return true;
+    }
+
+    private TransactionPart[] PlanRound(int[] indexes, ref int next)
+    {
+        Dictionary<(string? Owner, int Slot), List<int>> calls = [];
+
+        // Remember each slot's owner, so that a migration cannot put the commands on one key into concurrent calls.
+        Dictionary<int, string> owners = [];
+        for (; next < indexes.Length && calls.Count < MaxCallsPerRound; next++)
+        {
+            QueuedCommand queued = queue[indexes[next]];
+            if (!TransactionPart.CanContain(queued)) break;
+            CacheKey[] keys = ((DataCommand)queued.Row).GetKeys(queued.Call.Arguments);
+            if (keys.Select(GetDestination).Distinct().ToArray() is not [var destination]) break;
+            calls.TryAdd(destination, []);
+            calls[destination].Add(indexes[next]);
+        }
+
+        return [.. calls.Values.Select(call => new TransactionPart(queue, [.. call], watches: [], session.Protocol))];
+
+        (string?, int) GetDestination(CacheKey key)
+        {
+            int slot = _group.GetSlot(key);
+            owners.TryAdd(slot, _group.Local.GetOwner(slot).Name);
+            return _groupsBySlot ? (null, slot) : (owners[slot], 0);
+        }
+    }
+
+    // Returns false if a watched key has changed.
+    private async ValueTask<bool> RunRoundAsync(
+        CacheGroup group, KeyValuePair<WatchedKey, ulong>[] watches, TransactionPart[] parts)
+    {
+        await SessionTransaction.ReserveValuesAsync(session, replies.Bytes);
+        ProcedureCall[] calls =
+            [.. watches.Select(watch => StampReader.CreateQuery(watch.Key.Key)), .. parts.Select(part => part.Call)];
+        ItemOutcome[] outcomes = await SessionTransaction.CallAsync(session, group, calls);
+        if (!_groupsBySlot && outcomes.Any(static outcome => outcome.HasSeveralOwners))
+        {
+            _groupsBySlot = true;
+            throw new TransactionAbortedException();
+        }
+
+        for (int i = 0; i < calls.Length; i++)
+        {
+            ReadOnlyMemory<byte> result = await _procedure.GetRepliesAsync(session, group, calls[i], outcomes[i]);
+            if (i >= watches.Length) replies.Set(parts[i - watches.Length].Indexes, result);
+            else if (WatchProtocol.ReadStamp(result.Span) != watches[i].Value) return false;
+        }
+
+        return true;
+    }
+
+    private async ValueTask RunAloneAsync(int index)
+    {
+        (Command row, StoredCommand call) = queue[index];
+        AsyncSessionHandler? handler =
+            row is DataCommand data ? data.FindSessionHandler(call.Arguments) : ((AsyncSessionCommand)row).Handler;
+        if (handler is null)
+        {
+            ProcedureCall procedure = RespProcedure.CreateCall((DataCommand)row, call, session.Protocol);
+            replies.Set([index], await _procedure.SendAsync(session, _group, procedure));
+            return;
+        }
+
+        using var reply = new RespWriter(session.Protocol, session.Server.Buffers);
+        await handler(session, call, reply);
+        replies.Set([index], reply.Detach());
+    }
+}

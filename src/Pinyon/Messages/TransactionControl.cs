@@ -1,0 +1,10 @@
+namespace Pinyon.Messages;
+
+/// <summary>The detail of <see cref="PeerOperation.ControlTransaction"/>.</summary>
+/// <param name="Id">The transaction's <see cref="TransactionTicket.Id"/>.</param>
+/// <param name="Action">What to do.</param>
+/// <param name="CallCount">
+/// The number of calls that the receiver has answered with <see cref="PeerStatus.Executed"/>. A receiver that knows of
+/// fewer has lost the transaction's earlier locks.
+/// </param>
+internal sealed record TransactionControl(ulong Id, TransactionAction Action, int CallCount) : PeerDetail;

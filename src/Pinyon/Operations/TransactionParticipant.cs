@@ -1,0 +1,359 @@
+using Pinyon.Budgets;
+using Pinyon.Cluster;
+using Pinyon.Messages;
+using Pinyon.Store;
+using Pinyon.Transactions;
+using Pinyon.Transactions.Locking;
+
+namespace Pinyon.Operations;
+
+/// <summary>
+/// One owner's part of a distributed transaction: its locks, its buffered writes, and their lease. See
+/// docs/internals/transactions.md.
+/// </summary>
+internal sealed class TransactionParticipant
+{
+    // A call takes steps 1 and 2 of a WriteSequence for its keys, and the commit takes steps 3 to 5. In between, the
+    // keys can neither migrate nor enter a near cache, and the store has reserved their memory. The commit therefore
+    // waits for nothing but replicas, and is refused only if the lease has expired.
+
+    /// <summary>The time after the coordinator's last message at which the locks end.</summary>
+    public static readonly TimeSpan LeaseDuration = TimeSpan.FromSeconds(1.8);
+
+    /// <summary>How long one call waits for locks. The coordinator repeats it, which shows that it is alive.</summary>
+    private static readonly TimeSpan LockTimeout = TimeSpan.FromMilliseconds(500);
+
+    /// <summary>The memory of a locked key's objects, apart from the key's bytes.</summary>
+    private const int BytesPerKey = 384;
+
+    /// <summary>The estimated store memory of an entry, apart from its key and value.</summary>
+    private const int EntryOverheadBytes = 64;
+
+    private readonly Lock _lock = new();
+    private readonly TransactionMode _mode;
+    private readonly LocalGroup _group;
+    private readonly EntryStore _store;
+    private readonly ViewPublisher _views;
+    private readonly NodeContext _node;
+    private readonly LockHolder _holder;
+    private readonly BufferedView _buffer;
+
+    /// <summary>The keys in use, each with the change stamp that the first call on it has seen.</summary>
+    private readonly Dictionary<CacheKey, ulong?> _stamps = [];
+
+    private List<WriteSequence> _sequences = [];
+    private ClusterView? _checkedView;
+    private long _expiresAt;
+    private long _heapBytes;
+    private long _storeBytes;
+    private int _callCount;
+    private bool _isHeapBusy;
+    private bool _pausesHandOver;
+    private bool _hasEnded;
+
+    public TransactionParticipant(
+        TransactionTicket ticket, LocalGroup group, EntryStore store, ViewPublisher views, NodeContext node)
+    {
+        _mode = ticket.Mode;
+        _group = group;
+        _store = store;
+        _views = views;
+        _node = node;
+        _holder = new LockHolder(ticket.Timestamp, ticket.Id);
+        _buffer = new BufferedView(int.MaxValue, TryReserveHeap);
+        ExtendLease();
+    }
+
+    /// <summary>Runs calls whose keys this node has just been found to own.</summary>
+    public async ValueTask<PeerResult[]> CallAsync(PeerRequest request, TransactionTicket ticket, long maxReplyBytes)
+    {
+        if (!TryRenew(callCount: 0)) return Fail(request, PeerStatus.Conflict);
+        CacheKey[] keys = [.. request.Items.SelectMany(static item => item.Transaction!.Keys).Distinct()];
+
+        // 1. Lock the keys.
+        var locking = new LockRequest(_holder, keys.Select(static key => key.Hash), ticket.MayWaitForOlder);
+        if (_mode is not TransactionMode.Optimistic
+            && await _group.Locks.AcquireAsync(locking, LockTimeout) is not LockState.Granted)
+        {
+            return DescribeFailure(request, locking);
+        }
+
+        // 2. Keep the keys from migrating, and remove them from near caches.
+        var sequence = WriteSequence.Begin(_group, _views);
+        bool isRetained = false;
+        try
+        {
+            CacheKey[] added;
+            lock (_lock) added = [.. keys.Where(key => !_stamps.ContainsKey(key)).Select(static key => key.Copy())];
+            CacheKey[] admitted = _mode is TransactionMode.Locking ? added : keys;
+            if (!sequence.TryAdmit(admitted, dependsOnEntry: true, out _)) return RefuseMovedKeys(request, added);
+            if (_mode is not TransactionMode.Optimistic) await sequence.InvalidateAsync(request);
+
+            // 3. Run the procedures.
+            PeerResult[] results;
+            lock (_lock)
+            {
+                if (EndIfExpired()) return Fail(request, PeerStatus.Conflict);
+                if (ticket.KeepsLocks && !TryAddKeysLocked(added)) return Fail(request, PeerStatus.TooLarge);
+                isRetained = _mode is TransactionMode.Locking && added.Length > 0;
+                if (isRetained) _sequences.Add(sequence);
+                results = RunAllLocked(request, sequence, maxReplyBytes);
+            }
+
+            // 4. An irrevocable transaction has written the store, so complete its write now.
+            if (_mode is not TransactionMode.Irrevocable) return results;
+            if (!ticket.KeepsLocks) Unlock(added);
+            await sequence.ReplicateAsync(results);
+            return results;
+        }
+        finally
+        {
+            if (!isRetained) sequence.Dispose();
+        }
+    }
+
+    /// <summary>Returns whether this node has stopped serving one of the transaction's keys.</summary>
+    public bool HasLostSlot()
+    {
+        lock (_lock)
+        {
+            ClusterView view = _views.Current;
+            if (view != _checkedView && !_stamps.Keys.All(key => view.IsServing(key.Slot))) return true;
+            _checkedView = view;
+            return false;
+        }
+    }
+
+    /// <summary>
+    /// Extends the lease, unless it has expired or a migration waits. In the latter case the locks stay, because the
+    /// coordinator may have begun to commit.
+    /// </summary>
+    public bool TryRenew(int callCount)
+    {
+        lock (_lock)
+        {
+            if (EndIfExpired() || _callCount < callCount || HasLostSlot()) return false;
+            ExtendLease();
+            return true;
+        }
+    }
+
+    /// <summary>Applies and replicates the buffered writes, and ends the transaction.</summary>
+    public async ValueTask<PeerStatus> CommitAsync(int callCount)
+    {
+        List<WriteSequence> sequences = [];
+        try
+        {
+            PeerStatus status;
+            lock (_lock)
+            {
+                if (EndIfExpired() || _callCount < callCount) return PeerStatus.Conflict;
+                sequences = _sequences;
+                _sequences = [];
+                status = _mode is TransactionMode.Locking ? ApplyLocked(sequences) : ValidateLocked();
+                End();
+            }
+
+            if (sequences is [var first, ..]) await first.ReplicateAsync([default]);
+            return status;
+        }
+        finally
+        {
+            End();
+            sequences.ForEach(static sequence => sequence.Dispose());
+        }
+    }
+
+    /// <summary>Ends the transaction if its lease has expired, and returns whether it has ended.</summary>
+    public bool EndIfExpired()
+    {
+        lock (_lock)
+        {
+            if (_hasEnded || _node.Time.Now >= _expiresAt) End();
+            return _hasEnded;
+        }
+    }
+
+    /// <summary>Discards the writes and releases everything. It may be called repeatedly.</summary>
+    public void End()
+    {
+        lock (_lock)
+        {
+            _hasEnded = true;
+            if (_pausesHandOver) _views.Current.Coordinator!.ChangeHandOverPauses(-1);
+            _pausesHandOver = false;
+            _group.Locks.Release(_holder);
+            _sequences.ForEach(static sequence => sequence.Dispose());
+            _sequences.Clear();
+            _node.TransactionMemory.Release(_heapBytes);
+            _heapBytes = 0;
+            ReleaseStoreMemoryLocked();
+        }
+    }
+
+    private void ExtendLease() => _expiresAt = _node.Time.Now + (long)LeaseDuration.TotalMilliseconds;
+
+    private void Unlock(CacheKey[] keys) => _group.Locks.Release(_holder, [.. keys.Select(static key => key.Hash)]);
+
+    // Ending at once is safe, because the coordinator cannot be committing while it waits for a call.
+    private PeerResult[] Fail(PeerRequest request, PeerStatus status)
+    {
+        End();
+        var result = new PeerResult(_isHeapBusy ? PeerStatus.Conflict : status);
+        return Array.ConvertAll(request.Items, _ => result);
+    }
+
+    // Marks the call with the conflicting key, for which the coordinator's next attempt waits first.
+    private PeerResult[] DescribeFailure(PeerRequest request, LockRequest locking)
+    {
+        bool isRefused = locking.State is LockState.Refused;
+        if (isRefused) End();
+        return Array.ConvertAll(request.Items, item =>
+        {
+            bool hasConflict = isRefused && item.Transaction!.Keys.Any(key => key.Hash == locking.ConflictingKey);
+            return new PeerResult(hasConflict ? PeerStatus.Conflict : PeerStatus.Locked);
+        });
+    }
+
+    // A slot has migrated while the calls waited for its locks. The coordinator repeats them, and is then redirected.
+    private PeerResult[] RefuseMovedKeys(PeerRequest request, CacheKey[] added)
+    {
+        if (!EndIfExpired()) Unlock(added);
+        return Array.ConvertAll(request.Items, static _ => new PeerResult(PeerStatus.Locked));
+    }
+
+    private bool TryAddKeysLocked(CacheKey[] keys)
+    {
+        foreach (CacheKey key in keys) _stamps.TryAdd(key, null);
+        if (_checkedView?.IsServingAll(keys) is false) _checkedView = null;
+        if (_mode is TransactionMode.Irrevocable && !_pausesHandOver)
+        {
+            _pausesHandOver = true;
+            _views.Current.Coordinator!.ChangeHandOverPauses(1);
+        }
+
+        return TryReserveHeap(keys.Sum(static key => (long)BytesPerKey + key.Bytes.Length));
+    }
+
+    private PeerResult[] RunAllLocked(PeerRequest request, WriteSequence sequence, long maxReplyBytes)
+    {
+        _holder.EntryTime = Math.Min(_holder.EntryTime, _node.EntryTime.Now);
+        var results = new PeerResult[request.Items.Length];
+        long replyBytes = 0;
+        for (int i = 0; i < results.Length; i++)
+        {
+            results[i] = replyBytes < maxReplyBytes ? RunLocked(request.Items[i], sequence) : new(PeerStatus.NotSent);
+            replyBytes += results[i].Value.Length;
+            PeerStatus status = results[i].Status;
+            if (status is PeerStatus.Executed) _callCount++;
+            if (status is PeerStatus.Conflict or PeerStatus.TooLarge or PeerStatus.OutOfMemory)
+            {
+                return Fail(request, status);
+            }
+        }
+
+        return results;
+    }
+
+    private PeerResult RunLocked(PeerItem item, WriteSequence sequence)
+    {
+        CacheKey[] keys = item.Transaction!.Keys;
+        TransactionRunner runner = _group.Transactions;
+        if (_mode is TransactionMode.Irrevocable)
+        {
+            return runner.RunAt(_holder.EntryTime, keys, sequence, store => runner.Invoke(item, store, view: store));
+        }
+
+        PeerResult result = runner.RunAt(_holder.EntryTime, keys, sequence: null, store =>
+        {
+            if (!AreUnchanged(store, keys)) return new PeerResult(PeerStatus.Conflict);
+            _buffer.Attach(store);
+            return runner.Invoke(item, store, _mode is TransactionMode.Locking ? _buffer : store);
+        });
+        _holder.HasUncommittedWrites = _buffer.Writes.Count > 0;
+        foreach (CacheKey key in keys)
+        {
+            if (_buffer.Find(key.Bytes.Span) is { } write && ReserveStore(write) is { } refusal) return new(refusal);
+        }
+
+        return result;
+    }
+
+    // Evictions, clears and loads do not wait for locks, and an optimistic transaction has none.
+    private bool AreUnchanged(Transaction store, CacheKey[] keys)
+    {
+        bool isOptimistic = _mode is TransactionMode.Optimistic;
+        foreach (CacheKey key in keys)
+        {
+            if (isOptimistic && _group.Locks.BlocksRead(key.Hash)) return false;
+            store.TryPeek(key.Bytes.Span, out TransactionEntry entry);
+            ulong stamp = isOptimistic ? store.GetChangeStamp(key.Bytes.Span) : entry.Version;
+            if (!_stamps.TryGetValue(key, out ulong? first) || (first ?? stamp) != stamp) return false;
+            _stamps[key] = stamp;
+        }
+
+        return true;
+    }
+
+    private PeerStatus ValidateLocked()
+    {
+        CacheKey[] keys = _mode is TransactionMode.Optimistic ? [.. _stamps.Keys] : [];
+        bool isUnchanged = _group.Transactions.RunAt(
+            _holder.EntryTime, keys, sequence: null, store => AreUnchanged(store, keys));
+        return isUnchanged && !HasLostSlot() ? PeerStatus.Executed : PeerStatus.Conflict;
+    }
+
+    private PeerStatus ApplyLocked(List<WriteSequence> sequences)
+    {
+        if (_buffer.Writes.Count == 0) return PeerStatus.Executed;
+        CacheKey[] keys = [.. _buffer.Writes.Select(static write => write.Key)];
+        return _group.Transactions.RunAt(_holder.EntryTime, keys, sequences[0], store =>
+        {
+            // An eviction or a clear since the call counts as a later delete, so that no invalidated data returns.
+            foreach (BufferedWrite write in _buffer.Writes)
+            {
+                if (write.Stored is not null && !store.TryPeek(write.Key.Bytes.Span, out _)) write.Entry = null;
+            }
+
+            ReleaseStoreMemoryLocked();
+            store.HasReservedMemory = true;
+            _buffer.Attach(store);
+            return _buffer.Commit().Status is WriteStatus.Stored ? PeerStatus.Executed : PeerStatus.OutOfMemory;
+        });
+    }
+
+    private bool TryReserveHeap(long bytes)
+    {
+        MemoryBudget budget = _node.TransactionMemory;
+        bool isReserved = budget.TryReserve(bytes) || budget.TryReserveAlone(bytes, _heapBytes);
+        if (isReserved) _heapBytes += bytes;
+        else _isHeapBusy = _heapBytes + bytes <= budget.MaxBytes;
+        return isReserved;
+    }
+
+    // Returns the reason why the store could not commit a write, or null.
+    private PeerStatus? ReserveStore(BufferedWrite write)
+    {
+        if (write.Entry is not { } entry) return null;
+        bool grows = entry.Length > (write.Stored?.Length ?? 0);
+        if (grows && !_store.CanHold(write.Key.StoreKey, entry.Length)) return PeerStatus.TooLarge;
+
+        long growth = GetUnevictableBytes(entry) - GetUnevictableBytes(write.Stored) - write.ReservedStoreBytes;
+        if (growth <= 0) return null;
+        if (!_store.TryReserveUnevictable(growth)) return PeerStatus.OutOfMemory;
+        write.ReservedStoreBytes += growth;
+        _storeBytes += growth;
+        return null;
+
+        long GetUnevictableBytes(TransactionEntry? state) =>
+            state is { Attributes: var times } && !_store.IsEvictable(times.ExpiresAt, times.TimeToIdle)
+                ? EntryOverheadBytes + write.Key.Bytes.Length + state.Value.Length
+                : 0;
+    }
+
+    private void ReleaseStoreMemoryLocked()
+    {
+        _store.ReleaseUnevictable(_storeBytes);
+        _storeBytes = 0;
+    }
+}

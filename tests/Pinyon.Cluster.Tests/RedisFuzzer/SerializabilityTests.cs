@@ -1,0 +1,84 @@
+using Pinyon.Resp.Tests.Harness;
+
+namespace Pinyon.Cluster.Tests.RedisFuzzer;
+
+/// <summary>Runs the <see cref="SerializabilityChecker"/> against real servers.</summary>
+[Collection(nameof(SerializabilityTests))]
+[CollectionDefinition(nameof(SerializabilityTests), DisableParallelization = true)]
+public sealed class SerializabilityTests
+{
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
+
+    [Fact]
+    public async Task Checker_AgainstRedis_Passes()
+    {
+        int port = Ports.Next();
+        await using var redis = RunningProcess.Start(
+            Tier.RequireProgram("redis-server"), "--port", $"{port}", "--bind", "127.0.0.1", "--save", "");
+        await redis.LineAsync("Ready to accept connections", Cancellation);
+
+        await CheckAsync([port], () => Task.CompletedTask);
+    }
+
+    [Fact]
+    [Trait("Program", "native")]
+    public Task Transactions_OnThreeNodes_AreSerializable() => CheckClusterAsync(nodes: 3, replicas: 0, restarts: 0);
+
+    [Theory]
+    [InlineData(0)]
+    [InlineData(1)]
+    [Trait("Tier", "full")]
+    [Trait("Program", "native")]
+    public Task Transactions_DuringARollingRestart_AreSerializable(int replicas) =>
+        CheckClusterAsync(nodes: 4, replicas, restarts: 2);
+
+    // Clients use the nodes that do not restart.
+    private static async Task CheckClusterAsync(int nodes, int replicas, int restarts)
+    {
+        await using var cluster = LocalCluster.WithFreePorts(nodes);
+        int[] ports = [.. cluster.Nodes.Select(_ => Ports.Next())];
+        await Task.WhenAll(Enumerable.Range(0, nodes).Select(StartAsync));
+        await cluster.SettledAsync(cluster.Nodes);
+
+        await CheckAsync(ports[restarts..], async () =>
+        {
+            for (int index = 0; index < restarts; index++)
+            {
+                RunningProcess process = cluster.Nodes[index].Process;
+                Signals.SendTerminate(process.Id);
+                await process.ExitAsync(Cancellation);
+                await StartAsync(index);
+                await cluster.SettledAsync(cluster.Nodes);
+            }
+        });
+
+        async Task StartAsync(int index)
+        {
+            ServerNode node = cluster.Nodes[index];
+            string seeds = string.Join(',', cluster.Nodes.Select(each => each.Peer));
+            await node.StartAsync(
+                "--join", seeds, "--resp", $"{ports[index]}", "--memory", "64MB",
+                "--groups", $"default;replicas={replicas}");
+            await node.Process.LineAsync("Redis clients at", Cancellation);
+            await cluster.SeesAsync(node, nodes);
+        }
+    }
+
+    private static async Task CheckAsync(int[] ports, Func<Task> meanwhile)
+    {
+        FuzzConnection[] clients = [.. Enumerable.Range(0, 6).Select(i => new FuzzConnection(ports[i % ports.Length]))];
+        try
+        {
+            var checker = new SerializabilityChecker(seed: 1);
+            await checker.RunAsync(Array.ConvertAll(clients, ToSender), steps: 300, meanwhile);
+            TestContext.Current.TestOutputHelper?.WriteLine($"Checked {checker.TransferCount} transfers.");
+        }
+        finally
+        {
+            Array.ForEach(clients, client => client.Dispose());
+        }
+
+        static SendCommands ToSender(FuzzConnection client) => async lines =>
+            [.. await client.SendAsync([.. lines.Select(line => new FuzzCommand(line.Split(' ')))], Cancellation)];
+    }
+}

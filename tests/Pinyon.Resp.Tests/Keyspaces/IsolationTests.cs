@@ -1,0 +1,314 @@
+using Pinyon.Requests;
+using Pinyon.Resp.Connections;
+using Pinyon.Resp.Scripting;
+using Pinyon.Store;
+using Pinyon.Testing;
+
+namespace Pinyon.Resp.Tests.Keyspaces;
+
+/// <summary>Tests that transactions, scripts and moves are isolated across owners.</summary>
+public sealed class IsolationTests
+{
+    /// <summary>Lua code that waits for ARGV[1] round trips to the owner of the first key.</summary>
+    private const string Wait = " for i = 1, ARGV[1] do redis.call('exists', KEYS[1]) end ";
+
+    /// <summary>Lua code that keeps a script from running at its keys' owner in one call.</summary>
+    private const string Undeclared = " redis.call('exists', 'undeclared') ";
+
+    private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(5);
+
+    [Theory]
+    [InlineData(1, false)]
+    [InlineData(3, false)]
+    [InlineData(2, true)]
+    public void Transactions_AtRest_AreSerializable(int servers, bool hasEmbeddedOwner) => Run(servers, async cluster =>
+    {
+        if (hasEmbeddedOwner) await cluster.Virtual.AddAsync();
+        await CheckAsync(cluster, seed: 1, servers, () => Task.CompletedTask);
+    });
+
+    [Theory]
+    [InlineData(1, 0)]
+    [InlineData(2, 1)]
+    [InlineData(3, 0)]
+    [InlineData(4, 1)]
+    [Trait("Tier", "integration")]
+    public void Transactions_WhileNodesLeaveAndJoin_AreSerializable(int seed, int replicas) => RespCluster.Run(
+        3,
+        cluster => CheckAsync(cluster, seed, servers: 2, async () =>
+        {
+            for (int i = 0; i < 4; i++)
+            {
+                await cluster.Virtual.AdvanceAsync(seed * 10 * Delay);
+                await cluster.Virtual.StopAsync(cluster.Virtual.Nodes[^1]);
+                await cluster.AddAsync();
+            }
+        }),
+        node => node.AddGroup(PinyonNodeOptions.DefaultGroup, group => group.ReplicaCount = replicas));
+
+    [Fact]
+    public void Exec_OnTwoOwners_TakesTwoRoundTrips() => Run(3, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        string[] sets = [$"SET {cluster.KeyOwnedBy(1)} 1", $"SET {cluster.KeyOwnedBy(2)} 2"];
+        TimeSpan roundTrip = await TimeAsync(cluster, client.PipelineAsync(sets));
+
+        (await TimeAsync(cluster, client.PipelineAsync(["MULTI", .. sets, "EXEC"]))).ShouldBe(2 * roundTrip);
+    });
+
+    [Fact]
+    public void Scripts_OnOneBusyKey_TakeTurnsWithEachOtherAndWithCommands() => Run(3, async cluster =>
+    {
+        const string Script = "for i = 1, 3 do redis.call('set', ARGV[1] .. i, i) end redis.call('incr', KEYS[1])";
+        List<TimeSpan> durations = [];
+
+        await Task.WhenAll(Enumerable.Range(0, 32).Select(async number =>
+        {
+            TestClient client = cluster.Connect(number % 3);
+            object[] command = number == 0 ? ["INCR n"] : ["EVAL", Script, 1, "n", number];
+            for (int i = 0; i < 4; i++) durations.Add(await TimeAsync(cluster, client.CallAsync(command)));
+        }));
+
+        await cluster.Connect().ExpectAsync("GET n => 128");
+        durations.Max().ShouldBeLessThan(3 * durations.Order().ElementAt(durations.Count / 2));
+    });
+
+    [Fact]
+    public void Locks_OfAKilledNode_EndWithinTwoSeconds() => Run(3, async cluster =>
+    {
+        string key = cluster.KeyOwnedBy(1);
+        const string Script = Undeclared + "redis.call('set', KEYS[1], 7)" + Wait;
+        for (int i = 0; i < 8; i++) cluster.Connect().Send("EVAL", Script, 1, key, 1_000);
+        await cluster.Virtual.AdvanceAsync(TimeSpan.FromSeconds(1));
+
+        cluster.Virtual.Kill(cluster.Virtual.Nodes[0]);
+
+        Task increment = cluster.Connect(1).ExpectAsync($"INCR {key} => :1");
+        (await TimeAsync(cluster, increment)).ShouldBeInRange(TimeSpan.FromSeconds(1), TimeSpan.FromSeconds(2));
+    });
+
+    [Fact]
+    public void Script_ThatLostItsLockInAFreeze_StartsAgain() => Run(3, async cluster =>
+    {
+        const string Script = Undeclared + "local n = redis.call('get', KEYS[1]) or 0" + Wait
+            + "redis.call('set', KEYS[1], n + 1) return n + 1";
+        string key = cluster.KeyOwnedBy(1);
+        Task<string> script = cluster.Connect().CallAsync("EVAL", Script, 1, key, 50);
+        await cluster.Virtual.AdvanceAsync(40 * Delay);
+
+        cluster.Virtual.Freeze(cluster.Virtual.Nodes[0]);
+        await cluster.Connect(1).ExpectAsync($"INCRBY {key} 10 => :10");
+        await cluster.Virtual.HealAsync();
+
+        (await script).ShouldBe(":11");
+    });
+
+    [Fact]
+    public void Exec_WhoseOwnerIsKilledDuringTheCommit_ReportsAnUnknownOutcome() => Run(3, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        string[] writes = [$"INCR {cluster.KeyOwnedBy(1)}", $"INCR {cluster.KeyOwnedBy(2)}"];
+        TimeSpan roundTrip = await TimeAsync(cluster, client.PipelineAsync(writes));
+        Task<string[]> replies = client.PipelineAsync(["MULTI", .. writes, "EXEC"]);
+
+        await cluster.Virtual.AdvanceAsync(1.25 * roundTrip);
+        cluster.Virtual.Kill(cluster.Virtual.Nodes[2]);
+
+        (await replies)[^1].ShouldContain("The outcome is unknown");
+    });
+
+    [Fact]
+    public void Requests_BehindAnEndlessScript_FailInTime() => RespCluster.Run(
+        2,
+        async cluster =>
+        {
+            DelayAll(cluster);
+            string key = cluster.KeyOwnedBy(1);
+            cluster.Connect().Send("EVAL", Undeclared + "redis.call('set', KEYS[1], 7)" + Wait, 1, key, 1_000_000);
+            await cluster.Virtual.AdvanceAsync(40 * Delay);
+            CacheGroup group = cluster.Virtual.Nodes[1].GetGroup();
+
+            Exception? failure = await Record.ExceptionAsync(() => group.GetAsync(key).AsTask());
+            failure.ShouldBeOfType<CacheException>().Failure.ShouldBe(CacheFailure.Busy);
+            await cluster.Connect().ExpectAsync($"SET {key} 1 => -TRYAGAIN A long transaction…");
+            Task rename = cluster.Connect().ExpectAsync($"RENAME {key} {cluster.KeyOwnedBy(0)} => -TRYAGAIN Other…");
+            (await TimeAsync(cluster, rename)).ShouldBeLessThan(1.5 * TransactionCoordinator.Timeout);
+            await cluster.Connect().ExpectAsync($"SCRIPT KILL => OK\nGET {key} => (nil)");
+        },
+        options: new RespOptions { ScriptTimeout = TimeSpan.FromMinutes(1) });
+
+    [Fact]
+    public void Script_OfAReadOnlyToken_DelaysNoWriterAndSeesOneState() => RespCluster.Run(
+        2,
+        async cluster =>
+        {
+            DelayAll(cluster);
+            const string Script =
+                "local a = redis.call('get', KEYS[2])" + Wait + "return {a, redis.call('get', KEYS[3])}";
+            string[] keys = [cluster.KeyOwnedBy(1), cluster.KeyOwnedBy(0, "a"), cluster.KeyOwnedBy(0, "b")];
+            TestClient reader = cluster.Connect();
+            TestClient writer = cluster.Connect();
+            await reader.CallAsync("AUTH reader");
+            await writer.CallAsync("AUTH writer");
+            Task<string> read = reader.CallAsync(["EVAL", Script, 3, .. keys, 50]);
+            await cluster.Virtual.AdvanceAsync(40 * Delay);
+
+            (await TimeAsync(cluster, writer.CallAsync("MSET", keys[1], 1, keys[2], 1))).ShouldBe(TimeSpan.Zero);
+
+            (await read).ShouldBe("[1, 1]");
+        },
+        options: new RespOptions
+        {
+            Authenticator = new TestTokens()
+                .Add("reader", RespPermissions.Read)
+                .Add("writer", RespPermissions.Read | RespPermissions.Write),
+        });
+
+    [Theory]
+    [InlineData(50)]
+    [InlineData(ScriptDriver.MaxUndeclaredKeys + 1_000)]
+    [Trait("Tier", "integration")]
+    public void Purge_BesideWritersAndAJoin_LeavesNoUntaggedPage(int pages) => Run(3, async cluster =>
+    {
+        const string Purge = """
+            local pages = redis.call('smembers', KEYS[1])
+            for i = 1, #pages, 100 do redis.call('del', unpack(pages, i, math.min(i + 99, #pages))) end
+            return redis.call('del', KEYS[1])
+            """;
+        TestClient client = cluster.Connect();
+        string[] names = [.. Enumerable.Range(0, pages).Select(static i => $"page{i}")];
+        await client.CallAsync(["MSET", .. names.SelectMany(static name => new[] { name, "x" })]);
+        await client.CallAsync(["SADD", "tag", .. names]);
+
+        Task<string> purge = client.CallAsync("EVAL", Purge, 1, "tag");
+        Task? join = null;
+        TestClient writer = cluster.Connect(1);
+        for (int i = 0; !purge.IsCompleted; i++)
+        {
+            await writer.PipelineAsync("MULTI", $"SET page{i} new", $"SADD tag page{i}", "EXEC");
+            join ??= cluster.AddAsync();
+        }
+
+        await join!;
+        (await purge).ShouldBe(":1");
+        await client.CallAsync("EVAL", Purge, 1, "tag");
+        await client.ExpectAsync("DBSIZE => :0");
+    });
+
+    [Fact]
+    public void Publication_OfAScriptThatRestarts_ArrivesOnceAfterItsWrites() => Run(2, async cluster =>
+    {
+        const string Script = "redis.call('set', KEYS[1], 1) local n = redis.call('publish', 'news', 'x') "
+            + "redis.call('dbsize') return n";
+        TestClient subscriber = cluster.Connect(1);
+        await subscriber.CallAsync("PSUBSCRIBE n*");
+
+        Task<string> script = cluster.Connect().CallAsync("EVAL", Script, 1, "k");
+
+        (await subscriber.ReadAsync()).ShouldContain("news");
+        await cluster.Connect(1).ExpectAsync("GET k => 1");
+        (await script).ShouldBe(":1");
+        (await subscriber.IsSilentAsync()).ShouldBeTrue();
+    });
+
+    [Fact]
+    public void Transaction_ForWhichAnOwnerHasNoMemory_AppliesNothing() => RespCluster.Run(
+        2,
+        async cluster =>
+        {
+            TestClient client = cluster.Connect();
+            string source = cluster.KeyOwnedBy(0);
+            string target = cluster.KeyOwnedBy(1);
+            string reply = await client.CallAsync("SETRANGE", source, 49_999, "x");
+            for (int i = 0; reply[0] != '-'; i++)
+            {
+                reply = await client.CallAsync("SETRANGE", cluster.KeyOwnedBy(1, $"{i}-"), 10_000, "x");
+            }
+
+            await client.ExpectAsync($"""
+                RENAME {source} {target} => -OOM…
+                EVAL redis.call('del',KEYS[1]);redis.call('setrange',KEYS[2],5e4,'x') 2 {source} {target} => -OOM…
+                MULTI => OK
+                DEL {source} => QUEUED
+                SETRANGE {target} 50000 x => QUEUED
+                EXEC => -OOM…
+                STRLEN {source} => :50000
+                """);
+        },
+        node => node.Configure(options => options.MemoryBytes = 4 << 20)
+            .AddGroup(PinyonNodeOptions.DefaultGroup, group => group.EvictionScope = EvictionScope.None));
+
+    [Fact]
+    [Trait("Tier", "integration")]
+    public void Exec_WhoseWritesExceedTheBuffers_AppliesNothingAndFreesThem() => Run(2, async cluster =>
+    {
+        TestClient client = cluster.Connect();
+        long count = (cluster.Virtual.Nodes[1].Node.MemoryPlan.TransactionBytes >> 20) + 1;
+        string[] writes =
+            [.. Enumerable.Range(0, (int)count).Select(i => $"SETRANGE {cluster.KeyOwnedBy(1, $"{i}-")} {1 << 20} x")];
+        string increment = $"INCR {cluster.KeyOwnedBy(0)}";
+
+        (await client.PipelineAsync(["MULTI", increment, .. writes, "EXEC"]))[^1].ShouldContain("too large");
+
+        (await client.PipelineAsync(["MULTI", increment, .. writes[..3], "EXEC"]))[^1].ShouldStartWith("[:1,");
+    });
+
+    [Fact]
+    public void Pipelines_ThatTakeAndReleaseALock_LoseNoUpdate() => Run(3, async cluster =>
+    {
+        string lockKey = cluster.KeyOwnedBy(0);
+        string value = cluster.KeyOwnedBy(1);
+        await cluster.Connect().CallAsync("SET", value, 0);
+
+        await Task.WhenAll(Enumerable.Range(0, 3).Select(async node =>
+        {
+            TestClient client = cluster.Connect(node);
+            for (int updates = 0; updates < 10;)
+            {
+                if (await client.PipelineAsync($"SET {lockKey} 1 NX", $"GET {value}") is not ["OK", var old]) continue;
+                await client.PipelineAsync($"SET {value} {int.Parse(old) + 1}", $"DEL {lockKey}");
+                updates++;
+            }
+        }));
+
+        await cluster.Connect().ExpectAsync($"GET {value} => 30");
+    });
+
+    private static void Run(int nodes, Func<RespCluster, Task> test) => RespCluster.Run(nodes, cluster =>
+    {
+        DelayAll(cluster);
+        return test(cluster);
+    });
+
+    private static void DelayAll(RespCluster cluster)
+    {
+        foreach (VirtualNode node in cluster.Virtual.Nodes) cluster.Virtual.Delay(node, Delay);
+    }
+
+    private static async Task<TimeSpan> TimeAsync(RespCluster cluster, Task task)
+    {
+        long start = cluster.Virtual.Time.GetTimestamp();
+        await task;
+        return cluster.Virtual.Time.GetElapsedTime(start);
+    }
+
+    private static async Task CheckAsync(RespCluster cluster, int seed, int servers, Func<Task> meanwhile)
+    {
+        DelayAll(cluster);
+        var checker = new SerializabilityChecker(seed);
+        await checker.RunAsync([.. Enumerable.Range(0, 6).Select(Connect)], steps: 50, meanwhile);
+        checker.TransferCount.ShouldBeGreaterThan(50);
+
+        SendCommands Connect(int number)
+        {
+            TestClient client = cluster.Connect(number % servers);
+            return async commands =>
+            {
+                foreach (string command in commands) client.Send(command);
+                var replies = new RespReply[commands.Length];
+                for (int i = 0; i < replies.Length; i++) replies[i] = await client.ReadReplyAsync();
+                return replies;
+            };
+        }
+    }
+}
