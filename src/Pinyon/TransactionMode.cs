@@ -12,7 +12,7 @@ internal enum TransactionMode : byte
     Optimistic,
 
     /// <summary>
-    /// Each write is applied at once, so the transaction needs no buffer, and cannot restart. A group has one such
+    /// Each write is applied at once, so the transaction needs no buffer, and cannot restart. A cluster has one such
     /// transaction at a time, which wins every conflict.
     /// </summary>
     Irrevocable,

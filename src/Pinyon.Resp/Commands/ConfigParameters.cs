@@ -4,7 +4,6 @@ using Pinyon.Groups;
 using Pinyon.KeyEvents;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Monitoring;
-using Pinyon.Resp.Scripting;
 using Pinyon.Resp.Tracking;
 
 namespace Pinyon.Resp.Commands;

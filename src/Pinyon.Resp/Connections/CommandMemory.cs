@@ -50,12 +50,13 @@ internal sealed class CommandMemory(RespServer server)
     /// first, so the caller must no longer hold its values.
     /// </summary>
     /// <exception cref="CacheException">The memory did not become free in time.</exception>
-    public async ValueTask ReserveValuesAsync(long bytes)
+    public async ValueTask ReserveValuesAsync(long bytes, bool mayOverdraw = false)
     {
         if (bytes <= ValueBytes) return;
         ReleaseValues();
         bytes = Math.Max(bytes, MinValueBytes);
-        _values = await ReserveAsync(server.ValueMemory, bytes);
+        if (mayOverdraw) server.ValueMemory.Reserve(bytes);
+        _values = mayOverdraw ? new(server.ValueMemory, bytes) : await ReserveAsync(server.ValueMemory, bytes);
         ValueBytes = bytes;
     }
 

@@ -107,6 +107,9 @@ internal sealed class RespSession
     /// <summary>A token that is cancelled when the connection is closed.</summary>
     public CancellationToken Closed => _connection.Closed;
 
+    /// <summary>Whether a distributed transaction is open. <see cref="FlushAsync"/> then does nothing.</summary>
+    public bool HoldsLocks { get; set; }
+
     /// <summary>Returns a received command in a form that can be run later. A large command is not copied.</summary>
     public StoredCommand Store(CommandArguments arguments) => arguments.Store(_connection.Input);
 
@@ -173,7 +176,7 @@ internal sealed class RespSession
     /// asynchronously may call this. Earlier values of <see cref="RespWriter.Length"/> become invalid.
     /// </summary>
     /// <exception cref="OperationCanceledException">The connection is closed.</exception>
-    public ValueTask FlushAsync() => _connection.FlushAsync();
+    public ValueTask FlushAsync() => HoldsLocks ? default : _connection.FlushAsync();
 
     /// <summary>Runs no further command, and closes the connection when all replies have been sent.</summary>
     public void CloseAfterReply() => _connection.CloseAfterReply();

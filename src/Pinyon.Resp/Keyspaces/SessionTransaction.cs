@@ -9,6 +9,7 @@ namespace Pinyon.Resp.Keyspaces;
 /// The distributed transaction in which a session runs an <c>EXEC</c>, a script, or a command whose keys have several
 /// owners. While it is open, all of the session's procedure calls belong to it.
 /// </summary>
+/// <remarks>The one irrevocable transaction cannot release its locks in order to wait, so it overdraws.</remarks>
 internal sealed class SessionTransaction(TransactionCoordinator coordinator)
 {
     /// <summary>The limiters of which the transaction holds one permit each. They outlast a restart.</summary>
@@ -39,14 +40,18 @@ internal sealed class SessionTransaction(TransactionCoordinator coordinator)
 
         // A client that may not write gets no locks, with which it could stall the clients that may.
         if (!MayWrite(session)) mode = TransactionMode.Optimistic;
-        CacheGroup group = session.Server.Node.GetGroup(session.GroupName);
+
+        // A transaction can span databases, so all irrevocable ones must exclude each other in the same group.
+        CacheGroup group = session.Server.Node.GetGroup(session.Server.Node.Databases.GetGroupName(0));
         SessionTransaction transaction = session.Features.Set(new SessionTransaction(group.CreateCoordinator(mode)));
         try
         {
+            session.HoldsLocks = true;
             await transaction.Coordinator.RunAsync(() => body(transaction));
         }
         finally
         {
+            session.HoldsLocks = false;
             session.Features.Remove<SessionTransaction>();
             transaction._permits.ForEach(static limiter => limiter.Release(1));
         }
@@ -60,8 +65,8 @@ internal sealed class SessionTransaction(TransactionCoordinator coordinator)
 
     /// <summary>Waits like <see cref="CommandMemory.ReserveValuesAsync"/>, but never while holding locks.</summary>
     public static ValueTask ReserveValuesAsync(RespSession session, long bytes) =>
-        session.Features.Get<SessionTransaction>() is { } open
-            ? open.Coordinator.WaitForResourceAsync(session.Memory.ReserveValuesAsync(bytes))
+        session.Features.Get<SessionTransaction>() is { Coordinator: var open }
+            ? open.WaitForResourceAsync(session.Memory.ReserveValuesAsync(bytes, mayOverdraw: open.IsIrrevocable))
             : session.Memory.ReserveValuesAsync(bytes);
 
     /// <summary>Takes one permit until the transaction ends, and never waits for it while holding locks.</summary>
@@ -72,7 +77,11 @@ internal sealed class SessionTransaction(TransactionCoordinator coordinator)
 
         async ValueTask WaitAsync()
         {
-            if (!await limiter.WaitAsync(1, timeout, CancellationToken.None))
+            if (coordinator.IsIrrevocable)
+            {
+                limiter.Reserve(1);
+            }
+            else if (!await limiter.WaitAsync(1, timeout, CancellationToken.None))
             {
                 throw new CacheException(CacheFailure.Busy, "The node is busy with long scripts. Nothing was written.");
             }

@@ -58,8 +58,7 @@ internal sealed class SnapshotClient(CacheGroup group, RespSession session)
     public async Task WriteAsync(KeySnapshot[] snapshots)
     {
         // An irrevocable transaction cannot withdraw a removal, so it removes keys only after storing their values.
-        bool removesLast = session.Features.GetRequired<SessionTransaction>().Coordinator.Mode
-            is TransactionMode.Irrevocable;
+        bool removesLast = session.Features.GetRequired<SessionTransaction>().Coordinator.IsIrrevocable;
         var phases = snapshots.Where(static snapshot => snapshot.Change is not SnapshotChange.None)
             .GroupBy(snapshot => removesLast && snapshot.Change is SnapshotChange.Remove)
             .OrderBy(static phase => phase.Key);

@@ -1,4 +1,3 @@
-using Pinyon.Resp.Codec;
 using Pinyon.Store;
 using Pinyon.Transactions;
 using Pinyon.Transactions.Snapshots;

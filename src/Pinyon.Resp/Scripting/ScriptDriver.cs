@@ -133,7 +133,7 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
         }
 
         bool isWrite = row.Has(CommandFlags.Write);
-        if (isWrite && _coordinator.Mode is TransactionMode.Irrevocable) TryEnter(Progress.HasPublishedWrites);
+        if (isWrite && _coordinator.IsIrrevocable) TryEnter(Progress.HasPublishedWrites);
         ThrowIfStopped();
         if (isWrite && _undeclaredKeys.Count > 0) ExtendTimeLimit();
         switch (row)
@@ -168,7 +168,7 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
         {
             IEnumerable<CacheKey> undeclared = procedure.Keys.Where(key => !call.Declares(key.Bytes.Span));
             _undeclaredKeys.UnionWith(undeclared.Select(static key => key.Hash));
-            if (_undeclaredKeys.Count > MaxUndeclaredKeys) _coordinator.BecomeIrrevocable();
+            if (_undeclaredKeys.Count > MaxUndeclaredKeys) _coordinator.EnsureIrrevocable();
         }
 
         if (session.Features.Get<TrackingClient>() is { } tracker && row.Has(CommandFlags.ReadOnly))
@@ -178,7 +178,9 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
 
         try
         {
-            _coordinator.KeepsLocks = row.ReturnedItems is not null;
+            bool readsKeys = procedure.Kind is not TransactionKind.PlainWrite;
+            bool isWithinBound = _undeclaredKeys.Count <= MaxUndeclaredKeys;
+            _coordinator.KeepsLocks = isWithinBound ? readsKeys : row.ReturnedItems is not null;
             ReadOnlyMemory<byte> encoded =
                 await _server.Features.GetRequired<RespProcedure>().SendAsync(session, _group, procedure);
             if (ReplyFrames.GetLength(encoded.Span) == encoded.Length) reply.WriteRaw(encoded.Span);
@@ -194,7 +196,7 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
     private async ValueTask PublishAfterCommitAsync(PublishCommand row, StoredCommand inner, RespWriter reply)
     {
         _deferredBytes += inner.Encoded.Length;
-        if (_deferredBytes > MaxDeferredBytes) _coordinator.BecomeIrrevocable();
+        if (_deferredBytes > MaxDeferredBytes) _coordinator.EnsureIrrevocable();
         reply.WriteInteger(await row.CountReceiversAsync(session, inner));
         await _coordinator.DeferAsync(() => row.StartAsync(session, inner));
     }
@@ -203,7 +205,7 @@ internal sealed class ScriptDriver(RespSession session, SessionTransaction trans
     {
         // A command on the whole database, such as SCAN or FLUSHDB, sees no buffered writes and cannot be undone.
         _coordinator.HasWritten |= row.Has(CommandFlags.Write);
-        if (row is not DataCommand && _coordinator.HasWritten) _coordinator.BecomeIrrevocable();
+        if (row is not DataCommand && _coordinator.HasWritten) _coordinator.EnsureIrrevocable();
 
         using var executor = new CommandExecutor(session);
         executor.TryExecute(row, inner.Arguments, reply);

@@ -125,7 +125,7 @@ internal sealed class ScriptProcedure(ScriptEngine engine, ScriptCache cache)
             if (step is not LuaStep.Ended) return (ScriptOutcome.NeedsLocks, default);
             reply = run.Result;
         }
-        catch (Exception error) when (error is ScriptException or BufferLimitException or InsufficientMemoryException)
+        catch (Exception error) when (error is ScriptException or BufferLimitException or WriteBufferFullException)
         {
             return (ScriptOutcome.NeedsLocks, default);
         }

@@ -21,7 +21,7 @@ internal sealed class DistributedExec(RespSession session, List<QueuedCommand> q
     private readonly CacheGroup _group = session.Server.Node.GetGroup(session.GroupName);
     private readonly RespProcedure _procedure = session.Server.Features.GetRequired<RespProcedure>();
 
-    /// <summary>Whether commands share a call only within a slot, because this node has mistaken an owner.</summary>
+    /// <summary>Whether commands share a call only within a slot, which cannot mistake their owners.</summary>
     private bool _groupsBySlot;
 
     /// <summary>Stores the replies. Returns false, and writes nothing, if a watched key has changed.</summary>
@@ -43,6 +43,7 @@ internal sealed class DistributedExec(RespSession session, List<QueuedCommand> q
         TransactionMode mode, int[] indexes, KeyValuePair<WatchedKey, ulong>[] watches)
     {
         foreach (int index in indexes) replies.Take(index);
+        _groupsBySlot |= mode is TransactionMode.Irrevocable;
 
         // Check a watched key together with the first commands, if it is in their group and they can be undone.
         var checks = watches.ToLookup(watch => watch.Key.Group == _group && mode is not TransactionMode.Irrevocable);

@@ -188,8 +188,12 @@ internal sealed class MultiExecutor(RespSession session, MultiState state, RespW
     // Writes a reply as fast as the client reads. If the client has gone, the remaining commands still run.
     private async ValueTask WriteAsync(ReadOnlyMemory<byte> encoded)
     {
-        // Avoid waiting for the client while keys are locked.
-        if (SessionTransaction.IsOpen(session) && reply.Buffer.TryAppend(encoded.Span)) return;
+        if (session.HoldsLocks)
+        {
+            if (!reply.Buffer.TryAppend(encoded.Span)) reply.WriteError(KeyspaceErrors.RepliesTooLarge);
+            return;
+        }
+
         try
         {
             if (reply.Length >= RespConnection.FlushBytes) await session.FlushAsync();

@@ -53,6 +53,7 @@ internal sealed class SlotCoordinator(
     private readonly ConcurrentDictionary<string, PeerSession> _sessions = new(StringComparer.Ordinal);
     private volatile SlotStateMachine? _machine;
     private TaskCompletionSource _published = new();
+    private ulong _pausedBy;
     private bool _hasChanged;
     private ulong _sequence = node.Clock.Now;
     private long _repeatedAt;
@@ -198,14 +199,30 @@ internal sealed class SlotCoordinator(
     });
 
     /// <inheritdoc/>
-    public void ChangeHandOverPauses(int change)
+    public bool Owns(int slot)
+    {
+        lock (_lock) return _machine!.Owned.Contains(slot);
+    }
+
+    /// <inheritdoc/>
+    public bool TryPauseHandOver(ulong transactionId)
     {
         lock (_lock)
         {
-            SlotStateMachine machine = _machine!;
-            machine.HandOverPauses += change;
-            bool isDue = machine.HandOverPauses == 0 && machine.Peers.Any(static peer => !peer.Migrating.IsEmpty);
-            if (isDue) Apply(static resumed => resumed.OnHandOverResumed());
+            if (_machine!.HandOverPauses > 0 && _pausedBy != transactionId && _machine.IsHandingOver) return false;
+            _machine.HandOverPauses++;
+            _pausedBy = transactionId;
+            return true;
+        }
+    }
+
+    /// <inheritdoc/>
+    public void ResumeHandOver()
+    {
+        lock (_lock)
+        {
+            _machine!.HandOverPauses--;
+            if (_machine is { HandOverPauses: 0, IsHandingOver: true }) Apply(machine => machine.OnHandOverResumed());
         }
     }
 

@@ -140,6 +140,8 @@ internal sealed class SlotStateMachine
     /// <summary>The number of running transactions that cannot restart. No slot is sealed while there is one.</summary>
     public int HandOverPauses { get; set; }
 
+    public bool IsHandingOver => Peers.Any(static peer => !peer.Migrating.IsEmpty);
+
     /// <summary>
     /// The other members, and the processes that are not in the member list but may still have slots.
     /// </summary>

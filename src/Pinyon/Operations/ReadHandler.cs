@@ -28,11 +28,7 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     public async ValueTask<OperationResults> HandleAsync(
         PeerRequest request, Caller caller, CancellationToken cancellationToken)
     {
-        if (!group.Locks.IsEmpty && !await WaitForCommitsAsync(request))
-        {
-            return new(Array.ConvertAll(request.Items, static _ => new PeerResult(PeerStatus.Locked)));
-        }
-
+        HashSet<CacheKey>? locked = group.Locks.IsEmpty ? null : await WaitForCommitsAsync(request);
         ClusterView view = views.Current;
         var reply = new ReplyBuilder(request.Items.Length, caller.MaxReplyBytes);
         BudgetReservation share = BudgetReservation.None;
@@ -46,6 +42,12 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
             while (reply.NextIndex < reply.Results.Length)
             {
                 group.Prefetcher.Advance(request.Items, reply.NextIndex);
+                if (locked?.Contains(request.Items[reply.NextIndex].Key) is true)
+                {
+                    reply.Add(new PeerResult(PeerStatus.Locked));
+                    continue;
+                }
+
                 PeerResult? result = reply.Bytes > maxReplyBytes
                     ? new PeerResult(PeerStatus.NotSent)
                     : Lookup(view, request, caller, reply.NextIndex, maxValueBytes);
@@ -107,17 +109,18 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     }
 
     // Waits for the transactions that another client may already have seen at another owner. A transaction that locks
-    // a key later is concurrent with this read, so the read may precede it. Returns false after the timeout.
-    private async ValueTask<bool> WaitForCommitsAsync(PeerRequest request)
+    // a key later is concurrent with this read, so the read may precede it. Returns the keys that stayed locked.
+    private async ValueTask<HashSet<CacheKey>?> WaitForCommitsAsync(PeerRequest request)
     {
+        HashSet<CacheKey>? locked = null;
         Deadline deadline = group.Locks.CreateDeadline(request.Header);
         foreach (PeerItem item in Array.FindAll(request.Items, item => group.Locks.BlocksRead(item.Key.Hash)))
         {
             PeerResult turn = await group.Locks.RunInTurnAsync(item, deadline, static () => default);
-            if (turn.Status is PeerStatus.Locked) return false;
+            if (turn.Status is PeerStatus.Locked) (locked ??= []).Add(item.Key);
         }
 
-        return true;
+        return locked;
     }
 
     // Loads all missing keys in one call, so that a batch loader receives them together. The keys are always loaded on

@@ -85,6 +85,7 @@ internal sealed class TransactionParticipant
         {
             CacheKey[] added;
             lock (_lock) added = [.. keys.Where(key => !_stamps.ContainsKey(key)).Select(static key => key.Copy())];
+            if (!TryPauseHandOver(ticket, keys)) return RefuseMovedKeys(request, added);
             CacheKey[] admitted = _mode is TransactionMode.Locking ? added : keys;
             if (!sequence.TryAdmit(admitted, dependsOnEntry: true, out _)) return RefuseMovedKeys(request, added);
             if (_mode is not TransactionMode.Optimistic) await sequence.InvalidateAsync(request);
@@ -105,6 +106,10 @@ internal sealed class TransactionParticipant
             if (!ticket.KeepsLocks) Unlock(added);
             await sequence.ReplicateAsync(results);
             return results;
+        }
+        catch (WriteBufferFullException)
+        {
+            return Fail(request, PeerStatus.TooLarge);
         }
         finally
         {
@@ -180,7 +185,7 @@ internal sealed class TransactionParticipant
         lock (_lock)
         {
             _hasEnded = true;
-            if (_pausesHandOver) _views.Current.Coordinator!.ChangeHandOverPauses(-1);
+            if (_pausesHandOver) _views.Current.Coordinator!.ResumeHandOver();
             _pausesHandOver = false;
             _group.Locks.Release(_holder);
             _sequences.ForEach(static sequence => sequence.Dispose());
@@ -222,16 +227,25 @@ internal sealed class TransactionParticipant
         return Array.ConvertAll(request.Items, static _ => new PeerResult(PeerStatus.Locked));
     }
 
+    // Only an irrevocable transaction needs a pause. Returns false if the migration goes first, or has sealed a key.
+    private bool TryPauseHandOver(TransactionTicket ticket, CacheKey[] keys)
+    {
+        if (_mode is not TransactionMode.Irrevocable) return true;
+        ISlotCoordinator slots = _views.Current.Coordinator!;
+        lock (_lock)
+        {
+            if (_hasEnded) return false;
+            if (!_pausesHandOver && !slots.TryPauseHandOver(ticket.Id)) return false;
+            _pausesHandOver = true;
+        }
+
+        return keys.All(key => slots.Owns(key.Slot));
+    }
+
     private bool TryAddKeysLocked(CacheKey[] keys)
     {
         foreach (CacheKey key in keys) _stamps.TryAdd(key, null);
         if (_checkedView?.IsServingAll(keys) is false) _checkedView = null;
-        if (_mode is TransactionMode.Irrevocable && !_pausesHandOver)
-        {
-            _pausesHandOver = true;
-            _views.Current.Coordinator!.ChangeHandOverPauses(1);
-        }
-
         return TryReserveHeap(keys.Sum(static key => (long)BytesPerKey + key.Bytes.Length));
     }
 
@@ -266,17 +280,31 @@ internal sealed class TransactionParticipant
 
         PeerResult result = runner.RunAt(_holder.EntryTime, keys, sequence: null, store =>
         {
-            if (!AreUnchanged(store, keys)) return new PeerResult(PeerStatus.Conflict);
             _buffer.Attach(store);
+            if (_mode is TransactionMode.Locking) FreezeExpirations(store, keys);
+            if (!AreUnchanged(store, keys)) return new PeerResult(PeerStatus.Conflict);
             return runner.Invoke(item, store, _mode is TransactionMode.Locking ? _buffer : store);
         });
-        _holder.HasUncommittedWrites = _buffer.Writes.Count > 0;
+        _holder.BlocksReads |= _buffer.Writes.Count > 0;
         foreach (CacheKey key in keys)
         {
             if (_buffer.Find(key.Bytes.Span) is { } write && ReserveStore(write) is { } refusal) return new(refusal);
         }
 
         return result;
+    }
+
+    // The transaction must not revive an entry that a reader has seen expire.
+    private void FreezeExpirations(Transaction store, CacheKey[] keys)
+    {
+        foreach (CacheKey key in keys.Where(key => _stamps.GetValueOrDefault(key) is null))
+        {
+            store.TryPeek(key.Bytes.Span, out TransactionEntry entry);
+            if (entry.Attributes is { ExpiresAt: 0, TimeToIdle: 0 }) continue;
+            _holder.BlocksReads = true;
+            long expiresAt = entry.Attributes.ExpiresAt;
+            if (expiresAt != 0 && expiresAt <= _node.EntryTime.Now) _buffer.Remove(key.Bytes.Span);
+        }
     }
 
     // Evictions, clears and loads do not wait for locks, and an optimistic transaction has none.
@@ -325,7 +353,9 @@ internal sealed class TransactionParticipant
     private bool TryReserveHeap(long bytes)
     {
         MemoryBudget budget = _node.TransactionMemory;
-        bool isReserved = budget.TryReserve(bytes) || budget.TryReserveAlone(bytes, _heapBytes);
+        bool isReserved = _mode is TransactionMode.Irrevocable
+            ? budget.TryReserveUpTo(bytes, 2 * budget.MaxBytes)
+            : budget.TryReserve(bytes) || budget.TryReserveAlone(bytes, _heapBytes);
         if (isReserved) _heapBytes += bytes;
         else _isHeapBusy = _heapBytes + bytes <= budget.MaxBytes;
         return isReserved;

@@ -97,11 +97,7 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
 
             return result.Length <= MaxResultLength ? new(PeerStatus.Executed, result) : new(PeerStatus.ResultTooLarge);
         }
-        catch (InsufficientMemoryException) when (view is BufferedView)
-        {
-            return new PeerResult(PeerStatus.TooLarge);
-        }
-        catch (Exception exception)
+        catch (Exception exception) when (exception is not WriteBufferFullException)
         {
             return new PeerResult(PeerStatus.ProcedureFailed) { Detail = new PeerError(exception.Message) };
         }

@@ -1,3 +1,4 @@
+using System.Diagnostics.CodeAnalysis;
 using System.Text;
 using Pinyon.Cluster;
 using Pinyon.Messages;
@@ -11,9 +12,10 @@ namespace Pinyon.Requests;
 /// Runs a series of procedure calls at any owners as one serializable transaction, and restarts it after a conflict.
 /// See docs/internals/transactions.md. Not thread-safe.
 /// </summary>
-/// <param name="home">The group in which an irrevocable transaction excludes all others.</param>
+/// <param name="home">The group of the lock with which an irrevocable transaction excludes all others.</param>
 /// <param name="mode">The mode of the first attempt.</param>
 /// <param name="node">The node's shared clocks.</param>
+[SuppressMessage("Design", "CA1001", Justification = "RunAttemptAsync disposes each attempt.")]
 internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode mode, NodeContext node)
 {
     /// <summary>How long a call waits for locks, and for how long a transaction is restarted after conflicts.</summary>
@@ -27,7 +29,9 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
 
     private const int MaxRestartDelayMilliseconds = 20;
 
-    /// <summary>The key that the irrevocable transaction of a group has locked. It never has an entry.</summary>
+    private static readonly TimeSpan ResendDelay = TimeSpan.FromMilliseconds(1);
+
+    /// <summary>The key that the irrevocable transaction has locked. It never has an entry.</summary>
     private static readonly CacheKey IrrevocableKey = new("\0irrevocable transaction");
 
     private readonly ulong _timestamp = node.Clock.Next();
@@ -48,7 +52,7 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
     /// <summary>Whether the current attempt has made a call that can write.</summary>
     public bool HasWritten { get; set; }
 
-    private bool IsIrrevocable => Mode is TransactionMode.Irrevocable;
+    public bool IsIrrevocable => Mode is TransactionMode.Irrevocable;
 
     /// <summary>Runs <paramref name="body"/> until an attempt commits, or the body returns false to abort.</summary>
     /// <exception cref="CacheException">
@@ -98,6 +102,7 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
             }
 
             pending = Array.FindAll(pending, index => outcomes[index].IsLocked);
+            if (pending.Length > 0) await Task.Delay(ResendDelay, node.TimeProvider, CancellationToken.None);
         }
 
         return outcomes;
@@ -138,8 +143,8 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
         return Task.CompletedTask;
     }
 
-    /// <summary>Restarts a locking transaction as an irrevocable one.</summary>
-    public void BecomeIrrevocable()
+    /// <summary>Restarts a locking transaction as an irrevocable one. Does nothing in the other modes.</summary>
+    public void EnsureIrrevocable()
     {
         if (Mode is not TransactionMode.Locking) return;
         throw new TransactionAbortedException(new(CacheFailure.TooLarge, "The transaction cannot be buffered."));

@@ -4,7 +4,7 @@ namespace Pinyon.Transactions;
 
 /// <summary>
 /// A view that keeps its writes in memory until <see cref="Commit"/>, so that a transaction can be abandoned. If its
-/// memory is exhausted, it throws <see cref="InsufficientMemoryException"/> and must not be used again.
+/// memory is exhausted, it throws <see cref="WriteBufferFullException"/> and must not be used again.
 /// </summary>
 /// <param name="maxBytes">The maximum total size of the buffered writes, and the maximum size of one read.</param>
 /// <param name="tryReserve">Reserves a number of bytes in a shared budget, or null if there is none.</param>
@@ -98,7 +98,7 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
         while (TryTouch(key, out entry))
         {
             long length = Math.Clamp(entry.Length - offset, 0, maxLength);
-            if (length > Math.Min(maxBytes, MaxResultLength)) throw new InsufficientMemoryException();
+            if (length > Math.Min(maxBytes, MaxResultLength)) throw new WriteBufferFullException();
             byte[] range = new byte[length];
             if (!TryCopy(key, entry.Version, offset, range)) continue;
             value = range;
@@ -180,6 +180,6 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
     private void Reserve(long bytes)
     {
         _bytes += bytes;
-        if (_bytes > maxBytes || tryReserve?.Invoke(bytes) is false) throw new InsufficientMemoryException();
+        if (_bytes > maxBytes || tryReserve?.Invoke(bytes) is false) throw new WriteBufferFullException();
     }
 }

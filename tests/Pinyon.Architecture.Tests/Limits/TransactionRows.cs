@@ -17,7 +17,7 @@ internal static class TransactionRows
             Resource = "Result of one transaction, and the bytes that it reads from one value",
             Bound = "64 MB plus 64 KB, or less in a small container",
             WhenFull = "The caller gets an error instead of the result. The transaction's writes stay",
-            Test = "TransactionViewTests.Result_BeyondTheLimit_IsDroppedAfterTheWritesWereApplied",
+            Test = "TransactionRoutingTests.Transaction_WithoutSpaceInTheMessageBudget_ReportsWhetherItRan",
         },
         new()
         {

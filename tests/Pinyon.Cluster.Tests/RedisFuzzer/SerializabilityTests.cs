@@ -1,4 +1,5 @@
 using Pinyon.Resp.Tests.Harness;
+using Pinyon.TestKit;
 
 namespace Pinyon.Cluster.Tests.RedisFuzzer;
 

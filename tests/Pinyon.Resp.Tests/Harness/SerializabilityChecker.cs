@@ -2,9 +2,6 @@ using System.Collections.Concurrent;
 
 namespace Pinyon.Resp.Tests.Harness;
 
-/// <summary>Sends commands as one pipeline, and returns their replies. Arguments are separated by spaces.</summary>
-internal delegate Task<RespReply[]> SendCommands(params string[] commands);
-
 /// <summary>
 /// Runs concurrent bank transfers, list appends and moves, and checks that they are serializable. It knows only the
 /// Redis protocol, so it can check any server. Any error reply fails the check.

@@ -1,7 +1,6 @@
 using Pinyon.Requests;
 using Pinyon.Resp.Connections;
 using Pinyon.Resp.Scripting;
-using Pinyon.Store;
 using Pinyon.Testing;
 
 namespace Pinyon.Resp.Tests.Keyspaces;
@@ -16,6 +15,8 @@ public sealed class IsolationTests
     private const string Undeclared = " redis.call('exists', 'undeclared') ";
 
     private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(5);
+
+    private static CancellationToken Cancellation => TestContext.Current.CancellationToken;
 
     [Theory]
     [InlineData(1, false)]
@@ -128,9 +129,11 @@ public sealed class IsolationTests
             await cluster.Virtual.AdvanceAsync(40 * Delay);
             CacheGroup group = cluster.Virtual.Nodes[1].GetGroup();
 
-            Exception? failure = await Record.ExceptionAsync(() => group.GetAsync(key).AsTask());
+            Exception? failure = await Record.ExceptionAsync(() => group.GetAsync(key, Cancellation).AsTask());
             failure.ShouldBeOfType<CacheException>().Failure.ShouldBe(CacheFailure.Busy);
             await cluster.Connect().ExpectAsync($"SET {key} 1 => -TRYAGAIN A long transaction…");
+            (await cluster.Connect().PipelineAsync($"GET {key}", $"GET {cluster.KeyOwnedBy(1, "b")}"))[1]
+                .ShouldBe("(nil)");
             Task rename = cluster.Connect().ExpectAsync($"RENAME {key} {cluster.KeyOwnedBy(0)} => -TRYAGAIN Other…");
             (await TimeAsync(cluster, rename)).ShouldBeLessThan(1.5 * TransactionCoordinator.Timeout);
             await cluster.Connect().ExpectAsync($"SCRIPT KILL => OK\nGET {key} => (nil)");
@@ -251,6 +254,76 @@ public sealed class IsolationTests
         (await client.PipelineAsync(["MULTI", increment, .. writes, "EXEC"]))[^1].ShouldContain("too large");
 
         (await client.PipelineAsync(["MULTI", increment, .. writes[..3], "EXEC"]))[^1].ShouldStartWith("[:1,");
+    });
+
+    [Fact]
+    [Trait("Tier", "integration")]
+    public void Transactions_AcrossDatabasesWhileNodesLeaveAndJoin_AreNeverSplit() => Run(3, async cluster =>
+    {
+        string[] increments = [.. Enumerable.Range(0, 12).Select(static i => $"INCR n{i}")];
+        Task restarts = RestartAsync();
+
+        await Task.WhenAll(Enumerable.Range(0, 4).Select(async number =>
+        {
+            TestClient client = cluster.Connect(number % 2);
+            await client.CallAsync("SELECT", number % 2);
+            for (int i = number + 1; !restarts.IsCompleted; i++)
+            {
+                await client.PipelineAsync(["MULTI", .. increments, $"SELECT {i % 2}", .. increments]);
+                RespReply reply = await client.RequestAsync("EXEC");
+                reply.Items.DistinctBy(static item => item.Text).Count().ShouldBe(2, $"{reply}");
+                i.ShouldBeLessThan(200, "The transactions starve the migration.");
+            }
+        }));
+        await restarts;
+
+        async Task RestartAsync()
+        {
+            for (int i = 0; i < 3; i++)
+            {
+                await cluster.Virtual.AdvanceAsync(100 * Delay);
+                await cluster.Virtual.StopAsync(cluster.Virtual.Nodes[^1]);
+                await cluster.AddAsync();
+            }
+        }
+    });
+
+    [Fact]
+    public void Exec_ThatPublishesEarly_WaitsNeitherForPermitsNorForItsClient() => Run(1, async cluster =>
+    {
+        cluster.Servers[0].Features.GetRequired<ScriptEngine>().Permits.Reserve(ScriptEngine.MaxRunning);
+        await cluster.Connect().CallAsync("SUBSCRIBE news");
+        TestClient client = cluster.Connect();
+        await client.PipelineAsync(
+            "SETRANGE large 500000 x", "MULTI", "SET k 1", "GET large", "PUBSUB CHANNELS", "DBSIZE",
+            "EVAL redis.call('incr','k') 0");
+
+        client.IsReading = false;
+        client.Send("EXEC");
+        await cluster.Virtual.AdvanceAsync(Delay);
+
+        await cluster.Connect().ExpectAsync("INCR k => :3");
+    });
+
+    [Theory]
+    [InlineData(2)]
+    [InlineData(1)]
+    public void Key_ThatAReaderHasSeenExpire_IsNotRevivedByAScript(int declared) => Run(2, async cluster =>
+    {
+        const string Script = "redis.call('exists', ARGV[2]) for i = 1, 30 do redis.call('exists', KEYS[1]) end "
+            + "return redis.call('persist', ARGV[3])";
+        string key = cluster.KeyOwnedBy(0);
+        string[] keys = [cluster.KeyOwnedBy(1), key];
+        TestClient reader = cluster.Connect();
+        await reader.CallAsync("SET", key, 1, "PX", 200);
+        Task script = cluster.Connect()
+            .CallAsync(["EVAL", Script, declared, .. keys[..declared], 0, cluster.KeyOwnedBy(0, "other"), key]);
+        await cluster.Virtual.AdvanceAsync(50 * Delay);
+
+        string during = await reader.CallAsync("GET", key);
+        await script;
+
+        (await reader.CallAsync("GET", key)).ShouldBe(during);
     });
 
     [Fact]

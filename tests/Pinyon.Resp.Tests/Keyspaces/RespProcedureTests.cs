@@ -1,7 +1,6 @@
 using System.Text;
 using Pinyon.Messages;
 using Pinyon.Resp.Keyspaces;
-using Pinyon.Store;
 using Pinyon.Transactions;
 using Pinyon.Transactions.Snapshots;
 

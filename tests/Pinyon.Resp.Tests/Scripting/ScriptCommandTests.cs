@@ -1,6 +1,5 @@
 using Pinyon.Budgets;
 using Pinyon.Resp.Connections;
-using Pinyon.Resp.Keyspaces;
 using Pinyon.Resp.Scripting;
 
 namespace Pinyon.Resp.Tests.Scripting;

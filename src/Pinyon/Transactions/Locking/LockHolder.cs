@@ -15,8 +15,11 @@ internal sealed class LockHolder(ulong timestamp, ulong? transactionId)
     /// <summary>The requests that are waiting. Only the table uses them.</summary>
     public List<LockRequest> Requests { get; } = [];
 
-    /// <summary>Whether the holder has buffered writes, which another owner may already have committed.</summary>
-    public bool HasUncommittedWrites
+    /// <summary>
+    /// Whether reads must wait: the holder has buffered writes, which another owner may already have committed, or has
+    /// locked an entry that a reader could see expire.
+    /// </summary>
+    public bool BlocksReads
     {
         get => Volatile.Read(ref field);
         set => Volatile.Write(ref field, value);

@@ -28,7 +28,7 @@ internal sealed class LockManager
     public bool IsEmpty => _table.IsEmpty;
 
     /// <summary>Returns whether a read of a key must wait, because the stored value may have been replaced.</summary>
-    public bool BlocksRead(ulong keyHash) => _table.FindHolder(keyHash) is { HasUncommittedWrites: true };
+    public bool BlocksRead(ulong keyHash) => _table.FindHolder(keyHash) is { BlocksReads: true };
 
     /// <summary>
     /// Returns whether a distributed transaction has locked a key. Call this method under the key's lock in the
