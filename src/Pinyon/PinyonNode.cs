@@ -320,6 +320,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// <summary>The limits on memory used by messages that are sent to and received from other members.</summary>
     internal MessageBudgets Budgets { get; }
 
+    /// <inheritdoc cref="NodeContext.TransactionMemory"/>
+    internal MemoryBudget TransactionMemory => _node.TransactionMemory;
+
     /// <inheritdoc cref="MemoryPlan.RequestBytes"/>
     internal MemoryBudget RequestMemory { get; }
 

@@ -33,7 +33,7 @@ public sealed class PipelineTests
             string[] keys = CreateKeys(30);
 
             (_, int roundTrips) = await cluster.CountRoundTripsAsync(
-                [.. keys.SelectMany(key => (string[])[$"SET a{key} v", $"INCR b{key}", $"DECR c{key}", $"GET d{key}"])]);
+                [.. keys.SelectMany(key => new[] { $"SET a{key} v", $"INCR b{key}", $"DECR c{key}", $"GET d{key}" })]);
 
             roundTrips.ShouldBe(1);
         });

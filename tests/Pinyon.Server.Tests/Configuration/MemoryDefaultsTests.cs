@@ -73,7 +73,10 @@ public sealed class MemoryDefaultsTests
         var batches = app.Services.GetRequiredService<BatchLimiter>();
         var resp = app.Services.GetRequiredService<RespHost>().Server;
         MemoryBudget[] parts =
-            [resp.Buffers, resp.KeyMemory, resp.ValueMemory, resp.SubscriptionMemory, resp.Node.Budgets.RepliesSent];
+        [
+            resp.Buffers, resp.KeyMemory, resp.ValueMemory, resp.SubscriptionMemory, resp.Node.Budgets.RepliesSent,
+            resp.Node.TransactionMemory,
+        ];
 
         const int Bytes = 100_000;
         long total = 0;
