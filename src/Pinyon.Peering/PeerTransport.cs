@@ -47,7 +47,8 @@ internal sealed class PeerTransport : IPeerTransport, IMemberProbe, IMemberIntro
         ArgumentOutOfRangeException.ThrowIfNegativeOrZero(options.MaxInFlightBytes, nameof(options));
 
         var memory = new MemoryBudget(options.MemoryPlan.RequestBytes);
-        Budgets = new MessageBudgets(options.MaxInFlightBytes, options.TimeProvider, memory, _watchdog.Schedule);
+        Budgets = new MessageBudgets(
+            options.MaxInFlightBytes, options.TimeProvider, memory, _watchdog.Schedule, _watchdog.ScheduleHandler);
         _options = options;
         _gossip = new GossipClient(options, FindPeer);
         _connectionOptions = new PeerConnectionOptions

@@ -2,6 +2,7 @@ namespace Pinyon.Peering.Connections;
 
 /// <summary>
 /// Holds back the replies to the requests that a handler sends, such as to a replica, until the handler has suspended.
+/// The same applies to the arrival of the handler's own request body.
 /// </summary>
 /// <remarks>
 /// If a reply arrived while the handler's awaits were still being registered, .NET would resume the handler on the
@@ -32,6 +33,21 @@ internal sealed class CompletionGate
         _current = null;
         lock (gate._held) gate._isOpen = true;
         foreach (ICompletion completion in gate._held) completion.Complete();
+    }
+
+    /// <summary>Starts or resumes a handler on this thread. A nested call shares the outer call's gate.</summary>
+    public static void RunHandler(Action run)
+    {
+        bool isNested = _isInHandler;
+        EnterHandler();
+        try
+        {
+            run();
+        }
+        finally
+        {
+            if (!isNested) ExitHandler();
+        }
     }
 
     /// <summary>Takes a completion, unless the handler has already suspended.</summary>

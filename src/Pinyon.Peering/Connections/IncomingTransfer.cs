@@ -72,6 +72,9 @@ internal sealed class IncomingTransfer : ValueStream
     /// <inheritdoc cref="ICompletion.IsBlocking"/>
     public bool IsBlocking { get; set; }
 
+    /// <summary>Whether the consumer is a request handler, which needs a <see cref="CompletionGate"/>.</summary>
+    public bool IsReadByHandler { get; set; }
+
     /// <summary>Called once if the transfer ends before its whole body has arrived.</summary>
     public Action? OnAborted { get; set; }
 
@@ -137,7 +140,7 @@ internal sealed class IncomingTransfer : ValueStream
             _waiter = null;
         }
 
-        complete(waiter);
+        if (waiter.Gate?.TryHold(waiter) is not true) complete(waiter);
         return true;
     }
 
@@ -249,7 +252,7 @@ internal sealed class IncomingTransfer : ValueStream
         {
             if (_failure is not null) throw _failure;
             if (_flow.BufferedBytes >= bytes) return;
-            _waiter = waiter = new Waiter(bytes, IsBlocking);
+            _waiter = waiter = new Waiter(bytes, IsBlocking, IsReadByHandler ? CompletionGate.Current : null);
         }
 
         int expectedBytes = 0;
@@ -276,12 +279,18 @@ internal sealed class IncomingTransfer : ValueStream
 
     private void ReturnEarlyCredit() => _connection.ReturnEarlyCredit(Interlocked.Exchange(ref _earlyBytes, 0));
 
-    private sealed class Waiter(int bytes, bool isBlocking) : TaskCompletionSource, ICompletion
+    private sealed class Waiter(int bytes, bool isBlocking, CompletionGate? gate) : TaskCompletionSource, ICompletion
     {
         public int Bytes => bytes;
 
         public bool IsBlocking => isBlocking;
 
-        public void Complete() => TrySetResult();
+        public CompletionGate? Gate => gate;
+
+        public void Complete()
+        {
+            if (gate is null) TrySetResult();
+            else CompletionGate.RunHandler(() => TrySetResult());
+        }
     }
 }

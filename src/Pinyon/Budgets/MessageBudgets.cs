@@ -32,16 +32,22 @@ internal sealed class MessageBudgets
     /// <param name="time">The clock for timeouts.</param>
     /// <param name="parent">The budget of which these budgets are parts, or null.</param>
     /// <param name="scheduler">See <see cref="MemoryBudget.Scheduler"/>.</param>
-    public MessageBudgets(long bytes, TimeProvider time, MemoryBudget? parent = null, Action<Action>? scheduler = null)
+    /// <param name="handlerScheduler">The scheduler for the requests of other members.</param>
+    public MessageBudgets(
+        long bytes,
+        TimeProvider time,
+        MemoryBudget? parent = null,
+        Action<Action>? scheduler = null,
+        Action<Action>? handlerScheduler = null)
     {
         Parent = parent;
-        UrgentRequests = CreateStage();
-        RequestsReceived = CreateStage();
-        RepliesSent = CreateStage();
-        RepliesReceived = CreateStage();
-        Reassembly = CreateStage();
+        UrgentRequests = CreateStage(handlerScheduler);
+        RequestsReceived = CreateStage(handlerScheduler);
+        RepliesSent = CreateStage(scheduler);
+        RepliesReceived = CreateStage(scheduler);
+        Reassembly = CreateStage(scheduler);
 
-        MemoryBudget CreateStage() => new(bytes / Count, time, parent) { Scheduler = scheduler };
+        MemoryBudget CreateStage(Action<Action>? resume) => new(bytes / Count, time, parent) { Scheduler = resume };
     }
 
     /// <summary>

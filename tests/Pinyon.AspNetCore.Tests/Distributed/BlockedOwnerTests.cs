@@ -78,7 +78,7 @@ public sealed class BlockedOwnerTests : IAsyncLifetime
         var writers = Task.WhenAll(keys.Select(async key =>
         {
             while (!blocked.IsCompleted) await Cache.SetAsync(key, value, Token);
-            for (int i = 0; i < 20; i++) await Cache.SetAsync(key, value, Token);
+            for (int i = 0; i < Tier.Size(20, full: 400); i++) await Cache.SetAsync(key, value, Token);
         }));
         await File.WriteAllTextAsync(_signalFile, "", Token);
 

@@ -80,7 +80,7 @@ internal sealed class InlineRequestRunner(IPeerHandler handler)
             Task? next;
             lock (_lock) _isQueuing = _queue.TryDequeue(out next);
             if (next is null) return;
-            next.RunSynchronously(TaskScheduler.Default);
+            CompletionGate.RunHandler(() => next.RunSynchronously(TaskScheduler.Default));
         }
     }
 

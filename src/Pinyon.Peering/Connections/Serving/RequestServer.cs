@@ -106,6 +106,7 @@ internal sealed class RequestServer(Multiplexer connection, PeerPortContext cont
         // The message budget does not cover the head, nor a short body.
         int bytes = transfer.Start.Head.Length + (transfer.MayStream ? 0 : 2 * transfer.Start.BodyLength);
         CancellationTokenSource cancellation = RentCancellationSource();
+        transfer.IsReadByHandler = true;
         ValueTask<PeerReply> reply = HandleLargeAsync(transfer, operation, header, bytes, cancellation.Token);
         _ = ReplyWhenCompletedAsync(transfer.Id, operation, bytes, reply, cancellation);
     }

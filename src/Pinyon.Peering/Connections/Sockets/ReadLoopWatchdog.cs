@@ -62,6 +62,9 @@ internal sealed class ReadLoopWatchdog(TimeProvider time) : IDisposable
         QueueToThreadPool(batch);
     }
 
+    /// <summary>Resumes a request handler like <see cref="Schedule"/>, behind a <see cref="CompletionGate"/>.</summary>
+    public void ScheduleHandler(Action resume) => Schedule(() => CompletionGate.RunHandler(resume));
+
     /// <summary>Wakes the watchdog if it is sleeping. Called when a read loop starts to run continuations.</summary>
     public void Wake()
     {
