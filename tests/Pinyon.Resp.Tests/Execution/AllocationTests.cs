@@ -17,10 +17,13 @@ public sealed class AllocationTests
     {
         TestClient client = cluster.Connect();
         await client.CallAsync("SET key value");
-        for (int i = 0; i < 3; i++) await MeasurePipelineAsync(CommandCount);
+
+        // A pool can lose its buffers to a garbage collection, whereas a command would allocate in every round.
+        long leastBytes = long.MaxValue;
+        for (int i = 0; i < 6; i++) leastBytes = Math.Min(leastBytes, await MeasurePipelineAsync(CommandCount));
 
         // Waking the connection allocates in virtual time, so compare a long pipeline with a single command.
-        long extraBytes = await MeasurePipelineAsync(CommandCount) - await MeasurePipelineAsync(1);
+        long extraBytes = leastBytes - await MeasurePipelineAsync(1);
 
         extraBytes.ShouldBeLessThan(CommandCount);
 
