@@ -20,6 +20,17 @@ switch (args)
         var redis = new RedisCache(new RedisCacheOptions { Configuration = address });
         await Worker.ServeAsync(workload => DistributedCacheWorkloads.CreateAsync(workload, redis, Keys.All));
         return 0;
+    case ["client", .. var settings]:
+        services.AddSingleton(await ClientWorkloads.StartAsync(settings));
+        await ServeHybridCacheAsync();
+        return 0;
+    case ["clients", var count, .. var settings]:
+        await ClientWorkloads.ServeManyAsync(int.Parse(count), settings);
+        return 0;
+    case ["microsoft", var address]:
+        services.AddStackExchangeRedisCache(options => options.Configuration = address).AddHybridCache();
+        await ServeHybridCacheAsync();
+        return 0;
     case ["microsoft"]:
         services.AddHybridCache();
         await ServeHybridCacheAsync();
@@ -43,5 +54,5 @@ switch (args)
 Task ServeHybridCacheAsync()
 {
     var cache = services.BuildServiceProvider().GetRequiredService<HybridCache>();
-    return Worker.ServeAsync(workload => Task.FromResult(HybridCacheWorkloads.Create(workload, cache, Keys.All)));
+    return Worker.ServeAsync(workload => HybridCacheWorkloads.CreateAsync(workload, cache));
 }

@@ -33,6 +33,6 @@ internal static class Worker
     }
 
     /// <summary>Reads on a dedicated thread, because a blocked pool thread would slow down the cache.</summary>
-    private static Task<string?> ReadLineAsync() => Task.Factory.StartNew(
+    public static Task<string?> ReadLineAsync() => Task.Factory.StartNew(
         Console.ReadLine, CancellationToken.None, TaskCreationOptions.LongRunning, TaskScheduler.Default);
 }

@@ -11,6 +11,7 @@ import traceback
 from pathlib import Path
 
 import builds
+import clients
 import command
 import environment
 import eviction
@@ -43,6 +44,7 @@ SECTIONS = {
     "memory": (memory.measure, ["redis-server"]),
     "idle": (idle.measure, []),
     "hybrid": (speed.measure_hybrid, []),
+    "clients": (clients.measure, ["redis-server"]),
     "local": (speed.measure_local, ["go"]),
     "eviction": (eviction.measure, []),
     "failover": (failover.measure, []),
@@ -95,7 +97,7 @@ def measure(names, plan, results_directory, build):
         names = [name for name in names if name != "eviction"]
     if build:
         builds.build_current()
-        if {"join", "proxy", "scripts"} & set(names):
+        if {"clients", "join", "proxy", "scripts"} & set(names):
             builds.build_native()
         elif {"command", "dump"} & set(names):
             builds.build_command()

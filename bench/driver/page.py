@@ -6,6 +6,7 @@ import statistics
 import textwrap
 
 import charts
+import clients
 import command
 import failover
 import join
@@ -275,6 +276,30 @@ def render_scripts(page, data):
              release[redis], "cpu", 1.3)
 
 
+def render_clients(page, data):
+    page.prose("""
+        An application uses `HybridCache` with strings of 100 bytes, as a client of one native server. L2 requests
+        bypass L1 and use no TLS. Their CPU time is that of the application and the server together.""")
+    page.table(["Case", "Cache", "Rate", "CPU per request", "Allocated"], [
+        [case, name, rate(median(samples, "rate")), duration(median(samples, "cpu")),
+         size(round(median(samples, "allocated")))]
+        for case, subjects in ({"L1 hit": data["l1"]} | data["l2"]).items() for name, samples in subjects.items()])
+    page.aim("L1 hit, client ÷ embedded node", data["l1"][clients.CLIENT], data["l1"][clients.EMBEDDED], "time", 1.05)
+    for case, subjects in data["l2"].items():
+        page.aim(f"CPU of {case}, client ÷ {clients.MICROSOFT}", subjects[clients.CLIENT],
+                 subjects[clients.MICROSOFT], "cpu", 0.7)
+
+    page.prose(f"""
+        {clients.CLIENT_COUNT} clients run in one process on the server's machine. The table shows how the server's
+        resident memory and threads grow while they are idle, in one round. One client then writes a key that all have
+        in their L1, and all read it.""")
+    page.table(["Transport", "Memory per client", "Added threads, peak", "Write, median", "Write, max", "Stale reads"],
+               [[name, size(row["bytes"]), f"{row['threads']}", duration(row["p50"]), duration(row["max"]),
+                 f"{row['stale']}"] for name, row in data["many"].items()])
+    for name, row in data["many"].items():
+        page.size_aim(f"Server memory per idle client, {name}", row["bytes"], 100 << 10)
+
+
 def render_collections(page, data):
     render_small_collections(page, data["pipelined"])
     render_large_collections(page, data["replicated"])
@@ -541,6 +566,7 @@ SECTIONS = {
     "memory": ("Memory", render_memory),
     "idle": ("An idle cluster", render_idle),
     "hybrid": ("HybridCache and FusionCache", render_hybrid),
+    "clients": ("Applications as clients", render_clients),
     "local": ("Local operations", render_local),
     "eviction": ("Eviction policies", render_eviction),
     "failover": ("Node failure", render_failover),

@@ -9,11 +9,11 @@ builder.AddProject<Projects.ProductPage>("shop", launchProfileName: null)
     .WithReplicas(2)
     .WithPinyon();
 
-// The API joins two cache servers as a lite member. The servers store its counters, which survive API restarts.
+// The API is a client of two cache servers. The servers store its counters, which survive API restarts.
 var cache = builder.AddPinyon("cache", groups: "limits", servers: 2, program: builder.Configuration["Server"]);
 builder.AddProject<Projects.RateLimiter>("api", launchProfileName: null)
     .WithHttpEndpoint(builder.Configuration.GetValue("ApiPort", 5181))
-    .WithPinyon(cache);
+    .WithReference(cache);
 cache.WithEndpoint("http", http => http.Port = builder.Configuration.GetValue("CachePort", 5182));
 
 // Programs in other languages reach the servers over REST, or over gRPC.

@@ -41,22 +41,6 @@ public static class PinyonBuilderMembershipExtensions
     public static PinyonBuilder UseGossip(this PinyonBuilder builder, params IEnumerable<string> seeds) =>
         ConfigureAddresses(builder, nameof(UseGossip), seeds, AddSeed);
 
-    /// <summary>
-    /// Joins an existing cluster as a lite member: a node that sends requests to the cluster but owns no keys. No
-    /// entries migrate when a lite member starts or stops, and it can still cache hot keys locally (near cache).
-    /// </summary>
-    /// <param name="builder">The builder of the node.</param>
-    /// <param name="seeds">
-    /// The peer addresses of some cluster members, each in the form <c>HOST:PORT</c>. One reachable member is enough.
-    /// </param>
-    /// <returns>The same builder, for chaining.</returns>
-    /// <remarks>
-    /// The cluster must use gossip. Its members store this application's cache groups even if they do not declare them.
-    /// </remarks>
-    public static PinyonBuilder JoinAsLiteMember(this PinyonBuilder builder, params IEnumerable<string> seeds) =>
-        ConfigureAddresses(builder, nameof(JoinAsLiteMember), seeds, AddSeed)
-            .Configure(static options => options.Weight = 0);
-
     private static PinyonBuilder ConfigureAddresses(
         PinyonBuilder builder, string method, IEnumerable<string> addresses, Func<PinyonOptions, string, string?> add)
     {

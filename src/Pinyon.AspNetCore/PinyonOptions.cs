@@ -1,6 +1,7 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Discovery;
+using Pinyon.Clients;
 using Pinyon.Peering;
 using Pinyon.Peering.Connections;
 
@@ -27,8 +28,30 @@ public sealed class PinyonOptions
 
     private static readonly PinyonNodeOptions NodeDefaults = new() { Name = "" };
 
+    /// <summary>The environment variables that AWS Lambda, Azure Functions and Cloud Run set.</summary>
+    private static readonly string[] ServerlessVariables =
+        ["AWS_LAMBDA_FUNCTION_NAME", "FUNCTIONS_WORKER_RUNTIME", "K_SERVICE"];
+
     /// <summary>The name of this node, unique in the cluster. The default is the machine's host name.</summary>
     public string Name { get; set; } = Environment.MachineName;
+
+    /// <summary>
+    /// The peer addresses of servers, as <c>HOST:PORT</c> separated by commas. If set, this application is a client of
+    /// their cluster: it opens no port and stores no slots, and the settings for membership have no effect. One
+    /// reachable address is enough. The default is null, which embeds a member in the application.
+    /// </summary>
+    /// <remarks>
+    /// A client needs the servers' <see cref="ClusterName"/> and credentials. While it reaches no server, its factories
+    /// and loaders run uncached, and its other requests fail with <see cref="CacheFailure.NotJoined"/>.
+    /// </remarks>
+    public string? Servers { get; set; }
+
+    /// <summary>
+    /// Whether this node keeps local copies of entries, in the L1 of <c>HybridCache</c> and in its near cache. Without
+    /// them, every read asks the key's owner, and no write waits for this node. The default, null, means false on AWS
+    /// Lambda, Azure Functions and Cloud Run, which suspend idle processes, and true elsewhere.
+    /// </summary>
+    public bool? EnableLocalCache { get; set; }
 
     /// <summary>
     /// A static list of all members, including this node. Every member must have the same list. The default is empty.
@@ -72,16 +95,15 @@ public sealed class PinyonOptions
     public HostPort? AdvertisedEndpoint { get; set; }
 
     /// <summary>
-    /// This node's relative share of the keys, from 0 to <see cref="Member.MaxWeight"/>. The default is 1, and other
-    /// values require gossip or etcd. Weight 0 makes the node a lite member, which owns no keys and only caches hot
-    /// keys locally. No entries are migrated when a lite member joins or leaves.
+    /// This node's relative share of the keys, from 1 to <see cref="Member.MaxWeight"/>. The default is 1, and other
+    /// values require gossip or etcd.
     /// </summary>
     public int Weight { get; set; } = 1;
 
     /// <summary>
     /// The number of members, including this node, that a starting node must reach. Until then, the node is not ready,
     /// its reads miss, its loaders and factories run uncached, and its writes and removals fail with
-    /// <see cref="CacheFailure.NotJoined"/>. Lite members do not count. The default is 1.
+    /// <see cref="CacheFailure.NotJoined"/>. The default is 1.
     /// </summary>
     /// <remarks>
     /// Discovery must list instances that are not ready. A node that loses members later stays ready and keeps serving,
@@ -235,6 +257,14 @@ public sealed class PinyonOptions
     /// </summary>
     internal HostPort[] DiscoveryAddresses => Dns is { } name ? [name] : [.. Seeds, .. Etcd?.Addresses ?? []];
 
+    /// <summary>Returns the value of an environment variable. Tests replace the function.</summary>
+    internal Func<string, string?> ReadEnvironment { get; set; } = Environment.GetEnvironmentVariable;
+
+    /// <summary>The parsed <see cref="Servers"/>, which are set when the node starts, or null for a member.</summary>
+    internal ClientOptions? Client { get; set; }
+
+    internal bool IsClient => !string.IsNullOrEmpty(Servers);
+
     internal bool UsesEtcd => Etcd?.Addresses.Count > 0;
 
     /// <summary>Whether the options refer to any member other than this node.</summary>
@@ -305,6 +335,8 @@ public sealed class PinyonOptions
         MemoryBytes = MemoryBytes,
         MemoryPlan = MemoryPlan,
         MinMembers = MinMembers,
+        Client = Client,
+        HasLocalCache = EnableLocalCache ?? ServerlessVariables.Select(ReadEnvironment).All(string.IsNullOrEmpty),
         RequestTimeout = RequestTimeout,
         MigrationBytesPerSecond = MigrationBytesPerSecond,
         Groups = [.. Groups.Count > 0 ? Groups : NodeDefaults.Groups],

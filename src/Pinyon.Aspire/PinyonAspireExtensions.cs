@@ -40,14 +40,13 @@ public static class PinyonAspireExtensions
     }
 
     /// <summary>
-    /// Configures a project to wait until the Pinyon servers are healthy and then join their cluster as a lite member,
-    /// which stores no slots.
+    /// Configures a project to wait until the Pinyon servers are healthy and then use them as a client.
     /// </summary>
     /// <param name="project">
     /// A project that calls <c>AddPinyon()</c> and does not configure its own member discovery.
     /// </param>
     /// <param name="servers">The cluster of servers that <see cref="AddPinyon"/> returned.</param>
-    public static IResourceBuilder<T> WithPinyon<T>(
+    public static IResourceBuilder<T> WithReference<T>(
         this IResourceBuilder<T> project, IResourceBuilder<PinyonResource> servers)
         where T : IResourceWithEnvironment, IResourceWithWaitSupport
     {
@@ -56,11 +55,10 @@ public static class PinyonAspireExtensions
         if (project.ApplicationBuilder.ExecutionContext.IsPublishMode) return project;
         foreach ((int index, IResourceBuilder<ExecutableResource> server) in servers.Resource.Servers.Index())
         {
-            project.WaitFor(server).WithEnvironment($"Pinyon__Seeds__{index}", GetSeedAddress(server));
+            project.WaitFor(server).WithEnvironment($"Pinyon__Servers__{index}", GetSeedAddress(server));
         }
 
         return project
-            .WithEnvironment("Pinyon__Weight", "0")
             .WithEnvironment("Pinyon__ClusterName", GetClusterName(project.ApplicationBuilder, servers.Resource.Name));
     }
 
@@ -70,8 +68,8 @@ public static class PinyonAspireExtensions
     /// The resource name of the first server. The other servers are named <c>NAME-2</c>, <c>NAME-3</c> and so on.
     /// </param>
     /// <param name="groups">
-    /// The cache groups that the servers host, in the syntax of the <c>--groups</c> flag. They must match the groups of
-    /// the projects that join.
+    /// The cache groups that the servers host, in the syntax of the <c>--groups</c> flag. The servers also store the
+    /// groups that their clients declare.
     /// </param>
     /// <param name="servers">The number of server processes. A server starts serving once a majority runs.</param>
     /// <param name="program">

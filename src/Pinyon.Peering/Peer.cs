@@ -22,9 +22,17 @@ internal sealed class Peer(
     IPeerObserver? observer,
     Action<Peer> onDisposed) : IPeer
 {
+    /// <summary>
+    /// The time without a request after which a client replaces its connection. Only a frozen client sends nothing for
+    /// so long. The member or a router may have dropped the connection, and a write on it would be left in doubt.
+    /// </summary>
+    private static readonly TimeSpan MaxClientIdleTime = TimeSpan.FromSeconds(30);
+
+    private readonly bool _isClient = observer?.ClientHandler is not null;
     private readonly Lock _connectLock = new();
     private ClientConnection? _connection;
     private volatile PeerCredentials? _credentials;
+    private long _usedAt;
     private bool _isDisposed;
 
     public TimeSpan? TimeUntilUnresponsive => Volatile.Read(ref _connection)?.TimeUntilUnresponsive;
@@ -37,8 +45,11 @@ internal sealed class Peer(
             ? open
             : null;
 
-    public ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken) =>
-        Connection.SendAsync(request, timeout, cancellationToken);
+    public ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        if (_isClient) CloseIfIdleTooLong();
+        return Connection.SendAsync(request, timeout, cancellationToken);
+    }
 
     /// <summary>
     /// Returns whether this client sends to the member that <paramref name="receiver"/> identifies. The name, the
@@ -63,6 +74,15 @@ internal sealed class Peer(
 
     private static void Close(ClientConnection connection) =>
         connection.Close(PeerFailure.Unreachable, "this node has closed the connection");
+
+    private void CloseIfIdleTooLong()
+    {
+        ClientConnection? connection = Volatile.Read(ref _connection);
+        long now = options.Time.GetTimestamp();
+        bool isStale = options.Time.GetElapsedTime(Volatile.Read(ref _usedAt), now) > MaxClientIdleTime;
+        if (isStale && connection is not null) Close(connection);
+        Volatile.Write(ref _usedAt, now);
+    }
 
     private ClientConnection Connect()
     {

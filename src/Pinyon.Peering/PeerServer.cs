@@ -66,6 +66,7 @@ internal sealed class PeerServer : IAsyncDisposable
             Memory = new ConnectionMemoryLimiter(options.MemoryPlan.PeerBufferBytes),
             MaxWaitingRequestBytes = options.MemoryPlan.WaitingRequestBytes,
             Gossip = gossip is null ? null : message => gossip.Receive(message.Span),
+            ClientPermits = new MemoryBudget(options.MaxClients),
             Verifier = options.Verifier,
             Limits = options.CreateLimits(budgets),
         };
@@ -87,8 +88,9 @@ internal sealed class PeerServer : IAsyncDisposable
     public PeerPortStatistics Statistics => new()
     {
         PendingConnections = _listener?.PendingConnectionCount ?? 0,
-        PeerConnections = _listener?.CountConnections(isTunneled: false) ?? 0,
-        GrpcConnections = _listener?.CountConnections(isTunneled: true) ?? 0,
+        PeerConnections = _listener?.CountConnections(each => !each.IsTunneled && !each.HasClientRole) ?? 0,
+        GrpcConnections = _listener?.CountConnections(each => each.IsTunneled) ?? 0,
+        ClientConnections = _listener?.CountConnections(each => each.HasClientRole) ?? 0,
         Closed = _context.Closed.Value,
         Rejected = _context.Rejected.Value,
         ForeignContacts = _options.Verifier.ForeignNodes.Count,

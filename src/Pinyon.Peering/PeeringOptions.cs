@@ -67,6 +67,9 @@ internal sealed record PeeringOptions
     /// </summary>
     public int MaxConnections { get; init; } = 1_000;
 
+    /// <summary>The part of <see cref="MaxConnections"/> that clients may use. The rest is left to members.</summary>
+    public int MaxClients => MaxConnections * 3 / 4;
+
     /// <summary>
     /// Whether a request may wait for the thread pool's pending work, so that concurrent requests share one socket
     /// write. Only the standalone server enables this: an application may block its thread pool, and its requests must

@@ -1,3 +1,4 @@
+using Pinyon.Clients;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Testing;
@@ -157,6 +158,7 @@ public sealed class VirtualCluster
         UpdateLinks();
         foreach ((VirtualNode from, VirtualNode to) in Nodes.SelectMany(_ => Nodes, ValueTuple.Create))
         {
+            if (to.Client is not null) continue;
             while (to.Node.JoinObstacle is null && !await from.Node.PingAsync(to.Name)) await StepAsync();
         }
 
@@ -194,6 +196,16 @@ public sealed class VirtualCluster
     public async Task<VirtualNode> AddAsync(Action<PinyonBuilder>? configure = null) =>
         (await StartAsync(1, configure ?? _configure))[0];
 
+    /// <summary>
+    /// Starts an instance that uses the cluster as a client, as <see cref="PinyonOptions.Servers"/> does in production.
+    /// </summary>
+    /// <param name="configure">Configures the client instead of the cluster's callback.</param>
+    public async Task<VirtualNode> AddClientAsync(Action<PinyonBuilder>? configure = null)
+    {
+        var client = new ClientOptions(_members.Select(node => node.Member.Address));
+        return (await StartAsync(1, configure ?? _configure, client))[0];
+    }
+
     private async Task RunAsync(int nodes, Func<VirtualCluster, Task> test, TimeSpan timeout)
     {
         try
@@ -220,15 +232,20 @@ public sealed class VirtualCluster
         async Task TestAsync() => await test(this);
     }
 
-    private async Task<VirtualNode[]> StartAsync(int count, Action<PinyonBuilder> configure)
+    private async Task<VirtualNode[]> StartAsync(
+        int count, Action<PinyonBuilder> configure, ClientOptions? client = null)
     {
         VirtualNode[] added = [.. Enumerable.Range(_nodes.Count + 1, count)
-            .Select(number => new VirtualNode($"node{number}", _time, _network, configure))];
+            .Select(number => new VirtualNode($"node{number}", _time, _network, client, configure))];
         _nodes.AddRange(added);
-        _members.AddRange(added);
         UpdateLinks();
-        PublishMembership();
-        foreach (VirtualNode node in added) _network.Listen(node.Member, node.Node.Handler);
+        if (client is null)
+        {
+            _members.AddRange(added);
+            PublishMembership();
+            foreach (VirtualNode node in added) _network.Listen(node.Member, node.Node.Handler);
+        }
+
         await Task.Yield(); // Lets the caller partition a new node before that node has reached any member.
         await Task.WhenAll(added.Select(node => node.Node.JoinAsync()));
         await WaitForMigrationsAsync();

@@ -1,6 +1,7 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hosting;
+using Pinyon.Clients;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Testing;
@@ -15,8 +16,13 @@ public sealed class VirtualNode
     private readonly ServiceProvider _services;
 
     internal VirtualNode(
-        string name, ManualTimeProvider time, InProcessTransport network, Action<PinyonBuilder> configure)
+        string name,
+        ManualTimeProvider time,
+        InProcessTransport network,
+        ClientOptions? client,
+        Action<PinyonBuilder> configure)
     {
+        Client = client;
         Member = new Member(name, $"{name}.test:7946");
         Members = new MutableMembership([Member]);
         Clock = new NodeTimeProvider(time);
@@ -46,6 +52,9 @@ public sealed class VirtualNode
 
     /// <summary>The <see cref="PinyonNode"/> that runs in this application instance.</summary>
     public PinyonNode Node => Get<PinyonNode>();
+
+    /// <summary>The options that make this node a client, or null if it is a member.</summary>
+    internal ClientOptions? Client { get; }
 
     internal Member Member { get; private set; }
 
@@ -80,6 +89,8 @@ public sealed class VirtualNode
         Member = new Member(Name, $"{Member.Address}", options.Weight) { Zone = options.Zone };
         (options.Name, options.Weight) = (Name, 1);
         (options.Membership, options.Transport) = (Members, network.CreateSender(Member, Clock));
+        options.Servers = null;
+        options.Client = Client;
         options.Members.Clear();
         options.Seeds.Clear();
         (options.Dns, options.Etcd, options.JoinLocal) = (null, null, false);

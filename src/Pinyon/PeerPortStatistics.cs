@@ -18,6 +18,9 @@ internal readonly record struct PeerPortStatistics
     /// <summary>The number of open peer connections that use gRPC.</summary>
     public long GrpcConnections { get; init; }
 
+    /// <summary>The number of applications that are connected as clients.</summary>
+    public long ClientConnections { get; init; }
+
     /// <summary>
     /// The number of connections that the node closed because of a handshake timeout, a protocol violation or a
     /// connection limit.

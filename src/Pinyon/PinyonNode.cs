@@ -4,7 +4,9 @@ using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
 using Pinyon.Blocking;
 using Pinyon.Budgets;
+using Pinyon.Clients;
 using Pinyon.Cluster;
+using Pinyon.Cluster.Slots;
 using Pinyon.Diagnostics;
 using Pinyon.Groups;
 using Pinyon.KeyEvents;
@@ -28,8 +30,8 @@ using Pinyon.Transactions.Snapshots;
 namespace Pinyon;
 
 /// <summary>
-/// A cache node that runs in this process as one member of a cluster. The node stores its share of the entries and
-/// provides access to the cache groups.
+/// A cache node that runs in this process as one member of a cluster, or as its client. The node provides access to the
+/// cache groups. A member also stores its share of the entries.
 /// </summary>
 /// <example>
 /// <code>
@@ -63,6 +65,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     private readonly JoinCondition _joinCondition;
     private readonly ReplicaMonitor _replicaMonitor;
     private readonly IMemberProbe? _probe;
+    private readonly ClusterConnector? _connector;
     private int _tickCount;
     private volatile bool _isMaintenanceFailing;
     private volatile bool _hasImportedSlots;
@@ -93,6 +96,9 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             LocalGroup.GetTableBytes(options.MemoryBytes),
             [.. options.Groups.Select(group => group.CapacityShare)]);
 
+        bool isClient = options.Client is not null;
+        if (isClient) options.Membership = new MutableMembership([Member.ForClient(options.Name)]);
+
         // Keep the application's clock for expiration only. All components get the node's clock from the options.
         TimeProvider applicationClock = options.TimeProvider;
         options.TimeProvider = ApplicationClock.GetNodeClock(applicationClock);
@@ -109,7 +115,11 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                 EntryTime = applicationClock == options.TimeProvider
                     ? null
                     : new MonotonicTime(new ApplicationClock(applicationClock, options.TimeProvider)),
-                StartGate = new StartGate(options.Start),
+                StartGate = isClient
+                    ? new(options.Start ?? (() => JoinAsync())) { RefusalSummary = "This client reaches no server." }
+                    : new(options.Start),
+                IsClient = isClient,
+                HasLocalCache = options.HasLocalCache,
                 DescribeOption = options.DescribeOption,
             };
             UnixClock = new UnixClock(_node.EntryTime!, options.TimeProvider);
@@ -129,7 +139,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             _localGroups = _components.Add(new GroupRegistry(
                 declared,
                 group => CreateLocalGroup(group, hasShare: !DatabaseNames.IsNumbered(group.Name), options),
-                hasJoined: !options.WaitForJoin,
+                hasJoined: isClient || !options.WaitForJoin,
                 _views,
                 _node));
             Databases = new DatabaseTable(options.Groups, _localGroups);
@@ -143,8 +153,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                 StringComparer.Ordinal);
             _createDatabaseGroup = localGroup => CreateCacheGroup(localGroup, options.RequestTimeout);
             _slots = _components.Add(new SlotCoordinator(_views, _localGroups.SlotScanners, Replication, _node));
-            _views.Initialize(_slots, View.States);
-            if (!options.WaitForJoin) _slots.StartAsFounder();
+            _views.Initialize(_slots, isClient ? new SlotStates(SlotSet.Empty, SlotSet.Empty) : View.States);
+            if (!isClient && !options.WaitForJoin) _slots.StartAsFounder();
             _localGroups.SetStoredSlots(View.States.Stored);
             _localGroups.OnReplicaCountsChanged = _slots.OnGroupsChanged;
             _replicaMonitor = new ReplicaMonitor(
@@ -166,7 +176,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                 Reporter = Reporter,
                 Confirmer = Confirmer,
             };
-            foreach (GroupOptions group in options.Groups)
+            if (options.Client is { } client) _node.Connector = _connector = CreateConnector(client);
+            foreach (GroupOptions group in isClient ? [] : options.Groups)
             {
                 NodeLog.GroupMemory(logger, group.Name, GetLocalGroup(group.Name).Statistics.BudgetBytes);
             }
@@ -332,8 +343,11 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     /// <inheritdoc cref="MembershipMonitor.Problem"/>
     internal string? MembershipProblem => _membershipMonitor.Problem;
 
-    /// <inheritdoc cref="StartGate.Obstacle"/>
-    internal string? JoinObstacle => _node.StartGate.Obstacle;
+    /// <summary>Why this member cannot join its cluster, or null. A client never waits to join.</summary>
+    internal string? JoinObstacle => IsClient ? null : _node.StartGate.Obstacle;
+
+    /// <inheritdoc cref="NodeContext.IsClient"/>
+    internal bool IsClient => _node.IsClient;
 
     /// <inheritdoc cref="IDiscoveryHealth.IsSeparated"/>
     internal bool IsSeparated => Membership is IDiscoveryHealth { IsSeparated: true };
@@ -399,7 +413,14 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     public async Task JoinAsync(CancellationToken cancellationToken = default)
     {
         CallerContext.LeaveInAsyncMethod();
-        if (JoinObstacle is not null) return;
+        if (_node.StartGate.Obstacle is not null) return;
+        if (_connector is not null)
+        {
+            await _connector.StartAsync(cancellationToken);
+            _localGroups.CompleteJoin();
+            return;
+        }
+
         if (Membership is not IJoinableMembershipProvider) await ThrowIfNameIsTakenAsync(cancellationToken);
         await _views.RefreshAsync();
         bool mayJoin = _slots.HasStarted || await _joinCondition.CheckAsync(cancellationToken);
@@ -415,11 +436,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
 
     private async Task JoinNowAsync(CancellationToken cancellationToken)
     {
-        // Groups are announced along with the slot status, which lite members neither send nor receive.
-        Task groups =
-            Self.Weight == 0 ? _localGroups.ExchangeWithAllAsync() : _localGroups.ExchangeWithLiteMembersAsync();
         await _slots.JoinAsync(cancellationToken);
-        await groups.WaitAsync(cancellationToken);
         _localGroups.CompleteJoin();
         _node.StartGate.Open();
     }
@@ -439,8 +456,14 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     internal Task LeaveUntilStalledAsync(TimeSpan timeout, CancellationToken cancellationToken)
     {
         using var scope = CallerContext.Leave();
-        Task migration = _slots.LeaveAsync(timeout, cancellationToken);
+        Task migration = _connector?.LeaveAsync() ?? MigrateAsync();
         return OnLeaving is null ? migration : Task.WhenAll(migration, OnLeaving(cancellationToken));
+
+        async Task MigrateAsync()
+        {
+            await _slots.LeaveAsync(timeout, cancellationToken);
+            await _views.Clients.SendTopologyAsync();
+        }
     }
 
     /// <summary>Stops the node and frees its memory. Stop all code that uses the node first.</summary>
@@ -520,6 +543,14 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         if (listed?.Name == Self.Name && listed.RunId != _node.RunId) throw new NameConflictException(listed);
     }
 
+    private ClusterConnector CreateConnector(ClientOptions options)
+    {
+        var discovery = new ServerDiscovery(options, _views, _node);
+        var connector = new ClusterConnector(discovery, (MutableMembership)Membership, _views, _node);
+        connector.Handler = new ClientRequestHandler(connector, _localGroups, Channels, _node);
+        return connector;
+    }
+
     private LocalGroup CreateLocalGroup(GroupOptions group, bool hasShare, PinyonNodeOptions options) =>
         new(group, _memory, hasShare, options.ReplicaTimeout, _views, Replication, _node);
 
@@ -571,6 +602,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         {
             _slots.Tick();
             _views.Tick();
+            _views.Clients.Tick();
+            _connector?.Tick();
             _renewals.Tick();
             KeyEvents.Tick();
             foreach (LocalGroup localGroup in _localGroups.All) localGroup.Tick(MaxWorkPerTick);

@@ -1,6 +1,7 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Clients;
 using Pinyon.Store;
 using Pinyon.Text;
 
@@ -30,6 +31,12 @@ public sealed class PinyonNodeOptions
 
     /// <summary>The number of slot owners that the node must reach to join, and later to be healthy.</summary>
     internal int MinMembers { get; set; } = 1;
+
+    /// <summary>Makes the node a client, which ignores <see cref="Membership"/>. Null for a member.</summary>
+    internal ClientOptions? Client { get; set; }
+
+    /// <summary>Whether the node keeps copies of entries in a near cache or L1, and takes read leases.</summary>
+    internal bool HasLocalCache { get; set; } = true;
 
     /// <summary>The transport that connects to other members. A node that is the only member needs none.</summary>
     internal IPeerTransport Transport { get; set; } = new NullPeerTransport();

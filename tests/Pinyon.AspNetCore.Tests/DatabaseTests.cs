@@ -59,10 +59,10 @@ public sealed class DatabaseTests
     });
 
     [Fact]
-    public void Database_ThroughALiteMember_UsesHashTags() => Run(3, async cluster =>
+    public void Database_ThroughAClient_UsesHashTags() => Run(3, async cluster =>
     {
-        VirtualNode lite = await cluster.AddAsync(pinyon => pinyon.Configure(options => options.Weight = 0));
-        CacheGroup database = lite.GetGroup("db3");
+        VirtualNode client = await cluster.AddClientAsync(_ => { });
+        CacheGroup database = client.GetGroup("db3");
 
         await FillAsync(database);
 

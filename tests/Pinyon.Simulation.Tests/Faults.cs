@@ -11,6 +11,8 @@ internal static class Faults
 
     private static readonly TimeSpan LastBegin = TimeSpan.FromSeconds(1);
 
+    private static readonly TimeSpan MaxApplicationFreeze = TimeSpan.FromSeconds(3);
+
     private static readonly TimeSpan MaxClockJump = TimeSpan.FromMinutes(5);
 
     /// <summary>Injects a random fault other than a membership change.</summary>
@@ -47,6 +49,20 @@ internal static class Faults
     {
         await world.PauseAsync(LastBegin);
         await FreezeAsync(world, world.AnyNode(), world.UpTo(world.MaxFaultDuration));
+    }
+
+    /// <summary>Freezes a client of the cluster. No guarantee has an exception for that.</summary>
+    public static async Task FreezeAnApplicationAsync(World world)
+    {
+        await world.PauseAsync(LastBegin);
+        SimulatedNode application = world.Applications[world.Random.Next(world.Applications.Count)];
+        world.Events.AddFault($"{application.Member.Name} freezes");
+        application.Time.Freeze();
+        world.HoldLinksOfFrozenProcesses();
+        await world.PauseAsync(MaxApplicationFreeze);
+        world.Events.Add($"{application.Member.Name} goes on");
+        world.HoldLinksOfFrozenProcesses(except: application);
+        application.Time.Thaw();
     }
 
     /// <summary>Freezes <paramref name="node"/> for <paramref name="duration"/>, unless it is frozen.</summary>

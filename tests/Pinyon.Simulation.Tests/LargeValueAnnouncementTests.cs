@@ -1,3 +1,4 @@
+using Pinyon.Clients;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Network;
 
@@ -6,7 +7,7 @@ namespace Pinyon.Simulation.Tests;
 /// <summary>Tests that the definition of an undeclared group arrives before its first large value.</summary>
 public sealed class LargeValueAnnouncementTests
 {
-    private static readonly Member[] Members = [new("a", "a:1"), new("b", "b:1"), new("lite", "lite:1", weight: 0)];
+    private static readonly Member[] Members = [new("a", "a:1"), new("b", "b:1")];
 
     private readonly ManualTimeProvider _time = new();
 
@@ -18,9 +19,9 @@ public sealed class LargeValueAnnouncementTests
             var network = new SimulatedNetwork(_time, () => TimeSpan.FromMilliseconds(1));
             await using PinyonNode a = Start(network, Members[0], PinyonNodeOptions.DefaultGroup);
             await using PinyonNode b = Start(network, Members[1], PinyonNodeOptions.DefaultGroup);
-            await using PinyonNode lite = Start(network, Members[2], "pages");
+            await using PinyonNode client = Start(network, new Member("client", "client:1"), "pages");
 
-            await lite.GetGroup("pages").SetAsync("home", new CacheValue(new byte[200_000]));
+            await client.GetGroup("pages").SetAsync("home", new CacheValue(new byte[200_000]));
 
             a.GetLocalGroup("pages").Contains("home").ShouldBeTrue();
             b.GetLocalGroup("pages").Contains("home").ShouldBeTrue();
@@ -32,6 +33,7 @@ public sealed class LargeValueAnnouncementTests
         {
             Name = member.Name,
             Membership = new StaticMembership(Members),
+            Client = Members.Contains(member) ? null : new ClientOptions([Members[0].Address]),
             Transport = new SimulatedProcess(network.CreateTransport(member, _time)),
             MemoryBytes = 16 << 20,
             TimeProvider = _time,

@@ -128,7 +128,7 @@ internal sealed class MemberChanges(World world)
 
         // Drain like a real host, so that applied writes get their replies. Otherwise they would be retried and applied
         // twice.
-        var open = world.Running.SelectMany(each => each.Process.Writes).Where(write => write.To == node.Member.Name);
+        var open = world.Callers.SelectMany(each => each.Process.Writes).Where(write => write.To == node.Member.Name);
         for (var before = open.ToArray(); open.Any(before.Contains);) await world.PassAsync(DrainStep);
         world.Events.Add($"{node.Member.Name} exits");
         world.Stop(node);
@@ -169,7 +169,7 @@ internal sealed class MemberChanges(World world)
     private Member[] WithOneLessOrMore()
     {
         Member[] gone = [.. world.Nodes.Select(node => node.Member).Except(_listed)];
-        bool isAtMinimum = _listed.Count(member => member.Weight > 0) == 2; // a last owner could not migrate its slots
+        bool isAtMinimum = _listed.Length == 2; // a last owner could not migrate its slots
         bool isReturn = gone.Length > 0 && (isAtMinimum || _random.Next(2) == 0);
         Member chosen = isReturn ? gone[_random.Next(gone.Length)] : _listed[_random.Next(_listed.Length)];
         return isReturn ? [.. _listed, chosen] : [.. _listed.Where(member => member != chosen)];

@@ -8,8 +8,8 @@ internal sealed record Scenario(string Name)
 {
     public int Nodes { get; init; } = 3;
 
-    /// <summary>The number of nodes that start as lite members, with a weight of 0.</summary>
-    public int LiteMembers { get; init; }
+    /// <summary>The number of applications that use the nodes as clients, and are no members.</summary>
+    public int Applications { get; init; }
 
     /// <summary>Whether the nodes are in two zones. A node that restarts may change its zone.</summary>
     public bool HasZones { get; init; }

@@ -253,6 +253,10 @@ internal static class ScenarioKinds
             Consistency = Consistency.LossyRegister,
         };
 
+    /// <summary>Adds applications that are clients of the cluster, and freezes one of them in each round.</summary>
+    public static Scenario WithApplications(Scenario scenario) =>
+        scenario with { Applications = 2, Faults = [.. scenario.Faults, Faults.FreezeAnApplicationAsync] };
+
     /// <summary>
     /// Combines each membership change with a fault that loses a member. With many keys and few writes, a lost write is
     /// detected before the next write replaces it.

@@ -39,7 +39,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         for (int i = 0; i < scenario.Operations; i++)
         {
             await world.PauseAsync(scenario.MaxPause);
-            SimulatedNode node = world.AnyNode();
+            SimulatedNode node = world.AnyCaller();
             if (node.Time.IsFrozen && world.Random.NextDouble() > WaitsForFrozen)
             {
                 node = world.AnyNode(except: node);

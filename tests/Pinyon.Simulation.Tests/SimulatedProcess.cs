@@ -41,6 +41,9 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
 
     public IGroupExchange? Groups => Handler!.Groups;
 
+    public IClientSession AcceptClient(string name, IPeer client) =>
+        new Session(this, Handler!.AcceptClient(name, new Peer(this, Member.ForClient(name), client)));
+
     public void Stop() => Stopping.Cancel();
 
     public void OnWatermarksReceived(GroupWatermarks watermarks) => Handler!.OnWatermarksReceived(watermarks);
@@ -48,10 +51,14 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
     public IPeer Connect(Member member, IPeerObserver? observer = null) =>
         new Peer(this, member, network.Connect(member, new Observer(this, observer)));
 
-    public async ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
+    public ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken) =>
+        HandleAsync(Handler!, request, cancellationToken);
+
+    private async ValueTask<PeerReply> HandleAsync(
+        IPeerHandler handler, PeerRequest request, CancellationToken cancellationToken)
     {
         Answering.Value = this;
-        PeerReply? reply = IsStopped ? null : await Handler!.HandleAsync(request, cancellationToken);
+        PeerReply? reply = IsStopped ? null : await handler.HandleAsync(request, cancellationToken);
         return IsStopped ? throw Ended() : reply!;
     }
 
@@ -67,6 +74,14 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
         if (timeout < TimeSpan.Zero || timeout > TimeSpan.FromMinutes(1)) Violation = $"A {operation} had no deadline.";
     }
 
+    private sealed class Session(SimulatedProcess process, IClientSession inner) : IClientSession
+    {
+        public ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken) =>
+            process.HandleAsync(inner, request, cancellationToken);
+
+        public void Dispose() => inner.Dispose();
+    }
+
     private sealed class Observer(SimulatedProcess process, IPeerObserver? link) : IPeerObserver
     {
         public PeerHello Hello => process.WithVersions(link?.Hello ?? PeerHello.Unknown);
@@ -74,6 +89,10 @@ internal sealed class SimulatedProcess(IPeerTransport network) : IPeerTransport,
         public IEnumerable<GroupWatermarks> Watermarks => link?.Watermarks ?? [];
 
         public IGroupExchange? Groups => link?.Groups;
+
+        public IPeerHandler? ClientHandler => link?.ClientHandler;
+
+        public void OnDisconnected() => link?.OnDisconnected();
 
         public void OnWatermarksReceived(GroupWatermarks watermarks) => link?.OnWatermarksReceived(watermarks);
 

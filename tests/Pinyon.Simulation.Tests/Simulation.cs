@@ -61,7 +61,7 @@ internal static class Simulation
 
     /// <summary>Reads keys through every node. After the members have converged, no exception applies.</summary>
     private static Task ReadEverywhereAsync(World world, HistoryRecorder history, string[] keys) =>
-        Task.WhenAll(world.Running.Select(node =>
+        Task.WhenAll(world.Callers.Select(node =>
         {
             var client = new SimulatedClient("checker", world, history, keys);
             return world.Scenario.Factories is null

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Clients;
 using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
@@ -76,12 +77,15 @@ internal sealed class World : IAsyncDisposable
         _gossip = new SimulatedGossip(this);
         Member[] all =
             [.. Enumerable.Range(1, scenario.Nodes).Select(i =>
-                new Member($"node{i}", $"node{i}:7946", weight: i > scenario.LiteMembers ? 1 : 0)
+                new Member($"node{i}", $"node{i}:7946")
                 {
                     RunId = scenario.Gossips ? (ulong)i : 0,
                     Zone = scenario.HasZones ? $"zone{i % 2}" : "",
                 })];
         _nodes = [.. all.Select(member => Start(member, all))];
+        var client = new ClientOptions(Running.Select(node => node.Member.Address));
+        Applications = [.. Enumerable.Range(1, scenario.Applications)
+            .Select(i => Start(new Member($"app{i}", $"app{i}:1"), all, client: client))];
         Bystanders = new Bystanders(this, time);
         Windows = new FailureWindows(this, [new KeySet(history, HistoryKeys, DefaultGroup), Bystanders.KeySet], time);
         Changes = new MemberChanges(this);
@@ -91,6 +95,12 @@ internal sealed class World : IAsyncDisposable
 
     /// <summary>The latest process at each node index. A process may have stopped.</summary>
     public IReadOnlyList<SimulatedNode> Nodes => _nodes;
+
+    /// <summary>The processes that are clients of the cluster.</summary>
+    public IReadOnlyList<SimulatedNode> Applications { get; }
+
+    /// <summary>The processes through which requests can be made.</summary>
+    public IEnumerable<SimulatedNode> Callers => Running.Concat(Applications);
 
     public FailureWindows Windows { get; }
 
@@ -149,6 +159,9 @@ internal sealed class World : IAsyncDisposable
         return serving.Length == 0 ? null : serving[Random.Next(serving.Length)];
     }
 
+    public SimulatedNode AnyCaller() =>
+        Applications.Count > 0 && Random.Next(3) > 0 ? Applications[Random.Next(Applications.Count)] : AnyNode();
+
     public SimulatedNode AnyNode(SimulatedNode? except = null)
     {
         SimulatedNode[] others = [.. Running.Where(node => node != except)];
@@ -171,6 +184,7 @@ internal sealed class World : IAsyncDisposable
             await Task.WhenAll(_nodes.SelectMany(_ => _nodes, (from, to) => from.Node.PingAsync(to.Member.Name)));
         }
 
+        foreach (SimulatedNode application in Applications) await application.Node.JoinAsync();
         await Bystanders.WriteAllAsync();
     }
 
@@ -184,7 +198,7 @@ internal sealed class World : IAsyncDisposable
     /// Returns the process that replaced <paramref name="node"/>, or any running process if there is none.
     /// </summary>
     public SimulatedNode NodeAfter(SimulatedNode node) =>
-        Running.FirstOrDefault(each => each.Member.Name == node.Member.Name) ?? AnyNode();
+        Callers.FirstOrDefault(each => each.Member.Name == node.Member.Name) ?? AnyNode();
 
     public SimulatedNode NodeOf(Member member) => _nodes.Single(node => node.Member == member);
 
@@ -202,12 +216,29 @@ internal sealed class World : IAsyncDisposable
     {
         node.Time.Freeze();
         SetLinks(node, InProcessLinkState.Held);
+        HoldLinksOfFrozenProcesses();
     }
 
     public void Thaw(SimulatedNode node)
     {
         SetLinks(node, InProcessLinkState.Up);
         node.Time.Thaw();
+        HoldLinksOfFrozenProcesses();
+    }
+
+    /// <summary>Holds the messages between an application and a node while either of them is frozen.</summary>
+    public void HoldLinksOfFrozenProcesses(SimulatedNode? except = null)
+    {
+        foreach (SimulatedNode application in Applications)
+        {
+            foreach (SimulatedNode node in _nodes.UnionBy(_stopped, each => each.Member.Name))
+            {
+                bool isHeld = IsFrozen(application) || IsFrozen(node);
+                SetLink(application, node, isHeld ? InProcessLinkState.Held : InProcessLinkState.Up, isBothWays: true);
+            }
+        }
+
+        bool IsFrozen(SimulatedNode node) => node != except && node.Time.IsFrozen && !node.Process.IsStopped;
     }
 
     /// <summary>Stops a process immediately.</summary>
@@ -227,6 +258,7 @@ internal sealed class World : IAsyncDisposable
     {
         Events.Add($"{member.Name} starts");
         _nodes[Array.IndexOf(_nodes, old)] = Start(member, members, joins: true);
+        HoldLinksOfFrozenProcesses();
     }
 
     /// <summary>Throws if a node has broken a rule of requests between members.</summary>
@@ -239,14 +271,15 @@ internal sealed class World : IAsyncDisposable
 
     public async ValueTask DisposeAsync()
     {
-        foreach (SimulatedNode node in _nodes.Concat(_stopped))
+        foreach (SimulatedNode node in Applications.Concat(_nodes).Concat(_stopped))
         {
             node.Time.Thaw();
             await node.Node.DisposeAsync();
         }
     }
 
-    private SimulatedNode Start(Member member, IReadOnlyList<Member> members, bool joins = false)
+    private SimulatedNode Start(
+        Member member, IReadOnlyList<Member> members, bool joins = false, ClientOptions? client = null)
     {
         joins |= Scenario.Gossips;
         var time = new NodeTimeProvider(_time, UpTo(2 * Scenario.ClockError) - Scenario.ClockError);
@@ -255,7 +288,7 @@ internal sealed class World : IAsyncDisposable
             Trace = MessageText.IsWanted ? line => Events.Trace($"{member.Name} {line}") : null,
             Protocol = member.ProtocolVersion,
         };
-        IMembershipProvider source = Scenario.Gossips
+        IMembershipProvider source = Scenario.Gossips && client is null
             ? new GossipMembership(
                 new GossipOptions { Self = member, Seeds = [.. members.Select(each => each.Address)] },
                 _gossip.From(member, process),
@@ -266,6 +299,7 @@ internal sealed class World : IAsyncDisposable
         {
             Name = member.Name,
             Membership = source,
+            Client = client,
             Transport = process,
             MemoryBytes = Scenario.GroupBytes * (Scenario.SecondGroupReplicas is null ? 1 : 2),
             MemoryPlan = Scenario.MemoryPlan,
@@ -295,8 +329,9 @@ internal sealed class World : IAsyncDisposable
         var node = new PinyonNode(options);
         node.Procedures.Register(SimulatedProcedure.Name, SimulatedProcedure.Run);
         process.Handler = node.Handler;
-        _network.Listen(member, process);
         var started = new SimulatedNode(node, time, source, process);
+        if (client is not null) return started;
+        _network.Listen(member, process);
         _gossip.Listen(started);
         if (joins) _ = JoinAsync(started);
         return started;

@@ -132,7 +132,7 @@ public sealed class RemoveByPrefixTests
     [Theory]
     [InlineData('b', null)]
     [InlineData('B', "old")]
-    public void MergedPrefixes_AreSentToOtherMembers_ExceptByALiteMember(char sender, string? expected) =>
+    public void MergedPrefixes_AreSentToOtherMembers_ExceptByAClient(char sender, string? expected) =>
         ChangingCluster.Run($"a{sender}", ChangingCluster.Group(), async cluster =>
         {
             CacheKey similar = Enumerable.Range(100, 100).Select(i => new CacheKey($"user:{i}-never-removed"))
@@ -145,9 +145,11 @@ public sealed class RemoveByPrefixTests
                 new GroupWatermarks("default", 0, 0, []) { Prefixes = prefixes });
             cluster.On(sender).Statistics.PrefixWatermarksMerged.ShouldBePositive();
 
+            await cluster.CutOffAsync(sender, sender is 'B' ? "a" : ""); // A client is connected already.
+            cluster.SetLinks($"{sender}", "a", InProcessLinkState.Up);
             await cluster[sender].PingAsync("a");
 
-            cluster.On('a').Statistics.PrefixWatermarks.ShouldBePositive();
+            (cluster.On('a').Statistics.PrefixWatermarks > 0).ShouldBe(expected is null);
             cluster.StoredAt('a', similar).ShouldBe(expected);
         });
 

@@ -24,6 +24,9 @@ internal static class PinyonOptionsBinder
         var reader = new SettingReader([SettingNode.FromConfiguration(section)], options.ConfigurationErrors);
         Bind(reader, options, beforeGroup: null);
         reader.Bind(nameof(options.JoinLocal), Switch, value => options.JoinLocal = value);
+        reader.FlattenList(nameof(options.Servers));
+        reader.Bind(nameof(options.Servers), Parsed<string>.Valid, value => options.Servers = value);
+        reader.Bind(nameof(options.EnableLocalCache), Switch, value => options.EnableLocalCache = value);
         reader.Find(CachesKey); // Marks the key as valid. Nodes with a service key read their settings from under it.
         reader.RejectUnknownKeys();
     }

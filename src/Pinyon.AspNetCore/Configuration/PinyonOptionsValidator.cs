@@ -44,6 +44,15 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         (ValidateMemory, [Memory]),
     ];
 
+    /// <summary>The <see cref="Rules"/> for a client, which ignores the settings for membership.</summary>
+    private static readonly (Func<PinyonOptions, IEnumerable<string>> Validate, string[] Inputs)[] ClientRules =
+    [
+        (ValidateNode, []),
+        (ValidateServers, []),
+        (ValidateIdentity, [Name, Secret, Certificate]),
+        (ValidateMemory, [Memory]),
+    ];
+
     public ValidateOptionsResult Validate(string? name, PinyonOptions options)
     {
         string prefix = string.IsNullOrEmpty(name) ? "" : $"Node '{name}': ";
@@ -57,7 +66,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
     /// </summary>
     public static IReadOnlyList<string> FindErrors(PinyonOptions options)
     {
-        IEnumerable<string> errors = Rules
+        IEnumerable<string> errors = (options.IsClient ? ClientRules : Rules)
             .Where(rule => !rule.Inputs.Any(options.HasConfigurationError))
             .SelectMany(rule => rule.Validate(options));
         return [.. options.ConfigurationErrors.Union(errors)];
@@ -84,6 +93,10 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
                 cache => cache.Value.Validate().Select(error => $"Group '{cache.Key}': {error}")),
         ];
     }
+
+    private static IEnumerable<string> ValidateServers(PinyonOptions options) =>
+        ValueParsers.ListOf(options.Servers!, ValueParsers.Address).Errors
+            .Select(error => $"{options.Describe(nameof(options.Servers))} {error}.");
 
     private static IEnumerable<string> ValidateMemberList(PinyonOptions options)
     {
@@ -115,9 +128,9 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
     private static IEnumerable<string> ValidateMembershipProvider(PinyonOptions options)
     {
         string weight = options.Describe(nameof(options.Weight));
-        if (options.Weight is < 0 or > Member.MaxWeight)
+        if (options.Weight is < 1 or > Member.MaxWeight)
         {
-            yield return $"{weight} must be from 0 to {Member.MaxWeight}, not {options.Weight}.";
+            yield return $"{weight} must be from 1 to {Member.MaxWeight}, not {options.Weight}.";
         }
         else if (options.Weight != 1 && options is not ({ UsesDiscovery: true, Dns: null } or { JoinLocal: true }))
         {

@@ -13,7 +13,7 @@ internal static partial class HostingLog
 
     [LoggerMessage(2, LogLevel.Warning,
         "{Name} is alone because no cluster is configured: other instances of this application will not see its writes "
-        + "or removals. To join a cluster, set Pinyon:Dns or Pinyon:Seeds, or call JoinAsLiteMember. To run a single "
+        + "or removals. To join a cluster, set Pinyon:Dns, Pinyon:Seeds or Pinyon:Servers. To run a single "
         + "instance without this warning, set Pinyon:JoinLocal to false. These settings are read only if you call "
         + "AddPinyon on the host builder, not on its Services.")]
     public static partial void NoClusterConfigured(ILogger logger, string name);

@@ -1,6 +1,7 @@
 using System.Diagnostics.Metrics;
 using System.Net;
 using System.Net.Sockets;
+using System.Security.Cryptography;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
@@ -52,6 +53,41 @@ internal static class NodeFactory
         IPeerTransport transport = options.Transport
             ?? services.GetKeyedService<IPeerTransport>(key)
             ?? services.GetRequiredKeyedService<PeerTransport>(key);
+        PinyonNodeOptions node = options.IsClient
+            ? CreateClientOptions(options, transport)
+            : CreateMemberOptions(services, options, transport, key);
+        if (node.WaitForJoin && options.Transport is null)
+        {
+            node.Start = () => services.GetRequiredKeyedService<NodeHostedService>(key).JoinAsync();
+        }
+
+        node.DescribeOption = option => options.Describe(option);
+        node.TimeProvider = services.GetApplicationClock();
+        node.LoggerFactory = services.GetRequiredService<ILoggerFactory>();
+        node.MeterFactory = services.GetService<IMeterFactory>();
+        PeerIdentity? identity =
+            options.PeerCertificate is null ? null : services.GetRequiredKeyedService<PeeringOptions>(key).Identity;
+        var created = new PinyonNode(node);
+        var health = new NodeHealthCheck(created, services.GetService<IHostApplicationLifetime>());
+        created.Reporter.AddSource(new HostReportSource(health, identity));
+        return created;
+    }
+
+    private static PinyonNodeOptions CreateClientOptions(PinyonOptions options, IPeerTransport transport)
+    {
+        PinyonNodeOptions node = options.ToNodeOptions(membership: null!, transport);
+        node.WaitForJoin = true;
+        node.MinMembers = 1;
+
+        // A server, or another client, may have the same configured name.
+        string suffix = $"-{RandomNumberGenerator.GetHexString(8, lowercase: true)}";
+        node.Name = node.Name[..Math.Min(node.Name.Length, Member.MaxNameLength - suffix.Length)] + suffix;
+        return node;
+    }
+
+    private static PinyonNodeOptions CreateMemberOptions(
+        IServiceProvider services, PinyonOptions options, IPeerTransport transport, string? key)
+    {
         IMembershipProvider membership = GetMembership(services, options, key);
         if (membership.Current?.IndexOf(options.Name) < 0)
         {
@@ -71,21 +107,7 @@ internal static class NodeFactory
 
         PinyonNodeOptions node = options.ToNodeOptions(membership, transport);
         node.WaitForJoin = options.MigratesSlots && NeedsPeerPort(options);
-        if (node.WaitForJoin && options.Transport is null)
-        {
-            node.Start = () => services.GetRequiredKeyedService<NodeHostedService>(key).JoinAsync();
-        }
-
-        node.DescribeOption = option => options.Describe(option);
-        node.TimeProvider = services.GetApplicationClock();
-        node.LoggerFactory = services.GetRequiredService<ILoggerFactory>();
-        node.MeterFactory = services.GetService<IMeterFactory>();
-        PeerIdentity? identity =
-            options.PeerCertificate is null ? null : services.GetRequiredKeyedService<PeeringOptions>(key).Identity;
-        var created = new PinyonNode(node);
-        var health = new NodeHealthCheck(created, services.GetService<IHostApplicationLifetime>());
-        created.Reporter.AddSource(new HostReportSource(health, identity));
-        return created;
+        return node;
     }
 
     /// <summary>Creates the membership provider that a node uses unless the application supplies its own.</summary>
@@ -140,6 +162,9 @@ internal static class NodeFactory
         var loggers = services.GetRequiredService<ILoggerFactory>();
         var node = services.GetRequiredKeyedService<PinyonNode>(key);
         var peering = services.GetRequiredKeyedService<PeeringOptions>(key);
+        var lifetime = services.GetService<IHostApplicationLifetime>();
+        if (options.IsClient) return new(server: null, setup, peering.Identity) { Node = node, Lifetime = lifetime };
+
         peering.Verifier.IsFoundByRunId = options.UsesDiscovery && options.Dns is null;
         if (!options.UsesDiscovery)
         {
@@ -152,7 +177,7 @@ internal static class NodeFactory
         return new NodeHostedService(server, setup, peering.Identity)
         {
             Membership = GetMembership(services, options, key) as IJoinableMembershipProvider,
-            Lifetime = services.GetService<IHostApplicationLifetime>(),
+            Lifetime = lifetime,
             ShutdownTimeout = services.GetRequiredService<IOptions<HostOptions>>().Value.ShutdownTimeout,
             Node = options.MigratesSlots && server is not null ? node : null,
         };

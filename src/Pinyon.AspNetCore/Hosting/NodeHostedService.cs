@@ -14,7 +14,7 @@ namespace Pinyon.AspNetCore.Hosting;
 /// The node is started by the host or by the first cache request, whichever comes first. If the host never starts, the
 /// node leaves the cluster when this service is disposed or the process exits.
 /// </remarks>
-/// <param name="server">The server of the peer port, or null if the node runs without a cluster.</param>
+/// <param name="server">The server of the peer port, or null for a client or a node without a cluster.</param>
 /// <param name="setup">The validated options of the node.</param>
 /// <param name="identity">The node's TLS identity, which is disposed together with this service.</param>
 internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, PeerIdentity? identity)
@@ -76,14 +76,14 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
         lock (_lock)
         {
             ObjectDisposedException.ThrowIf(_isDisposed, typeof(PinyonNode));
-            if (server is null) return Task.CompletedTask;
+            if (server is null && Node is null) return Task.CompletedTask;
             if (_startTask is not null) return _startTask;
 
             // Run the start on the thread pool and without the caller's ambient state, because the caller may be a
             // request, and the start creates background work that lives as long as the node.
             AppDomain.CurrentDomain.ProcessExit += OnProcessExit;
             using AsyncFlowControl suppressedFlow = ExecutionContext.SuppressFlow();
-            return _startTask = Task.Run(() => JoinCoreAsync(server, _stopping.Token), CancellationToken.None);
+            return _startTask = Task.Run(() => JoinCoreAsync(_stopping.Token), CancellationToken.None);
         }
     }
 
@@ -148,9 +148,9 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
         if (!HasHostStarted) Dispose();
     }
 
-    private async Task JoinCoreAsync(PeerServer peerPort, CancellationToken cancellationToken)
+    private async Task JoinCoreAsync(CancellationToken cancellationToken)
     {
-        await ListenAsync(peerPort, cancellationToken);
+        if (server is not null) await ListenAsync(server, cancellationToken);
         _isMember = true;
         try
         {

@@ -6,6 +6,7 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
+using Pinyon.Clients;
 
 namespace Pinyon.AspNetCore.Hosting;
 
@@ -27,7 +28,12 @@ internal sealed class NodeSetup : IDisposable
         IHostEnvironment? host = services.GetService<IHostEnvironment>();
         bool isUnconfigured = Options.JoinLocal is null && HasNoClusterConfiguration(services, key);
         bool hasDefaultCluster = Options.ClusterName == new PinyonOptions().ClusterName;
-        if (Options.PeerEndpoint is { Port: 0 } endpoint)
+        if (Options.IsClient)
+        {
+            var servers = ValueParsers.ListOf(Options.Servers!, ValueParsers.Address);
+            Options.Client = new ClientOptions(servers.Value) { ResolveAsync = ResolveAsync };
+        }
+        else if (Options.PeerEndpoint is { Port: 0 } endpoint)
         {
             // The server has already opened the port, because its log exporter needs the node's final name.
             FreePeerPort port = services.GetService<FreePeerPort>() ?? FreePeerPort.Open(endpoint.Address, Options);
@@ -47,10 +53,6 @@ internal sealed class NodeSetup : IDisposable
             _freePort = UsePort(FreePeerPort.Open(IPAddress.Loopback, Options), makeNameUnique: HasDefaultName);
             _localRegistry = JoinLocalInstances(Options.ClusterName);
         }
-        else if (IsLiteMemberOfLocalCluster)
-        {
-            _freePort = UsePort(FreePeerPort.Open(IPAddress.Loopback, Options), makeNameUnique: HasDefaultName);
-        }
         else if (isUnconfigured && host?.IsDevelopment() is false)
         {
             HostingLog.NoClusterConfigured(Logger, Options.Name);
@@ -68,14 +70,6 @@ internal sealed class NodeSetup : IDisposable
     public bool JoinsLocalInstances => _localRegistry is not null;
 
     private bool HasDefaultName => Options.Name == Environment.MachineName && Options.PeerCertificate is null;
-
-    /// <summary>
-    /// Whether this node is a lite member (it owns no keys) that has no configured address and joins a cluster on the
-    /// same machine. Such a node needs a free port and a unique name, because another local member may already use the
-    /// default port and the machine name.
-    /// </summary>
-    private bool IsLiteMemberOfLocalCluster => Options is { Weight: 0, PeerEndpoint: null, AdvertisedEndpoint: null }
-        && Options.DiscoveryAddresses.All(MemberAddresses.IsLoopback);
 
     public void Dispose()
     {
@@ -130,6 +124,12 @@ internal sealed class NodeSetup : IDisposable
             && Options is { PeerEndpoint: null, AdvertisedEndpoint: null }
             && !known.IsKeyedService(typeof(IMembershipProvider), key)
             && !known.IsKeyedService(typeof(IPeerTransport), key);
+    }
+
+    private async Task<IEnumerable<HostPort>> ResolveAsync(HostPort server)
+    {
+        IPAddress[] addresses = await Options.ResolveHost(server.Host, CancellationToken.None);
+        return addresses.Select(address => server with { Host = address.ToString() });
     }
 
     private void WarnAboutGroupsNotInCode()

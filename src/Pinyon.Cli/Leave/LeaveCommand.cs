@@ -64,7 +64,6 @@ internal sealed class LeaveCommand : CliCommand
 
     private static bool CanAcceptSlots(MemberInfo member) => member switch
     {
-        { Weight: 0 } => false,
         { Report: null } => member.State is "alive", // A busy member's report can be late.
         _ => MemberText.GetState(member) is not MemberText.Leaving,
     };

@@ -50,7 +50,6 @@ internal sealed class MembersCommand() : CliCommand("members", "List the members
 
     private static string FormatSlots(MemberInfo member)
     {
-        if (member.Weight == 0) return "lite";
         int served = member.Report?.ServedSlots ?? member.AssignedSlots;
         return served == member.AssignedSlots ? $"{served:N0}" : $"{served:N0}/{member.AssignedSlots:N0}";
     }

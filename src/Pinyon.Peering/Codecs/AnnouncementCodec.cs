@@ -9,15 +9,15 @@ namespace Pinyon.Peering.Codecs;
 internal static class AnnouncementCodec
 {
     // Wire format:
-    //   header    run ID u64 | sequence u64 | joined at u64 | is lite member u8 | fields of newer versions …
+    //   header    run ID u64 | sequence u64 | joined at u64 | is client u8 | fields of newer versions …
     //   metadata  member name | number of groups u32 | groups …
-    //   group     name | is declared u8 | number of settings u32 | for each setting: i64
+    //   group     name | is declared u8 | is for clients u8 | number of settings u32 | for each setting: i64
 
     private const int SequenceOffset = sizeof(ulong);
     private const int JoinedAtOffset = SequenceOffset + sizeof(ulong);
-    private const int LiteMemberOffset = JoinedAtOffset + sizeof(ulong);
-    private const int HeaderLength = LiteMemberOffset + sizeof(byte);
-    private const int DefinitionPrefixLength = sizeof(byte) + sizeof(uint);
+    private const int ClientOffset = JoinedAtOffset + sizeof(ulong);
+    private const int HeaderLength = ClientOffset + sizeof(byte);
+    private const int DefinitionPrefixLength = (2 * sizeof(byte)) + sizeof(uint);
 
     public static void Write(GroupAnnouncement announcement, IBufferWriter<byte> writer)
     {
@@ -28,7 +28,7 @@ internal static class AnnouncementCodec
         message.Write(announcement.RunId);
         message.Write(announcement.Sequence);
         message.Write(announcement.JoinedAt);
-        message.Write(announcement.IsLiteMember ? (byte)1 : (byte)0);
+        message.Write(announcement.IsClient ? (byte)1 : (byte)0);
         message.Write((uint)metadataLength);
         message.Write(announcement.Member);
         message.Write((uint)announcement.Groups.Count);
@@ -36,6 +36,7 @@ internal static class AnnouncementCodec
         {
             message.Write(name);
             message.Write(definition.IsDeclared ? (byte)1 : (byte)0);
+            message.Write(definition.IsForClients);
             message.Write((uint)definition.Settings.Length);
             foreach (long setting in definition.Settings) message.Write(setting);
         }
@@ -65,7 +66,7 @@ internal static class AnnouncementCodec
             groups)
         {
             JoinedAt = BinaryPrimitives.ReadUInt64LittleEndian(fields[JoinedAtOffset..]),
-            IsLiteMember = fields[LiteMemberOffset] != 0,
+            IsClient = fields[ClientOffset] != 0,
         };
         return ProtocolError.None;
     }
@@ -74,13 +75,17 @@ internal static class AnnouncementCodec
     {
         string name = reader.ReadName();
         bool isDeclared = reader.ReadByte() != 0;
+        bool isForClients = reader.ReadByte() != 0;
         ProtocolError error = reader.ReadCount(GroupDefinition.MaxSettings, sizeof(long), out int count);
         if (error is not ProtocolError.None) return error;
         if (string.IsNullOrWhiteSpace(name) || name.Length > GroupOptions.MaxNameLength) return ProtocolError.BadGroup;
 
         long[] settings = new long[count];
         for (int i = 0; i < count; i++) settings[i] = reader.ReadInt64();
-        groups[name] = new GroupDefinition(isDeclared, ImmutableCollectionsMarshal.AsImmutableArray(settings));
+        groups[name] = new GroupDefinition(isDeclared, ImmutableCollectionsMarshal.AsImmutableArray(settings))
+        {
+            IsForClients = isForClients,
+        };
         return ProtocolError.None;
     }
 }

@@ -33,6 +33,7 @@ internal static class DetailCodecs
         [32] = new SlotStatusCodec(),
         [33] = new ForgottenRemovalsCodec(),
         [34] = new UpcomingRemovalCodec(),
+        [35] = new TopologyCodec(),
 
         // Details of results.
         [64] = new EntryMetadataCodec(),

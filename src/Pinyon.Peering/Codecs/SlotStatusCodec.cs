@@ -58,17 +58,18 @@ internal sealed class SlotStatusCodec : DetailCodec<SlotStatusMessage>
         foreach (Member member in detail.Introductions) WriteMember(member, ref message);
     }
 
-    private static Member? ReadMember(ref MessageReader message)
+    public static Member? ReadMember(ref MessageReader message)
     {
         string name = message.ReadName();
         string address = message.ReadText();
         int weight = message.ReadUInt16();
         ulong runId = message.ReadUInt64();
-        bool isValid = Member.IsValidName(name) && HostPort.TryParse(address, out _) && weight <= Member.MaxWeight;
+        bool isValid = Member.IsValidName(name) && HostPort.TryParse(address, out _)
+            && weight is >= 1 and <= Member.MaxWeight;
         return isValid ? new Member(name, address, weight) { RunId = runId } : null;
     }
 
-    private static void WriteMember(Member member, ref MessageWriter message)
+    public static void WriteMember(Member member, ref MessageWriter message)
     {
         message.Write(member.Name);
         message.Write(member.Address.ToString());

@@ -1,6 +1,10 @@
 using System.Buffers;
+using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Membership;
 using Pinyon.Messages;
 using Pinyon.Peering.Codecs;
+using Pinyon.Peering.Connections.Serving;
+using Pinyon.Peering.Identity;
 
 namespace Pinyon.Peering.Connections;
 
@@ -48,6 +52,12 @@ internal sealed class ClientConnection
         };
         Multiplexer = new Multiplexer(Writer, options.Limits.WindowBytes, options.Time);
         Multiplexer.Client = _client = new RequestClient(Multiplexer, member, options, observer, hasAccepted: false);
+        if (observer?.ClientHandler is { } handler)
+        {
+            var context = new PeerPortContext(handler, NullLogger.Instance, options.Time) { Limits = options.Limits };
+            Multiplexer.Server = new RequestServer(Multiplexer, context, CancellationToken.None);
+        }
+
         _keepAlive = new KeepAliveMonitor(this, options);
     }
 
@@ -98,8 +108,9 @@ internal sealed class ClientConnection
     public void Open(Stream stream)
     {
         Volatile.Write(ref _stream, stream);
-        _localHello = _options.Verifier.CreateClientHello(
+        HelloMessage hello = _options.Verifier.CreateClientHello(
             _observer?.Hello ?? PeerHello.Unknown, HelloRecipient.FromMember(_member));
+        _localHello = hello with { HasClientRole = Multiplexer.Server is not null };
         if (IsClosed) stream.Dispose();
         _ = SendHelloAsync(stream);
         _keepAlive.Start();
@@ -165,6 +176,7 @@ internal sealed class ClientConnection
         {
             _keepAlive.Stop();
             Volatile.Read(ref _stream)?.Dispose();
+            if (Version > 0) _observer?.OnDisconnected();
             Multiplexer.Close(exception);
         }
     }
@@ -188,6 +200,11 @@ internal sealed class ClientConnection
     private bool TryCompleteHandshake()
     {
         FrameReadStatus read = _reader.ReadHello(out HelloMessage? hello);
+        if (read is FrameReadStatus.Invalid && _reader.Unread.StartsWith(PeerProtocols.HandshakeFailureAlert))
+        {
+            Close(new PeerCertificateException("it requires a secret or a certificate"));
+        }
+
         if (read is FrameReadStatus.Invalid) Close(PeerFailure.Unreachable, "it does not speak the peer protocol");
         if (read is not FrameReadStatus.Complete) return false;
 

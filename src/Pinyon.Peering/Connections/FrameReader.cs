@@ -56,6 +56,9 @@ internal sealed class FrameReader
     /// <summary>The current size of the receive buffer, in bytes.</summary>
     public int BufferSize => _bytes.Length;
 
+    /// <summary>The received bytes that have not been returned as a message yet.</summary>
+    public ReadOnlySpan<byte> Unread => _bytes.AsSpan(_start, _end - _start);
+
     /// <summary>
     /// Records that <paramref name="count"/> bytes have been received into <see cref="ReceiveBuffer"/>.
     /// </summary>
@@ -68,7 +71,7 @@ internal sealed class FrameReader
     /// <summary>Reads the other side's hello message, which precedes all frames.</summary>
     public FrameReadStatus ReadHello(out HelloMessage? hello)
     {
-        FrameReadStatus read = HelloMessage.Read(_bytes.AsSpan(_start, _end - _start), out hello, out int length);
+        FrameReadStatus read = HelloMessage.Read(Unread, out hello, out int length);
         _start += read is FrameReadStatus.Complete ? length : 0;
         return read;
     }

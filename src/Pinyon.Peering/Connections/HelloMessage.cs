@@ -32,6 +32,7 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
     private const int MaxTextLength = 1024;
     private const ulong ListsOtherMembersFlag = 1;
     private const ulong AcceptsIntroductionFlag = 2;
+    private const ulong ClientRoleFlag = 4;
 
     /// <summary>
     /// The magic bytes that start a peer connection. The first byte differs from that of the HTTP/2 preface, so that
@@ -56,6 +57,9 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
 
     /// <summary>Whether the server found that its member list describes another cluster than the client's.</summary>
     public bool ListsOtherMembers { get; init; }
+
+    /// <summary>Whether the sender is no member, and receives the other side's requests over this connection.</summary>
+    public bool HasClientRole { get; init; }
 
     /// <summary>The address at which the client can be reached if it introduces itself; otherwise null.</summary>
     public HostPort? SenderAddress { get; init; }
@@ -105,6 +109,7 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
         hello = hello with
         {
             ListsOtherMembers = (flags & ListsOtherMembersFlag) != 0,
+            HasClientRole = (flags & ClientRoleFlag) != 0,
             ListedAddresses = ReadNumbers(ref remaining),
             SenderAddress = ReadAddress(ref remaining),
             KnownAddresses = (flags & AcceptsIntroductionFlag) != 0 ? ReadAddresses(ref remaining) : null,
@@ -131,6 +136,7 @@ internal sealed record HelloMessage(PeerHello Peer, string RejectionReason = "")
         writer.Write(RecipientAddress);
         ulong flags = ListsOtherMembers ? ListsOtherMembersFlag : 0;
         if (KnownAddresses is not null) flags |= AcceptsIntroductionFlag;
+        if (HasClientRole) flags |= ClientRoleFlag;
         writer.Write(flags);
         writer.Write((ulong)ListedAddresses.Length);
         foreach (ulong address in ListedAddresses) writer.Write(address);

@@ -11,5 +11,7 @@ internal sealed record HelloRecipient(HostPort Address, string Name = "", ulong 
     /// </summary>
     public bool MayBeGone { get; init; }
 
-    public static HelloRecipient FromMember(Member member) => new(member.Address, member.Name, member.RunId);
+    public static HelloRecipient FromMember(Member member) => member.IsAnonymous
+        ? new(member.Address) { MayBeGone = true }
+        : new(member.Address, member.Name, member.RunId);
 }

@@ -83,7 +83,7 @@ internal sealed class PeerListener : IAsyncDisposable
         _isMember = isMember;
         _peerConnections = new PeerPortLimiter<ServerConnectionDriver>(
             _maxConnections,
-            connection => isMember(connection.RemoteEndPoint),
+            connection => connection.HasClientRole || isMember(connection.RemoteEndPoint),
             static connection => connection.IsAddressedByName);
         _listenSocket = listenSocket ?? Listen(endpoint);
         _listenSocket.Blocking = false;
@@ -121,9 +121,9 @@ internal sealed class PeerListener : IAsyncDisposable
         }
     }
 
-    /// <summary>Returns the number of open peer connections with or without a tunnel.</summary>
-    public int CountConnections(bool isTunneled) =>
-        _peerConnections.ToArray().Count(connection => connection.IsTunneled == isTunneled);
+    /// <summary>Returns the number of open peer connections that match a condition.</summary>
+    public int CountConnections(Func<ServerConnectionDriver, bool> predicate) =>
+        _peerConnections.ToArray().Count(predicate);
 
     /// <summary>Delivers the large replies in progress, and then closes the port and all connections.</summary>
     /// <param name="cancellationToken">Ends the wait for the replies.</param>

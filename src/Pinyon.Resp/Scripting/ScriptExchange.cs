@@ -97,7 +97,7 @@ internal sealed class ScriptExchange : IDisposable
     {
         try
         {
-            await _node.Channels.PublishAsync(Channel, message, CancellationToken.None);
+            await _node.Channels.PublishToMembersAsync(Channel, message);
         }
         catch (CacheException)
         {

@@ -160,14 +160,13 @@ internal static class Settings
             { Key = nameof(PinyonOptions.ClusterName), Default = "pinyon" },
         new("--min-members COUNT", "The number of members, including this node, that a starting node must reach. Until "
             + "then, it is not ready, its reads miss, and it refuses writes. A node that loses members later stays "
-            + "ready, but /healthz and the log report a problem. Members with weight 0 do not count.",
+            + "ready, but /healthz and the log report a problem.",
             "Use a majority of the nodes, so that a node that restarts without its network cannot overwrite the "
             + "cluster's entries. Discovery must then list unready nodes too.") { Default = "1", Min = "1" },
         new("--weight COUNT", "This node's relative share of the keys, in a cluster that is formed with --join or "
             + "--etcd.",
-            "Give a node with twice the memory twice the weight. A node with weight 0 owns no keys: it keeps local "
-            + "copies of frequently read entries, and forwards all other requests.")
-            { Default = "1", Min = "0", Max = $"{Member.MaxWeight}" },
+            "Give a node with twice the memory twice the weight.")
+            { Default = "1", Min = "1", Max = $"{Member.MaxWeight}" },
         new("--zone NAME", "The name that this node shares with the members that can fail together with it, such as "
             + "its host or availability zone. A key's replicas and fallback nodes are in other zones than its owner "
             + "whenever possible. With --static or --members-file, list each member as NAME=HOST:PORT@ZONE.",

@@ -26,6 +26,16 @@ internal sealed class InProcessPeer(
     private long _lastReplyTimestamp = time.GetTimestamp();
     private bool _isOpen;
     private (IPeerHandler? Receiver, GroupAnnouncement? Announcement) _announced;
+    private (IPeerHandler Receiver, IClientSession Session)? _client;
+
+    /// <summary>For a member's requests to a client: the client's handler, and the action that disconnects it.</summary>
+    private (IPeerHandler Handler, Action Close)? Reverse { get; init; }
+
+    public void Dispose()
+    {
+        Reverse?.Close();
+        EndSession();
+    }
 
     public async ValueTask<PeerReply> SendAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
@@ -40,6 +50,7 @@ internal sealed class InProcessPeer(
         catch (PeerException error)
         {
             _isOpen &= error.Failure is not (PeerFailure.Unreachable or PeerFailure.TimedOut);
+            if (error.Failure is PeerFailure.Unreachable) EndSession();
             observer?.OnFailure(error);
             throw;
         }
@@ -93,7 +104,7 @@ internal sealed class InProcessPeer(
     private async ValueTask<PeerReply> DeliverAsync(PeerRequest request, CancellationToken cancellationToken)
     {
         if (transport.GetLinkState(sender, member) is InProcessLinkState.Refused
-            || transport.GetHandler(member) is not { } handler)
+            || (Reverse?.Handler ?? transport.GetHandler(member)) is not { } handler)
         {
             throw PeerExceptionFactory.Create(
                 PeerFailure.Unreachable,
@@ -132,10 +143,11 @@ internal sealed class InProcessPeer(
             await hook(member, request);
         }
 
+        IPeerHandler receiver = GetSession(handler) ?? handler;
         ExchangeGroups(handler);
         if (!_isOpen) Open(handler);
         else if (request.NeedsWatermarks) SendWatermarks(handler);
-        PeerReply reply = await handler.HandleAsync(request, cancellationToken);
+        PeerReply reply = await receiver.HandleAsync(request, cancellationToken);
         using BudgetReservation share = reply.Reservation;
         if (reply.IsStreamed) reply = await reply.ReadToEndAsync(cancellationToken);
         ReadOnlyMemory<byte> message = PassThroughCodec(reply, ReplyCodec.Write);
@@ -159,6 +171,30 @@ internal sealed class InProcessPeer(
         GroupWatermarks[] remoteWatermarks = [.. handler.Watermarks.Select(PassThroughCodec)];
         SendWatermarks(handler);
         foreach (GroupWatermarks watermarks in remoteWatermarks) observer?.OnWatermarksReceived(watermarks);
+    }
+
+    // Registers a client with the member's current process. Returns null if the sender is no client.
+    private IClientSession? GetSession(IPeerHandler handler)
+    {
+        if (observer?.ClientHandler is not { } clientHandler) return null;
+        if (_client?.Receiver == handler) return _client.Value.Session;
+
+        EndSession();
+        var back = new InProcessPeer(transport, sender!, transport.Time, member, observer: null)
+        {
+            Reverse = (clientHandler, EndSession),
+        };
+        _client = (handler, handler.AcceptClient(sender!.Name, back));
+        return _client.Value.Session;
+    }
+
+    private void EndSession()
+    {
+        if (_client is not var (_, session)) return;
+        _client = null;
+        _isOpen = false;
+        session.Dispose();
+        observer!.OnDisconnected();
     }
 
     // Exchanges group definitions, as a peer connection does when it opens and when the sender's definitions change.

@@ -47,10 +47,8 @@ internal sealed class ClusterEventLogger(NodeContext node) : ILinkObserver, IVie
 
     private static string NameOf(Member member) => member.Name;
 
-    private static string FormatNames(IEnumerable<Member> members) =>
-        string.Join(", ", members.Select(member => member.Weight > 0 ? member.Name : $"{member.Name} (lite member)"));
+    private static string FormatNames(IEnumerable<Member> members) => string.Join(", ", members.Select(NameOf));
 
     private static IEnumerable<Member> GetOtherMembers(ClusterView view) => view.Members
-        .Where(member => member.Name != view.Self.Name)
-        .Concat(view.LiteMemberLinks.Select(link => link.Member));
+        .Where(member => member.Name != view.Self.Name);
 }

@@ -38,14 +38,8 @@ internal sealed class ClusterView
     /// <param name="links">
     /// One link for each member of the slot table, in the table's order. The entry for this node is null.
     /// </param>
-    /// <param name="liteMemberLinks">The links to the lite members, which own no slots.</param>
     /// <param name="states">The state of each slot on this node.</param>
-    public ClusterView(
-        Member self,
-        SlotTable slots,
-        ImmutableArray<MemberLink?> links,
-        ImmutableArray<MemberLink> liteMemberLinks,
-        SlotStates states)
+    public ClusterView(Member self, SlotTable slots, ImmutableArray<MemberLink?> links, SlotStates states)
     {
         _owners = slots.Members;
         _links = links;
@@ -53,8 +47,7 @@ internal sealed class ClusterView
         Self = self;
         Slots = slots;
         States = states;
-        LiteMemberLinks = liteMemberLinks;
-        Links = [.. links.OfType<MemberLink>(), .. liteMemberLinks];
+        Links = [.. links.OfType<MemberLink>()];
     }
 
     public Member Self { get; }
@@ -75,14 +68,11 @@ internal sealed class ClusterView
     /// </summary>
     public ulong RingChecksum => Slots.RingChecksum;
 
-    /// <summary>The members that own slots, sorted by name. Lite members are not included.</summary>
+    /// <summary>The members that own slots, sorted by name.</summary>
     public ImmutableArray<Member> Members => _owners.Members;
 
-    /// <summary>The links to all other members, including lite members.</summary>
+    /// <summary>The links to all other members.</summary>
     public ImmutableArray<MemberLink> Links { get; }
-
-    /// <summary>The links to the lite members, which own no slots but may have near-cache entries.</summary>
-    public ImmutableArray<MemberLink> LiteMemberLinks { get; }
 
     /// <summary>The slots that this node currently serves.</summary>
     public SlotSet ServedSlots => States.Served;
@@ -148,15 +138,11 @@ internal sealed class ClusterView
             rank = GetFallbackRank(slot, FindLink(heir.Name));
         }
 
-        return new PeerResult(PeerStatus.Moved, Owner: AsSlotOwner(next))
+        return new PeerResult(PeerStatus.Moved, Owner: next)
         {
             Detail = rank > 0 ? new FallbackRedirect(rank) : null,
         };
     }
-
-    /// <summary>Returns a member as a redirect names it, which is never with the weight of a lite member.</summary>
-    public static Member AsSlotOwner(Member member) =>
-        member.Weight > 0 ? member : new(member.Name, $"{member.Address}") { RunId = member.RunId };
 
     /// <summary>Returns the member to which the slot table assigns the slot.</summary>
     public Member GetAssignedOwner(int slot) => Members[Slots.OwnerOf(slot)];
@@ -257,30 +243,24 @@ internal sealed class ClusterView
     public MemberLink? FindLink(string name)
     {
         int index = _owners.IndexOf(name);
-        if (index >= 0) return _links[index];
-
-        // A lambda would allocate on every call, and each replicated write calls this method.
-        foreach (MemberLink link in LiteMemberLinks)
-        {
-            if (link.Member.Name == name) return link;
-        }
-
-        return null;
+        return index >= 0 ? _links[index] : null;
     }
 
     /// <summary>
     /// Returns the read lease that this node grants to the sender of a request. The lease permits the sender to keep
     /// the results in its near cache.
     /// </summary>
+    /// <param name="header">The request's header.</param>
+    /// <param name="client">The sender's link if it is a client.</param>
     /// <returns>
     /// The lease, or null if the sender must not cache the results: it is unknown or has a different member list, or
     /// the request was redirected or addresses this node as a fallback node.
     /// </returns>
-    public GrantedLease? FindReadLease(PeerHeader header)
+    public GrantedLease? FindReadLease(PeerHeader header, ClientLink? client = null)
     {
         bool isRerouted = header.IsRedirected || header.FallbackRank > 0;
         if (!header.UsesNearCache || isRerouted || header.RingChecksum != RingChecksum) return null;
-        return FindLink(header.Sender)?.GrantedLease;
+        return client?.Lease ?? FindLink(header.Sender)?.GrantedLease;
     }
 
     /// <summary>
@@ -294,7 +274,7 @@ internal sealed class ClusterView
     /// Returns a copy of this view with different slot states. The members and the slot table are unchanged.
     /// </summary>
     public ClusterView With(SlotStates states, ISlotCoordinator? coordinator) =>
-        new(Self, Slots, _links, LiteMemberLinks, states) { Coordinator = coordinator };
+        new(Self, Slots, _links, states) { Coordinator = coordinator };
 
     // Returns the member that serves a slot instead of its assigned owner, as far as this node knows.
     private Member? FindOtherOwner(int slot)

@@ -62,7 +62,7 @@ internal sealed class JoinCondition(
     private async Task<string?> FindObstacleAsync(CancellationToken cancellationToken)
     {
         ClusterView view = views.Current;
-        MemberLink[] others = [.. view.Links.Except(view.LiteMemberLinks)];
+        MemberLink[] others = [.. view.Links];
         int reached = view.Members.Length - others.Length;
         if (minMembers > 1 || _refusal is not null)
         {

@@ -1,6 +1,7 @@
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
+using Pinyon.Routing;
 using Pinyon.Timing;
 
 namespace Pinyon.Cluster;
@@ -111,6 +112,13 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     public bool HasExited =>
         State is LinkState.Down && Volatile.Read(ref _lastFailure) is { IsConnectionRefused: true };
 
+    /// <summary>
+    /// Whether a member that is down may have restarted and serve its slots again. That can escape only a client,
+    /// because a starting member contacts all other members first.
+    /// </summary>
+    public bool MayHaveRestarted =>
+        _node.IsClient && (IsLeaving || Volatile.Read(ref _lastFailure) is { IsUnresponsive: false });
+
     /// <summary>Whether the member is down only because it has not started or joined yet.</summary>
     public bool IsStarting => State is LinkState.Down
         && (Volatile.Read(ref _lastFailure) is { IsStarting: true } || (HasExited && _status is null));
@@ -147,7 +155,12 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     public ValueTask<PeerReply> SendAsync(
         PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
     {
-        if (State is LinkState.Down) return ValueTask.FromException<PeerReply>(CreateDownException());
+        if (State is LinkState.Down)
+        {
+            if (request.Header.IsRedirected && MayHaveRestarted) StartProbe();
+            return ValueTask.FromException<PeerReply>(CreateDownException());
+        }
+
         _node.Counters.PeerCalls.Add(1);
         return _node.Meter.IsMeasuringPeerCalls
             ? SendInstrumentedAsync(request, timeout, cancellationToken)
@@ -180,9 +193,17 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         return null;
     }
 
+    // The holder behind a closed link may be an earlier process with the name of a member that has confirmed.
+    public bool MayMiss(RemovalAnnouncement announcement) => IsClosed
+        ? GrantedLease.IsActive(_node.Time.Now)
+        : !announcement.Includes(MemberHash.OfName(Member.Name));
+
     PeerHello IPeerObserver.Hello => _node.Hello;
 
-    IEnumerable<GroupWatermarks> IPeerObserver.Watermarks => _node.Watermarks.All;
+    // A client's watermarks may include removals that have failed, or be merged for lack of memory.
+    IEnumerable<GroupWatermarks> IPeerObserver.Watermarks => _node.IsClient ? [] : _node.Watermarks.All;
+
+    IPeerHandler? IPeerObserver.ClientHandler => _node.Connector?.Handler;
 
     IGroupExchange? IPeerObserver.Groups => _node.Groups;
 
@@ -193,6 +214,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
         _node.Clock.Observe(hello.Clock);
         Volatile.Write(ref _hello, hello);
     }
+
+    void IPeerObserver.OnDisconnected() => _node.Connector?.OnDisconnected(this);
 
     void IPeerObserver.OnReply(PeerReply reply)
     {
@@ -354,11 +377,11 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
 
     // Handles a reply from a process that has not joined the cluster yet. If the member was reachable before, it has
     // restarted and lost its data, so mark it as down. Do not mark a new member as down: it redirects requests to the
-    // previous owners, which still serve its slots. A lite member does not learn those owners from slot statuses, so it
+    // previous owners, which still serve its slots. A client may not have learned those owners yet, so it
     // turns to the fallback nodes instead of following the redirect.
     private void OnNotJoinedReply(PeerReply reply)
     {
-        bool needsFallback = _node.Self is { Weight: 0 } && reply.Results is [{ Status: PeerStatus.Moved }, ..];
+        bool needsFallback = _node.IsClient && reply.Results is [{ Status: PeerStatus.Moved }, ..];
         if (State is LinkState.Open || needsFallback) MarkDown(CreateNotJoinedException());
     }
 

@@ -33,7 +33,7 @@ internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, Nod
             string? discoveryProblem = (views.Membership as IDiscoveryHealth)?.Problem;
             ClusterView view = views.Current;
             int reachable = view.Members.Count(member => view.FindLink(member.Name) is not { State: LinkState.Down });
-            if (reachable >= minMembers) return discoveryProblem;
+            if (reachable >= minMembers || node.IsClient) return discoveryProblem;
 
             string option = node.DescribeOption(nameof(PinyonNodeOptions.MinMembers));
             return $"This node reaches {reachable} of the {minMembers} members that {option} asks for, so other "
@@ -53,7 +53,8 @@ internal sealed class MembershipMonitor(ViewPublisher views, int minMembers, Nod
         else if (node.StartGate.Obstacle is not null)
         {
             bool isDue = ++_checksBeforeJoin % ChecksPerWarning == ChecksBeforeFirstWarning;
-            if (isDue) NodeLog.NotJoined(node.Logger, problem);
+            if (isDue && node.IsClient) NodeLog.ClientDisconnected(node.Logger, problem);
+            else if (isDue) NodeLog.NotJoined(node.Logger, problem);
         }
         else if (++_failedChecks % ChecksPerWarning == ChecksBeforeFirstWarning)
         {

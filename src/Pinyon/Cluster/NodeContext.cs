@@ -44,6 +44,15 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     /// <inheritdoc cref="PinyonNodeOptions.DescribeOption"/>
     public Func<string, string> DescribeOption { get; init; } = static option => option;
 
+    /// <summary>Whether this node uses its cluster without being a member. It then stores no slots.</summary>
+    public bool IsClient { get; init; }
+
+    /// <summary>Keeps a client connected to the members. Null on a member.</summary>
+    public IClusterConnector? Connector { get; set; }
+
+    /// <inheritdoc cref="PinyonNodeOptions.HasLocalCache"/>
+    public bool HasLocalCache { get; init; } = true;
+
     public NodeCounters Counters { get; } = new();
 
     /// <summary>Owns the tasks that no caller awaits. It is stopped when the node's disposal begins.</summary>

@@ -2,7 +2,7 @@ namespace Pinyon.Cluster;
 
 /// <summary>
 /// Keeps this node's callers away from the cache until the node has joined its cluster. After the join, the gate stays
-/// open even if members are lost.
+/// open even if members are lost. A client's gate also closes whenever the client reaches no member.
 /// </summary>
 /// <remarks>
 /// The first requests of an embedded node start that node and wait for the start, so an application can use the cache
@@ -30,6 +30,9 @@ internal sealed class StartGate(Func<Task>? start)
     /// <summary>A task that completes when the node has joined its cluster.</summary>
     public Task Opened => IsOpen ? Task.CompletedTask : _opened.Task;
 
+    /// <summary>The sentence that precedes the <see cref="Obstacle"/> in the error of a refused request.</summary>
+    public string RefusalSummary { get; init; } = "This node has not joined its cluster yet.";
+
     public void Open()
     {
         _isOpen = true;
@@ -37,7 +40,7 @@ internal sealed class StartGate(Func<Task>? start)
         _opened.TrySetResult();
     }
 
-    /// <summary>Refuses requests until <see cref="Open"/> is called. Only a node that never joined may do so.</summary>
+    /// <summary>Refuses requests until <see cref="Open"/> is called. A member may do so only before its join.</summary>
     public void Refuse(string obstacle)
     {
         _obstacle = obstacle;
@@ -50,7 +53,7 @@ internal sealed class StartGate(Func<Task>? start)
     {
         if (!IsOpen && start is not null) await start().WaitAsync(cancellationToken);
         return Obstacle is { } obstacle
-            ? new CacheException(CacheFailure.NotJoined, $"This node has not joined its cluster yet. {obstacle}")
+            ? new CacheException(CacheFailure.NotJoined, $"{RefusalSummary} {obstacle}")
             : null;
     }
 

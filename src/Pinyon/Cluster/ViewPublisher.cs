@@ -82,6 +82,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         _linkObserver = linkObserver;
         OldViewTimeout = options.RequestTimeout < MaxOldViewTimeout ? options.RequestTimeout : MaxOldViewTimeout;
         ReadLeases = new ReadLeaseGrantor(node.Clock, node.Time);
+        Clients = new ClientRegistry(this, node);
         MembershipSnapshot snapshot = _membership.Current ?? throw new ArgumentException(
             $"{nameof(options.Membership)} has no members: its {nameof(IMembershipProvider.Current)} is null.",
             nameof(options));
@@ -120,8 +121,11 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// </summary>
     public SlotWriteBarrier WriteBarrier { get; } = new();
 
-    /// <summary>The read leases that this node has granted to other members.</summary>
+    /// <summary>The read leases that this node has granted to other members and to clients.</summary>
     public ReadLeaseGrantor ReadLeases { get; }
+
+    /// <summary>The clients that are connected to this node.</summary>
+    public ClientRegistry Clients { get; }
 
     /// <summary>
     /// The number of read leases held by this node that expired unexpectedly while their near-cache entries were in
@@ -205,6 +209,20 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// Opens a temporary connection to a member that is not in the current view. The caller must dispose it.
     /// </summary>
     public IPeer Connect(Member unknownMember) => _transport.Connect(unknownMember, new TemporaryPeerObserver(_node));
+
+    /// <summary>
+    /// Waits until a request may be sent to all members. A client that reaches none first looks for new members.
+    /// </summary>
+    /// <exception cref="CacheException">This node has not joined its cluster, or is a client without one.</exception>
+    public async ValueTask WaitForMembersAsync(CancellationToken cancellationToken)
+    {
+        if (_node is { Connector: { IsConnected: false } connector, StartGate.IsOpen: true })
+        {
+            await connector.RefreshAsync().WaitAsync(cancellationToken);
+        }
+
+        if (!_node.StartGate.IsOpen) await _node.StartGate.WaitAsync(cancellationToken);
+    }
 
     public ValueTask DisposeAsync()
     {
@@ -315,8 +333,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
         MembershipSnapshot snapshot = _restarts.Apply(Snapshot);
         PingSuspects(snapshot);
         if (snapshot.SlotOwners is not { } owners) return;
-        bool isUnchanged = owners.Members.SequenceEqual(before.Members) && HasSameLiteMembers(before, snapshot);
-        if (isUnchanged) return;
+        if (owners.Members.SequenceEqual(before.Members)) return;
 
         int self = snapshot.IndexOf(before.Self.Name);
         Member localMember = self < 0 ? before.Self : snapshot.Members[self];
@@ -356,7 +373,7 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
     /// </summary>
     private ClusterView PrepareView(MembershipSnapshot snapshot, Member self, ClusterView? before)
     {
-        // If the member list has no member that can own slots, make this node the only owner, even if its weight is 0.
+        // If the member list has no member that can own slots, make this node the only owner.
         MembershipSnapshot owners = snapshot.SlotOwners
             ?? new MembershipSnapshot([new Member(self.Name, $"{self.Address}") { RunId = self.RunId }]);
         List<MemberLink> createdLinks = [];
@@ -366,15 +383,13 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
             var slots = SlotTable.Of(owners);
             ImmutableArray<MemberLink?> links = [.. owners.Members.Select(
                 member => member.Name == self.Name ? null : GetOrCreateLink(member, before, createdLinks))];
-            ImmutableArray<MemberLink> liteMembers =
-                [.. GetLiteMembers(snapshot, self).Select(member => GetOrCreateLink(member, before, createdLinks))];
             int selfIndex = owners.IndexOf(self.Name);
             SlotStates states = before?.States
                 ?? new SlotStates(Served: SlotSet.Empty, Importing: slots.SlotsAtRank(selfIndex, rank: 0))
                 {
                     IsJoining = true,
                 };
-            var after = new ClusterView(self, slots, links, liteMembers, states)
+            var after = new ClusterView(self, slots, links, states)
             {
                 Coordinator = before?.Coordinator,
             };
@@ -388,16 +403,6 @@ internal sealed class ViewPublisher : ILinkObserver, IAsyncDisposable
             createdLinks.ForEach(link => link.Close());
             throw;
         }
-    }
-
-    private static IEnumerable<Member> GetLiteMembers(MembershipSnapshot snapshot, Member self) =>
-        snapshot.LiteMembers.Where(member => member.Name != self.Name);
-
-    private static bool HasSameLiteMembers(ClusterView view, MembershipSnapshot snapshot)
-    {
-        Member[] liteMembers = [.. GetLiteMembers(snapshot, view.Self)];
-        return liteMembers.Length == view.LiteMemberLinks.Length
-            && Array.TrueForAll(liteMembers, member => view.FindLink(member.Name)?.Matches(member) == true);
     }
 
     private MemberLink GetOrCreateLink(Member member, ClusterView? before, List<MemberLink> createdLinks)

@@ -28,6 +28,13 @@ internal static partial class NodeLog
         "This node is not ready and refuses writes, because it has not joined its cluster. {Obstacle}")]
     public static partial void NotJoined(ILogger logger, string obstacle);
 
+    [LoggerMessage(65, LogLevel.Information, "This client is connected to its cluster. Servers: {Count}.")]
+    public static partial void ClientConnected(ILogger logger, int count);
+
+    [LoggerMessage(66, LogLevel.Warning,
+        "This client reaches no server, so factories run uncached and writes fail. {Problem}")]
+    public static partial void ClientDisconnected(ILogger logger, string problem);
+
     [LoggerMessage(45, LogLevel.Warning,
         "{Count} writes to group {Group} failed, because the group is full of entries that may not be evicted. "
         + "Delete entries, add memory or nodes, or widen the group's eviction scope.")]

@@ -151,9 +151,7 @@ internal sealed class InvalidationWatermarks
         Expired == 0 ? _tags.ToArray() : [.. _tags.ToArray(), new(TagList.ExpiredHash, Expired)];
 
     /// <summary>Returns the watermarks of key prefixes as pairs of prefix and version.</summary>
-    /// <param name="includeMerged">Whether to include the watermarks that this node may have merged.</param>
-    public IEnumerable<KeyValuePair<byte[], ulong>> GetPrefixes(bool includeMerged) =>
-        _prefixes.GetWatermarks().Where(watermark => includeMerged || watermark.Value > _prefixes.HighestMerged);
+    public IEnumerable<KeyValuePair<byte[], ulong>> GetPrefixes() => _prefixes.GetWatermarks();
 
     /// <summary>
     /// Announces that the caller is about to take a version from the clock and raise a watermark to it.

@@ -16,7 +16,6 @@ internal sealed class PrefixWatermarks
 
     private volatile PrefixTrie _trie = PrefixTrie.Empty;
     private long _mergedCount;
-    private ulong _highestMerged;
 
     /// <summary>The number of prefixes that have a watermark.</summary>
     public int Count => _trie.Count;
@@ -26,12 +25,6 @@ internal sealed class PrefixWatermarks
 
     /// <summary>The number of watermarks that were merged into others because the table was full.</summary>
     public long MergedCount => Interlocked.Read(ref _mergedCount);
-
-    /// <summary>
-    /// An upper bound for the versions of the watermarks that this node has merged to free memory, or 0 if it has
-    /// merged none. This node has not shortened the prefix of any watermark with a higher version.
-    /// </summary>
-    public ulong HighestMerged => Volatile.Read(ref _highestMerged);
 
     /// <inheritdoc cref="PrefixTrie.Covers"/>
     public bool Covers(ReadOnlySpan<byte> key, ulong version) => _trie.Covers(key, version);
@@ -61,7 +54,6 @@ internal sealed class PrefixWatermarks
         }
 
         Interlocked.Add(ref _mergedCount, older.Count - merged.Count);
-        Volatile.Write(ref _highestMerged, Math.Max(_highestMerged, median));
         PrefixTrie result = trie.Where(version => version > median);
         foreach ((byte[] prefix, ulong version) in merged.GetWatermarks()) result = result.With(prefix, version);
         _trie = result;

@@ -24,27 +24,27 @@ internal sealed class GroupDirectory
     private readonly SortedDictionary<string, Entry> _entries = new(StringComparer.Ordinal);
 
     /// <summary>Records an announcement, and returns true unless the same or a later one is already known.</summary>
-    public bool Add(GroupAnnouncement announcement, ClusterView view, long now)
+    public bool Add(GroupAnnouncement announcement, ViewPublisher views, long now)
     {
         GroupAnnouncement? known = _entries.GetValueOrDefault(announcement.Member)?.Announcement;
         bool isNew = known is null || known.RunId != announcement.RunId || known.Sequence < announcement.Sequence;
         _entries[announcement.Member] = new Entry(isNew ? announcement : known!, now);
         if (known is not null) return isNew;
 
-        Entry[] unlisted = GetUnlisted(view);
-        if (unlisted.Length > MaxUnlistedSenders)
+        Entry[] unlisted = GetUnlisted(views);
+        foreach (Entry oldest in unlisted.OrderBy(entry => entry.ReceivedAt).SkipLast(MaxUnlistedSenders))
         {
-            _entries.Remove(unlisted.MinBy(entry => entry.ReceivedAt)!.Announcement.Member);
+            _entries.Remove(oldest.Announcement.Member);
         }
 
         return true;
     }
 
-    /// <summary>Removes the expired announcements of nodes that are not in <paramref name="view"/>.</summary>
+    /// <summary>Removes the expired announcements of nodes that are no members or connected clients.</summary>
     /// <returns>True if any announcement was removed.</returns>
-    public bool RemoveExpired(ClusterView view, long now)
+    public bool RemoveExpired(ViewPublisher views, long now)
     {
-        Entry[] expired = Array.FindAll(GetUnlisted(view), entry => now - entry.ReceivedAt > UnlistedLifetime);
+        Entry[] expired = Array.FindAll(GetUnlisted(views), entry => now - entry.ReceivedAt > UnlistedLifetime);
         foreach (Entry entry in expired) _entries.Remove(entry.Announcement.Member);
         return expired.Length > 0;
     }
@@ -84,7 +84,7 @@ internal sealed class GroupDirectory
     public ReplicaCounts GetReplicaCounts(GroupOptions options)
     {
         Dictionary<string, int> differing = new(StringComparer.Ordinal);
-        foreach (AnnouncedGroup other in GetDefinitions(options.Name).Where(other => !other.Sender.IsLiteMember))
+        foreach (AnnouncedGroup other in GetDefinitions(options.Name).Where(other => !other.Sender.IsClient))
         {
             long announced = other.Definition.GetValue(GroupSettings.ReplicaCount);
             int count = (int)Math.Clamp(announced, 0, GroupOptions.MaxReplicaCount);
@@ -94,8 +94,12 @@ internal sealed class GroupDirectory
         return new ReplicaCounts(options.ReplicaCount, differing);
     }
 
-    private Entry[] GetUnlisted(ClusterView view) =>
-        [.. _entries.Values.Where(entry => view.FindLink(entry.Announcement.Member) is null)];
+    private Entry[] GetUnlisted(ViewPublisher views)
+    {
+        IEnumerable<string> listed = views.Current.Links.Select(link => link.Member.Name)
+            .Concat(views.Clients.Links.Select(link => link.Lease.HolderName));
+        return [.. _entries.Values.ExceptBy(listed, entry => entry.Announcement.Member, StringComparer.Ordinal)];
+    }
 
     private sealed record Entry(GroupAnnouncement Announcement, long ReceivedAt);
 }

@@ -23,6 +23,8 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     //                                             migrates and replicates g like any other group
     //   restarts without g ─────────────────────► drops g a minute later, unless another member declares it
     //
+    // A group that a client has declared is dropped only when it is empty too, because clients may scale to zero.
+    //
     // Members may also have different options for one group. Most options affect only the member that has them. Two
     // concern other members as well. Owners must follow the replica count of each receiver (see ReplicaCounts). And
     // members that disagree on hash tags would assign one key to two owners, so the member that joined later gives up
@@ -55,6 +57,9 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
     /// <summary>For each undeclared group, the latest time at which some member declared it.</summary>
     private readonly Dictionary<LocalGroup, long> _lastDeclaredAt = [];
+
+    /// <summary>The names of the stored groups that are <see cref="GroupDefinition.IsForClients"/>.</summary>
+    private readonly HashSet<string> _clientGroups = new(StringComparer.Ordinal);
 
     /// <summary>The dropped groups, which are disposed once no request can still be using them.</summary>
     private readonly Queue<(LocalGroup Group, long DroppedAt)> _dropped = [];
@@ -131,10 +136,9 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
     /// <summary>Returns the group with the given name, and creates it if only other members have it so far.</summary>
     /// <returns>
-    /// Null if no member has announced the group, if this node is a lite member, or if it stores too many groups.
+    /// Null if no member has announced the group, or if this node stores too many groups.
     /// </returns>
-    public LocalGroup? FindOrCreate(string name) =>
-        Find(name) ?? (_views.Current.Self.Weight == 0 ? null : Create(name));
+    public LocalGroup? FindOrCreate(string name) => Find(name) ?? Create(name);
 
     /// <summary>Returns one of the groups db1 to db15 for this node's callers, and creates it if necessary.</summary>
     /// <returns>Null if the name is no database, or if no member has that group or the group <c>default</c>.</returns>
@@ -162,7 +166,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         lock (_lock)
         {
             if (_isDisposed || announcement.Member == _announcement.Member) return;
-            if (!_directory.Add(announcement, _views.Current, _node.Time.Now)) return;
+            if (!_directory.Add(announcement, _views, _node.Time.Now)) return;
             if (announcement.JoinedBefore(_announcement)) GiveUpConflictingGroupsLocked(announcement);
             ApplyDefinitionsLocked();
         }
@@ -192,7 +196,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
         {
             if (_isDisposed) return;
             long now = _node.Time.Now;
-            if (_directory.RemoveExpired(_views.Current, now)) ApplyDefinitionsLocked();
+            if (_directory.RemoveExpired(_views, now)) ApplyDefinitionsLocked();
             DropUnusedGroupsLocked(now);
             foreach (LocalGroup database in _lastDeclaredAt.Keys.Where(IsDatabase)) database.ReleaseShareIfEmpty();
             ReportProblemsLocked(now);
@@ -211,9 +215,6 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
 
     /// <summary>Exchanges announcements with every member that replies within a second. Does not throw.</summary>
     public Task ExchangeWithAllAsync() => PingAsync(_views.Current.Links);
-
-    /// <summary>Does the same as <see cref="ExchangeWithAllAsync"/> for the lite members only.</summary>
-    public Task ExchangeWithLiteMembersAsync() => PingAsync(_views.Current.LiteMemberLinks);
 
     /// <summary>Fetches the current announcements of the members that are not down. Does not throw.</summary>
     public Task RefreshAsync()
@@ -254,10 +255,6 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     void IViewObserver.OnViewChanged(ClusterView before, ClusterView after)
     {
         foreach (IViewObserver group in Observers) group.OnViewChanged(before, after);
-
-        // An idle lite member sends nothing, so ask it for its groups. Other members exchange their slot status.
-        if (before.LiteMemberLinks == after.LiteMemberLinks || after.Self.Weight == 0) return;
-        _node.Tasks.Observe(PingAsync(after.LiteMemberLinks.Except(before.LiteMemberLinks)));
     }
 
     private static FrozenDictionary<string, LocalGroup> ToFrozen(IEnumerable<LocalGroup> groups) =>
@@ -285,6 +282,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             LocalGroup group = _createGroup(options);
             UpdateReplicaCountsLocked(group);
             _lastDeclaredAt[group] = _node.Time.Now;
+            TryMarkForClientsLocked(group);
             OnCreated?.Invoke(group);
             group.SetStoredSlots(_storedSlots);
             PublishLocked([.. All, group]);
@@ -339,8 +337,17 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
             PublishLocked(All);
         }
 
-        foreach (LocalGroup group in All) UpdateReplicaCountsLocked(group);
+        foreach (LocalGroup group in All)
+        {
+            UpdateReplicaCountsLocked(group);
+            if (TryMarkForClientsLocked(group)) PublishLocked(All);
+        }
     }
+
+    // Returns true if this node has just learned that clients use the group.
+    private bool TryMarkForClientsLocked(LocalGroup group) => !_node.IsClient
+        && _directory.GetDefinitions(group.Name).Any(other => other.Sender.IsClient || other.Definition.IsForClients)
+        && _clientGroups.Add(group.Name);
 
     private void UpdateReplicaCountsLocked(LocalGroup group)
     {
@@ -376,7 +383,8 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     {
         foreach ((LocalGroup group, long declaredAt) in _lastDeclaredAt.ToArray())
         {
-            if (IsDatabase(group) || _directory.FindDeclaration(group.Name, group.Options.UseHashTags) is not null)
+            bool isRetained = IsDatabase(group) || (_clientGroups.Contains(group.Name) && group.Statistics.Entries > 0);
+            if (isRetained || _directory.FindDeclaration(group.Name, group.Options.UseHashTags) is not null)
             {
                 _lastDeclaredAt[group] = now;
             }
@@ -397,6 +405,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     private void RemoveLocked(LocalGroup group)
     {
         PublishLocked(All.Where(other => other != group));
+        _clientGroups.Remove(group.Name);
         _node.Watermarks.Remove(group.Name);
         group.Replicas.Dispose();
         if (_lastDeclaredAt.Remove(group)) _dropped.Enqueue((group, _node.Time.Now));
@@ -417,13 +426,16 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     {
         var definitions = groups.Take(GroupAnnouncement.MaxGroups).ToDictionary(
             group => group.Name,
-            group => GroupSettings.ToDefinition(group.Options, _declared.ContainsKey(group.Name)),
+            group => GroupSettings.ToDefinition(group.Options, _declared.ContainsKey(group.Name)) with
+            {
+                IsForClients = _clientGroups.Contains(group.Name),
+            },
             StringComparer.Ordinal);
         Member self = _views.Current.Self;
         return new GroupAnnouncement(self.Name, _node.RunId, sequence, definitions)
         {
             JoinedAt = _joinedAt,
-            IsLiteMember = self.Weight == 0,
+            IsClient = _node.IsClient,
         };
     }
 
@@ -434,7 +446,7 @@ internal sealed class GroupRegistry : IGroupExchange, IViewObserver, IAsyncDispo
     {
         ClusterView view = _views.Current;
         IEnumerable<string?> differences = All.Select(group => _declared.ContainsKey(group.Name)
-            ? SettingsComparer.CompareDeclared(group.Options, _directory, view)
+            ? SettingsComparer.CompareDeclared(group.Options, _directory, view, _node.IsClient)
             : SettingsComparer.CompareUndeclared(group.Options, _directory));
         List<string> problems = [.. GetConflicts(), .. differences.OfType<string>()];
         if (now - _limitExceededAt < RetentionTime)

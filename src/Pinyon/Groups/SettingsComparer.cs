@@ -10,18 +10,16 @@ internal static class SettingsComparer
     /// Compares a group that this node declares with the declarations of the reachable members, and describes the
     /// differences from the first member that has any. Returns null if there are none.
     /// </summary>
-    public static string? CompareDeclared(GroupOptions options, GroupDirectory directory, ClusterView view)
+    public static string? CompareDeclared(
+        GroupOptions options, GroupDirectory directory, ClusterView view, bool isClient)
     {
         AnnouncedGroup[] declarations = [.. directory.GetDefinitions(options.Name).Where(other =>
             other.Definition.IsDeclared && view.FindLink(other.Sender.Member) is { State: not LinkState.Down })];
 
-        // The options of lite members take effect only if no member that owns slots declares the group.
-        bool isLiteMember = view.Self.Weight == 0;
-        bool isDeclaredByOwner = !isLiteMember || Array.Exists(declarations, other => !other.Sender.IsLiteMember);
-        IEnumerable<GroupSetting> settings = isLiteMember && isDeclaredByOwner
-            ? GroupSettings.All.Where(setting => IsConfigured(setting, options))
-            : GroupSettings.All;
-        foreach (AnnouncedGroup other in declarations.Where(other => !isDeclaredByOwner || !other.Sender.IsLiteMember))
+        // A client's options take effect only if no member declares the group.
+        IEnumerable<GroupSetting> settings =
+            GroupSettings.All.Where(setting => !isClient || IsConfigured(setting, options));
+        foreach (AnnouncedGroup other in declarations)
         {
             if (Describe(options, other.Definition, settings) is not { } differences) continue;
             return $"The group '{options.Name}' has different settings on {other.Sender.Member}: {differences}. "
@@ -44,7 +42,7 @@ internal static class SettingsComparer
             + "This node stores the group without declaring it. Restart this node to apply the new settings.";
     }
 
-    // Returns whether a lite member has asked for a setting. Its loader is never a difference, because the lite member
+    // Returns whether a client has asked for a setting. Its loader is never a difference, because the client
     // runs that loader itself if the key's owner has none.
     private static bool IsConfigured(GroupSetting setting, GroupOptions options) =>
         setting != GroupSettings.Loader && setting.Get(options) != GroupSettings.GetDefault(setting);

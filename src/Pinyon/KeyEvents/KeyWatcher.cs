@@ -89,7 +89,7 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
     {
         lock (_lock)
         {
-            Lease[] leases = [.. GetOwnerLinks().Select(GetLeaseLocked)];
+            Lease[] leases = [.. views.Current.Links.Select(GetLeaseLocked)];
             _prefixes = NameList.Of(prefixes);
             foreach (Lease lease in leases) RenewLocked(lease);
             return Task.WhenAll(leases.Select(static lease => lease.Renewal));
@@ -140,7 +140,7 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
             bool isActive = listener.IsActive;
             if (isActive && _prefixes.Bytes > 0)
             {
-                foreach (MemberLink link in GetOwnerLinks()) GetLeaseLocked(link);
+                foreach (MemberLink link in views.Current.Links) GetLeaseLocked(link);
             }
 
             long now = node.Time.Now;
@@ -173,9 +173,6 @@ internal sealed class KeyWatcher(ViewPublisher views, NodeContext node)
         if (hasLostWatches) listener.OnWatchesLost();
         else if (hasMissedChanges) listener.OnPrefixChangesMissed();
     }
-
-    private IEnumerable<MemberLink> GetOwnerLinks() =>
-        views.Current.Links.Where(static link => link.Member.Weight > 0);
 
     private Lease GetLeaseLocked(MemberLink link)
     {

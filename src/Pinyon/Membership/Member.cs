@@ -33,8 +33,7 @@ public sealed record Member
     /// The address at which other members reach this member, as <c>host:port</c>. An IPv6 host is enclosed in brackets.
     /// </param>
     /// <param name="weight">
-    /// The member's share of the slots relative to other members, from 0 to <see cref="MaxWeight"/>. A weight of 0
-    /// makes it a lite member, which owns no slots.
+    /// The member's share of the slots relative to other members, from 1 to <see cref="MaxWeight"/>.
     /// </param>
     /// <exception cref="ArgumentException">
     /// The name is empty or is not valid Unicode, or the address is malformed.
@@ -44,7 +43,7 @@ public sealed record Member
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(name);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(name.Length, MaxNameLength, nameof(name));
-        ArgumentOutOfRangeException.ThrowIfNegative(weight);
+        ArgumentOutOfRangeException.ThrowIfNegativeOrZero(weight);
         ArgumentOutOfRangeException.ThrowIfGreaterThan(weight, MaxWeight);
         if (StrictUtf8.GetValidationError(name) is { } error)
         {
@@ -75,10 +74,7 @@ public sealed record Member
     /// <summary>The address of the member's peer port, to which other members connect.</summary>
     public HostPort Address { get; }
 
-    /// <summary>
-    /// The member's share of the slots relative to other members. A member with weight 0 is a lite member: it owns no
-    /// slots, sends its requests to the owners, and can still use a near cache.
-    /// </summary>
+    /// <summary>The member's share of the slots relative to other members.</summary>
     public int Weight { get; }
 
     /// <summary>
@@ -110,10 +106,8 @@ public sealed record Member
     internal ImmutableSortedDictionary<string, HostPort> ClientEndpoints { get; init; } =
         ImmutableSortedDictionary<string, HostPort>.Empty;
 
-    /// <summary>
-    /// Whether slots are assigned to the member, which requires that it is alive or suspect and has a weight above 0.
-    /// </summary>
-    public bool OwnsSlots => IsLive && Weight > 0;
+    /// <summary>Whether this record stands for any member that answers at the address, whatever its name.</summary>
+    internal bool IsAnonymous { get; init; }
 
     /// <summary>Whether the member is alive or suspect, as opposed to dead or departed.</summary>
     internal bool IsLive => State is MemberState.Alive or MemberState.Suspect;
@@ -136,6 +130,9 @@ public sealed record Member
         text.Length <= MaxNameLength
         && !string.IsNullOrWhiteSpace(text)
         && !text.EnumerateRunes().Contains(Rune.ReplacementChar);
+
+    /// <summary>Returns the record of a client, which has no address.</summary>
+    internal static Member ForClient(string name) => new(name, "client.invalid:1");
 
     /// <summary>Formats the member as <c>name=address</c>, for example <c>node1=127.0.0.1:7946</c>.</summary>
     public override string ToString() => $"{Name}={Address}";

@@ -35,9 +35,6 @@ public sealed class MembershipSnapshot
     /// </summary>
     internal MembershipSnapshot? SlotOwners => _slotOwners.Value;
 
-    /// <summary>The lite members: those that are alive or suspect, but have weight 0 and so own no slots.</summary>
-    internal IEnumerable<Member> LiteMembers => Members.Where(member => member is { IsLive: true, OwnsSlots: false });
-
     /// <summary>
     /// Returns the index in <see cref="Members"/> of the member with the given name, or -1 if there is none.
     /// </summary>
@@ -63,7 +60,7 @@ public sealed class MembershipSnapshot
     private MembershipSnapshot? FindSlotOwners()
     {
         Member[] owners =
-            [.. Members.Where(member => member.OwnsSlots).Select(member => member with { State = MemberState.Alive })];
+            [.. Members.Where(member => member.IsLive).Select(member => member with { State = MemberState.Alive })];
         if (owners.Length == 0) return null;
         return Members.SequenceEqual(owners) ? this : new MembershipSnapshot(owners);
     }

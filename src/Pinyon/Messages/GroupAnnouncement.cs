@@ -14,15 +14,16 @@ internal sealed record GroupAnnouncement(
     /// <summary>The sender's hybrid logical clock when it joined the cluster, or 0 while it is starting.</summary>
     public ulong JoinedAt { get; init; }
 
-    /// <summary>Whether the sender is a lite member, which owns no slots.</summary>
-    public bool IsLiteMember { get; init; }
+    /// <summary>Whether the sender is a client, which stores no entries.</summary>
+    public bool IsClient { get; init; }
 
     /// <summary>
     /// Returns whether the sender joined the cluster before the sender of <paramref name="other"/>. A member that is
-    /// still starting counts as the last to join, and the members' names break a tie.
+    /// still starting counts as the last to join, and the members' names break a tie. Clients follow all members.
     /// </summary>
     public bool JoinedBefore(GroupAnnouncement other)
     {
+        if (IsClient != other.IsClient) return other.IsClient;
         if (JoinedAt == other.JoinedAt) return string.CompareOrdinal(Member, other.Member) < 0;
         return JoinedAt != 0 && (other.JoinedAt == 0 || JoinedAt < other.JoinedAt);
     }

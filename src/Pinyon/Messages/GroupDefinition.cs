@@ -11,4 +11,7 @@ internal sealed record GroupDefinition(bool IsDeclared, ImmutableArray<long> Set
 {
     /// <summary>The maximum number of settings in a definition, which leaves space for future options.</summary>
     public const int MaxSettings = 64;
+
+    /// <summary>Whether a client has declared the group. Members then retain it while it has entries.</summary>
+    public bool IsForClients { get; init; }
 }

@@ -23,10 +23,20 @@ internal interface IPeerObserver
     IGroupExchange? Groups => null;
 
     /// <summary>
+    /// Handles the requests that the member sends back over the connection. It is null unless this node is a client.
+    /// </summary>
+    IPeerHandler? ClientHandler => null;
+
+    /// <summary>
     /// Called when a connection has opened and the member's hello message has arrived, before any reply on that
     /// connection.
     /// </summary>
     void OnConnected(PeerHello hello);
+
+    /// <summary>Called when a connection closes after <see cref="OnConnected"/>, even if it was idle.</summary>
+    void OnDisconnected()
+    {
+    }
 
     /// <summary>
     /// Called with the invalidation watermarks of one group, which the member sends before its first reply. They are

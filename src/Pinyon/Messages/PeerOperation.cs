@@ -199,4 +199,13 @@ internal enum PeerOperation : byte
     /// empty, and its result has a <see cref="ReplicaConfirmation"/>.
     /// </summary>
     ConfirmReplicas,
+
+    /// <summary>
+    /// A client's heartbeat. The single item is empty, and its result has a <see cref="Topology"/> unless the receiver
+    /// is still joining. Without <see cref="PeerHeader.UsesNearCache"/>, the client also releases its read lease.
+    /// </summary>
+    GetTopology,
+
+    /// <summary>Tells a client that routing has changed. The single item has a <see cref="Topology"/>.</summary>
+    UpdateTopology,
 }

@@ -158,6 +158,13 @@ internal static class PeerOperations
             MaxKeyLength = 0,
         },
         new(PeerOperation.ConfirmReplicas, Urgent, [Found]) { MaxItems = 1, MaxKeyLength = 0 },
+        new(PeerOperation.GetTopology, Urgent, [Found, NotFound]) { MaxItems = 1, MaxKeyLength = 0 },
+        new(PeerOperation.UpdateTopology, Urgent, [Found])
+        {
+            Detail = typeof(Topology),
+            MaxItems = 1,
+            MaxKeyLength = 0,
+        },
     ];
 
     /// <summary>Returns the operation's row of the table.</summary>

@@ -1,3 +1,5 @@
+using Pinyon.Timing;
+
 namespace Pinyon.Messages;
 
 /// <summary>
@@ -11,6 +13,9 @@ internal sealed record RemovalAnnouncement(ulong Id, ulong ValidUntil, ulong[] M
 {
     /// <summary>The time from the first request of an announcement to <see cref="ValidUntil"/>.</summary>
     public static readonly TimeSpan Lifetime = TimeSpan.FromSeconds(10);
+
+    /// <summary>The reading of the hybrid logical clock in the announcement's requests.</summary>
+    public ulong SentAt => HybridClock.Subtract(ValidUntil, Lifetime);
 
     public bool Includes(ulong nameHash) => Members.AsSpan().Contains(nameHash);
 }

@@ -176,7 +176,7 @@ internal sealed class SlotStateMachine
     public PeerState? FindPeer(string name) => _peers.GetValueOrDefault(name);
 
     /// <summary>
-    /// Returns the member with the given name, or null if it is missing from the list or is a lite member.
+    /// Returns the member with the given name, or null if it is missing from the list.
     /// </summary>
     public Member? FindListedMember(string name) =>
         _table.Members.IndexOf(name) is >= 0 and var index ? _table.Members.Members[index] : null;
@@ -699,7 +699,7 @@ internal sealed class SlotStateMachine
 
     private void AddMembers() => AddUnknownPeers(_table.Members.Members.Select(member => member.Name));
 
-    // A lite member has no peers, unless it has been an owner before.
+    // A node that the list omits has no peers, unless it has been an owner before.
     private void AddUnknownPeers(IEnumerable<string> names)
     {
         if (!IsListed(_name) && Stored.Any.IsEmpty) return;

@@ -122,11 +122,11 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// </summary>
     public NearCacheRequest PrepareRequest(ClusterView view, MemberLink owner, ref PeerHeader header)
     {
-        if (header.IsRedirected) return default;
+        if (header.IsRedirected || !_node.HasLocalCache) return default;
         long now = _node.Time.Now;
         header = header with
         {
-            Sender = view.Self.Name,
+            Sender = _node.IsClient ? "" : view.Self.Name, // The connection identifies a client.
             UsesNearCache = true,
             RequestsLease = owner.HeldLeases.ShouldRequestLease(header.RingChecksum, now),
         };
@@ -196,7 +196,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
             && _node.Clock.Now <= announcement.ValidUntil
             && announcement.Includes(MemberHash.OfName(_views.Current.Self.Name)))
         {
-            return Invalidator.BeginWriteAllAsync(_views.ReadLeases.GetHoldersExcept(announcement));
+            return Invalidator.BeginWriteAllAsync(_views.ReadLeases.GetUninformedHolders(announcement));
         }
 
         // Also invalidate this node's copies of other members' entries, because an owner that is down cannot.

@@ -30,8 +30,6 @@ internal sealed class NearCacheInvalidator(
     // A load does not wait for invalidations, because only writes must be visible everywhere when they complete. The
     // loaded value is stored immediately, and the old near-cache entries are invalidated in the background.
 
-    private static readonly TimeSpan AcknowledgementTimeout = TimeSpan.FromMilliseconds(ReadLeaseTimes.Duration / 3);
-
     private readonly ConcurrentDictionary<Task, bool> _backgroundInvalidations = new();
     private readonly CancellationTokenSource _shutdown = new();
 
@@ -70,19 +68,19 @@ internal sealed class NearCacheInvalidator(
     /// </summary>
     public ValueTask<NearCacheWriteScope> BeginWriteAllAsync()
     {
-        var write = NearCacheWriteScope.BeginAll(table, ulong.MaxValue, node.Time.Now);
+        var write = NearCacheWriteScope.BeginAll(table, only: null, node.Time.Now);
         changeCounters.Increment([]);
         return write.Holders == 0 ? new(write) : InvalidateAsync(write, keys: [], CancellationToken.None);
     }
 
     /// <summary>
-    /// Invalidates all near-cache entries of the members in a bit mask, and prevents members from caching entries again
+    /// Invalidates all near-cache entries of the given lease holders, and prevents members from caching entries again
     /// until the returned scope is disposed.
     /// </summary>
-    public ValueTask<NearCacheWriteScope> BeginWriteAllAsync(ulong holderMask)
+    public ValueTask<NearCacheWriteScope> BeginWriteAllAsync(GrantedLease[] holders)
     {
-        if (holderMask == 0) return default;
-        var write = NearCacheWriteScope.BeginAll(table, holderMask, node.Time.Now);
+        if (holders.Length == 0) return default;
+        var write = NearCacheWriteScope.BeginAll(table, holders, node.Time.Now);
         return write.Holders == 0 ? new(write) : InvalidateAsync(write, keys: [], CancellationToken.None);
     }
 
@@ -147,6 +145,7 @@ internal sealed class NearCacheInvalidator(
         try
         {
             IReadOnlyList<GrantedLease> holders = views.ReadLeases.GetActiveLeases(write.Holders, node.Time.Now);
+            if (write.Only is { } only) holders = [.. holders.Intersect(only)];
             Invalidations.Add(holders.Count);
             await Task.WhenAll(holders.Select(holder => InvalidateAsync(holder, keys, cancellationToken)));
             return write;
@@ -175,7 +174,7 @@ internal sealed class NearCacheInvalidator(
         {
             PeerReply reply = await link.SendAsync(
                 new PeerRequest(PeerOperation.Invalidate, group, header, keys),
-                AcknowledgementTimeout,
+                ReadLeaseTimes.AcknowledgementTimeout,
                 CancellationToken.None);
             return reply.Results.All(static result => PeerOperation.Invalidate.IsValidResult(default, result.Status));
         }

@@ -1,5 +1,6 @@
 using System.Runtime.InteropServices;
 using Pinyon.Messages;
+using Pinyon.NearCaching.Leases;
 
 namespace Pinyon.NearCaching;
 
@@ -25,6 +26,9 @@ internal readonly struct NearCacheWriteScope : IDisposable
     /// </summary>
     public ulong Holders { get; }
 
+    /// <summary>The only lease holders to invalidate, or null for all. Others may share their bits.</summary>
+    public GrantedLease[]? Only { get; private init; }
+
     /// <summary>
     /// Prevents members from caching the keys of <paramref name="items"/> until the returned scope ends, and collects
     /// the members that have already cached them.
@@ -37,17 +41,17 @@ internal readonly struct NearCacheWriteScope : IDisposable
     }
 
     /// <summary>
-    /// Prevents members from caching any key of the group until the returned scope ends, and collects those members in
-    /// <paramref name="holderMask"/> that have already cached any.
+    /// Prevents members from caching any key of the group until the returned scope ends, and collects the members
+    /// that have already cached any.
     /// </summary>
-    public static NearCacheWriteScope BeginAll(TrackingTable table, ulong holderMask, long now) =>
-        new(table, items: null, table.BeginWriteAll(now) & holderMask);
+    public static NearCacheWriteScope BeginAll(TrackingTable table, GrantedLease[]? only, long now) =>
+        new(table, items: null, table.BeginWriteAll(now)) { Only = only };
 
     /// <summary>
     /// Ends the write after all near-cache copies were invalidated: removes the record of those copies, and allows
     /// members to cache the keys again.
     /// </summary>
-    public void Dispose() => End(Holders);
+    public void Dispose() => End(Only is null ? Holders : 0);
 
     /// <summary>
     /// Ends a write that was abandoned before all near-cache copies were invalidated. The record of those copies is

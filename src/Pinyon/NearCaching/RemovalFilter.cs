@@ -61,6 +61,8 @@ internal sealed class RemovalFilter(InvalidationWatermarks watermarks, Monotonic
         };
         lock (_lock)
         {
+            // A client receives the announcement from every member.
+            if (Array.Exists(_announced, each => each.Id == removal.Id)) return true;
             if (_announced.Length >= MaxAnnounced) return false;
             _announced = [.. _announced, removal];
             Interlocked.Increment(ref _announcementCount);

@@ -67,15 +67,11 @@ internal sealed class GroupInvalidator(
     {
         get
         {
-            // A lite member (weight 0) does not report merged watermarks. A node merges watermarks when it runs out of
-            // memory for them, which may happen early on a lite member. Sharing the result would invalidate unrelated
-            // entries on the other members.
-            bool isLite = node.Self is { Weight: 0 };
-            var common = new GroupWatermarks(group, watermarks.Group, isLite ? 0 : watermarks.OtherTags, Tags: []);
+            var common = new GroupWatermarks(group, watermarks.Group, watermarks.OtherTags, Tags: []);
             GroupWatermarks[] messages =
             [
                 .. watermarks.ToArray().Chunk(GroupWatermarks.MaxTags).Select(part => common with { Tags = part }),
-                .. watermarks.GetPrefixes(includeMerged: !isLite).Chunk(GroupWatermarks.MaxPrefixes)
+                .. watermarks.GetPrefixes().Chunk(GroupWatermarks.MaxPrefixes)
                     .Select(part => common with { Prefixes = part }),
             ];
             if (messages.Length > 0) return messages;

@@ -200,7 +200,7 @@ internal sealed class OperationExecutor(
             ? new(PeerStatus.Locked)
             : await group.Locks.RunInTurnAsync(request.Items[index], deadline, Run, DelaysMigration);
         bool mustReturn = result.Status is PeerStatus.Locked && DelaysMigration();
-        return mustReturn ? new(PeerStatus.Moved, Owner: ClusterView.AsSlotOwner(views.Current.Self)) : result;
+        return mustReturn ? new(PeerStatus.Moved, Owner: views.Current.Self) : result;
 
         bool DelaysMigration() => sequence?.HasLostSlot is true;
 

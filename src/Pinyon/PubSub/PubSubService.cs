@@ -7,7 +7,7 @@ using Pinyon.Requests;
 namespace Pinyon.PubSub;
 
 /// <summary>
-/// Publish/subscribe: delivers each message to the subscribers of a channel on all members, including lite members.
+/// Publish/subscribe: delivers each message to the subscribers of a channel on all members.
 /// </summary>
 /// <remarks>
 /// <para>
@@ -110,23 +110,35 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
     /// Sends a message to the subscribers of an internal channel on all members, and completes when all subscribers
     /// have handled it.
     /// </summary>
+    /// <remarks>Each member passes the message on to its clients. A client that misses it causes no error.</remarks>
     /// <exception cref="CacheException">
     /// The message is too large, or some members may have missed it. The exception lists those members.
     /// </exception>
-    public async Task PublishAsync(CacheKey channel, ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
+    public Task PublishAsync(CacheKey channel, ReadOnlyMemory<byte> message, CancellationToken cancellationToken) =>
+        BroadcastAsync(CreateInternalRequest(channel, message, views.Current.Self.Name), cancellationToken);
+
+    /// <summary>Publishes a message on an internal channel that the members do not pass on to their clients.</summary>
+    public Task PublishToMembersAsync(CacheKey channel, ReadOnlyMemory<byte> message) =>
+        BroadcastAsync(CreateInternalRequest(channel, message), CancellationToken.None);
+
+    private async Task BroadcastAsync(PeerRequest request, CancellationToken cancellationToken)
     {
-        var item = new PeerItem(channel, message);
-        if (IsTooLarge(item))
+        if (IsTooLarge(request.Items[0]))
         {
             throw new CacheException(
                 CacheFailure.TooLarge, $"A message and its channel name must not exceed {MaxMessageBytes} bytes.");
         }
 
-        await node.StartGate.WaitAsync(cancellationToken);
+        await views.WaitForMembersAsync(cancellationToken);
         ClusterView view = views.Current;
         Task<CacheException?[]> remoteSends = Task.WhenAll(
-            view.Links.Select(link => SendAsync(link, channel, message, cancellationToken)));
-        await Task.WhenAll(remoteSends, NotifySubscribersAsync(item));
+            view.Links.Select(link => SendAsync(link, request, cancellationToken)));
+        await Task.WhenAll(remoteSends, NotifySubscribersAsync(request.Items[0]), NotifyClientsAsync(request));
+        if (node.IsClient && view.Links.All(link => link.HasExited))
+        {
+            throw new CacheException(CacheFailure.OwnerUnreachable, "No server is reachable.");
+        }
+
         Broadcaster.ThrowIfAnyFailed([.. view.Links.Zip(await remoteSends)
             .Where(sent => sent.Second is not null)
             .Select(sent => new Broadcaster.MemberFailure(sent.First, sent.Second!))]);
@@ -140,12 +152,30 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
 
     /// <summary>Sends a message to the subscribers of an internal channel on one member.</summary>
     /// <returns>The error if the member may have missed the message; otherwise null.</returns>
-    public async Task<CacheException?> SendAsync(
-        MemberLink link, CacheKey channel, ReadOnlyMemory<byte> message, CancellationToken cancellationToken)
+    public Task<CacheException?> SendAsync(
+        MemberLink link, CacheKey channel, ReadOnlyMemory<byte> message, CancellationToken cancellationToken) =>
+        SendAsync(link, CreateInternalRequest(channel, message), cancellationToken);
+
+    // Only a message with a sender is passed on to clients. A client receives it from every member, and recognizes it
+    // by that sender and its clock.
+    private PeerRequest CreateInternalRequest(CacheKey channel, ReadOnlyMemory<byte> message, string sender = "")
     {
-        var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
+        var header = new PeerHeader(views.Current.RingChecksum, node.Clock.Next(), IsRedirected: false, NotAfter: 0)
+        {
+            Sender = sender,
+        };
         var item = new PeerItem(channel, message) { Detail = new ChannelScope(SubscriptionKind.Internal) };
-        var request = new PeerRequest(PeerOperation.Publish, PinyonNodeOptions.DefaultGroup, header, [item]);
+        return new PeerRequest(PeerOperation.Publish, PinyonNodeOptions.DefaultGroup, header, [item]);
+    }
+
+    private Task NotifyClientsAsync(PeerRequest request) =>
+        IsTooLarge(request.Items[0]) || request.Header.Sender.Length == 0
+            ? Task.CompletedTask
+            : views.Clients.NotifyAllAsync(request);
+
+    private async Task<CacheException?> SendAsync(
+        MemberLink link, PeerRequest request, CancellationToken cancellationToken)
+    {
         try
         {
             // If the member's process is known to have exited, ping it first. The member may have restarted since, with
@@ -166,10 +196,15 @@ internal sealed class PubSubService(ViewPublisher views, TimeSpan timeout, NodeC
     }
 
     /// <summary>Answers another member's <see cref="PeerOperation.Publish"/>.</summary>
-    public async ValueTask<PeerResult[]> HandleAsync(PeerRequest request) =>
-        request.Items is [{ Detail: ChannelScope { Kind: SubscriptionKind.Internal } }]
-            ? [await ReceiveAsync(request.Items[0])]
-            : DeliverInOrder(request);
+    public async ValueTask<PeerResult[]> HandleAsync(PeerRequest request)
+    {
+        bool isInternal = request.Items is [{ Detail: ChannelScope { Kind: SubscriptionKind.Internal } }];
+        if (!isInternal) return DeliverInOrder(request);
+        Task clients = NotifyClientsAsync(request);
+        PeerResult result = await ReceiveAsync(request.Items[0]);
+        await clients;
+        return [result];
+    }
 
     /// <summary>
     /// Passes an internal message from another member to this node's subscribers, and returns the status for the reply

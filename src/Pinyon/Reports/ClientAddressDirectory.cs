@@ -86,7 +86,7 @@ internal sealed class ClientAddressDirectory(ViewPublisher views, ReportCollecto
     {
         await Task.Yield(); // Let the caller release the lock.
         List<Task> requests = [];
-        foreach (MemberLink link in views.Current.Links.Where(link => link.Member.Weight > 0 && link.CanAcceptSlots))
+        foreach (MemberLink link in views.Current.Links.Where(link => link.CanAcceptSlots))
         {
             requests.Add(link.ProbeAsync());
             requests.Add(GetCache(link).UpdateAsync());

@@ -5,7 +5,7 @@ using Pinyon.Timing;
 
 namespace Pinyon.Reports;
 
-/// <summary>Collects the reports of all members, including embedded and lite members, over the peer port.</summary>
+/// <summary>Collects the reports of all members, including embedded ones, over the peer port.</summary>
 /// <remarks>
 /// Callers that arrive during a collection receive its result. However many callers there are, a node therefore runs
 /// at most one plain collection and one diagnosis at a time.
@@ -83,6 +83,7 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
 
             // 2. Create this node's report last, so that it includes the failures that the requests have revealed.
             string state = node.IsLeaving ? "leaving" : MemberStatus.DescribeState(view.Self, view);
+            if (node.IsClient) state = "client";
             var ownRow = new MemberStatus(view.Self, state, view.AssignedSlots.Count)
             {
                 Report = reporter.CreateReport(unreachable),

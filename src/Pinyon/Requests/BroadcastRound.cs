@@ -18,5 +18,8 @@ internal sealed class BroadcastRound
     /// <summary>The members that are up, or may be up, but have not applied the request.</summary>
     public ConcurrentQueue<Broadcaster.MemberFailure> Failures { get; init; } = [];
 
+    /// <summary>Whether any node that stores entries has applied the request.</summary>
+    public bool HasReachedOwner { get; set; }
+
     public void AddWatermark(ulong watermark) => Atomic.Raise(ref _highestWatermark, watermark);
 }

@@ -3,7 +3,6 @@ using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.Operations;
-using Pinyon.Routing;
 using Pinyon.Timing;
 
 namespace Pinyon.Requests;
@@ -52,7 +51,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         PeerOperation operation, PeerItem item, Deadline deadline, CancellationToken cancellationToken)
     {
         TimeSpan timeout = deadline.Remaining;
-        if (!node.StartGate.IsOpen) await node.StartGate.WaitAsync(cancellationToken);
+        await views.WaitForMembersAsync(cancellationToken);
 
         // Only the wait is cancelled. A broadcast that stopped between its steps would leave the members in different
         // states.
@@ -115,7 +114,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         foreach (MemberLink link in second.Skipped) node.Tasks.Observe(link.TrySendAsync(late, views.OldViewTimeout));
 
         ThrowIfAnyFailed([.. second.Failures.DistinctBy(each => each.Link).Where(IsRelevant)]);
-        if (views.Current.SlotsWithOwnerDown.Count == KeySlot.Count)
+        if (!first.HasReachedOwner || !second.HasReachedOwner)
         {
             throw new CacheException(CacheFailure.OwnerUnreachable, "No member that stores entries is reachable.");
         }
@@ -152,6 +151,21 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             : result with { Version = Math.Max(result.Version, round.HighestWatermark) };
     }
 
+    /// <summary>Executes one round of a broadcast on this node, and tells its clients the new watermark.</summary>
+    public async Task<PeerResult[]> ExecuteLocallyAsync(PeerRequest request, CancellationToken cancellationToken)
+    {
+        PeerResult[] results = await localGroup.Executor.ExecuteAsync(request, cancellationToken);
+        PeerItem item = request.Items[0];
+        InvalidationRound round = InvalidationRound.Of(item);
+
+        // A watermark ends the announcement of its removal, so only the final one may follow an announcement.
+        bool isDue = IsSecondRound(request) || round.Announcement is null;
+        if (!isDue || results[0].Status is not PeerStatus.Stored) return results;
+        item = item with { Detail = round with { Watermark = results[0].Version } };
+        await views.Clients.NotifyCachesAsync(request with { Items = [item] });
+        return results;
+    }
+
     private static bool IsSecondRound(PeerRequest request) => InvalidationRound.Of(request.Items[0]).Watermark != 0;
 
     private static PeerRequest WithRelay(PeerRequest request, RelayMode relay) => request with
@@ -165,12 +179,12 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         PeerRequest request, BroadcastRound round, Deadline deadline, CancellationToken cancellationToken)
     {
         PeerHeader header = request.Header with { NotAfter = ulong.MaxValue };
-        Task<PeerResult[]> local =
-            localGroup.Executor.ExecuteAsync(request with { Header = header }, cancellationToken).AsTask();
+        Task<PeerResult[]> local = ExecuteLocallyAsync(request with { Header = header }, cancellationToken);
         await Task.WhenAll(
             SendToAllAsync(request, round, deadline, cancellationToken),
             SendToUnlistedOwnersAsync(request, round, cancellationToken));
         round.AddWatermark((await local)[0].Version);
+        if (!views.Current.AssignedSlots.IsEmpty) round.HasReachedOwner = true;
         if (!round.Skipped.IsEmpty) await RequestRelayAsync(request, round, cancellationToken);
     }
 
@@ -190,6 +204,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             if (outcome is null) round.Skipped.Enqueue(link);
             else if (outcome.Value.Error is { } error) round.Failures.Enqueue(new MemberFailure(link, error));
             else round.AddWatermark(outcome.Value.Result.Version);
+            if (outcome is { Error: null }) round.HasReachedOwner = true;
         }
     }
 
@@ -239,6 +254,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
             if (await SendAsync(relay, request, deadline, cancellationToken) is not { } outcome) continue;
 
             round.AddWatermark(outcome.Result.Version);
+            round.HasReachedOwner = true;
             if (outcome.Error is null) return;
 
             string message = $"The member is unreachable, and relaying through {relay.Member.Name} failed.";
@@ -248,10 +264,8 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
         }
     }
 
-    // Returns whether a failure on a member fails the broadcast. It does not if the member is gone, or is a lite member
-    // (weight 0), whose cached copies the key owners have already invalidated.
-    private bool IsRelevant(MemberFailure failure) =>
-        failure.Link.Member.Weight > 0 && views.CurrentAndDepartingLinks.Contains(failure.Link);
+    // Returns whether a failure on a member fails the broadcast. It does not if the member is gone.
+    private bool IsRelevant(MemberFailure failure) => views.CurrentAndDepartingLinks.Contains(failure.Link);
 
     /// <summary>Sends one round's request to a member, and returns its outcome, or null if it is down.</summary>
     private async ValueTask<ItemOutcome?> SendAsync(

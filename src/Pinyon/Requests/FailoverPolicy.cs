@@ -1,5 +1,6 @@
 using Pinyon.Cluster;
 using Pinyon.Messages;
+using Pinyon.Timing;
 
 namespace Pinyon.Requests;
 
@@ -94,6 +95,13 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
             long safeRetryTime = call.WritesExpireAt + 1;
             if (safeRetryTime - node.Time.Now >= call.Deadline.Remaining.TotalMilliseconds) return [];
             await node.Time.DelayUntilAsync(safeRetryTime, cancellationToken);
+        }
+
+        // A client that was frozen may know only members that have been replaced since.
+        if (node is { Connector: { IsConnected: false } connector, StartGate.IsOpen: true })
+        {
+            await connector.RefreshAsync()
+                .CompletesWithinAsync(call.Deadline.Remaining, node.TimeProvider, cancellationToken);
         }
 
         call.View = views.Current;

@@ -36,6 +36,9 @@ internal sealed class L2Cache(RequestRouter router, NodeContext node)
     /// <inheritdoc cref="StartGate.ExtendTimeout"/>
     public TimeSpan ExtendTimeout(TimeSpan timeout) => node.StartGate.ExtendTimeout(timeout);
 
+    /// <inheritdoc cref="NodeContext.HasLocalCache"/>
+    public bool AllowsL1 => node.HasLocalCache;
+
     public GroupCounters Counters => router.LocalGroup.Counters;
 
     /// <summary>

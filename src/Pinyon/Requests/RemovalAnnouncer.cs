@@ -55,6 +55,14 @@ internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher view
         }
     }
 
+    /// <summary>Records an announcement on this node, and passes it on to this node's clients.</summary>
+    public async ValueTask<PeerStatus> HandleAsync(PeerRequest request)
+    {
+        PeerStatus status = localGroup.Invalidator.Announce(request.Items[0]);
+        if (status is PeerStatus.Found) await views.Clients.NotifyCachesAsync(request);
+        return status;
+    }
+
     private static CacheException CreateBusyException(string member) => new(
         CacheFailure.Busy,
         $"Tags or prefixes are being removed faster than {member} can sweep them. Nothing was removed; retry later.");
@@ -62,7 +70,7 @@ internal sealed class RemovalAnnouncer(LocalGroup localGroup, ViewPublisher view
     private async ValueTask<PeerStatus> SendAsync(
         MemberLink? link, PeerRequest request, CancellationToken cancellationToken)
     {
-        if (link is null) return localGroup.Invalidator.Announce(request.Items[0]);
+        if (link is null) return await HandleAsync(request);
         if (link.State is LinkState.Down) return PeerStatus.NotFound;
         try
         {

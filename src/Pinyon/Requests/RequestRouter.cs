@@ -323,6 +323,8 @@ internal sealed class RequestRouter(
         {
             call.Outcomes[i] = call.Operation switch
             {
+                // After a false miss, a client that reconnects would replace a session with an empty one.
+                _ when node.IsClient && !loads => new(default, refusal),
                 PeerOperation.ReadTransaction => new(LocalGroup.Transactions.ReadBeforeJoin(call.Items[i])),
                 _ when call.Operation.IsRead() => new(new PeerResult(PeerStatus.NotFound) { IsNotLoaded = loads }),
                 _ => new(default, refusal),
@@ -349,6 +351,10 @@ internal sealed class RequestRouter(
             await SendBatchesAsync(call, next, cancellationToken);
             await FollowRedirectsAsync(call, cancellationToken);
         }
+
+        // A client may have lost its last member meanwhile.
+        bool isReadRefused = !node.StartGate.IsOpen && call.Operation.IsRead() && !call.LoadsOnlyAtOwner;
+        if (isReadRefused && !await PassStartGateAsync(call, cancellationToken)) return;
 
         // 2c. Resend the items that waited for another caller's private result. Their own loads get a whole timeout.
         if (call.Operation is PeerOperation.Load && PlanPrivateLoads(call) is { Count: > 0 } privateLoads)

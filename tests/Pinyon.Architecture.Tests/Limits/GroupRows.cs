@@ -7,6 +7,14 @@ internal static class GroupRows
     [
         new()
         {
+            Resource = "Applications that are connected to a server as clients",
+            Bound = "Three quarters of the peer port's connections",
+            Time = "{ClientRegistry.HeartbeatTimeout} after the last heartbeat",
+            WhenFull = "Further clients are refused, and keep trying",
+            Test = "ClientHostingTests.ClientsBeyondTheLimit_AreRefused_UntilOneLeaves",
+        },
+        new()
+        {
             Resource = "Groups that a node stores without declaring them",
             Bound = "{GroupRegistry.MaxUndeclaredGroups}",
             Time = "{GroupRegistry.RetentionTime:ms} after the last declaration has gone",

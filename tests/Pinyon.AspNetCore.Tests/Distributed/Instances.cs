@@ -5,7 +5,7 @@ using Microsoft.Extensions.DependencyInjection;
 namespace Pinyon.AspNetCore.Tests.Distributed;
 
 /// <summary>Instances of a web application in this process, whose nodes talk over loopback.</summary>
-/// <param name="weights">The weight of each node.</param>
+/// <param name="weights">The weight of each node, or 0 for a client.</param>
 internal sealed class Instances(params int[] weights) : IAsyncDisposable
 {
     private readonly List<WebApplication> _all = [];
@@ -27,7 +27,8 @@ internal sealed class Instances(params int[] weights) : IAsyncDisposable
         builder.Services.AddRoutingCore().AddSingleton(time);
         add(builder.AddPinyon(options =>
         {
-            options.Name = members[number].Name;
+            options.Name = $"n{number}";
+            if (!members.Any(member => member.Name == options.Name)) options.Servers = $"{members[0].Address}";
             options.MemoryBytes = 64 << 20;
             options.RequestTimeout = TimeSpan.FromSeconds(30);
             options.MigratesSlots = false;
@@ -43,12 +44,18 @@ internal sealed class Instances(params int[] weights) : IAsyncDisposable
 
     public async Task StartAsync(Action<PinyonBuilder> add, Action<WebApplication>? map = null)
     {
-        Member[] members = [.. weights.Select((weight, i) => MemberAt(i, TestKit.Processes.Ports.Next(), weight))];
-        for (int i = 0; i < members.Length; i++)
+        Member[] members = [.. weights.Index()
+            .Where(each => each.Item > 0)
+            .Select(each => MemberAt(each.Index, TestKit.Processes.Ports.Next(), each.Item))];
+        for (int i = 0; i < weights.Length; i++)
         {
             _all.Add(Build(i, members, Time ?? Clock, add));
             map?.Invoke(_all[i]);
-            await _all[i].StartAsync(TestContext.Current.CancellationToken);
+        }
+
+        foreach ((WebApplication app, _) in _all.Zip(weights).OrderBy(each => each.Second == 0))
+        {
+            await app.StartAsync(TestContext.Current.CancellationToken);
         }
     }
 

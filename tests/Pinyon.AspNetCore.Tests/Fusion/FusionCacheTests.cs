@@ -6,7 +6,7 @@ using ZiggyCreatures.Caching.Fusion;
 namespace Pinyon.AspNetCore.Tests.Fusion;
 
 /// <summary>
-/// Tests the documented behavior of FusionCache on three instances. The first instance is a lite member.
+/// Tests the documented behavior of FusionCache on three instances. The first instance is a client.
 /// </summary>
 public sealed class FusionCacheTests : IAsyncLifetime
 {

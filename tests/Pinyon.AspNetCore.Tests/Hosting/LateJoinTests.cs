@@ -69,15 +69,14 @@ public sealed class LateJoinTests
     });
 
     [Theory]
-    [InlineData(0)]
-    [InlineData(1)]
-    public void Members_WhileAnotherNodeWaits_ServeAllKeys(int weight) =>
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Members_WhileAnotherNodeWaits_ServeAllKeys(bool isClient) =>
         VirtualCluster.Run(1, Needs(1), async cluster =>
         {
             await cluster.AddAsync(Needs(5));
 
-            VirtualNode caller = await cluster.AddAsync(
-                pinyon => Needs(1)(pinyon.Configure(options => options.Weight = weight)));
+            VirtualNode caller = await (isClient ? cluster.AddClientAsync() : cluster.AddAsync());
 
             await IncrementAllAsync(caller, expected: 1);
         });

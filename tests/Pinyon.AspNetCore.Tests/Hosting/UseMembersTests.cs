@@ -62,7 +62,7 @@ public sealed class UseMembersTests
     public async Task Start_FaultsOfCodeAndConfigurationInTwoCaches_AreOneMessage()
     {
         using var app = new Application(
-            pinyon => pinyon.UseGossip("nowhere", "10.0.0.1:1").UseStatic("a").JoinAsLiteMember()
+            pinyon => pinyon.UseGossip("nowhere", "10.0.0.1:1").UseStatic("a").UseGossip()
                 .Services.AddPinyon("far", _ => { }).UseDns("shop"),
             "Pinyon:Dns=shop:1", "Pinyon:AdvertisedEndpoint=10.0.0.2:1", "Pinyon:Etcd:Endpoints=http://etcd:2379");
 
@@ -72,9 +72,8 @@ public sealed class UseMembersTests
         [
             "UseGossip: 'nowhere' is not an address of the form HOST:PORT.",
             "UseStatic: 'a' is not a member of the form NAME=HOST:PORT.",
-            "JoinAsLiteMember needs at least one address.",
+            "UseGossip needs at least one address.",
             "Pinyon:Etcd needs the package Pinyon.Etcd and a call to UseEtcd().",
-            "Weight must be 1 unless members use gossip or etcd; no other provider publishes weights.",
             "Seeds and Dns each select a membership provider; use one.",
             "Members on other machines need an open peer port on this node, where non-members could read and write all "
                 + "entries; give all members PeerSecretFile, or allow it with InsecurePeers.",

@@ -148,7 +148,7 @@ public sealed class FailSafeTests
     [Fact]
     public void LastValue_Removed_DoesNotReturnWhenTheOwnerIsUnreachable() => Run(async trio =>
     {
-        var guest = await trio.Cluster.AddAsync(add => add.AddHybridCache().Configure(node => node.Weight = 0));
+        var guest = await trio.Cluster.AddClientAsync(add => add.AddHybridCache());
         var anyAge = new PinyonEntryOptions { AllowStaleOnReadOnly = true };
         (await guest.Get<PinyonHybridCache>().TryGetAsync<string>(Key, anyAge)).Found.ShouldBeTrue();
         await trio.A.RemoveAsync(Key);

@@ -130,10 +130,10 @@ public sealed class L1CacheTests
     });
 
     [Fact]
-    public void LiteMember_AfterARemoval_InvalidatesItsL1() => Trio.Run(async trio =>
+    public void Client_AfterARemoval_InvalidatesItsL1() => Trio.Run(async trio =>
     {
-        VirtualNode guest = await trio.Cluster.AddAsync(add => add.AddHybridCache().Configure(node => node.Weight = 0));
-        await trio.Cluster.AddAsync(another => another.Configure(node => node.Weight = 0));
+        VirtualNode guest = await trio.Cluster.AddClientAsync(add => add.AddHybridCache());
+        await trio.Cluster.AddClientAsync(_ => { });
         for (int i = 0; i < 2; i++) await trio.GetAsync(guest.Get<PinyonHybridCache>(), "old");
         long calls = guest.Node.Statistics.PeerCalls;
         (await trio.GetAsync(guest.Get<PinyonHybridCache>(), "new")).ShouldBe("old");
@@ -142,25 +142,6 @@ public sealed class L1CacheTests
         await trio.A.RemoveByTagAsync("tree");
 
         (await trio.GetAsync(guest.Get<PinyonHybridCache>(), "new")).ShouldBe("new");
-    });
-
-    [Fact]
-    public void LiteMember_WithFewTagWatermarks_InvalidatesNoEntryOfOthers() => Trio.Run(async trio =>
-    {
-        VirtualNode small = await trio.Cluster.AddAsync(pinyon =>
-            pinyon.AddHybridCache().Configure(node => (node.Weight, node.MemoryBytes) = (0, 1 << 20)));
-        await trio.GetAsync(trio.A, "kept");
-        await trio.A.RemoveByTagAsync("other");
-        var table = small.Node.GetLocalGroup("hybrid").Watermarks;
-        for (int i = 0; table.MergedCount == 0; i++) table.RaiseTag(BitConverter.GetBytes(i), table.Highest);
-
-        foreach (var watermarks in small.Node.Handler.Watermarks)
-        {
-            trio.Nodes[0].Node.Handler.OnWatermarksReceived(watermarks);
-        }
-
-        await trio.PassAsync(1);
-        await trio.ShouldAllHaveAsync("kept");
     });
 
     [Fact]
@@ -177,9 +158,9 @@ public sealed class L1CacheTests
         more: pinyon => pinyon.Configure(node => node.RequestTimeout = TimeSpan.FromSeconds(1)));
 
     [Fact]
-    public void Tag_RemovedByAnInstanceThatCannotReachALiteMember_IsPassedOn() => Trio.Run(async trio =>
+    public void Tag_RemovedByAnInstanceThatCannotReachAClient_IsPassedOn() => Trio.Run(async trio =>
     {
-        var guest = await trio.Cluster.AddAsync(add => add.AddHybridCache().Configure(node => node.Weight = 0));
+        var guest = await trio.Cluster.AddClientAsync(add => add.AddHybridCache());
         PinyonHybridCache cache = guest.Get<PinyonHybridCache>();
         await cache.RemoveByTagAsync("opens its links");
         await cache.SetAsync(Key, "private", new() { Flags = HybridCacheEntryFlags.DisableDistributedCache }, ["tree"]);

@@ -264,9 +264,9 @@ public sealed class LoadLeaseTests
         more: pinyon => pinyon.AddGroup("hybrid", group => group.ReplicaCount = 1));
 
     [Fact]
-    public void LiteMember_ThatIsCutOff_RunsItsFactoriesItself() => Trio.Run(async trio =>
+    public void Client_ThatIsCutOff_RunsItsFactoriesItself() => Trio.Run(async trio =>
     {
-        VirtualNode guest = await trio.Cluster.AddAsync(add => add.AddHybridCache().Configure(node => node.Weight = 0));
+        VirtualNode guest = await trio.Cluster.AddClientAsync(add => add.AddHybridCache());
         trio.Cluster.Partition(guest);
 
         (await trio.GetAsync(guest.Get<PinyonHybridCache>(), "alone")).ShouldBe("alone");

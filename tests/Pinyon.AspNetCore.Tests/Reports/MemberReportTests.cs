@@ -13,18 +13,17 @@ public sealed class MemberReportTests
     private static readonly CacheValue Value = new(new byte[1_000]);
 
     [Fact]
-    public void Collect_WithALiteMember_HasEveryMembersReport() => Run(async cluster =>
+    public void Collect_WithAClient_HasEveryMembersReport() => Run(async cluster =>
     {
-        await cluster.AddAsync(pinyon => pinyon.Configure(options => options.Weight = 0));
+        await cluster.AddClientAsync();
 
         ClusterReport report = await CollectAsync(cluster);
 
         report.Self.ShouldBe("node1");
-        report.Members.Select(row => row.Report?.Name).ShouldBe(["node1", "node2", "node3", "node4"]);
+        report.Members.Select(row => row.Report?.Name).ShouldBe(["node1", "node2", "node3"]);
         report.Members.ShouldAllBe(row => row.State == "alive" && row.Report!.Status == "ready");
         report.Members.ShouldAllBe(row => row.AssignedSlots == row.Report!.ServedSlots);
         report.Members.Sum(row => row.AssignedSlots).ShouldBe(16_384);
-        report.Members[3].AssignedSlots.ShouldBe(0);
     });
 
     [Fact]

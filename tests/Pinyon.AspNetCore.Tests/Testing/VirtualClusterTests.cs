@@ -79,10 +79,10 @@ public sealed class VirtualClusterTests
     });
 
     [Fact]
-    public void Add_WithTheSetupOfProduction_KeepsOnlyItsWeight() => Run(async (cluster, _, _) =>
+    public void Add_WithTheSetupOfProduction_IgnoresItsNetworkSettings() => Run(async (cluster, _, _) =>
     {
-        VirtualNode web = await cluster.AddAsync(pinyon =>
-            pinyon.JoinAsLiteMember("pinyon:7946").Configure(options => options.PeerSecretFile = "missing"));
+        VirtualNode web = await cluster.AddClientAsync(pinyon =>
+            pinyon.Configure(options => (options.Servers, options.PeerSecretFile) = ("pinyon:7946", "missing")));
 
         (await GetAsync(web)).ShouldBe("one");
         web.Node.Members.Length.ShouldBe(3);

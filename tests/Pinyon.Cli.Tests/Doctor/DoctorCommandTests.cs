@@ -88,9 +88,7 @@ public sealed class DoctorCommandTests
             .WithMember(2, member => member with { ClockOffsetMs = 1_400, RoundTripMs = 1_000 })
             .WithReport(3, node => node with { Settings = Setting("Future", "on"), OpenFileLimit = null })
             .WithGroup(3, group => group with { Declared = false, Settings = Setting("ReplicaCount", "0") })
-            .WithGroup(0, group => group with { UnevictableUsage = 0.5 })
-            .WithMember(4, member => member with { Weight = 0 })
-            .WithReport(4, node => node with { Settings = Setting("RequestTimeout", "1s") });
+            .WithGroup(0, group => group with { UnevictableUsage = 0.5 });
 
         CliResult result = await new TestCli(_ => cluster.ToResponse()).RunAsync("doctor");
 

@@ -52,10 +52,9 @@ public sealed class LeaveCommandTests
     [Fact]
     public async Task Leave_OfTheLastMemberThatCanStoreEntries_NeedsForce()
     {
-        ClusterInfo cluster = Healthy(members: 4)
-            .WithMember(2, member => member with { Weight = 0 })
-            .WithReport(3, node => node with { Status = "draining" })
-            .WithoutReport(4);
+        ClusterInfo cluster = Healthy(members: 3)
+            .WithReport(2, node => node with { Status = "draining" })
+            .WithoutReport(3);
         TestCli cli = CreateCli(cluster, _ => Outcome(remainingSlots: 461));
 
         (await cli.RunAsync("leave")).ShouldFail(ExitCode.ConditionFailed, "--force");

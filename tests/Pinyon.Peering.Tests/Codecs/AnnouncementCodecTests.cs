@@ -12,7 +12,7 @@ public sealed class AnnouncementCodecTests
         AnnouncementCodec.Read(BytesOf(groups: 2), out GroupAnnouncement? read).ShouldBe(ProtocolError.None);
 
         (read!.Member, read.RunId, read.Sequence, read.JoinedAt).ShouldBe(("node1", 1UL, 2UL, 3UL));
-        read.IsLiteMember.ShouldBeTrue();
+        read.IsClient.ShouldBeTrue();
         read.Groups["group-1"].IsDeclared.ShouldBeTrue();
         read.Groups["group-1"].Settings.ToArray().ShouldBe([-1L, 7L]);
     }
@@ -42,7 +42,7 @@ public sealed class AnnouncementCodecTests
             i => $"group-{i}", _ => new GroupDefinition(IsDeclared: true, [-1, 7]), StringComparer.Ordinal);
         var writer = new ArrayBufferWriter<byte>();
         AnnouncementCodec.Write(
-            new GroupAnnouncement("node1", 1, 2, definitions) { JoinedAt = 3, IsLiteMember = true }, writer);
+            new GroupAnnouncement("node1", 1, 2, definitions) { JoinedAt = 3, IsClient = true }, writer);
         return writer.WrittenSpan.ToArray();
     }
 }

@@ -163,6 +163,12 @@ internal static class Messages
             new ReadReport(AnyNumber(random) | 1, AnyOf<AccessFrequency>(random), AnyTime(random)),
         PeerOperation.GetReport => new ReportRequest(IsYes(random)),
         PeerOperation.ExchangeSlotStatus => AnySlotStatus(random),
+        PeerOperation.UpdateTopology => new Topology(
+            AnyNumber(random),
+            AnyNumber(random),
+            IsYes(random),
+            [AnyOwner(random) with { Zone = AnyText(random, 0, 20) }],
+            IsYes(random) ? [] : [(AnyOwner(random), AnySlots(random))]),
         PeerOperation.DropEntries => new ForgottenRemovals(AnySlots(random), AnyNumber(random)),
         _ => null,
     };
@@ -193,6 +199,9 @@ internal static class Messages
         WatchLeaseRenewal renewal => ListsOf(renewal.Prefixes),
         PeerScan scan => $"{scan.Type} {scan.OwnershipHash} {TextOf(scan.Slots)}",
         PeerScanPage page => $"{page.IsFromFallback} {page.OwnershipHash} {TextOf(page.SkippedSlots)}",
+        Topology topology =>
+            string.Join(',', topology.Members.Select(each => $"{each} {each.Weight} {each.RunId} {each.Zone}"))
+            + string.Join(',', topology.DisplacedSlots.Select(each => $"{each.Owner} {TextOf(each.Slots)}")),
         ForgottenRemovals removals => TextOf(removals.Slots),
         SlotStatusMessage message =>
             $"{message.Sender.RunId} {string.Join(',', SetsOf(message.Status).Select(TextOf))} "
@@ -235,8 +244,11 @@ internal static class Messages
             Introductions = [.. Enumerable.Range(0, random.Next(3)).Select(_ => AnyMember())],
         };
 
-        Member AnyMember() => new(AnyText(random, 1, 255), "node2:1", random.Next(101)) { RunId = AnyNumber(random) };
+        Member AnyMember() => AnyOwner(random);
     }
+
+    private static Member AnyOwner(Random random) =>
+        new(AnyText(random, 1, 255), "node2:1", random.Next(1, 101)) { RunId = AnyNumber(random) };
 
     private static SlotSet AnySlots(Random random) => IsYes(random)
         ? SlotSet.Empty

@@ -57,7 +57,7 @@ public sealed class RequestCodecTests
             "AcquireLoadLease", "RenewLoadLease", "ReleaseLoadLease", "SetWithLoadLease", "ReportReads", "RemovePrefix",
             "GetReport", "ReadTransaction", "WriteTransaction", "UpdateTransaction", "CountSubscribers",
             "ListSubscriptions", "WatchKeys", "ReportChanges", "ProbeMembers", "AnnounceRemoval", "ControlTransaction",
-            "ConfirmReplicas",
+            "ConfirmReplicas", "GetTopology", "UpdateTopology",
         ]);
         Enum.GetNames<PeerUpdateKind>().ShouldBe(["Increment", "Expire", "ExpireAndIdle", "Idle"]);
         Enum.GetNames<Condition>().ShouldBe(["Always", "IfAbsent", "IfPresent", "IfVersion", "IfNewer"]);

@@ -67,6 +67,10 @@ internal sealed class HostNetwork : IDisposable
         }
     }
 
+    /// <summary>Drops every attempt of another host to connect to <paramref name="host"/>.</summary>
+    public void DropInboundConnections(Host host) =>
+        Configure(_networks[host.Number - 1], "iptables -A INPUT -i router -p tcp --syn -j DROP");
+
     /// <summary>Restores all links.</summary>
     public void Heal()
     {

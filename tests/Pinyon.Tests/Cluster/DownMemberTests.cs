@@ -46,11 +46,9 @@ public sealed class DownMemberTests
             foreach (char name in "bc") (await cluster.GetAsync(name, Key)).ShouldBeNull();
         });
 
-    [Theory]
-    [InlineData("abc")]
-    [InlineData("abC")]
-    public void Clear_ThatTheRelayCannotDeliverToAReachableMember_Fails(string members) =>
-        ChangingCluster.Run(members, ChangingCluster.Group(), async cluster =>
+    [Fact]
+    public void Clear_ThatTheRelayCannotDeliverToAReachableMember_Fails() =>
+        ChangingCluster.Run("abc", ChangingCluster.Group(), async cluster =>
         {
             cluster.SetLinks("a", "b", InProcessLinkState.Refused);
             cluster.Transport.BeforeDelivery = async (member, request) =>
@@ -150,7 +148,7 @@ public sealed class DownMemberTests
         });
 
     [Fact]
-    public void ScanAndCount_ByALiteMemberThatReachesNoOwner_Fail() =>
+    public void ScanAndCount_ByAClientThatReachesNoOwner_Fail() =>
         ChangingCluster.Run("Cab", ChangingCluster.Group(), async cluster =>
         {
             await cluster.CutOffAsync('C', "ab");

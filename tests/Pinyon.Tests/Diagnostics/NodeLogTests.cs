@@ -62,9 +62,9 @@ public sealed class NodeLogTests
     }
 
     [Theory]
-    [InlineData(0)] // this node stops owning slots, as after JoinAsLiteMember
+    [InlineData(2)]
     [InlineData(1)]
-    public async Task Members_ThatRestartOrOwnNothing_AreNotLoggedAsGone(int weight)
+    public async Task Members_ThatRestartOrChangeTheirWeight_AreNotLoggedAsGone(int weight)
     {
         var log = new RecordedLog();
         Member other = TestCluster.MemberNamed("b") with { RunId = 1 };

@@ -107,7 +107,7 @@ public sealed class InvalidationWatermarksTests
             watermarks.RaisePrefix(prefix, version);
         }
 
-        int[] lengths = [.. watermarks.GetPrefixes(includeMerged: true).Select(watermark => watermark.Key.Length)];
+        int[] lengths = [.. watermarks.GetPrefixes().Select(watermark => watermark.Key.Length)];
         lengths.Sum(length => 160 + (2 * length)).ShouldBeLessThanOrEqualTo(MaxBytes);
         lengths.ShouldNotContain(0);
     }

@@ -5,20 +5,23 @@ using static Pinyon.Tests.Groups.Deployment;
 
 namespace Pinyon.Tests.Groups;
 
-/// <summary>Tests the groups that the servers a, b and c store for the lite members X and Y.</summary>
+/// <summary>Tests the groups that the servers a, b and c store for the clients X and Y.</summary>
 public sealed class UndeclaredGroupTests
 {
     [Fact]
-    public void Group_ThatNoMemberDeclaresAnyMore_SurvivesARestartAndIsThenDropped() => Run(async cluster =>
+    public void ClientGroup_OutlivesAllClientsAndServers_UntilItIsEmpty() => Run(async cluster =>
     {
         var client = new CheckedClient(seed: 1);
         await cluster.StartAsync('X', "abcX", UsersWith());
         await FillAsync(cluster, client, 'X');
 
-        await StopAsync(cluster, 'X', milliseconds: 20_000);
+        await StopAsync(cluster, 'X', milliseconds: 3 * GroupRegistry.RetentionTime);
+        foreach (char name in "abc") await cluster.RestartAsync(name, "abc");
+        await cluster.PassAsync(3 * GroupRegistry.RetentionTime);
         await cluster.StartAsync('Y', "abcY", UsersWith());
         await client.VerifyAsync(cluster.UsersOn('Y'));
 
+        await cluster.UsersOn('Y').ClearAsync();
         await StopAsync(cluster, 'Y', GroupDirectory.UnlistedLifetime + GroupRegistry.RetentionTime + 10_000);
         "abc".ShouldAllBe(name => !cluster.StoredGroups(name).Contains(Users));
         await cluster.StartAsync('X', "abcX", UsersWith());
@@ -59,7 +62,7 @@ public sealed class UndeclaredGroupTests
     });
 
     [Fact]
-    public void Group_ThatAnIdleMemberDeclares_IsRetainedAndMigratesBetweenServers() => Run(async cluster =>
+    public void Group_ThatAnIdleClientDeclares_IsRetainedAndMigratesBetweenServers() => Run(async cluster =>
     {
         var client = new CheckedClient(seed: 1);
         await cluster.StartAsync('X', "abcX", UsersWith());
@@ -67,7 +70,7 @@ public sealed class UndeclaredGroupTests
 
         foreach (char name in "abc") await cluster.RestartAsync(name, "abcX");
 
-        // The new server receives the group from the other servers, before it has heard of the lite member.
+        // The new server receives the group from the other servers, before it has heard of the client.
         cluster.Start("d", "abcd");
         foreach (char name in "abcX") cluster.SetAt(name, "abcdX");
         await cluster.PassAsync(5_000);
@@ -142,11 +145,11 @@ public sealed class UndeclaredGroupTests
         var groups = new Dictionary<string, GroupDefinition> { [Users] = new(IsDeclared: true, []) };
         foreach (string name in Enumerable.Range(0, 200).Select(i => $"unlisted-{i}").Prepend("b"))
         {
-            directory.Add(new GroupAnnouncement(name, 1, 1, groups), cluster['a'].View, now: 0);
+            directory.Add(new GroupAnnouncement(name, 1, 1, groups), cluster['a'].Views, now: 0);
         }
 
         directory.GetDefinitions(Users).Count().ShouldBe(GroupDirectory.MaxUnlistedSenders + 1);
-        directory.RemoveExpired(cluster['a'].View, now: GroupDirectory.UnlistedLifetime + 1);
+        directory.RemoveExpired(cluster['a'].Views, now: GroupDirectory.UnlistedLifetime + 1);
         directory.GetDefinitions(Users).ShouldHaveSingleItem().Sender.Member.ShouldBe("b");
         return Task.CompletedTask;
     });

@@ -151,7 +151,7 @@ public abstract class MembershipTests
 
     /// <summary>Returns the names of the members that own slots, in order.</summary>
     protected static string NamesOf(MembershipSnapshot snapshot) =>
-        string.Join(' ', snapshot.Members.Where(member => member.OwnsSlots).Select(member => member.Name));
+        string.Join(' ', snapshot.Members.Where(member => member.IsLive).Select(member => member.Name));
 
     /// <summary>Waits until the members are these.</summary>
     protected static async Task SeesAsync(IMembershipProvider source, params Member[] members)

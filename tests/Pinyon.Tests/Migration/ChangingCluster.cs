@@ -1,4 +1,5 @@
 using System.Text;
+using Pinyon.Clients;
 using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Messages;
@@ -11,6 +12,7 @@ namespace Pinyon.Tests.Migration;
 
 /// <summary>
 /// An in-process cluster in virtual time, in which a test changes the member list of one node or of all nodes.
+/// Capital letters are clients, which member lists ignore.
 /// </summary>
 internal sealed class ChangingCluster : IAsyncDisposable
 {
@@ -53,6 +55,12 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// <summary>The groups of the nodes that start from now on.</summary>
     public IList<GroupOptions> Groups { get; set; }
 
+    /// <summary>Whether the nodes that start from now on have a near cache.</summary>
+    public bool HasLocalCache { get; set; } = true;
+
+    /// <summary>The servers of the clients that start from now on, or null for those in their member list.</summary>
+    public HostPort[]? ServerAddresses { get; set; }
+
     public PinyonNode this[char name] => _nodes[$"{name}"];
 
     /// <summary>Runs a test in which time advances automatically whenever every node is waiting.</summary>
@@ -67,6 +75,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
         VirtualTimeContext.Run(time, Limit, async () =>
         {
             await using var cluster = new ChangingCluster(time, group, names, ahead);
+            foreach (char client in names.Where(char.IsUpper)) await cluster[client].JoinAsync();
             await test(cluster);
         });
     }
@@ -125,6 +134,8 @@ internal sealed class ChangingCluster : IAsyncDisposable
         {
             Name = name,
             Membership = list,
+            Client = char.IsUpper(name[0]) ? new ClientOptions(ServerAddresses ?? ListedAddresses()) : null,
+            HasLocalCache = HasLocalCache,
             Transport = Transport.CreateSender(member, time),
             MemoryBytes = MemoryBytes,
             MemoryPlan = MemoryPlan,
@@ -137,9 +148,14 @@ internal sealed class ChangingCluster : IAsyncDisposable
         _clocks[name[0]] = time;
         _lists[name] = list;
         _nodes[name] = node;
-        Transport.Listen(member, node.Handler);
+        if (!node.IsClient) Transport.Listen(member, node.Handler);
         Transport.SetLink(member, InProcessLinkState.Up);
         if (joins && isReady) _ = node.JoinAsync();
+
+        IEnumerable<HostPort> ListedAddresses()
+        {
+            foreach (Member listed in list.Current.Members) yield return listed.Address;
+        }
     }
 
     /// <summary>Gives a member a new run ID in all later member lists, as gossip does after a restart.</summary>
@@ -189,10 +205,10 @@ internal sealed class ChangingCluster : IAsyncDisposable
     /// <summary>Sets the links between two sides, both ways.</summary>
     public void SetLinks(string side, string otherSide, InProcessLinkState link)
     {
-        foreach ((Member one, Member other) in MembersOf(side).SelectMany(_ => MembersOf(otherSide), ValueTuple.Create))
+        foreach ((char one, char other) in side.SelectMany(_ => otherSide, ValueTuple.Create))
         {
-            Transport.SetLink(one, other, link);
-            Transport.SetLink(other, one, link);
+            Transport.SetLink(MemberOf(one), MemberOf(other), link);
+            Transport.SetLink(MemberOf(other), MemberOf(one), link);
         }
     }
 
@@ -260,14 +276,10 @@ internal sealed class ChangingCluster : IAsyncDisposable
     private Member MemberOf(char name) =>
         _moved.Contains(name) ? new Member($"{name}", $"{name}.moved:7946") : TestCluster.MemberNamed($"{name}");
 
-    /// <summary>Capital letters have a weight of 0.</summary>
-    private Member[] MembersOf(string names) => [.. names.Select(name =>
-    {
-        Member member = MemberOf(name) with
+    private Member[] MembersOf(string names) => [.. names.Where(name => !char.IsUpper(name)).Select(
+        name => MemberOf(name) with
         {
             RunId = _runIds.GetValueOrDefault(name),
             Zone = _zones.GetValueOrDefault(name, ""),
-        };
-        return char.IsUpper(name) ? new Member(member.Name, $"{member.Address}", weight: 0) : member;
-    })];
+        })];
 }

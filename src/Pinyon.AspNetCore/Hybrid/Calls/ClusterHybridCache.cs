@@ -45,7 +45,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.HybridCache");
         _events = new HybridEventReporter(
             group.Name, l2.Counters, options, meter, new NonThrowingLogger(logger), l2.Time);
-        _l1 = new L1Cache(options, _events);
+        _l1 = new L1Cache(options, _events, l2.AllowsL1);
         _callFactory = new HybridCallFactory(options, _events);
         _clock = new CoarseClock(l2.Time, l2.TimeProvider);
         _entryTime = l2.EntryTime == l2.Time ? null : l2.EntryTime;

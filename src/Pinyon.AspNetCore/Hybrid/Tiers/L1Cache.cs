@@ -26,9 +26,9 @@ internal sealed class L1Cache
     private int _maxEntries;
     private long _bytes;
 
-    public L1Cache(PinyonHybridCacheOptions options, HybridEventReporter events)
+    public L1Cache(PinyonHybridCacheOptions options, HybridEventReporter events, bool isEnabled)
     {
-        _maxEntries = options.MaximumLocalEntries;
+        _maxEntries = isEnabled ? options.MaximumLocalEntries : 0;
         _maxBytes = options.MaximumLocalBytes;
         _events = events;
         _bySpan = _entries.GetAlternateLookup<ReadOnlySpan<char>>();

@@ -9,10 +9,6 @@ internal static class ClusterInfoExtensions
     public static IEnumerable<NodeInfo> GetReports(this ClusterInfo cluster) =>
         cluster.Members.Select(member => member.Report).OfType<NodeInfo>();
 
-    /// <summary>Returns the reports of the members that store entries, which excludes lite members.</summary>
-    public static IEnumerable<NodeInfo> GetOwnerReports(this ClusterInfo cluster) =>
-        cluster.Members.Where(member => member.Weight > 0).Select(member => member.Report).OfType<NodeInfo>();
-
     public static int GetReplicaCount(this NodeGroupInfo group) =>
         int.TryParse(group.Settings?.GetValueOrDefault("ReplicaCount"), provider: null, out int count) ? count : 0;
 }

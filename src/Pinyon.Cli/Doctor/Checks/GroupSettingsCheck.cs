@@ -6,7 +6,7 @@ namespace Pinyon.Cli.Doctor.Checks;
 internal static class GroupSettingsCheck
 {
     public static IEnumerable<Finding> Run(ClusterInfo cluster) =>
-        from node in cluster.GetOwnerReports()
+        from node in cluster.GetReports()
         from declared in node.Groups
         where declared is { Declared: true, Settings: not null }
         from setting in declared.Settings!

@@ -15,7 +15,7 @@ internal static class LeaveDurationCheck
 
     public static IEnumerable<Finding> Run(ClusterInfo cluster)
     {
-        NodeInfo[] nodes = [.. cluster.GetOwnerReports().OrderByDescending(Estimate)];
+        NodeInfo[] nodes = [.. cluster.GetReports().OrderByDescending(Estimate)];
         if (nodes is not [var fullest, _, ..] || Estimate(fullest) < MinReportedDuration) yield break;
         yield return new Finding(
             Severity.Note,

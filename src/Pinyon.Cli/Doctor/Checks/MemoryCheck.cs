@@ -27,8 +27,8 @@ internal static class MemoryCheck
 
     private static IEnumerable<Finding> CheckHeadroom(ClusterInfo cluster)
     {
-        int[] weights = [.. cluster.Members.Select(member => member.Weight).Where(weight => weight > 0)];
-        IEnumerable<NodeGroupInfo> fullestParts = cluster.GetOwnerReports()
+        int[] weights = [.. cluster.Members.Select(member => member.Weight)];
+        IEnumerable<NodeGroupInfo> fullestParts = cluster.GetReports()
             .SelectMany(node => node.Groups)
             .OrderByDescending(group => group.UnevictableUsage)
             .DistinctBy(group => group.Name, StringComparer.Ordinal);
@@ -73,7 +73,7 @@ internal static class MemoryCheck
     private static Finding? CheckBalance(ClusterInfo cluster)
     {
         MemberInfo[] owners = [.. cluster.Members
-            .Where(member => member is { Weight: > 0, Report: not null })
+            .Where(member => member.Report is not null)
             .OrderBy(GetBudgetPerWeight)];
         if (owners is not [var smallest, .., var largest]) return null;
         if (GetBudgetPerWeight(largest) <= MaxBudgetRatio * GetBudgetPerWeight(smallest)) return null;

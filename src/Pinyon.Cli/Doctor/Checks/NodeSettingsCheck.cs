@@ -9,7 +9,7 @@ namespace Pinyon.Cli.Doctor.Checks;
 internal static class NodeSettingsCheck
 {
     public static IEnumerable<Finding> Run(ClusterInfo cluster) =>
-        from node in cluster.GetOwnerReports()
+        from node in cluster.GetReports()
         from setting in node.Settings
         group new MemberValue(node.Name, setting.Value) by setting.Key into values
         let difference = MemberValue.DescribeDifference(values)

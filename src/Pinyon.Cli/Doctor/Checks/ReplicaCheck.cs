@@ -8,8 +8,8 @@ internal static class ReplicaCheck
 {
     public static IEnumerable<Finding> Run(ClusterInfo cluster)
     {
-        MemberInfo[] owners = [.. cluster.Members.Where(member => member.Weight > 0)];
-        var replicaCounts = cluster.GetOwnerReports()
+        MemberInfo[] owners = [.. cluster.Members];
+        var replicaCounts = cluster.GetReports()
             .SelectMany(node => node.Groups)
             .Where(group => group.GetReplicaCount() > 0)
             .GroupBy(group => group.Name, StringComparer.Ordinal)

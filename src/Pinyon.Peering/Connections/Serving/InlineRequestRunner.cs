@@ -26,6 +26,9 @@ internal sealed class InlineRequestRunner(IPeerHandler handler)
     private long _runningBatch;
     private long _batchAtLastCheck;
 
+    /// <summary>Executes the requests. The handshake of a client replaces it with the session.</summary>
+    public IPeerHandler Handler { get; set; } = handler;
+
     /// <summary>Whether the calling thread must stop reading, and call <see cref="RunQueued"/>.</summary>
     public bool IsThreadReplaced => _replacedThread is { } replaced && replaced == Thread.CurrentThread;
 
@@ -110,7 +113,7 @@ internal sealed class InlineRequestRunner(IPeerHandler handler)
     {
         try
         {
-            return handler.HandleAsync(request, cancellationToken);
+            return Handler.HandleAsync(request, cancellationToken);
         }
         catch (Exception error)
         {

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Logging;
+using Pinyon.Budgets;
 using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.Peering.Transfers;
@@ -25,6 +26,9 @@ internal sealed record PeerPortContext(IPeerHandler Handler, ILogger Logger, Tim
 
     /// <inheritdoc cref="MemoryPlan.WaitingRequestBytes"/>
     public long MaxWaitingRequestBytes { get; init; } = MemoryPlan.Largest.WaitingRequestBytes;
+
+    /// <summary>One permit for each application that may be connected as a client.</summary>
+    public MemoryBudget ClientPermits { get; init; } = new(int.MaxValue);
 
     /// <summary>Logs the failures of the tasks that no caller awaits.</summary>
     public BackgroundTasks Tasks { get; } = new(Logger);

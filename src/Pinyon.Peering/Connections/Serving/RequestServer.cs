@@ -137,7 +137,7 @@ internal sealed class RequestServer(Multiplexer connection, PeerPortContext cont
         }
         while (IsReaderSlow);
 
-        return await context.Handler.HandleAsync(request, cancellationToken);
+        return await Runner.Handler.HandleAsync(request, cancellationToken);
     }
 
     // A single value is passed to the handler as a stream, and any other message is read into memory first.
@@ -169,7 +169,7 @@ internal sealed class RequestServer(Multiplexer connection, PeerPortContext cont
             }
 
             request.BudgetTimeout = deadline.Remaining;
-            return await context.Handler.HandleAsync(request, token);
+            return await Runner.Handler.HandleAsync(request, token);
         }
         finally
         {

@@ -8,7 +8,7 @@ namespace Pinyon.Peering.Connections.Serving;
 /// The accepting side of a peer connection: performs the handshake, and passes the frames to the
 /// <see cref="Multiplexer"/>. A driver reads the stream and calls <see cref="Receive"/>.
 /// </summary>
-internal sealed class ServerConnection : IDisposable
+internal sealed class ServerConnection : IPeer
 {
     /// <summary>How long the server waits for the client's hello message before it closes the connection.</summary>
     public static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(5);
@@ -22,6 +22,7 @@ internal sealed class ServerConnection : IDisposable
     private readonly RequestServer _server;
     private readonly Action<ICompletion> _complete;
     private readonly CancellationTokenSource _closing = new();
+    private IClientSession? _session;
     private long _reportedBytes;
     private int _isClosed;
 
@@ -39,7 +40,7 @@ internal sealed class ServerConnection : IDisposable
             OnBuffered = ReportMemoryUsage,
             OnViolation = Close,
         };
-        _complete = Runner.Complete;
+        _complete = Complete;
         _handshakeTimer = context.Time.CreateTimer(
             static connection =>
                 ((ServerConnection)connection!)
@@ -58,6 +59,9 @@ internal sealed class ServerConnection : IDisposable
 
     /// <summary>Whether the client's hello addressed this node by its name, as the hello of a member does.</summary>
     public bool IsAddressedByName { get; private set; }
+
+    /// <inheritdoc cref="HelloMessage.HasClientRole"/>
+    public bool HasClientRole => _session is not null;
 
     /// <summary>
     /// The free buffer space into which the socket reader must put the next received bytes before it calls
@@ -93,6 +97,13 @@ internal sealed class ServerConnection : IDisposable
         return Volatile.Read(ref _isClosed) == 0;
     }
 
+    /// <summary>Sends a request to the other side, which must have the client role.</summary>
+    public ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken)
+    {
+        ReportMemoryUsage();
+        return Multiplexer.Client!.SendAsync(request, timeout, cancellationToken);
+    }
+
     /// <summary>Completes when the large replies that are being sent have arrived or failed. Never fails.</summary>
     public async Task DrainAsync()
     {
@@ -126,6 +137,7 @@ internal sealed class ServerConnection : IDisposable
             // Close the stream first. The transfers would otherwise be rejected as busy, which prevents a failover.
             _stream.Dispose();
             Multiplexer.Close(new PeerException(PeerFailure.Unreachable, "the connection has closed"));
+            EndSession();
         }
     }
 
@@ -150,6 +162,7 @@ internal sealed class ServerConnection : IDisposable
 
         if (HelloMessage.NegotiateVersion(self, hello!.Peer) is { } version)
         {
+            if (hello.HasClientRole && !TryStartSession(hello.Peer.Name)) return false;
             _handshakeTimer.Dispose();
             Version = version;
             IsAddressedByName = hello.RecipientName.Length > 0;
@@ -160,6 +173,39 @@ internal sealed class ServerConnection : IDisposable
         Reject($"The client speaks versions {hello.Peer.MinVersion} to {hello.Peer.MaxVersion} of the protocol, "
             + $"the server {self.MinVersion} to {self.MaxVersion}.");
         return false;
+    }
+
+    private bool TryStartSession(string name)
+    {
+        if (!Member.IsValidName(name) || !_context.ClientPermits.TryReserve(1))
+        {
+            Reject($"This server accepts at most {_context.ClientPermits.MaxBytes} clients, each with a name.");
+            return false;
+        }
+
+        var options = new PeerConnectionOptions { Limits = _context.Limits, Time = _context.Time };
+        Multiplexer.Client = new(Multiplexer, Member.ForClient(name), options, observer: null, hasAccepted: true);
+        IClientSession session = _context.Handler.AcceptClient(name, this);
+        Runner.Handler = session;
+        Interlocked.Exchange(ref _session, session);
+        if (Volatile.Read(ref _isClosed) != 0) EndSession();
+        return true;
+    }
+
+    private void EndSession()
+    {
+        if (Interlocked.Exchange(ref _session, null) is not { } session) return;
+        session.Dispose();
+        _context.ClientPermits.Release(1);
+    }
+
+    // The sender of a request may be the application, whose code must not hold up the client's requests.
+    private void Complete(ICompletion completion)
+    {
+        Action<Action>? schedule = _context.Limits.Budgets.UrgentRequests.Scheduler;
+        if (completion is not PendingRequest) Runner.Complete(completion);
+        else if (completion.IsBlocking || schedule is null) completion.Complete();
+        else schedule(completion.Complete);
     }
 
     private FrameReadStatus ProcessFrames()

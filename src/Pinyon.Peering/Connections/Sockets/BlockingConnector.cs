@@ -7,6 +7,9 @@ namespace Pinyon.Peering.Connections.Sockets;
 /// <summary>Opens the socket of a peer connection with blocking calls, on the connection's dedicated thread.</summary>
 internal static class BlockingConnector
 {
+    /// <summary>The timer ticks of the connect timeout. A freeze of this process uses up only one of them.</summary>
+    private const int TimeoutSteps = 4;
+
     /// <summary>
     /// Connects to a member within the connect timeout, and performs the TLS handshake if an identity is configured.
     /// Uses the tunnel if the member has one too. Each connection asks again, because the member may have restarted.
@@ -32,9 +35,11 @@ internal static class BlockingConnector
     {
         var socket = new Socket(SocketType.Stream, ProtocolType.Tcp);
         bool timedOut = false;
+        int steps = 0;
+        TimeSpan step = options.ConnectTimeout / TimeoutSteps;
         try
         {
-            using (options.Time.CreateTimer(_ => OnTimeout(), null, options.ConnectTimeout, Timeout.InfiniteTimeSpan))
+            using (options.Time.CreateTimer(_ => OnStep(), null, step, step))
             {
                 socket.Connect(member.Address.Host, member.Address.Port);
                 return handshake(new PollingSocketStream(socket));
@@ -48,8 +53,9 @@ internal static class BlockingConnector
                 $"no connection within {options.ConnectTimeout.TotalSeconds:0.###} s", exception);
         }
 
-        void OnTimeout()
+        void OnStep()
         {
+            if (Interlocked.Increment(ref steps) != TimeoutSteps) return;
             Volatile.Write(ref timedOut, true);
             socket.Dispose();
         }
@@ -69,8 +75,9 @@ internal static class BlockingConnector
     private static ConnectionReader Encrypt(PollingSocketStream socket, Member member, PeerConnectionOptions options)
     {
         var encrypted = new SslStream(socket);
+        string? name = member.IsAnonymous ? null : member.Name;
         encrypted.AuthenticateAsClient(
-            options.Identity!.CreateClientOptions(socket.Socket, member.Name, options.Tunnel is not null));
+            options.Identity!.CreateClientOptions(socket.Socket, name, options.Tunnel is not null));
         return encrypted.NegotiatedApplicationProtocol == SslApplicationProtocol.Http2
             ? new ConnectionReader(options.Tunnel!.Connect(encrypted))
             : new ConnectionReader(socket, encrypted);

@@ -40,6 +40,9 @@ internal sealed class ServerConnectionDriver : IDisposable
     /// <inheritdoc cref="ServerConnection.IsAddressedByName"/>
     public bool IsAddressedByName => _connection.IsAddressedByName;
 
+    /// <inheritdoc cref="ServerConnection.HasClientRole"/>
+    public bool HasClientRole => _connection.HasClientRole;
+
     /// <summary>
     /// A task that completes when the connection has closed and is no longer read. The task never faults.
     /// </summary>

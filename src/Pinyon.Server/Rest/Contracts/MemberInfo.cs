@@ -14,7 +14,7 @@ internal sealed record MemberInfo
     [Description("The member's zone. Absent if none is set.")]
     public string? Zone { get; init; }
 
-    [Description("The member's relative share of the slots. A lite member has the weight 0.")]
+    [Description("The member's relative share of the slots.")]
     public required int Weight { get; init; }
 
     [Description("One of alive, suspect, leaving and unreachable.")]

@@ -122,6 +122,16 @@ internal sealed class GrantedLease
         lock (_lock) _isRetired = true;
     }
 
+    /// <summary>Ends the read lease for good, because its holder has stopped using it.</summary>
+    public void Release()
+    {
+        lock (_lock)
+        {
+            _isRetired = true;
+            _expiresAt = 0;
+        }
+    }
+
     /// <summary>
     /// Stops renewing the read lease, because an invalidation could not be delivered to the lease holder.
     /// </summary>

@@ -7,6 +7,7 @@ namespace Pinyon.NearCaching.Leases;
 internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
 {
     private HeldLease? _current;
+    private bool _isReleased;
 
     /// <summary>Returns whether this node or the owner is leaving, in which case a lease is expected to end.</summary>
     public Func<bool> IsEndExpected { get; init; } = static () => false;
@@ -83,9 +84,16 @@ internal sealed class HeldLeaseTracker(ReadLeaseCounters counters)
         return false;
     }
 
-    private static HeldLease Extend(HeldLease lease, ReadLeaseGrant grant, long sentAt)
+    /// <summary>Ends the current read lease, and makes all later grants ineffective.</summary>
+    public void Release()
     {
-        if (grant.Milliseconds > 0) lease.Extend(sentAt, grant.Milliseconds);
+        Interlocked.Exchange(ref _isReleased, true);
+        Volatile.Read(ref _current)?.MarkReplaced();
+    }
+
+    private HeldLease Extend(HeldLease lease, ReadLeaseGrant grant, long sentAt)
+    {
+        if (grant.Milliseconds > 0 && !Volatile.Read(ref _isReleased)) lease.Extend(sentAt, grant.Milliseconds);
         return lease;
     }
 

@@ -11,6 +11,9 @@ internal interface ILeaseHolderLink
     /// </summary>
     bool IsClosed { get; }
 
+    /// <summary>Returns whether the lease holder may serve copies without knowing of an announced removal.</summary>
+    bool MayMiss(RemovalAnnouncement announcement);
+
     /// <inheritdoc cref="IPeer.SendAsync"/>
     ValueTask<PeerReply> SendAsync(PeerRequest request, TimeSpan timeout, CancellationToken cancellationToken);
 }

@@ -1,5 +1,4 @@
 using Pinyon.Messages;
-using Pinyon.Routing;
 using Pinyon.Timing;
 
 namespace Pinyon.NearCaching.Leases;
@@ -34,8 +33,7 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
             long now = time.Now;
             GrantedLease[] retained =
                 [.. _leases.Where(lease => lease.Link is not { IsClosed: true } || lease.IsActive(now))];
-            int index = Enumerable.Range(0, retained.Length + 1)
-                .First(i => !Array.Exists(retained, lease => lease.Index == i));
+            int index = Enumerable.Range(0, retained.Length + 1).Except(retained.Select(each => each.Index)).First();
             var lease = new GrantedLease(holderName, index);
             Volatile.Write(ref _leases, [.. retained, lease]);
             return lease;
@@ -49,24 +47,9 @@ internal sealed class ReadLeaseGrantor(HybridClock clock, MonotonicTime time)
     public IReadOnlyList<GrantedLease> GetActiveLeases(ulong holderMask, long now) =>
         Array.FindAll(Volatile.Read(ref _leases), lease => (lease.HolderBit & holderMask) != 0 && lease.IsActive(now));
 
-    /// <summary>
-    /// Returns a bit mask of the members that have or may get a read lease, and have not confirmed an announcement.
-    /// </summary>
-    public ulong GetHoldersExcept(RemovalAnnouncement announcement)
-    {
-        ulong mask = 0;
-        foreach (GrantedLease lease in Volatile.Read(ref _leases))
-        {
-            // The holder behind a closed link may be an earlier process with the name of a member that has confirmed.
-            bool isUnaware =
-                lease.Link is { IsClosed: true }
-                    ? lease.IsActive(time.Now)
-                    : !announcement.Includes(MemberHash.OfName(lease.HolderName));
-            if (isUnaware) mask |= lease.HolderBit;
-        }
-
-        return mask;
-    }
+    /// <summary>Returns the leases whose holders may serve copies without knowing of an announced removal.</summary>
+    public GrantedLease[] GetUninformedHolders(RemovalAnnouncement announcement) =>
+        Array.FindAll(Volatile.Read(ref _leases), lease => lease.Link?.MayMiss(announcement) is true);
 
     /// <summary>
     /// Gives every read lease a new number, which invalidates all near-cache entries that were cached under the old

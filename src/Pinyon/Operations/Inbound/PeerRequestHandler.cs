@@ -56,8 +56,15 @@ internal sealed class PeerRequestHandler(
         if (groups.FindOrCreate(watermarks.Group) is not null) node.Watermarks.Raise(watermarks);
     }
 
+    public IClientSession AcceptClient(string name, IPeer client) =>
+        new ClientSession(this, views.Clients, views.Clients.Add(name, client));
+
+    public ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken) =>
+        HandleAsync(request, client: null, cancellationToken);
+
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
-    public async ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
+    private async ValueTask<PeerReply> HandleAsync(
+        PeerRequest request, ClientLink? client, CancellationToken cancellationToken)
     {
         // Resolve the view and the group once for the whole request.
         ClusterView view = views.Current;
@@ -73,11 +80,11 @@ internal sealed class PeerRequestHandler(
             node.Counters.RingMismatches.Add(1);
         }
 
-        GrantedLease? readLease = view.FindReadLease(request.Header);
+        GrantedLease? readLease = view.FindReadLease(request.Header, client);
         views.ReadLeases.BeginRequest(readLease, request);
         (PeerResult[] results, BudgetReservation share) = group is not null && IsForExecutor(request.Operation)
             ? await ExecuteAsync(group, request, readLease, cancellationToken)
-            : await HandleControlMessageAsync(group, view, request, cancellationToken);
+            : await HandleControlMessageAsync(group, view, request, client, cancellationToken);
 
         // Let the invalidations of a write reach the sender's tracking clients before the write's reply does.
         if (KeyEvents.Grantor.IsActive && AppliesClientWrites(request.Operation))
@@ -116,7 +123,8 @@ internal sealed class PeerRequestHandler(
     }
 
     private async ValueTask<OperationResults> HandleControlMessageAsync(
-        LocalGroup? group, ClusterView view, PeerRequest request, CancellationToken token) => request.Operation switch
+        LocalGroup? group, ClusterView view, PeerRequest request, ClientLink? client, CancellationToken token) =>
+        request.Operation switch
         {
             PeerOperation.RenewReadLease => new([]),
             PeerOperation.ProbeMembers => new(FallbackWritePolicy.StartProbingMembers(view, request)),
@@ -128,9 +136,12 @@ internal sealed class PeerRequestHandler(
             PeerOperation.ReportChanges => new(KeyEvents.Watcher.Handle(group, request)),
             PeerOperation.GetReport => await Reporter.HandleAsync(request, budget, token),
             PeerOperation.ConfirmReplicas => new(await Confirmer.HandleAsync(request.Group)),
+            PeerOperation.GetTopology => new(views.Clients.HandleHeartbeat(client, request)),
+            PeerOperation.UpdateTopology => new(new PeerResult(PeerStatus.Found)), // Only clients need it.
             _ when group is null => new(HandleUnknownGroup(view, request)),
             PeerOperation.Invalidate => new(InvalidateNearCache(group, request)),
-            PeerOperation.AnnounceRemoval => new(new PeerResult(group.Invalidator.Announce(request.Items[0]))),
+            PeerOperation.AnnounceRemoval =>
+                new(new PeerResult(await new RemovalAnnouncer(group, views, node).HandleAsync(request))),
             PeerOperation.ReportReads => new(group.ReceiveReadReport(request)),
             PeerOperation.DropEntries => new(await group.DropEntriesAsync(request)),
             _ => new(await ClearAsync(group, request, token)),
@@ -154,8 +165,9 @@ internal sealed class PeerRequestHandler(
     private async ValueTask<PeerResult[]> ClearAsync(
         LocalGroup group, PeerRequest request, CancellationToken cancellationToken)
     {
-        PeerResult[] results = await group.Executor.ExecuteAsync(request, cancellationToken);
-        return [await new Broadcaster(group, views, node).RelayIfNeededAsync(request, results[0], cancellationToken)];
+        var broadcaster = new Broadcaster(group, views, node);
+        PeerResult[] results = await broadcaster.ExecuteLocallyAsync(request, cancellationToken);
+        return [await broadcaster.RelayIfNeededAsync(request, results[0], cancellationToken)];
     }
 
     private bool IsMoved(ClusterView view, PeerRequest request, in CacheKey key, out PeerResult moved)
@@ -163,5 +175,14 @@ internal sealed class PeerRequestHandler(
         if (!view.ShouldRedirect(key.Slot, request.Header, out moved)) return false;
         node.Counters.Redirects.Add(1);
         return true;
+    }
+
+    private sealed class ClientSession(PeerRequestHandler handler, ClientRegistry clients, ClientLink link)
+        : IClientSession
+    {
+        public ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken) =>
+            handler.HandleAsync(request, link, cancellationToken);
+
+        public void Dispose() => clients.Remove(link);
     }
 }

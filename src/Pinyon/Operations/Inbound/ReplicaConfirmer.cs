@@ -31,8 +31,7 @@ internal sealed class ReplicaConfirmer(
         ClusterView view = views.Current;
         var header = new PeerHeader(view.RingChecksum, node.Clock.Now, IsRedirected: false, NotAfter: 0);
         var request = new PeerRequest(PeerOperation.ConfirmReplicas, group, header, [default]);
-        IEnumerable<MemberLink> owners = view.Links.Where(static link => link.Member.Weight > 0);
-        PeerResult[] results = await Task.WhenAll([HandleAsync(group), .. owners.Select(AskAsync)]);
+        PeerResult[] results = await Task.WhenAll([HandleAsync(group), .. view.Links.Select(AskAsync)]);
         ReplicaConfirmation[] answers = [.. results.Select(static each => each.Detail).OfType<ReplicaConfirmation>()];
 
         double age = node.TimeProvider.GetElapsedTime(since).TotalMilliseconds;

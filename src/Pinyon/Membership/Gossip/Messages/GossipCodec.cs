@@ -195,7 +195,7 @@ internal static class GossipCodec
         }
 
         if (reader.IsMalformed || !Member.IsValidName(name)) return null;
-        if (state > MemberState.Left || weight > Member.MaxWeight) return null;
+        if (state > MemberState.Left || weight is 0 or > Member.MaxWeight) return null;
         if (accuser.Length > Member.MaxNameLength) return null;
         var member = new Member(name, address.ToString(), weight)
         {

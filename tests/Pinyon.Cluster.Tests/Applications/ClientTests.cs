@@ -4,9 +4,9 @@ using Microsoft.Extensions.Hosting;
 
 namespace Pinyon.Cluster.Tests.Applications;
 
-/// <summary>Tests applications that join a cluster of real servers as lite members.</summary>
+/// <summary>Tests applications that are clients of real servers.</summary>
 [Collection(SamplesTests.Alone)]
-public sealed class LiteMemberTests : IAsyncLifetime
+public sealed class ClientTests : IAsyncLifetime
 {
     private readonly LocalCluster _cluster = LocalCluster.WithFreePorts(2);
 
@@ -79,7 +79,7 @@ public sealed class LiteMemberTests : IAsyncLifetime
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(null);
         PinyonBuilder pinyon = builder.AddPinyon(options => options.RequestTimeout = TimeSpan.FromMinutes(1))
-            .JoinAsLiteMember(_cluster.Nodes[0].Peer)
+            .Configure(options => options.Servers = _cluster.Nodes[0].Peer)
             .AddHybridCache();
         foreach (string group in groups) pinyon.AddGroup(group);
         return builder.Build();

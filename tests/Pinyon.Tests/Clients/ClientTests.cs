@@ -1,0 +1,288 @@
+using Pinyon.Cluster;
+using Pinyon.Messages;
+using Pinyon.NearCaching.Leases;
+using Pinyon.Testing.InProcess;
+using Pinyon.Tests.Groups;
+using Pinyon.Tests.Migration;
+using Pinyon.Tests.Operations;
+
+namespace Pinyon.Tests.Clients;
+
+/// <summary>Tests clients, which have capital letters, of the members a, b and c.</summary>
+public sealed class ClientTests
+{
+    private static readonly CacheKey Key = ChangingCluster.KeyOf(("abc", 'a'));
+
+    public static TheoryData<string> Removals => ["key", "tag", "prefix", "clear"];
+
+    [Fact]
+    public void Clients_ComeAndGo_WithoutAChangeOfTheView() => Run(async cluster =>
+    {
+        await cluster.PassAsync(5_000);
+        ClusterView view = cluster['a'].View;
+
+        await cluster.StartAsync('Y', "abc");
+        await cluster.SetAsync('Y', Key, "one");
+        await cluster.StopAsync('Y');
+        await cluster.PassAsync(5_000);
+
+        cluster['a'].View.ShouldBeSameAs(view);
+        cluster['a'].Views.Clients.Links.Length.ShouldBe(1);
+        cluster['X'].Members.ShouldBe(view.Members.ToArray());
+    });
+
+    [Theory]
+    [MemberData(nameof(Removals))]
+    public void Removal_InvalidatesTheCopyOfAClient_WithoutWaiting(string kind) => Run(async cluster =>
+    {
+        await CacheAsync(cluster);
+
+        (await TimeAsync(cluster, () => RemoveAsync(cluster.On('b'), kind))).ShouldBe(0);
+
+        (await cluster.GetAsync('X', Key)).ShouldBeNull();
+    });
+
+    [Theory]
+    [MemberData(nameof(Removals))]
+    public void FrozenClient_DelaysWritersByOneLease_AndIsNotStaleWhenItWakes(string kind) => Run(async cluster =>
+    {
+        await CacheAsync(cluster);
+        cluster.Freeze('X');
+
+        double delay = await TimeAsync(cluster, async () =>
+        {
+            for (int i = 0; i < 5; i++) await RemoveAsync(cluster.On('b'), kind);
+        });
+        Task<string?> read = cluster.GetAsync('X', Key);
+        cluster.Thaw('X');
+
+        delay.ShouldBeInRange(1, ReadLeaseTimes.Duration + 1);
+        (await read).ShouldBeNull();
+    });
+
+    [Theory]
+    [MemberData(nameof(Removals))]
+    public void FrozenClient_WithoutALocalCache_DelaysNobody(string kind) => Run(async cluster =>
+    {
+        cluster.HasLocalCache = false;
+        await cluster.StartAsync('Y', "abc");
+        await cluster.SetAsync('Y', Key, "one");
+        for (int i = 0; i < 5; i++) await cluster.GetAsync('Y', Key);
+        cluster.Freeze('Y');
+
+        (await TimeAsync(cluster, () => RemoveAsync(cluster.On('b'), kind))).ShouldBe(0);
+
+        cluster.Thaw('Y');
+        cluster.On('Y').Statistics.NearCache.Hits.ShouldBe(0);
+    });
+
+    [Fact]
+    public void Write_AfterAClientHasLostItsConnection_WaitsForTheLease() => Run(async cluster =>
+    {
+        await CacheAsync(cluster);
+        cluster.SetLinks("X", "a", InProcessLinkState.Silent);
+        ClientRegistry clients = cluster['a'].Views.Clients;
+        clients.Remove(clients.Links.Single());
+
+        await cluster.SetAsync('b', Key, "two");
+
+        (await cluster.GetAsync('X', Key)).ShouldNotBe("one");
+    });
+
+    [Fact]
+    public void ClientThatStopsGracefully_DelaysNobody_AndServesNoMoreCopies() => Run(async cluster =>
+    {
+        await CacheAsync(cluster);
+        await cluster['X'].LeaveAsync();
+        cluster.Freeze('X');
+
+        (await TimeAsync(cluster, () => cluster.SetAsync('b', Key, "two"))).ShouldBe(0);
+
+        cluster.Thaw('X');
+        (await cluster.GetAsync('X', Key)).ShouldBe("two");
+    });
+
+    [Fact]
+    public void RemovalOfAnotherTag_KeepsTheCopyOfAClient() => Run(async cluster =>
+    {
+        await CacheAsync(cluster);
+        int gets = CountGets(cluster);
+
+        foreach (char sender in "abX") await cluster.On(sender).RemoveByTagAsync("other");
+
+        (await cluster.GetAsync('X', Key)).ShouldBe("one");
+        CountGets(cluster).ShouldBe(gets);
+    });
+
+    [Fact]
+    public void SilentClient_IsDisconnected_AndAnIdleOneIsNot() => Run(async cluster =>
+    {
+        await cluster.StartAsync('Y', "abc");
+        ClientLink idle = cluster['a'].Views.Clients.Links[0];
+        cluster.Freeze('Y');
+
+        await cluster.PassAsync(ClientRegistry.HeartbeatTimeout.TotalMilliseconds + 1_000);
+
+        cluster['a'].Views.Clients.Links.ShouldHaveSingleItem().ShouldBeSameAs(idle);
+        cluster.Thaw('Y');
+        await cluster.SetAsync('Y', Key, "one");
+    });
+
+    [Fact]
+    public void Client_AvoidsAMemberThatHasLeft_EvenIfItIsStillListed() => Run(async cluster =>
+    {
+        await cluster.SetAsync('X', Key, "one");
+        await cluster['a'].LeaveAsync();
+        int gets = CountGets(cluster);
+
+        (await cluster.GetAsync('X', Key)).ShouldBe("one");
+
+        CountGets(cluster).ShouldBe(gets);
+    });
+
+    [Theory]
+    [InlineData(3_000)]
+    [InlineData(3_300)]
+    [InlineData(3_600)]
+    public void Reads_WhileTheOwnerRestarts_NeitherMissNorWait(int downtime) => Run(async cluster =>
+    {
+        await cluster.SetAsync('X', Key, "one");
+        await cluster['a'].LeaveAsync();
+        await cluster.StopAsync('a');
+        await cluster['X'].PingAsync("a");
+        await cluster.PassAsync(downtime);
+
+        for (Task start = cluster.StartAsync('a', "abc"); !start.IsCompleted; await cluster.PassAsync(10))
+        {
+            double duration = await TimeAsync(cluster, async () => (await cluster.GetAsync('X', Key)).ShouldBe("one"));
+            duration.ShouldBeLessThan(100);
+        }
+    });
+
+    [Fact]
+    public void Read_AfterTheOwnerHasCrashed_FindsTheReplica() =>
+        ChangingCluster.Run("abcX", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            await cluster.SetAsync('X', Key, "one");
+            await cluster.StopAsync('a');
+
+            double duration = await TimeAsync(cluster, async () => (await cluster.GetAsync('X', Key)).ShouldBe("one"));
+
+            duration.ShouldBeLessThan(100);
+        });
+
+    [Fact]
+    public void IdleClient_FollowsTheReplacementOfAllMembers_WithoutItsConfiguredAddress() => Run(async cluster =>
+    {
+        cluster.ServerAddresses = [cluster['a'].Self.Address];
+        await cluster.StartAsync('Y', "abc");
+        await cluster.SetAsync('Y', Key, "one");
+
+        await ReplaceMembersAsync(cluster);
+
+        (await cluster.GetAsync('Y', Key)).ShouldBe("one");
+    });
+
+    [Theory]
+    [MemberData(nameof(Removals))]
+    public void FirstRequest_OfAClientThatSleptThroughTheReplacement_Succeeds(string kind) => Run(async cluster =>
+    {
+        await cluster.SetAsync('X', Key, "one");
+        cluster.Freeze('X');
+        cluster.SetLinks("X", "abc", InProcessLinkState.Silent);
+        await ReplaceMembersAsync(cluster);
+        await cluster.PassAsync(30_000);
+
+        cluster.Thaw('X');
+        await RemoveAsync(cluster.On('X'), kind);
+
+        (await cluster.GetAsync('d', Key)).ShouldBeNull();
+    });
+
+    [Theory]
+    [MemberData(nameof(Removals))]
+    public void Removal_FailsWithoutServers_AndSucceedsWhenTheyReturn(string kind) => Run(async cluster =>
+    {
+        await cluster.SetAsync('X', Key, "one");
+        cluster.SetLinks("X", "abc", InProcessLinkState.Refused);
+
+        for (int i = 0; i < 3; i++)
+        {
+            await Assert.ThrowsAsync<CacheException>(() => RemoveAsync(cluster.On('X'), kind));
+            await cluster.PassAsync(1_000);
+        }
+
+        (await Assert.ThrowsAsync<CacheException>(() => cluster.GetAsync('X', Key))).Message.ShouldContain("Servers");
+        cluster.SetLinks("X", "abc", InProcessLinkState.Up);
+        await cluster.PassAsync(1_500);
+        (await cluster.GetAsync('X', Key)).ShouldBe("one");
+        await RemoveAsync(cluster.On('X'), kind);
+        (await cluster.GetAsync('a', Key)).ShouldBeNull();
+    });
+
+    [Fact]
+    public void Loader_RunsUncached_FromTheFirstRequestWithoutServers() => Run(async cluster =>
+    {
+        int loads = 0;
+        await cluster.StartAsync('Y', "abc", Deployment.UsersWith(
+            group => group.Loader = (_, _, _) => new(LoadResult.Found(new byte[++loads]))));
+        cluster.SetLinks("Y", "abc", InProcessLinkState.Refused);
+
+        for (int i = 0; i < 3; i++) (await cluster.UsersOn('Y').GetAsync(Key)).ShouldNotBeNull();
+
+        loads.ShouldBe(3);
+    });
+
+    [Theory]
+    [InlineData('a')]
+    [InlineData('X')]
+    [InlineData('Y')]
+    public void PublishedMessage_ReachesAClientOnce(char publisher) => Run(async cluster =>
+    {
+        await cluster.StartAsync('Y', "abc");
+        int received = 0;
+        using IDisposable subscription = cluster['X'].Channels.Subscribe("news", _ => Task.FromResult(++received));
+
+        await cluster[publisher].Channels.PublishAsync("news", new byte[1], CancellationToken.None);
+        await cluster['a'].Channels.PublishToMembersAsync("news", new byte[1]);
+
+        received.ShouldBe(1);
+    });
+
+    private static void Run(Func<ChangingCluster, Task> test) =>
+        ChangingCluster.Run("abcX", ChangingCluster.Group(hotReads: 0), test);
+
+    private static async Task CacheAsync(ChangingCluster cluster)
+    {
+        await cluster.SetAsync('X', Key, "one");
+        await cluster.PassAsync(200);
+        for (int i = 0; i < 4; i++) (await cluster.GetAsync('X', Key)).ShouldBe("one");
+        cluster.On('X').Statistics.NearCache.Hits.ShouldBePositive();
+    }
+
+    private static async Task ReplaceMembersAsync(ChangingCluster cluster)
+    {
+        await cluster.StartAsync('d', "abcd");
+        foreach (char name in "abc") await cluster[name].LeaveAsync();
+        cluster.Set("d");
+        foreach (char name in "abc") await cluster.StopAsync(name);
+    }
+
+    private static Task RemoveAsync(CacheGroup group, string kind) => kind switch
+    {
+        "key" => group.RemoveAsync(Key).AsTask(),
+        "tag" => group.RemoveByTagAsync("tag").AsTask(),
+        "prefix" => group.RemoveByPrefixAsync("key-").AsTask(),
+        _ => group.ClearAsync().AsTask(),
+    };
+
+    private static async Task<double> TimeAsync(ChangingCluster cluster, Func<Task> work)
+    {
+        TimeSpan start = cluster.Time.Elapsed;
+        await work();
+        return (cluster.Time.Elapsed - start).TotalMilliseconds;
+    }
+
+    private static int CountGets(ChangingCluster cluster) =>
+        cluster.Transport.GetRequestCount(TestCluster.MemberNamed("a"), PeerOperation.Get);
+}
