@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Caching.Hybrid;
+using Pinyon.AspNetCore.Hybrid;
 
 namespace Pinyon;
 
@@ -42,6 +43,17 @@ public sealed class PinyonEntryContext
     public long? LocalSize { get; set; }
 
     /// <summary>
+    /// The tags that the entry gets in addition to the tags of the call. If one of them is removed while the factory
+    /// runs, even before the factory sets this property, the factory's value is not cached.
+    /// </summary>
+    /// <exception cref="ArgumentException">A tag is null, blank or <c>*</c>.</exception>
+    public IReadOnlyList<string> Tags
+    {
+        get;
+        set => field = EntryTagValidator.CopyAndValidate(value) ?? throw new ArgumentNullException(nameof(value));
+    } = [];
+
+    /// <summary>
     /// The origin's ETag for the previous value, regardless of which application instance loaded that value. The
     /// factory sets this property to the ETag of the new value.
     /// </summary>
@@ -61,6 +73,12 @@ public sealed class PinyonEntryContext
 
     internal object? StaleValue { get; init; }
 
+    /// <summary>The tags of the previous value, in the form in which they are stored.</summary>
+    internal string[] StaleTags { get; init; } = [];
+
+    /// <summary>Whether the factory has obtained the previous value from <see cref="NotModified{T}"/>.</summary>
+    internal bool UsesStaleValue { get; private set; }
+
     /// <summary>Whether the factory is a batch factory that returned no value for the key.</summary>
     internal bool IsOmitted { get; set; }
 
@@ -77,13 +95,20 @@ public sealed class PinyonEntryContext
 
     /// <summary>
     /// Returns the previous value. A factory returns this result when the origin reports that the value has not
-    /// changed; the value is then cached again with a new expiration.
+    /// changed; the value is then cached again with a new expiration, and keeps its tags.
     /// </summary>
     /// <typeparam name="T">The type of the cached value.</typeparam>
     /// <exception cref="InvalidOperationException">
     /// There is no previous value. Check <see cref="HasStaleValue"/> first.
     /// </exception>
-    public T NotModified<T>() => HasStaleValue
-        ? (T)StaleValue!
-        : throw new InvalidOperationException($"There is no previous value. Check {nameof(HasStaleValue)} first.");
+    public T NotModified<T>()
+    {
+        if (!HasStaleValue)
+        {
+            throw new InvalidOperationException($"There is no previous value. Check {nameof(HasStaleValue)} first.");
+        }
+
+        UsesStaleValue = true;
+        return (T)StaleValue!;
+    }
 }

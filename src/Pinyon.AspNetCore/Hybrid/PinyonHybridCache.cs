@@ -94,9 +94,27 @@ public abstract class PinyonHybridCache : HybridCache
     /// If that load stores no value, the factory may be called again for such keys.
     /// </remarks>
     /// <exception cref="ArgumentException">A key is null, or a tag is blank or <c>*</c>.</exception>
-    public abstract ValueTask<IReadOnlyDictionary<string, T>> GetOrCreateAsync<T>(
+    public ValueTask<IReadOnlyDictionary<string, T>> GetOrCreateAsync<T>(
         IEnumerable<string> keys,
         Func<IReadOnlyList<string>, CancellationToken, ValueTask<IReadOnlyDictionary<string, T>>> factory,
+        HybridCacheEntryOptions? options = null,
+        IEnumerable<string>? tags = null,
+        CancellationToken cancellationToken = default)
+    {
+        ArgumentNullException.ThrowIfNull(factory);
+        return GetOrCreateAsync<T>(
+            keys, (missing, _, token) => factory(missing, token), options, tags, cancellationToken);
+    }
+
+    /// <summary>
+    /// Returns the cached values of several keys, and loads all missing keys with one call of
+    /// <paramref name="factory"/>, which receives a <see cref="PinyonEntryContext"/> for each of them.
+    /// </summary>
+    /// <returns>The values by key, without the keys that the factory omitted.</returns>
+    /// <exception cref="ArgumentException">A key is null, or a tag is blank or <c>*</c>.</exception>
+    public abstract ValueTask<IReadOnlyDictionary<string, T>> GetOrCreateAsync<T>(
+        IEnumerable<string> keys,
+        PinyonBatchFactory<T> factory,
         HybridCacheEntryOptions? options = null,
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default);

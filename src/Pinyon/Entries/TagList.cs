@@ -2,6 +2,7 @@ using System.Buffers.Binary;
 using System.Buffers.Text;
 using System.Collections.Immutable;
 using System.Runtime.InteropServices;
+using System.Text;
 using Pinyon.Loading;
 using Pinyon.Routing;
 using Pinyon.Text;
@@ -34,6 +35,7 @@ internal static class TagList
     /// <summary>The highest number of tags that <see cref="Fit"/> can represent exactly.</summary>
     public const int MaxCombinedTags = LoadResultValidator.MaxTags * HashesPerCombinedTag;
 
+    private const string CombinedPrefix = "\0#";
     private const int HashesPerCombinedTag = (LoadResultValidator.MaxTagBytes - 2) / HashLength;
 
     public static readonly ulong AnyHash = MemberHash.Of(StrictUtf8.GetBytes(Any));
@@ -42,15 +44,17 @@ internal static class TagList
     /// <summary>
     /// Returns tags that an entry can store in place of any number of valid tags. If there are too many, they are
     /// replaced by reserved combined tags, each of which is <c>\0#</c> followed by the hashes of several tags. Beyond
-    /// <see cref="MaxCombinedTags"/>, they are replaced by <see cref="Any"/>.
+    /// <see cref="MaxCombinedTags"/>, they are replaced by <see cref="Any"/>. The input may contain combined tags.
     /// </summary>
-    public static string[] Fit(string[] tags) => tags.Length switch
+    public static string[] Fit(string[] tags)
     {
-        <= LoadResultValidator.MaxTags => tags,
-        <= MaxCombinedTags =>
-            [.. tags.Select(FormatHash).Chunk(HashesPerCombinedTag).Select(hashes => "\0#" + string.Concat(hashes))],
-        _ => [Any],
-    };
+        if (tags.Length <= LoadResultValidator.MaxTags) return tags;
+
+        string[] hashes = [.. tags.SelectMany(FormatHashes).Distinct(StringComparer.Ordinal)];
+        return hashes.Length <= MaxCombinedTags
+            ? [.. hashes.Chunk(HashesPerCombinedTag).Select(chunk => CombinedPrefix + string.Concat(chunk))]
+            : [Any];
+    }
 
     /// <summary>Returns the encoded hashes in a combined tag (see <see cref="Fit"/>), or none for other tags.</summary>
     public static ReadOnlySpan<byte> GetCombinedHashes(ReadOnlySpan<byte> tag) =>
@@ -96,6 +100,12 @@ internal static class TagList
 
         return ImmutableCollectionsMarshal.AsImmutableArray(tags);
     }
+
+    private static IEnumerable<string> FormatHashes(string tag) =>
+        tag.StartsWith(CombinedPrefix, StringComparison.Ordinal) && Ascii.IsValid(tag)
+            ? Enumerable.Range(0, (tag.Length - CombinedPrefix.Length) / HashLength)
+                .Select(i => tag.Substring(CombinedPrefix.Length + (i * HashLength), HashLength))
+            : [FormatHash(tag)];
 
     private static string FormatHash(string tag)
     {

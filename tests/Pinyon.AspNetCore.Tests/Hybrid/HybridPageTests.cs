@@ -49,6 +49,15 @@ public sealed class HybridPageTests
             ["user:1", "user:2"],
             (missing, token) => new(missing.ToDictionary(key => key, key => new User(key))));   // Call the origin here.
 
+        User owner = await hybrid.GetOrCreateAsync("order:7:owner", (context, token) =>
+        {
+            var user = new User("Ada");   // Call the origin here.
+            context.Tags = [$"user:{user.Name}"];
+            return ValueTask.FromResult(user);
+        });
+
+        await hybrid.RemoveByTagAsync($"user:{owner.Name}");
+        (await hybrid.TryGetAsync<User>("order:7:owner")).Found.ShouldBeFalse();
         users["user:2"].ShouldBe(new User("user:2"));
         (page, found, value).ShouldBe(("body", false, null));
         (await host.Services.GetRequiredService<TypedGroup<User>>().GetAsync("Tom")).ShouldBe(new User("Tom"));

@@ -84,7 +84,7 @@ public sealed class PinyonHybridCacheTests
 
         public override ValueTask<IReadOnlyDictionary<string, T>> GetOrCreateAsync<T>(
             IEnumerable<string> keys,
-            Func<IReadOnlyList<string>, CancellationToken, ValueTask<IReadOnlyDictionary<string, T>>> factory,
+            PinyonBatchFactory<T> factory,
             HybridCacheEntryOptions? options = null,
             IEnumerable<string>? tags = null,
             CancellationToken cancellationToken = default) =>
@@ -142,11 +142,11 @@ public sealed class PinyonHybridCacheTests
 
         public override ValueTask<IReadOnlyDictionary<string, T>> GetOrCreateAsync<T>(
             IEnumerable<string> keys,
-            Func<IReadOnlyList<string>, CancellationToken, ValueTask<IReadOnlyDictionary<string, T>>> factory,
+            PinyonBatchFactory<T> factory,
             HybridCacheEntryOptions? options = null,
             IEnumerable<string>? tags = null,
             CancellationToken cancellationToken = default) =>
-            factory([.. keys], cancellationToken);
+            factory([.. keys], keys.ToDictionary(key => key, _ => new PinyonEntryContext(new())), cancellationToken);
 
         public override ValueTask<T> GetOrCreateAsync<TState, T>(
             string key,

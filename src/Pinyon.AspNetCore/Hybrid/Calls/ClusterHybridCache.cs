@@ -107,7 +107,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 
     public override ValueTask<IReadOnlyDictionary<string, T>> GetOrCreateAsync<T>(
         IEnumerable<string> keys,
-        Func<IReadOnlyList<string>, CancellationToken, ValueTask<IReadOnlyDictionary<string, T>>> factory,
+        PinyonBatchFactory<T> factory,
         HybridCacheEntryOptions? options = null,
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default)
@@ -135,7 +135,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
             }
             else if (!_callFactory.ResolveOptions(key, options).HasFlag(HybridCacheEntryFlags.DisableUnderlyingData))
             {
-                batch.AddUncached(key);
+                batch.AddUncached(key, new PinyonEntryContext(_callFactory.ResolveOptions(key, options)));
             }
         }
 
@@ -188,7 +188,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 
     public override ValueTask ClearAsync(bool allowFailSafe = true, CancellationToken cancellationToken = default)
     {
-        if (!allowFailSafe) return RemoveByTagAsync(HybridCacheWriter.WildcardTag, cancellationToken);
+        if (!allowFailSafe) return RemoveByTagAsync(EntryTagValidator.WildcardTag, cancellationToken);
 
         ThrowIfDisposedOrCancelled(cancellationToken);
         return _writer.ExpireAllAsync(cancellationToken);

@@ -28,7 +28,7 @@ internal sealed class FactoryScope(object cache, ICollection<string> keys) : IDi
         : throw new InvalidOperationException($"The factory for '{key}' recursively requests the same key.");
 
     /// <summary>Marks the calling async method as running inside a batch factory for all of the keys.</summary>
-    public static FactoryScope Enter(object cache, HashSet<string> keys) =>
+    public static FactoryScope Enter(object cache, ICollection<string> keys) =>
         Current.Value = new FactoryScope(cache, keys);
 
     /// <summary>

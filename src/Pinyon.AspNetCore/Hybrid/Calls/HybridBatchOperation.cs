@@ -11,7 +11,7 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 internal sealed class HybridBatchOperation<T>(
     HybridCacheComponents components,
     HybridCacheReader reader,
-    Func<IReadOnlyList<string>, CancellationToken, ValueTask<IReadOnlyDictionary<string, T>>> factory)
+    PinyonBatchFactory<T> factory)
 {
     private readonly BatchScheduler _scheduler = new(components.Time);
     private readonly List<(string Key, Func<CancellationToken, Task<(bool Found, T? Value)>> Read)> _reads = [];
@@ -21,8 +21,8 @@ internal sealed class HybridBatchOperation<T>(
         Add(call.KeyText, (member, token) => ReadAsync(call with { Batch = member }, member, token));
 
     /// <summary>Adds a key that is passed to the factory but not cached, because it is not a valid cache key.</summary>
-    public void AddUncached(string key) =>
-        Add(key, (member, token) => PauseAfterAsync(member, SubmitToFactoryAsync(member, key, token)));
+    public void AddUncached(string key, PinyonEntryContext context) =>
+        Add(key, (member, token) => PauseAfterAsync(member, SubmitToFactoryAsync(member, key, context, token)));
 
     /// <summary>Reads all keys, and adds those that have a value to <paramref name="values"/>.</summary>
     /// <remarks>
@@ -66,7 +66,7 @@ internal sealed class HybridBatchOperation<T>(
 
         async ValueTask<T> LoadAsync(PinyonEntryContext context, CancellationToken token)
         {
-            (bool found, T? loaded) = await SubmitToFactoryAsync(member, call.KeyText, token);
+            (bool found, T? loaded) = await SubmitToFactoryAsync(member, call.KeyText, context, token);
             context.IsOmitted = !found;
             return loaded!;
         }
@@ -86,17 +86,18 @@ internal sealed class HybridBatchOperation<T>(
     }
 
     private Task<(bool Found, T? Value)> SubmitToFactoryAsync(
-        BatchMember member, string key, CancellationToken cancellationToken) =>
-        member.SubmitAsync(BatchStepKind.Factory, CallFactoryAsync, key, cancellationToken);
+        BatchMember member, string key, PinyonEntryContext context, CancellationToken cancellationToken) =>
+        member.SubmitAsync(BatchStepKind.Factory, CallFactoryAsync, (key, context), cancellationToken);
 
     private async ValueTask<(bool Found, T? Value)[]> CallFactoryAsync(
-        string[] keys, CancellationToken cancellationToken)
+        (string Key, PinyonEntryContext Context)[] loads, CancellationToken cancellationToken)
     {
         cancellationToken.ThrowIfCancellationRequested();
-        HashSet<string> distinctKeys = new(keys, StringComparer.Ordinal);
-        using var running = FactoryScope.Enter(components, distinctKeys);
-        IReadOnlyDictionary<string, T> loaded = await factory([.. distinctKeys], cancellationToken)
+        // The keys are distinct, because a caller starts at most one load of its key.
+        Dictionary<string, PinyonEntryContext> contexts = loads.ToDictionary(StringComparer.Ordinal);
+        using var running = FactoryScope.Enter(components, contexts.Keys);
+        IReadOnlyDictionary<string, T> loaded = await factory([.. contexts.Keys], contexts, cancellationToken)
             ?? throw new InvalidOperationException("The batch factory returned null instead of a dictionary.");
-        return Array.ConvertAll(keys, key => (loaded.TryGetValue(key, out T? value), value));
+        return Array.ConvertAll(loads, load => (loaded.TryGetValue(load.Key, out T? value), value));
     }
 }

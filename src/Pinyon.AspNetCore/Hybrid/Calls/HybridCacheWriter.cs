@@ -14,8 +14,6 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// </remarks>
 internal sealed class HybridCacheWriter(HybridCacheComponents components)
 {
-    public const string WildcardTag = "*";
-
     private readonly TieredReader _tiers = components.Tiers;
     private readonly CacheGroup _group = components.Group;
 
@@ -82,12 +80,12 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     }
 
     /// <summary>Invalidates all entries that have a tag, on all members.</summary>
-    /// <param name="tag">The tag, or <see cref="WildcardTag"/> to invalidate the whole cache.</param>
+    /// <param name="tag">The tag, or <c>*</c> to invalidate the whole cache.</param>
     /// <param name="cancellationToken">Cancels waiting for the members to acknowledge.</param>
     public async ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken)
     {
         CallerContext.LeaveInAsyncMethod();
-        if (tag is WildcardTag) await _group.ClearAsync(cancellationToken);
+        if (tag is EntryTagValidator.WildcardTag) await _group.ClearAsync(cancellationToken);
         else await _group.RemoveByTagAsync(KeyNormalizer.ToTag(tag), cancellationToken);
         components.Events.Report(HybridCacheEventKind.Cleared, tag, [tag]);
     }
@@ -96,7 +94,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
     {
         CallerContext.LeaveInAsyncMethod();
         await _group.RemoveByTagAsync(TagList.Expired, cancellationToken);
-        components.Events.Report(HybridCacheEventKind.Cleared, WildcardTag);
+        components.Events.Report(HybridCacheEventKind.Cleared, EntryTagValidator.WildcardTag);
     }
 
     private async ValueTask<ulong?> TrySetAsync(HybridCall call, CacheValue item, CancellationToken cancellationToken)

@@ -53,26 +53,12 @@ internal sealed class HybridCallFactory
         key ??= "";
         if (key.Length > 0 && key.Length <= _maxKeyLength && StrictUtf8.GetValidationError(key) is null)
         {
-            return new HybridCall(key, new CacheKey(key), ResolveOptions(key, callOptions), ValidateTags(tags));
+            string[]? validTags = EntryTagValidator.CopyAndValidate(tags);
+            return new HybridCall(key, new CacheKey(key), ResolveOptions(key, callOptions), validTags);
         }
 
         _events.Report(HybridCacheEventKind.InvalidKey, key);
         return null;
-    }
-
-    private static string[]? ValidateTags(IEnumerable<string>? tags)
-    {
-        string[]? copy = tags?.ToArray();
-        foreach (string tag in copy ?? [])
-        {
-            if (string.IsNullOrWhiteSpace(tag) || tag is HybridCacheWriter.WildcardTag)
-            {
-                throw new ArgumentException(
-                    "An entry's tag must not be null, blank or '*', which stands for all entries.", nameof(tags));
-            }
-        }
-
-        return copy;
     }
 
     private PinyonEntryOptions GetDefaults(string key)

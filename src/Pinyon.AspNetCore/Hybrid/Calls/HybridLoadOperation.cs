@@ -89,7 +89,13 @@ internal sealed class HybridLoadOperation<T>(
         }
 
         // 3. Store the value, using the entry options of the call and any changes that the factory made to them.
-        HybridCall call = _call with { Options = context.EffectiveOptions };
+        //    The value's version dates from before the factory ran, so the watermark of a tag that was removed in the
+        //    meantime rejects the value, although the factory's tags were not known then.
+        HybridCall call = _call with
+        {
+            Options = context.EffectiveOptions,
+            Tags = context.Tags.Count == 0 ? _call.Tags : [.. _call.Tags ?? [], .. context.Tags],
+        };
         return await StoreAsync(call, value, EntryLifetime.Create(call.Options, call.Tags, context), context.IsOmitted);
     }
 
@@ -170,6 +176,7 @@ internal sealed class HybridLoadOperation<T>(
             {
                 HasStaleValue = true,
                 StaleValue = value,
+                StaleTags = last.Tags,
                 ETag = last.ETag,
                 LastModified = last.LastModified,
             }

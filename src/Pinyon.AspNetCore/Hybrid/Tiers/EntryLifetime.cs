@@ -35,6 +35,11 @@ internal readonly record struct EntryLifetime(long TimeToLive, string[] Tags, En
         PinyonEntryOptions options, IEnumerable<string>? tags, PinyonEntryContext? context)
     {
         string[] storedTags = tags is null ? [] : KeyNormalizer.ToTags(tags);
+        if (context is { UsesStaleValue: true })
+        {
+            storedTags = TagList.Fit([.. storedTags.Union(context.StaleTags, StringComparer.Ordinal)]);
+        }
+
         long defaultValue = Math.Max(DefaultExpiration, ToMilliseconds(options.LocalCacheExpiration, 0));
         long freshPeriod = ToMilliseconds(options.Expiration, defaultValue);
         if (freshPeriod == 0) return new EntryLifetime(0, storedTags, null);
