@@ -177,6 +177,7 @@ internal static class PinyonOptionsBinder
         reader.Bind(nameof(cache.MaximumLocalBytes), Size, value => cache.MaximumLocalBytes = value);
         reader.Bind(nameof(cache.MaximumFactoryTime), Duration, value => cache.MaximumFactoryTime = value);
         reader.Bind(nameof(cache.ReportTagMetrics), Switch, value => cache.ReportTagMetrics = value);
+        reader.Bind(nameof(cache.CompressAboveBytes), Size, value => cache.CompressAboveBytes = value);
         cache.DefaultEntryOptions = new PinyonEntryOptions
         {
             Expiration = ReadDuration(nameof(PinyonEntryOptions.Expiration)),

@@ -38,9 +38,15 @@ public sealed class PinyonHybridCacheOptions
 
     /// <summary>
     /// The maximum size of a serialized value in bytes, up to 64 MB. The default is 1 MB. A larger value is returned to
-    /// the caller but not cached.
+    /// the caller but not cached. The limit applies before compression, and also bounds decompression.
     /// </summary>
     public long MaximumPayloadBytes { get; set; } = 1 << 20;
+
+    /// <summary>
+    /// The serialized size in bytes above which a value is compressed with Brotli before it is written to the cluster.
+    /// The default is null, which compresses nothing. Compressed values can be read regardless of this option.
+    /// </summary>
+    public long? CompressAboveBytes { get; set; }
 
     /// <summary>
     /// The maximum number of entries in the in-process (L1) cache. The default is 100,000, and 0 disables the L1 cache.
@@ -85,6 +91,7 @@ public sealed class PinyonHybridCacheOptions
     /// <summary>Validates these options, and returns one message per validation error.</summary>
     internal IEnumerable<string> Validate()
     {
+        if (CompressAboveBytes < 0) yield return "CompressAboveBytes must not be negative.";
         if (MaximumKeyLength is < 1 or > KeyLengthLimit)
         {
             yield return $"MaximumKeyLength must be 1 to {KeyLengthLimit}.";

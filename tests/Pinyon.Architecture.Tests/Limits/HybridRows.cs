@@ -15,7 +15,7 @@ internal static class HybridRows
         },
         new()
         {
-            Resource = "Size of a serialized value",
+            Resource = "Size of a serialized value, before compression and after decompression",
             Bound = "`MaximumPayloadBytes`",
             WhenFull = "The value is returned to the caller but is not cached",
             Test = "PayloadSerializerTests.Value_ThatCannotBeCached_IsReturnedToAllAndReplacesTheOldOne",

@@ -16,9 +16,10 @@ internal readonly record struct PayloadHeader(
 {
     // The binary layout of a payload:
     //
-    //   'H' | format u8 = 2 | flags u8 | serializer u32 | type u32 | schema i32 | reload info, if flagged | value
+    //   'H' | format u8 = 2 | flags u8 | serializer u32 | type u32 | schema i32 | length i32 | reload info | value
     //
-    //   flags         1 = the value is null, 2 = reload info is present
+    //   flags         1 = the value is null, 2 = reload info is present, 4 = the value is compressed with Brotli
+    //   length        the length of the value after decompression; present only if the value is compressed
     //   reload info   fail-safe ms i64 | refresh ms i64 | last modified ticks i64 | ETag | tag count u8 | tags
     //
     // Numbers are little-endian. A string is an i32 length followed by its bytes. The fail-safe and refresh periods are
@@ -27,6 +28,10 @@ internal readonly record struct PayloadHeader(
 
     private const byte NullFlag = 1;
     private const byte ReloadInfoFlag = 2;
+    private const byte CompressedFlag = 4;
+
+    /// <summary>The length of the value after decompression in bytes, or 0 if the value is not compressed.</summary>
+    public int DecompressedLength { get; init; }
 
     private static ReadOnlySpan<byte> Signature => [(byte)'H', 2];
 
@@ -41,25 +46,36 @@ internal readonly record struct PayloadHeader(
         value = default;
         var reader = new SequenceReader<byte>(new(payload));
         if (!reader.IsNext(Signature, advancePast: true)) return false;
-        if (!reader.TryRead(out byte flags) || flags > (NullFlag | ReloadInfoFlag)) return false;
+        if (!reader.TryRead(out byte flags) || flags > (NullFlag | ReloadInfoFlag | CompressedFlag)) return false;
         if (!reader.TryReadLittleEndian(out int formatId)) return false;
         if (!reader.TryReadLittleEndian(out int typeId)) return false;
         if (!reader.TryReadLittleEndian(out int schema)) return false;
 
+        int length = 0;
+        bool isCompressed = (flags & CompressedFlag) != 0;
+        if (isCompressed && (!reader.TryReadLittleEndian(out length) || length <= 0)) return false;
+
         bool hasReload = (flags & ReloadInfoFlag) != 0;
         EntryReloadInfo? reloadInfo = hasReload ? ReadReloadInfo(ref reader) : null;
-        header = new((uint)formatId, (uint)typeId, schema, (flags & NullFlag) != 0, reloadInfo);
+        header = new((uint)formatId, (uint)typeId, schema, (flags & NullFlag) != 0, reloadInfo)
+        {
+            DecompressedLength = length,
+        };
         value = payload[(int)reader.Consumed..];
         return !hasReload || header.ReloadInfo is not null;
     }
 
     public void Write(IBufferWriter<byte> target)
     {
+        int flags = (IsNull ? NullFlag : 0)
+            | (ReloadInfo is null ? 0 : ReloadInfoFlag)
+            | (DecompressedLength == 0 ? 0 : CompressedFlag);
         target.Write(Signature);
-        target.Write([(byte)((IsNull ? NullFlag : 0) | (ReloadInfo is null ? 0 : ReloadInfoFlag))]);
+        Write(target, flags, sizeof(byte));
         Write(target, FormatId, sizeof(uint));
         Write(target, TypeId, sizeof(uint));
         Write(target, SchemaVersion, sizeof(int));
+        if (DecompressedLength != 0) Write(target, DecompressedLength, sizeof(int));
         if (ReloadInfo is null) return;
 
         Write(target, ReloadInfo.FailSafePeriod, sizeof(long));

@@ -2,6 +2,7 @@ using System.Buffers;
 using System.Numerics;
 using System.Runtime.InteropServices;
 using System.Text;
+using Microsoft.Extensions.Caching.Hybrid;
 using Pinyon.AspNetCore.Serialization;
 using Pinyon.Entries;
 
@@ -12,9 +13,11 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 /// matching L1 entries. Serialization failures are reported as cache events instead of being thrown.
 /// </summary>
 /// <param name="codecs">Provides the serializer for each type.</param>
-/// <param name="maxPayloadBytes">The maximum size of a serialized value in bytes.</param>
+/// <param name="maxPayloadBytes">The maximum size of a serialized value in bytes, before compression.</param>
+/// <param name="compressionThreshold">The size in bytes above which values are compressed, or null for never.</param>
 /// <param name="events">Receives serialization failures.</param>
-internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPayloadBytes, HybridEventReporter events)
+internal sealed class PayloadSerializer(
+    ValueCodecProvider codecs, long maxPayloadBytes, long? compressionThreshold, HybridEventReporter events)
 {
     /// <summary>Deserializes a payload that was read from the cluster, and creates an L1 entry for it.</summary>
     /// <returns>The entry, or null if the payload cannot be deserialized as <typeparamref name="T"/>.</returns>
@@ -28,7 +31,13 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
             bool isReadable =
                 PayloadHeader.TryRead(found.Value, out PayloadHeader header, out ReadOnlyMemory<byte> bytes)
                 && header.SchemaVersion == (call.Options.SchemaVersion ?? 0)
-                && bytes.Length <= maxPayloadBytes;
+                && Math.Max(bytes.Length, header.DecompressedLength) <= maxPayloadBytes;
+            if (isReadable && header.DecompressedLength != 0)
+            {
+                size += header.DecompressedLength - bytes.Length; // The L1 cache holds the decompressed value.
+                bytes = PayloadCompressor.Decompress(bytes.Span, header.DecompressedLength);
+            }
+
             if (isReadable && !IsSameType(header, codec, bytes))
             {
                 events.Report(HybridCacheEventKind.TypeMismatch, call.KeyText, call.Tags);
@@ -79,8 +88,8 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
                 value is not null && (!isShared || call.WritesCluster || call.Options.LocalSize is null);
             var buffer = new ArrayBufferWriter<byte>();
             int schemaVersion = call.Options.SchemaVersion ?? 0;
-            new PayloadHeader(codec.FormatId, codec.TypeId, schemaVersion, value is null, lifetime.ReloadInfo)
-                .Write(buffer);
+            PayloadHeader header = new(codec.FormatId, codec.TypeId, schemaVersion, value is null, lifetime.ReloadInfo);
+            header.Write(buffer);
             int start = buffer.WrittenCount;
             if (needsSerialization) codec.Write(value, buffer);
             if (!isShared) codec.ThrowIfLossy(value, buffer.WrittenMemory[start..]);
@@ -96,9 +105,18 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
 
             bool fits = buffer.WrittenCount - start <= maxPayloadBytes;
             if (!fits) events.Report(HybridCacheEventKind.TooLarge, call.KeyText, call.Tags);
+            if (!fits || lifetime.TimeToLive <= 0) return (entry, null, value);
+
+            ReadOnlyMemory<byte> payload = buffer.WrittenMemory;
+            if (ShouldCompress(call, payload.Length - start)
+                && PayloadCompressor.TryCompress(header, payload.Span[start..], out ReadOnlyMemory<byte> compressed))
+            {
+                payload = compressed;
+            }
+
             var timeToLive = TimeSpan.FromMilliseconds(lifetime.TimeToLive);
-            var item = new CacheValue(buffer.WrittenMemory, entry.Checksum, timeToLive);
-            return (entry, fits && lifetime.TimeToLive > 0 ? item with { Tags = lifetime.Tags } : null, value);
+            var item = new CacheValue(payload, entry.Checksum, timeToLive);
+            return (entry, item with { Tags = lifetime.Tags }, value);
         }
         catch (Exception error)
         {
@@ -106,6 +124,10 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
             return (null, null, value);
         }
     }
+
+    private bool ShouldCompress(HybridCall call, int length) => length > compressionThreshold
+        && call.WritesCluster
+        && !call.Options.HasFlag(HybridCacheEntryFlags.DisableCompression);
 
     private static bool IsSameType<T>(in PayloadHeader header, ValueCodec<T> codec, ReadOnlyMemory<byte> bytes) =>
         header.IsNull ? header.TypeId == codec.TypeId : codec.IsSameType(header.TypeId, bytes);
