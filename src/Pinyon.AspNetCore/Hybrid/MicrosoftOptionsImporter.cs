@@ -20,6 +20,12 @@ internal static partial class MicrosoftOptionsImporter
         "Microsoft.Extensions.Options.IOptionsMonitor`1[[" + OptionsTypeName + "]], Microsoft.Extensions.Options";
 
     /// <summary>
+    /// Microsoft's default limit on the size of a value, which is not imported. Microsoft's cache still keeps a larger
+    /// value in L1, whereas Pinyon would not cache it at all.
+    /// </summary>
+    private const long MicrosoftPayloadBytes = 1 << 20;
+
+    /// <summary>
     /// Copies Microsoft's options named <paramref name="name"/> to each property of <paramref name="target"/> that
     /// still has its default value, and logs a warning for each option that Pinyon cannot apply.
     /// </summary>
@@ -43,7 +49,7 @@ internal static partial class MicrosoftOptionsImporter
         }
 
         if (target.MaximumPayloadBytes == defaults.MaximumPayloadBytes
-            && Read(type, source, nameof(target.MaximumPayloadBytes)) is long bytes)
+            && Read(type, source, nameof(target.MaximumPayloadBytes)) is long bytes and not MicrosoftPayloadBytes)
         {
             target.MaximumPayloadBytes =
                 Limit(logger, nameof(target.MaximumPayloadBytes), bytes, PinyonHybridCacheOptions.PayloadBytesLimit);

@@ -37,10 +37,10 @@ public sealed class PinyonHybridCacheOptions
     public int MaximumKeyLength { get; set; } = 1024;
 
     /// <summary>
-    /// The maximum size of a serialized value in bytes, up to 64 MB. The default is 1 MB. A larger value is returned to
+    /// The maximum size of a serialized value in bytes, up to 64 MB. The default is 4 MB. A larger value is returned to
     /// the caller but not cached. The limit applies before compression, and also bounds decompression.
     /// </summary>
-    public long MaximumPayloadBytes { get; set; } = 1 << 20;
+    public long MaximumPayloadBytes { get; set; } = 4 << 20;
 
     /// <summary>
     /// The serialized size in bytes above which a value is compressed with Brotli before it is written to the cluster.

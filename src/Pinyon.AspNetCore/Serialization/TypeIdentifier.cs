@@ -1,3 +1,5 @@
+using System.Collections.Immutable;
+using System.Collections.ObjectModel;
 using System.Text;
 using Pinyon.Routing;
 
@@ -7,7 +9,8 @@ namespace Pinyon.AspNetCore.Serialization;
 /// <remarks>
 /// The upper 16 bits are a hash of the type's simple name, and the lower 16 bits a hash of its name with the namespace
 /// and the enclosing types. Both names include type arguments. The ID depends on no assembly and on no member, so it is
-/// the same in every version of an application, with or without native AOT.
+/// the same in every version of an application, with or without native AOT. The standard lists, sets and arrays share
+/// one name, and so do the standard dictionaries, because serializers write only the items of a collection.
 /// </remarks>
 internal static class TypeIdentifier
 {
@@ -22,6 +25,17 @@ internal static class TypeIdentifier
 
     private const int HashBits = 16;
 
+    private static readonly HashSet<Type> Collections =
+    [
+        typeof(IEnumerable<>), typeof(ICollection<>), typeof(IReadOnlyCollection<>), typeof(Collection<>),
+        typeof(IList<>), typeof(IReadOnlyList<>), typeof(List<>),
+        typeof(IImmutableList<>), typeof(ImmutableList<>), typeof(ImmutableArray<>),
+        typeof(ISet<>), typeof(IReadOnlySet<>), typeof(HashSet<>), typeof(SortedSet<>),
+        typeof(IImmutableSet<>), typeof(ImmutableHashSet<>),
+        typeof(IDictionary<,>), typeof(IReadOnlyDictionary<,>), typeof(Dictionary<,>), typeof(SortedDictionary<,>),
+        typeof(IImmutableDictionary<,>), typeof(ImmutableDictionary<,>),
+    ];
+
     public static uint GetId(Type type) =>
         (Hash(GetName(type, isQualified: false)) << HashBits) | Hash(GetName(type, isQualified: true));
 
@@ -32,11 +46,15 @@ internal static class TypeIdentifier
     private static string GetName(Type type, bool isQualified)
     {
         if (Nullable.GetUnderlyingType(type) is { } underlying) return GetName(underlying, isQualified);
+
+        // A byte array is serialized as one binary value, unlike a list of bytes.
+        if (type.IsSZArray && type != typeof(byte[])) return $"[{GetName(type.GetElementType()!, isQualified)}]";
         if (type.IsArray) return $"{GetName(type.GetElementType()!, isQualified)}[{type.GetArrayRank()}]";
 
         string scope = isQualified ? GetScope(type) : "";
-        IEnumerable<string> arguments = type.GenericTypeArguments.Select(argument => GetName(argument, isQualified));
-        return $"{scope}.{type.Name}<{string.Join(',', arguments)}>";
+        string arguments = string.Join(',', type.GenericTypeArguments.Select(each => GetName(each, isQualified)));
+        bool isCollection = type.IsGenericType && Collections.Contains(type.GetGenericTypeDefinition());
+        return isCollection ? $"[{arguments}]" : $"{scope}.{type.Name}<{arguments}>";
     }
 
     private static string GetScope(Type type) =>

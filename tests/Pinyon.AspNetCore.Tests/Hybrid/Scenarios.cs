@@ -28,7 +28,9 @@ internal sealed class Scenarios(HybridCache one, HybridCache other)
         ["A removal by an empty tag"] = it => it.CallAsync(cache => cache.RemoveByTagAsync("")),
         ["A public field of a class with properties, on another instance"] = it => it.PublicFieldAsync(),
         ["A get as another type, on another instance"] = it => it.OtherTypeAsync(),
+        ["A get of a list as a read-only list, on another instance"] = it => it.ReadOnlyListAsync(),
         ["Two gets of a 2 MB string"] = it => it.TwiceAsync(Key, new string('v', 2 << 20)),
+        ["Two gets of a 5 MB string"] = it => it.TwiceAsync(Key, new string('v', 5 << 20)),
         ["Two gets of a value that cannot be serialized"] = it => it.TwiceAsync(Key, new Action(() => { })),
         ["Two gets with L2 disabled"] = it =>
             it.TwiceAsync(Key, "value", HybridCacheEntryFlags.DisableDistributedCache),
@@ -114,6 +116,12 @@ internal sealed class Scenarios(HybridCache one, HybridCache other)
         await one.SetAsync(Key, new Fixed(1));
         await GetAsync(other, Key, new WithField());
         return _loads == 0 ? "hit" : "miss";
+    }
+
+    private async Task<string> ReadOnlyListAsync()
+    {
+        await one.SetAsync<List<string>>(Key, ["hit"]);
+        return (await GetAsync<IReadOnlyList<string>>(other, Key, ["miss"]))[0];
     }
 
     private Task<string> ThrowAsync() => one.GetOrCreateAsync<string>(Key, _ => throw new IOException()).AsTask();

@@ -1,4 +1,5 @@
 using System.Buffers;
+using System.Collections.Immutable;
 using System.Text.Json;
 using Microsoft.Extensions.Caching.Hybrid;
 using Microsoft.Extensions.DependencyInjection;
@@ -6,7 +7,7 @@ using Microsoft.Extensions.Logging;
 
 namespace Pinyon.AspNetCore.Tests.Hybrid;
 
-/// <summary>Tests that a key is read only as the type that was cached.</summary>
+/// <summary>Tests that a key is read only as the type that was cached, or as an equivalent collection.</summary>
 public sealed class TypeMismatchTests
 {
     private const string Key = Trio.Key;
@@ -26,11 +27,35 @@ public sealed class TypeMismatchTests
             await ShouldMissAsync<List<Customer>, List<Order>>(trio, [Ada]);
             await ShouldMissAsync<List<Customer>, List<Unrelated.Customer>>(trio, [Ada]);
             await ShouldMissAsync<(int, Customer), (int, Order)>(trio, (1, Ada));
+            await ShouldMissAsync<List<Customer>, IReadOnlyList<Order>>(trio, [Ada]);
+            await ShouldMissAsync<List<int>, IReadOnlyList<long>>(trio, [1]);
+            await ShouldMissAsync<List<int>, Stack<int>>(trio, [1, 2]);
+            await ShouldMissAsync<List<int>, Dictionary<int, int>>(trio, []);
+            await ShouldMissAsync<List<byte>, byte[]>(trio, [1]);
             await ShouldMissAsync<int, long>(trio, 1);
             await ShouldMissAsync<int, DayOfWeek>(trio, 1);
             await ShouldMissAsync<string, int>(trio, "1");
             await ShouldMissAsync<string, byte[]>(trio, "1");
             await ShouldMissAsync<byte[], string>(trio, [1]);
+        },
+        more: pinyon =>
+        {
+            if (hasCustomSerializer) pinyon.AddSerializerFactory(new CustomSerializerFactory());
+        });
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Collection_RequestedAsAnotherCollectionOfItsItems_IsAHit(bool hasCustomSerializer) => Trio.Run(
+        async trio =>
+        {
+            await ShouldHitAsync<List<int>, IReadOnlyList<int>>(trio, [2, 1]);
+            await ShouldHitAsync<List<int>?, IReadOnlyList<int>>(trio, null);
+            await ShouldHitAsync<IEnumerable<Customer>, Customer[]>(trio, [Ada]);
+            await ShouldHitAsync<ImmutableArray<int>, List<int>>(trio, [2, 1]);
+            await ShouldHitAsync<HashSet<string>, IReadOnlyCollection<string>>(trio, ["a"]);
+            await ShouldHitAsync<Dictionary<int, int[]>, IReadOnlyDictionary<int, IList<int>>>(
+                trio, new() { [1] = [2] });
         },
         more: pinyon =>
         {
@@ -90,6 +115,16 @@ public sealed class TypeMismatchTests
                 .Services.AddSingleton<ILoggerProvider>(log));
 
         log.Count(line => line.Contains("has a value of another type")).ShouldBe(2);
+    }
+
+    private static async Task ShouldHitAsync<TCached, TRequested>(Trio trio, TCached value)
+    {
+        await trio.A.SetAsync(Key, value);
+        foreach (PinyonHybridCache cache in trio.All)
+        {
+            (bool found, TRequested? read) = await cache.TryGetAsync<TRequested>(Key);
+            (found, JsonSerializer.Serialize(read)).ShouldBe((true, JsonSerializer.Serialize(value)));
+        }
     }
 
     private static async Task ShouldMissAsync<TCached, TRequested>(Trio trio, TCached value)
