@@ -24,7 +24,10 @@ public sealed partial class NameTests
         "IBufferDistributedCache", "IDistributedCache",
         "DisableDistributedCacheWrite", "HybridCache", "HybridCacheEntryFlags", "HybridCacheEntryOptions",
         "HybridCacheEntryContext", "DistributedCacheServiceKey", "IncludeFields", "Dictionary", "ArgumentException",
-        "TimeoutException", "Degraded", "appsettings.Production.json",
+        "TimeoutException", "Degraded", "appsettings.Production.json", "DisableCompression", "IReadOnlyList",
+
+        // EF Core
+        "ExecuteDelete", "ExecuteUpdate", "TransactionScope",
 
         // The folder of traces
         "reference.csv",

@@ -66,8 +66,13 @@ public sealed class SampleTests
     public void Sample_ThatUsesAnUnknownName_HasErrors() =>
         GetCompileErrors(Before + "await new Group().TryGetAsnyc();" + After).ShouldNotBeEmpty();
 
-    private static IEnumerable<string> SamplesOf(string text) =>
-        text.Split("```csharp\n").Skip(1).Select(part => part[..part.IndexOf("```", StringComparison.Ordinal)]);
+    /// <summary>Returns the samples of a page. A program that is followed only by types includes those types.</summary>
+    private static string[] SamplesOf(string text)
+    {
+        string[] samples = [.. text.Split("```csharp\n").Skip(1).Select(part => part.Split("```")[0])];
+        bool isOneProgram = samples is [var first, .. var rest] && IsProgram(first) && rest.All(DeclaresTypes);
+        return isOneProgram ? [string.Concat(samples)] : samples;
+    }
 
     /// <summary>Returns whether a sample declares types, which the other samples of its page may use.</summary>
     private static bool DeclaresTypes(string sample) => sample.StartsWith("public ", StringComparison.Ordinal);
