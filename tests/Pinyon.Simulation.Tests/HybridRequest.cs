@@ -48,7 +48,7 @@ internal sealed class HybridRequest(
             leaves ? world.UpTo(_origin.Slowest) + TimeSpan.FromMilliseconds(1) : Timeout.InfiniteTimeSpan, node.Time);
         try
         {
-            string value = await _cache.GetOrCreateAsync(key, get, LoadAsync, options: null, Tags, timeout.Token)
+            string value = await _cache.GetOrCreateAsync(key, get, LoadAsync, options: null, tags: null, timeout.Token)
                 .AsTask().WaitAsync(node.Process.Stopping.Token);
             history.Add(key, client.Ended(get, error: null) with { Value = long.Parse(value) });
         }
@@ -69,6 +69,7 @@ internal sealed class HybridRequest(
         Operation load = get with { Kind = OperationKind.Load, Value = value, DisputedUntil = began };
         history.Add(key, load with { End = history.Now() });
         if (_origin.MaxTimeToLive is { } longest) context.Expiration = world.UpTo(longest);
+        context.Tags = Tags;
         return $"{value}";
     }
 }

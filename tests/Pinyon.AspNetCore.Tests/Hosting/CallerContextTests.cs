@@ -178,6 +178,8 @@ public sealed class CallerContextTests
             (object _, object _, CancellationToken _) => YieldAsync(key),
             (object _, CancellationToken _) =>
                 YieldAsync<IReadOnlyDictionary<string, string>>(new Dictionary<string, string> { [key] = key }),
+            new PinyonBatchFactory<string>((_, _, _) =>
+                YieldAsync<IReadOnlyDictionary<string, string>>(new Dictionary<string, string> { [key] = key })),
         ];
         return Array.Find(candidates, parameter.ParameterType.IsInstanceOfType);
     }

@@ -168,9 +168,9 @@ public sealed class EfCorePageTests : IAsyncLifetime
             {
                 node.Members.Add(new Member("absent", "127.0.0.1:1"));
                 node.MinMembers = 2;
-                node.RequestTimeout = TimeSpan.FromSeconds(1);
+                node.MigratesSlots = true;
             });
-            pinyon.Services.AddSingleton<ILoggerProvider>(log);
+            pinyon.Services.AddLogging(logging => logging.AddProvider(log).SetMinimumLevel(LogLevel.Error));
         });
         await using ShopContext db = CreateContext(alone[0].Services);
         db.Add(new Category());
