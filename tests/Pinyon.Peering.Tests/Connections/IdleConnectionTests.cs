@@ -45,7 +45,7 @@ public sealed class IdleConnectionTests : IAsyncDisposable
         await WhenNoThreadRunsAsync();
         await Task.WhenAll(_clients.SelectMany(client => Enumerable.Range(1, 50).Select(i => GetAsync(client, i))));
 
-        _listener.CountConnections(isTunneled: false).ShouldBe(10);
+        _listener.CountConnections(_ => true).ShouldBe(10);
     }
 
     [Theory]
@@ -56,7 +56,7 @@ public sealed class IdleConnectionTests : IAsyncDisposable
         await ConnectAndParkAsync(count: 2, isEncrypted);
 
         Close(_clients[0]);
-        await Wait.UntilAsync(() => _listener.CountConnections(isTunneled: false) == 1);
+        await Wait.UntilAsync(() => _listener.CountConnections(_ => true) == 1);
         _clients[1].IsClosed.ShouldBeFalse();
 
         await _listener.StopAsync(Token).WaitAsync(LongTimeout, Token);
@@ -74,7 +74,7 @@ public sealed class IdleConnectionTests : IAsyncDisposable
 
         threads.IsExhausted = true;
         var error = await Assert.ThrowsAsync<PeerException>(() => GetAsync(_clients[0], keyLength: 1));
-        await Wait.UntilAsync(() => _listener.CountConnections(isTunneled: false) == 1);
+        await Wait.UntilAsync(() => _listener.CountConnections(_ => true) == 1);
         threads.IsExhausted = false;
 
         error.Failure.ShouldBe(PeerFailure.Unreachable);
