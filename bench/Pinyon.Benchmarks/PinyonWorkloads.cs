@@ -92,7 +92,7 @@ internal sealed class PinyonWorkloads(IServiceProvider services, string nodeName
         return Workload.Create(keys, key =>
         {
             buffer.ResetWrittenCount();
-            return group.TryGetAsync(key, buffer);
+            return group.CopyToAsync(key, buffer);
         });
     }
 

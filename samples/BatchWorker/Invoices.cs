@@ -1,4 +1,5 @@
 using Pinyon;
+using Pinyon.Batching;
 
 namespace BatchWorker;
 
@@ -21,7 +22,7 @@ internal sealed class Invoices([FromKeyedServices("prices")] CacheGroup prices, 
     // GetManyAsync does not throw when a single key fails, so each result must be checked for an error.
     private static int PriceOf(BatchGetResult result) => result switch
     {
-        { Entry: { } entry } => BitConverter.ToInt32(entry.Value.Span),
+        { Entry: { } entry } => BitConverter.ToInt32(entry.Bytes.Span),
         { Error: { } error } => throw error,
         _ => throw new KeyNotFoundException($"The supplier has no article {result.Key}."),
     };

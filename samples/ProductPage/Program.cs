@@ -11,7 +11,7 @@ var app = builder.Build();
 app.Services.GetRequiredService<Catalog>().Create();
 
 app.MapGet("/products/{id:int}", async (int id, [FromKeyedServices("pages")] CacheGroup pages) =>
-    await pages.GetAsync($"{id}") is { } page ? Results.Bytes(page.Value, "text/html") : Results.NotFound());
+    await pages.GetAsync($"{id}") is { } page ? Results.Bytes(page.Bytes, "text/html") : Results.NotFound());
 
 app.MapPut("/products/{id:int}", async (
     int id, int cents, Catalog shop, [FromKeyedServices("pages")] CacheGroup pages) =>

@@ -2,7 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.Blocking;
 
-namespace Pinyon;
+namespace Pinyon.Advanced;
 
 /// <summary>Runs one cluster member in a program that does not use the .NET generic host.</summary>
 /// <remarks>

@@ -1,4 +1,4 @@
-namespace Pinyon;
+namespace Pinyon.Batching;
 
 /// <summary>
 /// Loads the values of several missing keys from the origin in one call. The loader runs on the keys' owner, and

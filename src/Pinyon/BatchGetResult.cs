@@ -1,4 +1,4 @@
-namespace Pinyon;
+namespace Pinyon.Batching;
 
 /// <summary>The result for one key of a batch read, such as <c>GetManyAsync</c>.</summary>
 /// <param name="Key">The requested key.</param>

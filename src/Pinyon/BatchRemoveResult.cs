@@ -1,4 +1,4 @@
-namespace Pinyon;
+namespace Pinyon.Batching;
 
 /// <summary>The result for one key of <see cref="CacheGroup.RemoveManyAsync"/>.</summary>
 /// <param name="Key">The key to remove.</param>

@@ -1,4 +1,4 @@
-namespace Pinyon;
+namespace Pinyon.Batching;
 
 /// <summary>One write in a call to <see cref="CacheGroup.TrySetManyAsync"/>.</summary>
 /// <param name="Key">The key to write.</param>

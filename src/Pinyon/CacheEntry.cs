@@ -1,20 +1,20 @@
 namespace Pinyon;
 
 /// <summary>A cached value and its metadata, as read from the cache.</summary>
-/// <param name="Value">The value's bytes. The memory is a copy that belongs to the caller.</param>
+/// <param name="Bytes">The value's bytes. The memory is a copy that belongs to the caller.</param>
 /// <param name="Flags">The application-defined flags that were stored with the value.</param>
 /// <param name="Version">
 /// The entry's version, a hybrid logical clock timestamp that increases with every write of the key.
 /// </param>
 /// <param name="TimeToLive">The remaining time to live, or null if the entry does not expire.</param>
 public readonly record struct CacheEntry(
-    ReadOnlyMemory<byte> Value,
+    ReadOnlyMemory<byte> Bytes,
     uint Flags,
     ulong Version,
     TimeSpan? TimeToLive)
 {
     /// <summary>
-    /// The stream that replaces <see cref="Value"/> when <see cref="CacheGroup.OpenAsync"/> finds a value above 64 KB;
+    /// The stream that replaces <see cref="Bytes"/> when <see cref="CacheGroup.OpenAsync"/> finds a value above 64 KB;
     /// otherwise null. The caller must dispose the stream.
     /// </summary>
     internal Stream? Stream { get; init; }
@@ -35,5 +35,5 @@ public readonly record struct CacheEntry(
     public string? ContentType { get; init; }
 
     /// <summary>The length of the value, in bytes.</summary>
-    public long Length => OmittedLength + (Stream?.Length ?? Value.Length);
+    public long Length => OmittedLength + (Stream?.Length ?? Bytes.Length);
 }

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace Pinyon;
+namespace Pinyon.Advanced;
 
 /// <summary>The metadata of a cache entry, without its value.</summary>
 /// <param name="Length">The length of the value, in bytes.</param>

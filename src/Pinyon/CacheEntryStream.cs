@@ -1,6 +1,6 @@
 using Pinyon.Blocking;
 
-namespace Pinyon;
+namespace Pinyon.Advanced;
 
 /// <summary>
 /// A read-only, forward-only stream over the value of a cache entry, returned by
@@ -120,7 +120,7 @@ public sealed class CacheEntryStream : Stream
 
     private int ReadSmallValue(Span<byte> destination)
     {
-        ReadOnlySpan<byte> remaining = _entry.Value.Span[(int)(_position - _entry.OmittedLength)..];
+        ReadOnlySpan<byte> remaining = _entry.Bytes.Span[(int)(_position - _entry.OmittedLength)..];
         int count = Math.Min(remaining.Length, destination.Length);
         remaining[..count].CopyTo(destination);
         return count;

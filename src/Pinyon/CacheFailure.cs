@@ -23,7 +23,7 @@ public enum CacheFailure
     /// <summary>
     /// Every attempt of the write reached the key's owner after the write's deadline. The write was not applied.
     /// </summary>
-    DeadlineExceeded,
+    NotAppliedInTime,
 
     /// <summary>
     /// The members disagree about which of them owns the key, and following the redirect did not resolve the conflict.

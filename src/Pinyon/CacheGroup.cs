@@ -23,7 +23,7 @@ namespace Pinyon;
 /// await users.SetAsync("user:42", new CacheValue("Ada"u8.ToArray(), TimeToLive: TimeSpan.FromMinutes(5)));
 /// if (await users.GetAsync("user:42") is { } entry)
 /// {
-///     Console.WriteLine(Encoding.UTF8.GetString(entry.Value.Span));
+///     Console.WriteLine(Encoding.UTF8.GetString(entry.Bytes.Span));
 /// }
 /// </code>
 /// </example>
@@ -119,10 +119,10 @@ public sealed class CacheGroup
     /// </exception>
     /// <example>
     /// <code>
-    /// if (!await group.TryGetAsync("page:7", response.BodyWriter)) response.StatusCode = 404;
+    /// if (!await group.CopyToAsync("page:7", response.BodyWriter)) response.StatusCode = 404;
     /// </code>
     /// </example>
-    public ValueTask<bool> TryGetAsync(
+    public ValueTask<bool> CopyToAsync(
         CacheKey key, IBufferWriter<byte> destination, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace Pinyon;
+namespace Pinyon.Advanced;
 
 /// <summary>The result of <see cref="CacheGroup.GetOrLeaseAsync"/>: either an entry or a load lease.</summary>
 /// <param name="Entry">The key's entry, or null if the caller was granted the lease.</param>

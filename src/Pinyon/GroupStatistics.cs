@@ -2,7 +2,7 @@ using System.Runtime.InteropServices;
 using System.Text.Json.Serialization;
 using Pinyon.Store;
 
-namespace Pinyon;
+namespace Pinyon.Monitoring;
 
 /// <summary>
 /// The statistics of one group on this node. Counters are totals since the node started, and are modeled on those of

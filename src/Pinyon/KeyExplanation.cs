@@ -1,4 +1,4 @@
-namespace Pinyon;
+namespace Pinyon.Monitoring;
 
 /// <summary>
 /// Diagnostic information about a key: the members responsible for it in this node's view, and the state of its entry

@@ -1,6 +1,6 @@
 using Pinyon.Text;
 
-namespace Pinyon;
+namespace Pinyon.Advanced;
 
 /// <summary>A glob pattern that filters the keys of a scan. The <c>default</c> value matches every key.</summary>
 /// <remarks>

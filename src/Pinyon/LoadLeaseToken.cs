@@ -1,7 +1,7 @@
 using System.Globalization;
 using System.Runtime.InteropServices;
 
-namespace Pinyon;
+namespace Pinyon.Advanced;
 
 /// <summary>
 /// Identifies a load lease: the permission for one caller in the cluster to compute the value of a missing key. See

@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace Pinyon;
+namespace Pinyon.Monitoring;
 
 /// <summary>
 /// The statistics of slot migration, which moves hash slots and their entries to new owners when the membership

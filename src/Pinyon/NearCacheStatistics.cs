@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace Pinyon;
+namespace Pinyon.Monitoring;
 
 /// <summary>The near-cache statistics of one group on this node. Counters are totals since the node started.</summary>
 [StructLayout(LayoutKind.Auto)]

@@ -3,7 +3,7 @@ using System.Text.Json.Serialization;
 using Pinyon.Budgets;
 using Pinyon.Membership.Gossip;
 
-namespace Pinyon;
+namespace Pinyon.Monitoring;
 
 /// <summary>
 /// The statistics of a node's communication with other members. Counters are totals since the node started.

@@ -1,4 +1,4 @@
-namespace Pinyon;
+namespace Pinyon.Advanced;
 
 /// <summary>The paths of the PEM files that a member uses for mutual TLS with other members.</summary>
 /// <param name="Certificate">The file with the member's certificate, followed by any intermediate certificates.</param>

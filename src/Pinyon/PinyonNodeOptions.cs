@@ -4,7 +4,7 @@ using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Store;
 using Pinyon.Text;
 
-namespace Pinyon;
+namespace Pinyon.Advanced;
 
 /// <summary>The options for creating a <see cref="PinyonNode"/> directly, without a host.</summary>
 /// <remarks>The node copies the options when it is created, so later changes have no effect.</remarks>

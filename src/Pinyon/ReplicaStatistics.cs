@@ -1,6 +1,6 @@
 using System.Runtime.InteropServices;
 
-namespace Pinyon;
+namespace Pinyon.Monitoring;
 
 /// <summary>
 /// The replication statistics of one group since this node started. See <see cref="GroupOptions.ReplicaCount"/>.

@@ -244,7 +244,7 @@ public sealed class AddPinyonTests
     }
 
     private static async Task<byte[]> LoadAsync(CacheGroup group, string key) =>
-        (await group.GetAsync(key, Token))!.Value.Value.ToArray();
+        (await group.GetAsync(key, Token))!.Value.Bytes.ToArray();
 
     private static IHost Build(Action<HostApplicationBuilder> configure)
     {

@@ -87,7 +87,7 @@ public sealed class PeerEndpointTests
         foreach (int number in Enumerable.Range(0, 100))
         {
             await a.SetAsync($"key{number}", new CacheValue(new[] { (byte)number }), Token);
-            (await b.GetAsync($"key{number}", Token))!.Value.Value.ToArray().ShouldBe([(byte)number]);
+            (await b.GetAsync($"key{number}", Token))!.Value.Bytes.ToArray().ShouldBe([(byte)number]);
         }
 
         host.Services.GetRequiredKeyedService<PinyonNode>("a").Statistics.PeerCalls.ShouldBeGreaterThan(0);

@@ -42,7 +42,7 @@ public sealed class LargeValueTests : IAsyncDisposable
 
         CacheEntry? entry = await node.GetGroup(PinyonNodeOptions.DefaultGroup).GetAsync(key, Token);
 
-        entry.ShouldNotBeNull().Value.Length.ShouldBe(LargeLength);
+        entry.ShouldNotBeNull().Bytes.Length.ShouldBe(LargeLength);
     }
 
     [Fact]

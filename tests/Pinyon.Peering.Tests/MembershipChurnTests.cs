@@ -104,9 +104,9 @@ public sealed class MembershipChurnTests : IAsyncLifetime
         // Node b cannot reach a, so both can own the slot. Reads are consistent only after a has yielded it.
         await EventuallyAsync(() => !_node.View.IsServing(key.Slot), () => "a still serves the slot");
         await group.SetAsync(key, new CacheValue(new byte[TooLargeForAPeerConnection]), Token);
-        (await group.GetIfPresentAsync(key, Token))!.Value.Value.Length.ShouldBe(TooLargeForAPeerConnection);
+        (await group.GetIfPresentAsync(key, Token))!.Value.Bytes.Length.ShouldBe(TooLargeForAPeerConnection);
         await group.SetAsync(key, new CacheValue(new byte[10]), Token);
-        (await group.GetIfPresentAsync(key, Token))!.Value.Value.Length.ShouldBe(10);
+        (await group.GetIfPresentAsync(key, Token))!.Value.Bytes.Length.ShouldBe(10);
         WeakReference link = LinkToB();
         await SetAsync(A);
         return link;

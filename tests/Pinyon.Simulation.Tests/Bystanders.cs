@@ -72,7 +72,7 @@ internal sealed class Bystanders
         foreach (BatchGetResult result in results)
         {
             if (result.Error is { } error) throw new RuleException("A read failed in a healthy cluster.", error);
-            long? value = result.Entry is { } entry ? long.Parse(entry.Value.Span.TrimStart((byte)' ')) : null;
+            long? value = result.Entry is { } entry ? long.Parse(entry.Bytes.Span.TrimStart((byte)' ')) : null;
             _history.Add(result.Key.ToString(), get with { End = end, Value = value });
         }
 

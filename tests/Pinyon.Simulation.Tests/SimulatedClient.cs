@@ -197,7 +197,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
     {
         End = history.Now(),
         Outcome = IsAnswerLost ? OperationOutcome.Unknown : OperationOutcome.Acknowledged,
-        Value = entry is { } found ? NumberIn(found.Value.Span) : null,
+        Value = entry is { } found ? NumberIn(found.Bytes.Span) : null,
         Version = world.HasOneVersion ? entry?.Version ?? 0 : 0,
     };
 
@@ -211,7 +211,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
             _ when !_mayFail && !WasFrozen => throw new RuleException(
                 "A request failed despite the failover guarantee.",
                 $"{operation.Kind} of {operation.Client} at {operation.Start.Time}: {error!.Message}"),
-            CacheFailure.DeadlineExceeded or CacheFailure.OwnershipConflict => OperationOutcome.Failed,
+            CacheFailure.NotAppliedInTime or CacheFailure.OwnershipConflict => OperationOutcome.Failed,
             CacheFailure.OwnerUnreachable when operation.IsUpdate => OperationOutcome.Failed,
             _ => OperationOutcome.Unknown,
         },

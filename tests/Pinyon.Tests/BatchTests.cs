@@ -23,7 +23,7 @@ public sealed class BatchTests
 
             IReadOnlyList<BatchGetResult> results = await group.GetManyAsync(keys, maxBytes: 300_010);
 
-            results.Select(result => result.Entry?.Value.Length ?? 0)
+            results.Select(result => result.Entry?.Bytes.Length ?? 0)
                 .ShouldBe([100_000, 100_000, 100_000, 0, 0, 0, 0, 0, 0, 0, 0, 10]);
             foreach (BatchGetResult omitted in results.Where(result => result.Entry is null))
             {

@@ -133,7 +133,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
         IReadOnlyList<BatchGetResult> found = await On('a').GetManyAsync(keys, Cancellation);
 
         found.Select(result => result.Key).ShouldBe(keys);
-        found.ShouldAllBe(result => result.Entry!.Value.Value.Length == 1 << 20);
+        found.ShouldAllBe(result => result.Entry!.Value.Bytes.Length == 1 << 20);
         _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), PeerOperation.Load).ShouldBe(3);
     }
 
@@ -232,7 +232,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
 
     private static CacheValue Text(string text) => new(System.Text.Encoding.UTF8.GetBytes(text));
 
-    private static string TextOf(CacheEntry entry) => System.Text.Encoding.UTF8.GetString(entry.Value.Span);
+    private static string TextOf(CacheEntry entry) => System.Text.Encoding.UTF8.GetString(entry.Bytes.Span);
 
     private CacheGroup On(char node) => _cluster[node.ToString()].GetGroup("default");
 

@@ -27,7 +27,7 @@ public sealed class ContentTypeTests
         foreach (CacheGroup group in cluster.GetGroups())
         {
             CacheEntry entry = (await group.GetAsync("k")).ShouldNotBeNull();
-            (entry.ContentType, entry.Value.Span.SequenceEqual(bytes)).ShouldBe((type, true));
+            (entry.ContentType, entry.Bytes.Span.SequenceEqual(bytes)).ShouldBe((type, true));
             await using CacheEntryStream stream = (await group.OpenReadAsync("k")).ShouldNotBeNull();
             (stream.ContentType, stream.Length).ShouldBe((type, length));
             CacheEntryInfo info = (await group.TouchAsync("k")).ShouldNotBeNull();
@@ -72,7 +72,7 @@ public sealed class ContentTypeTests
         CacheEntry entry = (await cluster.On('b').GetAsync(cluster.Key, Token)).ShouldNotBeNull();
 
         entry.ContentType.ShouldBe(type);
-        entry.Value.ToArray().ShouldBe("nut"u8.ToArray());
+        entry.Bytes.ToArray().ShouldBe("nut"u8.ToArray());
         cluster.NearCacheStatisticsOf('b').Hits.ShouldBe(2);
     }
 

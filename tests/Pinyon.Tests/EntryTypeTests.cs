@@ -30,7 +30,7 @@ public sealed class EntryTypeTests
                 await ShouldBeWrongTypeAsync(group.GetAsync("k"));
                 await ShouldBeWrongTypeAsync(group.GetIfPresentAsync("k"));
                 await ShouldBeWrongTypeAsync(group.OpenReadAsync("k"));
-                await ShouldBeWrongTypeAsync(group.TryGetAsync("k", new ArrayBufferWriter<byte>()));
+                await ShouldBeWrongTypeAsync(group.CopyToAsync("k", new ArrayBufferWriter<byte>()));
                 await ShouldBeWrongTypeAsync(group.GetOrLeaseAsync("k", TimeSpan.FromSeconds(1)));
                 await ShouldBeWrongTypeAsync(group.AsL2Cache().ReadAsync("k", null, isForL1: false, null, default));
                 await ShouldBeWrongTypeAsync(group.IncrementAsync("k"));

@@ -18,7 +18,7 @@ public sealed class GroupConditionTests : IAsyncDisposable
         await Task.WhenAll("abcabcabc".Select(node => Task.Run(() => AddAsync(On(node), times: 100), Cancellation)));
 
         CacheEntry last = (await On('b').GetIfPresentAsync("count", Cancellation)).ShouldNotBeNull();
-        BitConverter.ToInt32(last.Value.Span).ShouldBe(900);
+        BitConverter.ToInt32(last.Bytes.Span).ShouldBe(900);
     }
 
     [Fact]
@@ -77,7 +77,7 @@ public sealed class GroupConditionTests : IAsyncDisposable
             CacheEntry entry = (await group.GetIfPresentAsync("count", Cancellation)).ShouldNotBeNull();
             SetResult result = await group.TrySetAsync(
                 "count",
-                Number(BitConverter.ToInt32(entry.Value.Span) + 1),
+                Number(BitConverter.ToInt32(entry.Bytes.Span) + 1),
                 WriteCondition.IfVersion(entry.Version),
                 Cancellation);
             times -= result.IsStored ? 1 : 0;

@@ -42,7 +42,7 @@ public sealed class RangeReadTests
 
                 await ShouldStreamAsync(await group.OpenReadAsync("k", 600), CreateBytes(length), 600);
 
-                (await group.GetIfPresentAsync("k")).ShouldNotBeNull().Value.Length.ShouldBe(length);
+                (await group.GetIfPresentAsync("k")).ShouldNotBeNull().Bytes.Length.ShouldBe(length);
             }
         });
 

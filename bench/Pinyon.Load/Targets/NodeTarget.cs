@@ -117,5 +117,5 @@ internal sealed class NodeTarget : ITarget
     }
 
     private bool IsValid(int number, in CacheEntry? entry) =>
-        !_verifies || entry is null || _values.IsValid(number, entry.Value.Value.Span);
+        !_verifies || entry is null || _values.IsValid(number, entry.Value.Bytes.Span);
 }

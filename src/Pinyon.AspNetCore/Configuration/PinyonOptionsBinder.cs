@@ -168,11 +168,11 @@ internal static class PinyonOptionsBinder
 
     private static void BindHybridCache(SettingReader reader, PinyonHybridCacheOptions cache)
     {
-        reader.Bind(nameof(cache.MaximumKeyLength), WholeNumber, value => cache.MaximumKeyLength = value);
-        reader.Bind(nameof(cache.MaximumPayloadBytes), Size, value => cache.MaximumPayloadBytes = value);
-        reader.Bind(nameof(cache.MaximumLocalEntries), WholeNumber, value => cache.MaximumLocalEntries = value);
-        reader.Bind(nameof(cache.MaximumLocalBytes), Size, value => cache.MaximumLocalBytes = value);
-        reader.Bind(nameof(cache.MaximumFactoryTime), Duration, value => cache.MaximumFactoryTime = value);
+        reader.Bind(nameof(cache.MaxKeyLength), WholeNumber, value => cache.MaxKeyLength = value);
+        reader.Bind(nameof(cache.MaxPayloadBytes), Size, value => cache.MaxPayloadBytes = value);
+        reader.Bind(nameof(cache.MaxLocalEntries), WholeNumber, value => cache.MaxLocalEntries = value);
+        reader.Bind(nameof(cache.MaxLocalBytes), Size, value => cache.MaxLocalBytes = value);
+        reader.Bind(nameof(cache.MaxFactoryTime), Duration, value => cache.MaxFactoryTime = value);
         reader.Bind(nameof(cache.ReportTagMetrics), Switch, value => cache.ReportTagMetrics = value);
         cache.DefaultEntryOptions = new PinyonEntryOptions
         {

@@ -16,18 +16,18 @@ internal static class GroupBuffers
     /// </summary>
     public static byte[]? ToArray(in CacheEntry? entry)
     {
-        if (entry?.Value is not { } value) return null;
+        if (entry?.Bytes is not { } value) return null;
         bool isWholeArray =
             MemoryMarshal.TryGetArray(value, out ArraySegment<byte> segment) && segment.Array?.Length == segment.Count;
         return isWholeArray ? segment.Array : value.ToArray();
     }
 
-    /// <inheritdoc cref="CacheGroup.TryGetAsync" path="/summary"/>
+    /// <inheritdoc cref="CacheGroup.CopyToAsync" path="/summary"/>
     public static ValueTask<bool> ReadAsync(
         CacheGroup group, CacheKey key, IBufferWriter<byte> destination, CancellationToken cancellationToken) =>
         cancellationToken.IsCancellationRequested
             ? ValueTask.FromCanceled<bool>(cancellationToken)
-            : group.TryGetAsync(key, destination, cancellationToken);
+            : group.CopyToAsync(key, destination, cancellationToken);
 
     /// <summary>
     /// Stores <paramref name="bytes"/> under a key, with the expiration and tags of <paramref name="value"/>. A single

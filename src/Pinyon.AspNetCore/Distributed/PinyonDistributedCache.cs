@@ -73,7 +73,7 @@ internal sealed class PinyonDistributedCache(CacheGroup group, string keyPrefix,
         ArgumentNullException.ThrowIfNull(destination);
         CacheEntry? entry =
             BlockingCall.Run(token => group.GetAsync(ToCacheKey(key), token).AsTask(), BlockingTimeout);
-        if (entry is { } found) destination.Write(found.Value.Span);
+        if (entry is { } found) destination.Write(found.Bytes.Span);
         return entry is not null;
     }
 

@@ -1,4 +1,4 @@
-namespace Pinyon;
+namespace Pinyon.Monitoring;
 
 /// <summary>
 /// Describes an event, such as a hit, a miss or a failure, in this application instance's <c>HybridCache</c>.

@@ -1,4 +1,4 @@
-namespace Pinyon;
+namespace Pinyon.Monitoring;
 
 /// <summary>
 /// The kinds of events that a <c>HybridCache</c> reports. The metric <c>pinyon.hybrid.events</c> counts each kind.
@@ -39,7 +39,7 @@ public enum HybridCacheEventKind
     FactoryFailed,
 
     /// <summary>
-    /// A load exceeded a caller's soft or hard timeout, or <see cref="PinyonHybridCacheOptions.MaximumFactoryTime"/>.
+    /// A load exceeded a caller's soft or hard timeout, or <see cref="PinyonHybridCacheOptions.MaxFactoryTime"/>.
     /// </summary>
     FactoryTimedOut,
 

@@ -67,12 +67,12 @@ internal static partial class HybridCacheLog
 
     [LoggerMessage(EventId = Id, Message =
         "HybridCache did not cache the value for the key '{Key}', because the value is too large. To cache such "
-        + "values, increase MaximumPayloadBytes or MemoryBytes." + Total)]
+        + "values, increase MaxPayloadBytes or MemoryBytes." + Total)]
     private static partial void TooLarge(
         ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);
 
     [LoggerMessage(EventId = Id, Message =
-        "HybridCache cached nothing for the key '{Key}', because the key is invalid. Use keys of 1 to MaximumKeyLength "
+        "HybridCache cached nothing for the key '{Key}', because the key is invalid. Use keys of 1 to MaxKeyLength "
         + "characters of valid Unicode." + Total)]
     private static partial void InvalidKey(
         ILogger logger, LogLevel level, HybridCacheEventKind kind, string key, long count, Exception? exception);

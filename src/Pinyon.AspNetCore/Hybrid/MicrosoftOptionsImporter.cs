@@ -35,18 +35,18 @@ internal static partial class MicrosoftOptionsImporter
             target.DefaultEntryOptions = (target.DefaultEntryOptions ?? new()).WithDefaults(entryOptions);
         }
 
-        if (target.MaximumKeyLength == defaults.MaximumKeyLength
-            && Read(type, source, nameof(target.MaximumKeyLength)) is int length)
+        if (target.MaxKeyLength == defaults.MaxKeyLength
+            && Read(type, source, "MaximumKeyLength") is int length)
         {
-            target.MaximumKeyLength =
-                (int)Limit(logger, nameof(target.MaximumKeyLength), length, PinyonHybridCacheOptions.KeyLengthLimit);
+            target.MaxKeyLength =
+                (int)Limit(logger, "MaximumKeyLength", length, PinyonHybridCacheOptions.KeyLengthLimit);
         }
 
-        if (target.MaximumPayloadBytes == defaults.MaximumPayloadBytes
-            && Read(type, source, nameof(target.MaximumPayloadBytes)) is long bytes)
+        if (target.MaxPayloadBytes == defaults.MaxPayloadBytes
+            && Read(type, source, "MaximumPayloadBytes") is long bytes)
         {
-            target.MaximumPayloadBytes =
-                Limit(logger, nameof(target.MaximumPayloadBytes), bytes, PinyonHybridCacheOptions.PayloadBytesLimit);
+            target.MaxPayloadBytes =
+                Limit(logger, "MaximumPayloadBytes", bytes, PinyonHybridCacheOptions.PayloadBytesLimit);
         }
 
         target.ReportTagMetrics |= Read(type, source, nameof(target.ReportTagMetrics)) is true;

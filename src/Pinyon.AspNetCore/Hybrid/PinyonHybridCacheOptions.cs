@@ -6,14 +6,14 @@ namespace Pinyon;
 public sealed class PinyonHybridCacheOptions
 {
     /// <summary>
-    /// The upper limit for <see cref="MaximumKeyLength"/>, in characters. A character takes up to three bytes in UTF-8.
+    /// The upper limit for <see cref="MaxKeyLength"/>, in characters. A character takes up to three bytes in UTF-8.
     /// </summary>
     internal const int KeyLengthLimit = CacheKey.MaxLength / 3;
 
     internal const long PayloadBytesLimit = 64 << 20;
 
     /// <summary>
-    /// The upper limit for <see cref="MaximumFactoryTime"/>. The cluster remembers the removal of a key for only ten
+    /// The upper limit for <see cref="MaxFactoryTime"/>. The cluster remembers the removal of a key for only ten
     /// minutes. A factory that ran longer could therefore store a stale value for a key that was removed while it ran.
     /// </summary>
     private static readonly TimeSpan FactoryTimeLimit = TimeSpan.FromMinutes(9);
@@ -34,33 +34,33 @@ public sealed class PinyonHybridCacheOptions
     /// The maximum length of a key in characters, from 1 to 21,845. The default is 1,024. Values with longer keys are
     /// not cached.
     /// </summary>
-    public int MaximumKeyLength { get; set; } = 1024;
+    public int MaxKeyLength { get; set; } = 1024;
 
     /// <summary>
     /// The maximum size of a serialized value in bytes, up to 64 MB. The default is 1 MB. A larger value is returned to
     /// the caller but not cached.
     /// </summary>
-    public long MaximumPayloadBytes { get; set; } = 1 << 20;
+    public long MaxPayloadBytes { get; set; } = 1 << 20;
 
     /// <summary>
     /// The maximum number of entries in the in-process (L1) cache. The default is 100,000, and 0 disables the L1 cache.
     /// A higher limit means fewer requests to other nodes, but more work for the garbage collector.
     /// </summary>
-    public int MaximumLocalEntries { get; set; } = 100_000;
+    public int MaxLocalEntries { get; set; } = 100_000;
 
     /// <summary>
     /// The maximum size of the in-process (L1) cache in bytes. The default is 1/16 of the memory that the .NET runtime
     /// leaves of the container's limit, and at most 64 MB. The size of an entry is its
     /// <see cref="PinyonEntryOptions.LocalSize"/> or serialized size, plus its key, plus 400 bytes of overhead.
     /// </summary>
-    public long MaximumLocalBytes { get; set; } = MemoryPlan.Embedded.L1Bytes;
+    public long MaxLocalBytes { get; set; } = MemoryPlan.Embedded.L1Bytes;
 
     /// <summary>
     /// The maximum time that a factory may run, up to 9 minutes. The default is 100 seconds. After this time the
     /// factory is cancelled, and its callers receive a <see cref="TimeoutException"/>. The limit also breaks deadlocks
     /// between factories that wait for each other on different instances.
     /// </summary>
-    public TimeSpan MaximumFactoryTime { get; set; } = TimeSpan.FromSeconds(100);
+    public TimeSpan MaxFactoryTime { get; set; } = TimeSpan.FromSeconds(100);
 
     /// <summary>
     /// Whether cache events are also counted per entry tag, in the metric <c>pinyon.hybrid.tag.events</c>. The default
@@ -85,21 +85,21 @@ public sealed class PinyonHybridCacheOptions
     /// <summary>Validates these options, and returns one message per validation error.</summary>
     internal IEnumerable<string> Validate()
     {
-        if (MaximumKeyLength is < 1 or > KeyLengthLimit)
+        if (MaxKeyLength is < 1 or > KeyLengthLimit)
         {
-            yield return $"MaximumKeyLength must be 1 to {KeyLengthLimit}.";
+            yield return $"MaxKeyLength must be 1 to {KeyLengthLimit}.";
         }
 
-        if (MaximumLocalEntries < 0) yield return "MaximumLocalEntries must not be negative.";
-        if (MaximumLocalBytes < 0) yield return "MaximumLocalBytes must not be negative.";
-        if (MaximumPayloadBytes is < 1 or > PayloadBytesLimit)
+        if (MaxLocalEntries < 0) yield return "MaxLocalEntries must not be negative.";
+        if (MaxLocalBytes < 0) yield return "MaxLocalBytes must not be negative.";
+        if (MaxPayloadBytes is < 1 or > PayloadBytesLimit)
         {
-            yield return $"MaximumPayloadBytes must be 1 to {PayloadBytesLimit}.";
+            yield return $"MaxPayloadBytes must be 1 to {PayloadBytesLimit}.";
         }
 
-        if (MaximumFactoryTime <= TimeSpan.Zero || MaximumFactoryTime > FactoryTimeLimit)
+        if (MaxFactoryTime <= TimeSpan.Zero || MaxFactoryTime > FactoryTimeLimit)
         {
-            yield return $"MaximumFactoryTime must be more than zero and at most {FactoryTimeLimit.Minutes} minutes.";
+            yield return $"MaxFactoryTime must be more than zero and at most {FactoryTimeLimit.Minutes} minutes.";
         }
     }
 }

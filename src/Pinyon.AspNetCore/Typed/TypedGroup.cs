@@ -37,7 +37,7 @@ public sealed class TypedGroup<T>
     {
         CallerContext.LeaveInAsyncMethod();
         if (await Untyped.GetAsync(key, cancellationToken) is not { } entry) return null;
-        if (CheckType(entry)) return _codec.Read(entry.Value);
+        if (CheckType(entry)) return _codec.Read(entry.Bytes);
         return _loader is null ? null : await ReloadAsync(key, entry, _loader, cancellationToken);
     }
 
@@ -46,7 +46,7 @@ public sealed class TypedGroup<T>
     {
         CallerContext.LeaveInAsyncMethod();
         return await Untyped.GetIfPresentAsync(key, cancellationToken) is { } entry && CheckType(entry)
-            ? _codec.Read(entry.Value)
+            ? _codec.Read(entry.Bytes)
             : null;
     }
 
@@ -68,7 +68,7 @@ public sealed class TypedGroup<T>
     private bool CheckType(in CacheEntry entry)
     {
         if (entry.Flags is TypeIdentifier.Unreadable) return false;
-        if (entry.Flags < TypeIdentifier.MinId || _codec.IsSameType(entry.Flags, entry.Value)) return true;
+        if (entry.Flags < TypeIdentifier.MinId || _codec.IsSameType(entry.Flags, entry.Bytes)) return true;
         _mismatches.Report(typeof(T));
         return false;
     }
@@ -82,7 +82,7 @@ public sealed class TypedGroup<T>
         {
             await Untyped.RemoveAsync(key, entry.Version, cancellationToken);
             if (await Untyped.GetAsync(key, cancellationToken) is not { } reloaded) return null;
-            if (CheckType(reloaded)) return _codec.Read(reloaded.Value);
+            if (CheckType(reloaded)) return _codec.Read(reloaded.Bytes);
             entry = reloaded;
         }
 

@@ -19,7 +19,7 @@ internal static class FailureErrors
         CacheFailure.OwnershipConflict =>
             "TRYAGAIN The nodes do not agree on who owns the key. If this persists, compare their member lists.",
         CacheFailure.NotJoined => RespErrors.NotJoined,
-        CacheFailure.Busy or CacheFailure.DeadlineExceeded => $"TRYAGAIN {exception.Message}",
+        CacheFailure.Busy or CacheFailure.NotAppliedInTime => $"TRYAGAIN {exception.Message}",
         CacheFailure.TimedOut => $"ERR The command timed out. {exception.Message}",
         CacheFailure.OutcomeUnknown => $"ERR Read the key before you repeat the command. {exception.Message}",
         CacheFailure.LoadFailed => $"ERR The key could not be loaded from its origin: {exception.Message}",

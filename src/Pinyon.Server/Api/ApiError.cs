@@ -103,7 +103,7 @@ internal sealed record ApiError(string Code, int Status, bool IsRetryable, strin
         CacheFailure.OwnerUnreachable => OwnerUnreachable,
         CacheFailure.TimedOut => TimedOut,
         CacheFailure.TooLarge => TooLarge,
-        CacheFailure.DeadlineExceeded => DeadlineExceeded,
+        CacheFailure.NotAppliedInTime => DeadlineExceeded,
         CacheFailure.OwnershipConflict => OwnershipConflict,
         CacheFailure.NoSuchGroup => GroupUnavailable,
         CacheFailure.LoadFailed => LoadFailed,

@@ -32,7 +32,7 @@ internal sealed class DocumentsApi(Keyspace keyspace, RequestBodyReader bodies, 
 
         ReadOnlyMemory<byte> document = body.Bytes[Ascii.Trim(body.Bytes.Span)];
         await keyspace.SetAsync(key, new CacheValue(document, Keyspace.JsonFlag), context.RequestAborted);
-        await _document.SendAsync(context, new CacheEntry { Value = document });
+        await _document.SendAsync(context, new CacheEntry { Bytes = document });
     }
 
     // Reads the cache key from the document's "key" field. If the field occurs more than once, the last one is used, as

@@ -88,7 +88,7 @@ internal sealed class SdcsApi(
         context.Response.ContentType = JsonContentType;
         if (entry.Length <= StreamingResponse.ChunkSize)
         {
-            ReadOnlyMemory<byte> value = isText ? JsonStringEncoder.Quote(entry.Value.Span) : entry.Value;
+            ReadOnlyMemory<byte> value = isText ? JsonStringEncoder.Quote(entry.Bytes.Span) : entry.Bytes;
             return ValueResponder.SendSmallValueAsync(context.Response, name, value, ClosingBrace);
         }
 

@@ -13,7 +13,7 @@ internal static class ResponseMapper
 
     public static Entry ToEntry(in CacheEntry entry) => new()
     {
-        Value = ToBytes(entry.Value),
+        Value = ToBytes(entry.Bytes),
         Length = entry.Length,
         Version = entry.Version,
         ContentType = ToContentType(entry.ContentType, entry.Flags),

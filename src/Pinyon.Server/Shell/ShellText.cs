@@ -34,7 +34,7 @@ internal static class ShellText
     {
         byte[] start = new byte[Math.Min(entry.Length, MaxDisplayedBytes)];
         await using Stream? stream = entry.Stream;
-        if (stream is null) entry.Value[..start.Length].CopyTo(start);
+        if (stream is null) entry.Bytes[..start.Length].CopyTo(start);
         else await stream.ReadExactlyAsync(start, cancellationToken);
         return Encoding.UTF8.GetString(start)
             + (entry.Length > MaxDisplayedBytes ? $"… ({entry.Length:N0} bytes)" : "");

@@ -1,4 +1,4 @@
-namespace Pinyon;
+namespace Pinyon.Clustering;
 
 /// <summary>
 /// A membership provider that this node actively joins and leaves, such as gossip, DNS or etcd, as opposed to a plain

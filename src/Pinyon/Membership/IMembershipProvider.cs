@@ -1,4 +1,4 @@
-namespace Pinyon;
+namespace Pinyon.Clustering;
 
 /// <summary>Provides the list of cluster members as a sequence of complete, immutable snapshots.</summary>
 /// <remarks>

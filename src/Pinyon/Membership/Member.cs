@@ -2,7 +2,7 @@ using System.Collections.Immutable;
 using System.Text;
 using Pinyon.Text;
 
-namespace Pinyon;
+namespace Pinyon.Clustering;
 
 /// <summary>Describes one node of the cluster: its name, its address, and its share of the hash slots.</summary>
 /// <remarks>

@@ -1,4 +1,4 @@
-namespace Pinyon;
+namespace Pinyon.Clustering;
 
 /// <summary>
 /// The liveness of a member according to a membership provider. The states are those of the SWIM protocol.

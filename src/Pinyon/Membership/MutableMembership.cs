@@ -1,7 +1,7 @@
 using System.Runtime.CompilerServices;
 using Pinyon.Blocking;
 
-namespace Pinyon;
+namespace Pinyon.Clustering;
 
 /// <summary>
 /// A membership provider whose member list is set by the application, for example from its own service discovery.

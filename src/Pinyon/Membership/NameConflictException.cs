@@ -1,4 +1,4 @@
-namespace Pinyon;
+namespace Pinyon.Clustering;
 
 /// <summary>
 /// The exception that is thrown when a starting node finds that another running node has its name. The starting node

@@ -70,7 +70,7 @@ internal static class FailureMapper
         {
             PeerStatus.Moved => Fail(CacheFailure.OwnershipConflict, "The members do not agree on who owns the key."),
             PeerStatus.DeadlineExceeded => Fail(
-                CacheFailure.DeadlineExceeded,
+                CacheFailure.NotAppliedInTime,
                 "The write reached the key's owner after its deadline. Check the members' clocks."),
             PeerStatus.TooLarge =>
                 Fail(CacheFailure.TooLarge, "The value is too large for the store of the key's owner."),

@@ -177,7 +177,7 @@ internal sealed class TransactionCoordinator(RequestRouter home, TransactionMode
     public void ThrowIfAborted() => _attempt.ThrowIfAborted();
 
     private static CacheException CreateContentionError() =>
-        new(CacheFailure.DeadlineExceeded, "Other clients kept using the keys. The transaction was not committed.");
+        new(CacheFailure.NotAppliedInTime, "Other clients kept using the keys. The transaction was not committed.");
 
     private static CacheException CreatePartialWriteError(CacheException? failure) => new(
         CacheFailure.OutcomeUnknown,

@@ -17,7 +17,7 @@ internal static class ValueCopier
         if (await read is not { } entry) return false;
 
         await using Stream? stream = entry.Stream;
-        if (stream is null) destination.Write(entry.Value.Span);
+        if (stream is null) destination.Write(entry.Bytes.Span);
         else await CopyAsync(stream, destination, cancellationToken);
         return true;
     }

@@ -8,7 +8,7 @@ internal static class HybridRows
         new()
         {
             Resource = "Objects in the L1 cache, on the managed heap (metric `pinyon.hybrid.local.usage`)",
-            Bound = "`MaximumLocalEntries` and `MaximumLocalBytes`",
+            Bound = "`MaxLocalEntries` and `MaxLocalBytes`",
             Time = "The object's expiration, plus up to {ClusterHybridCache.SweepInterval}",
             WhenFull = "Objects that are not being read are evicted",
             Test = "L1CacheTests.Objects_BeyondTheirNumberOrBytes_AreEvictedButNotTheOneThatIsRead",
@@ -16,7 +16,7 @@ internal static class HybridRows
         new()
         {
             Resource = "Size of a serialized value",
-            Bound = "`MaximumPayloadBytes`",
+            Bound = "`MaxPayloadBytes`",
             WhenFull = "The value is returned to the caller but is not cached",
             Test = "PayloadSerializerTests.Value_ThatCannotBeCached_IsReturnedToAllAndReplacesTheOldOne",
         },
@@ -33,7 +33,7 @@ internal static class HybridRows
         {
             Resource = "Concurrent factory calls for one key",
             Bound = "{LoadLease.MaxTokens} that hold the load lease",
-            Time = "`MaximumFactoryTime`",
+            Time = "`MaxFactoryTime`",
             WhenFull = "Other callers wait",
             Test = "LoadLeaseTests.Factories_ThatAreAllSlow_RunTwiceAndTheFirstResultIsStored",
         },

@@ -26,7 +26,7 @@ public sealed class ClusterIdentityTests
         (await ownGroup.GetAsync(key, Token)).ShouldBeNull();
         await ownGroup.SetAsync(key, new CacheValue(new byte[200_000]), Token);
 
-        (await foreignGroup.GetAsync(key, Token)).ShouldNotBeNull().Value.ToArray().ShouldBe("foreign"u8.ToArray());
+        (await foreignGroup.GetAsync(key, Token)).ShouldNotBeNull().Bytes.ToArray().ShouldBe("foreign"u8.ToArray());
         own.Node.ForeignNodeProblem.ShouldNotBeNull().ShouldContain(reason);
     }
 

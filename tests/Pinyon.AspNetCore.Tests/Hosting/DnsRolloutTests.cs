@@ -118,7 +118,7 @@ public sealed partial class DnsRolloutTests : IDisposable
             for (int i = 0; i < KeyCount; i++)
             {
                 CacheEntry? entry = await pod.Node.GetGroup("default").GetAsync($"key{i}", Token);
-                Encoding.UTF8.GetString(entry.ShouldNotBeNull().Value.ToArray()).ShouldBe(expected);
+                Encoding.UTF8.GetString(entry.ShouldNotBeNull().Bytes.ToArray()).ShouldBe(expected);
             }
         }
     }

@@ -21,7 +21,7 @@ public sealed class PinyonHostTests
 
         await leaving.DisposeAsync();
 
-        (await users.GetAsync(key, Token)).ShouldNotBeNull().Value.ToArray().ShouldBe("630"u8.ToArray());
+        (await users.GetAsync(key, Token)).ShouldNotBeNull().Bytes.ToArray().ShouldBe("630"u8.ToArray());
     }
 
     [Fact]

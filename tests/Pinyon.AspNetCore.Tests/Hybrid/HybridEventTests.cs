@@ -50,7 +50,7 @@ public sealed class HybridEventTests
             },
             options =>
             {
-                options.MaximumKeyLength = 3;
+                options.MaxKeyLength = 3;
                 options.LogLevels[HybridCacheEventKind.InvalidKey] = LogLevel.Error;
                 options.OnEvent = _ => throw new FormatException();
             },
@@ -69,11 +69,11 @@ public sealed class HybridEventTests
     {
         Assert.ThrowsAny<OptionsValidationException>(() => Trio.Run(
                 trio => trio.GetAsync(trio.A, "value"),
-                options => options.MaximumFactoryTime = Timeout.InfiniteTimeSpan,
+                options => options.MaxFactoryTime = Timeout.InfiniteTimeSpan,
                 pinyon => pinyon.Bind(new ConfigurationBuilder()
-                    .AddCommandLine(["Groups:hybrid:MaximumKeyLength=0", "Groups:hybrid:ReplicaCount=9"]).Build())))
+                    .AddCommandLine(["Groups:hybrid:MaxKeyLength=0", "Groups:hybrid:ReplicaCount=9"]).Build())))
             .Failures.Select(fault => fault.Split(" must")[0].Split(' ')[^1])
-            .ShouldBe(["ReplicaCount", "MaximumKeyLength", "MaximumFactoryTime"]);
+            .ShouldBe(["ReplicaCount", "MaxKeyLength", "MaxFactoryTime"]);
         Assert.Throws<ArgumentOutOfRangeException>(
             "EagerRefreshThreshold", () => new PinyonEntryOptions { EagerRefreshThreshold = double.NaN });
     }

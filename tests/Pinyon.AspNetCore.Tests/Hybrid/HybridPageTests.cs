@@ -19,7 +19,7 @@ public sealed class HybridPageTests
                     new() { Expiration = TimeSpan.FromMinutes(1), SchemaVersion = 2 };
                 options.LogLevels[HybridCacheEventKind.FactoryFailed] = LogLevel.Error;
             })
-            .AddKeyedHybridCache("pages", options => options.MaximumPayloadBytes = 8 << 20)
+            .AddKeyedHybridCache("pages", options => options.MaxPayloadBytes = 8 << 20)
             .AddGroup("hybrid", group => group.ReplicaCount = 1);
         builder.AddPinyon().AddTypedGroup<User, UserLoader>("users");
         using IHost host = builder.Build();

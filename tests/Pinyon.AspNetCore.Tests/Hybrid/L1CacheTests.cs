@@ -322,13 +322,13 @@ public sealed class L1CacheTests
     {
         HostApplicationBuilder builder = Host.CreateEmptyApplicationBuilder(settings: null);
         IServiceCollection services = builder.Services;
-        builder.AddPinyon("a").AddHybridCache(options => options.MaximumKeyLength = 1);
-        builder.AddPinyon("b").AddHybridCache(options => options.MaximumPayloadBytes = 1);
+        builder.AddPinyon("a").AddHybridCache(options => options.MaxKeyLength = 1);
+        builder.AddPinyon("b").AddHybridCache(options => options.MaxPayloadBytes = 1);
 
         services.Where(service => service.ServiceType == typeof(HybridCache)).Select(service => service.ServiceKey)
             .ShouldBe(["a", "b"]);
         using ServiceProvider all = services.BuildServiceProvider();
-        all.GetRequiredService<IOptionsMonitor<PinyonHybridCacheOptions>>().Get("b").MaximumKeyLength.ShouldBe(1024);
+        all.GetRequiredService<IOptionsMonitor<PinyonHybridCacheOptions>>().Get("b").MaxKeyLength.ShouldBe(1024);
     }
 
     [Theory]
@@ -367,7 +367,7 @@ public sealed class L1CacheTests
         },
         options =>
         {
-            (options.MaximumLocalEntries, options.MaximumLocalBytes) = (entries, bytes);
+            (options.MaxLocalEntries, options.MaxLocalBytes) = (entries, bytes);
             options.DefaultEntryOptions = new() { LocalSize = 10_000 };
         });
 

@@ -86,7 +86,7 @@ public sealed class LoadLeaseTests
         (await trio.GetAsync(isSameInstance ? trio.A : trio.B, "next")).ShouldBe("next");
 
         trio.Seconds.ShouldBeInRange(10, 10.6);
-        (await Assert.ThrowsAsync<TimeoutException>(() => hanging)).Message.ShouldContain("MaximumFactoryTime, 100 s");
+        (await Assert.ThrowsAsync<TimeoutException>(() => hanging)).Message.ShouldContain("MaxFactoryTime, 100 s");
     });
 
     [Fact]
@@ -326,7 +326,7 @@ public sealed class LoadLeaseTests
                 return 1;
             }).AsTask()));
         },
-        options => options.MaximumKeyLength = 20_000,
+        options => options.MaxKeyLength = 20_000,
         pinyon => pinyon.AddGroup("hybrid", group => group.UseHashTags = true));
 
     [Fact]

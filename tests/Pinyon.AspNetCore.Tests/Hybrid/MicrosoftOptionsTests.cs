@@ -17,7 +17,7 @@ public sealed class MicrosoftOptionsTests
             pinyon =>
             {
                 if (isMicrosoftFirst) pinyon.Services.AddHybridCache(ConfigureMicrosoft);
-                pinyon.AddKeyedHybridCache(null, options => options.MaximumKeyLength = 10);
+                pinyon.AddKeyedHybridCache(null, options => options.MaxKeyLength = 10);
                 if (!isMicrosoftFirst) pinyon.Services.AddHybridCache(ConfigureMicrosoft);
             },
             async cluster =>

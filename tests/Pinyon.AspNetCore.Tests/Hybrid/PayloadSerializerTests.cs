@@ -58,7 +58,7 @@ public sealed partial class PayloadSerializerTests
     {
         CacheGroup group = trio.Nodes[0].GetGroup("hybrid");
         await trio.A.SetAsync(Key, new Tree(), new PinyonEntryOptions { IsFailSafeEnabled = true }, ["tree"]);
-        byte[] whole = (await group.GetAsync(Key))!.Value.Value.ToArray();
+        byte[] whole = (await group.GetAsync(Key))!.Value.Bytes.ToArray();
 
         for (int i = 0; i < whole.Length; i++)
         {
@@ -85,7 +85,7 @@ public sealed partial class PayloadSerializerTests
                 await trio.ShouldAllHaveAsync(null);
                 trio.Count(kind).ShouldBe(2);
             },
-            options => options.MaximumPayloadBytes = 20,
+            options => options.MaxPayloadBytes = 20,
             pinyon => pinyon.AddSerializer(new FailingSerializer()));
 
     [Fact]
@@ -111,7 +111,7 @@ public sealed partial class PayloadSerializerTests
             (await trees[1].GetAsync("none")).ShouldBeNull();
             await trees[2].SetAsync("7", new Tree { Age = 8 });
 
-            Encoding.UTF8.GetString((await trees[0].Untyped.GetAsync("7"))!.Value.Value.Span).ShouldBe("{\"age\":8}");
+            Encoding.UTF8.GetString((await trees[0].Untyped.GetAsync("7"))!.Value.Bytes.Span).ShouldBe("{\"age\":8}");
             (await trees[0].RemoveAsync("7")).ShouldBeTrue();
         },
         more: pinyon => pinyon.AddTypedGroup<Tree, TreeLoader>("trees").AddJsonContext(TreeJson.Default));

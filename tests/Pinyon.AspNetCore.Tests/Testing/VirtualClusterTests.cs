@@ -148,5 +148,5 @@ public sealed class VirtualClusterTests
         node.GetGroup().SetAsync(Key, new CacheValue(Encoding.UTF8.GetBytes(value)));
 
     private static async Task<string?> GetAsync(VirtualNode node) =>
-        await node.GetGroup().GetAsync(Key) is { } entry ? Encoding.UTF8.GetString(entry.Value.Span) : null;
+        await node.GetGroup().GetAsync(Key) is { } entry ? Encoding.UTF8.GetString(entry.Bytes.Span) : null;
 }

@@ -45,7 +45,7 @@ public sealed class LiteMemberTests : IAsyncLifetime
         (await CachedAsync(reader, "three")).ShouldBe("three");
         await writer.StopAsync(Token);
 
-        (await read.GetAsync("Tom", Token))!.Value.Value.ToArray().ShouldBe("631"u8.ToArray());
+        (await read.GetAsync("Tom", Token))!.Value.Bytes.ToArray().ShouldBe("631"u8.ToArray());
         reader.Services.GetRequiredService<PinyonNode>().Members.Select(each => each.Name).ShouldBe(["node1", "node2"]);
         (await _cluster.RingAsync(_cluster.Nodes[0])).ShouldBe(ring);
     }
@@ -61,7 +61,7 @@ public sealed class LiteMemberTests : IAsyncLifetime
             for (int i = 0; i < 10; i++)
             {
                 await GroupOf(host, group).SetAsync($"key-{i}", new CacheValue(new byte[length]), Token);
-                (await GroupOf(host, group).GetAsync($"key-{i}", Token))!.Value.Value.Length.ShouldBe(length);
+                (await GroupOf(host, group).GetAsync($"key-{i}", Token))!.Value.Bytes.Length.ShouldBe(length);
             }
 
             (await GroupOf(host, group).CountAsync(Token)).ShouldBe(10);

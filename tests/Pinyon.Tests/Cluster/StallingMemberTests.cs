@@ -94,7 +94,7 @@ public sealed class StallingMemberTests
 
             SetLinks(network, InProcessLinkState.Up);
             await PassAsync(5_000);
-            (await group.GetIfPresentAsync(key)).ShouldNotBeNull().Value.Length.ShouldBe(length);
+            (await group.GetIfPresentAsync(key)).ShouldNotBeNull().Bytes.Length.ShouldBe(length);
 
             async Task WriteAsync() => await group.SetAsync(key, new CacheValue(new byte[length]));
         });

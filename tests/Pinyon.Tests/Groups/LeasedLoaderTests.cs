@@ -35,7 +35,7 @@ public sealed class LeasedLoaderTests
             cluster.UsersOn('b').GetManyAsync(Keys).AsTask(),
             cluster.UsersOn('c').GetManyAsync([.. Enumerable.Reverse(Keys)]).AsTask());
 
-        batches.SelectMany(batch => batch).ShouldAllBe(result => result.Entry!.Value.Value.Length == 100_000);
+        batches.SelectMany(batch => batch).ShouldAllBe(result => result.Entry!.Value.Bytes.Length == 100_000);
         _loads.ShouldBe(Keys.Length);
     });
 

@@ -55,7 +55,7 @@ public sealed class UndeclaredGroupTests
 
         await old.SetAsync("key", new CacheValue(new byte[12 << 20]));
 
-        (await old.GetAsync("key"))!.Value.Value.Length.ShouldBe(12 << 20);
+        (await old.GetAsync("key"))!.Value.Bytes.Length.ShouldBe(12 << 20);
     });
 
     [Fact]

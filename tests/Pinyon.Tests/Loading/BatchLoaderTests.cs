@@ -131,7 +131,7 @@ public sealed class BatchLoaderTests : IAsyncDisposable
 
         IReadOnlyList<BatchGetResult> found = await cluster["a"].GetGroup("default").GetManyAsync(Keys, Cancellation);
 
-        found.Select(result => Encoding.UTF8.GetString(result.Entry!.Value.Value.Span))
+        found.Select(result => Encoding.UTF8.GetString(result.Entry!.Value.Bytes.Span))
             .ShouldBe(Keys.Select(key => $"of {key}"));
         loader.Calls.Count.ShouldBe(Keys.Length);
     }

@@ -37,7 +37,7 @@ public sealed class InvalidLoadResultTests
             .WaitAsync(ScriptedLoader.WaitTimeout, Cancellation);
 
         (found[0].Error!.Failure, found[0].Error!.Message).ShouldBe((CacheFailure.LoadFailed, "The memory is gone."));
-        found.Skip(1).Select(result => Encoding.ASCII.GetString(result.Entry!.Value.Value.Span))
+        found.Skip(1).Select(result => Encoding.ASCII.GetString(result.Entry!.Value.Bytes.Span))
             .ShouldBe(["of two", "of three"]);
         (group.Statistics.LocalLoadErrors, group.Statistics.LocalLoads).ShouldBe((1, 2));
         isGone = false;

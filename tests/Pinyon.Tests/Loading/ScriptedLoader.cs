@@ -26,7 +26,7 @@ internal sealed class ScriptedLoader
 
     public static LoadResult Text(string text) => LoadResult.Found(Encoding.UTF8.GetBytes(text));
 
-    public static string TextOf(CacheEntry? entry) => Encoding.UTF8.GetString(entry.ShouldNotBeNull().Value.Span);
+    public static string TextOf(CacheEntry? entry) => Encoding.UTF8.GetString(entry.ShouldNotBeNull().Bytes.Span);
 
     public async ValueTask<LoadResult> LoadAsync(
         CacheKey key, LoadContext context, CancellationToken cancellationToken)

@@ -104,7 +104,7 @@ public sealed class StoredLoadTests : IAsyncDisposable
     {
         _loader.Script = (_, _) => ValueTask.FromResult(LoadResult.Found(new byte[20 << 20]));
 
-        (await On('a').GetAsync("pine", Cancellation))!.Value.Value.Length.ShouldBe(20 << 20);
+        (await On('a').GetAsync("pine", Cancellation))!.Value.Bytes.Length.ShouldBe(20 << 20);
         (await On('a').GetIfPresentAsync("pine", Cancellation)).ShouldBeNull();
     }
 

@@ -225,7 +225,7 @@ internal sealed class ChangingCluster : IAsyncDisposable
     public async Task<string?> GetAsync(char name, CacheKey key) => TextOf(await On(name).GetIfPresentAsync(key));
 
     public static string? TextOf(CacheEntry? entry) =>
-        entry is { } found ? Encoding.ASCII.GetString(found.Value.Span) : null;
+        entry is { } found ? Encoding.ASCII.GetString(found.Bytes.Span) : null;
 
     /// <summary>
     /// Returns the value that a node stores locally for a key, whether or not it owns the key, or null.

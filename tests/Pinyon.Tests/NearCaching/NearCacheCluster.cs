@@ -75,7 +75,7 @@ internal sealed class NearCacheCluster : IAsyncDisposable
 
     public async Task<string?> GetAsync(char name, CacheKey? key = null) =>
         await On(name).GetIfPresentAsync(key ?? Key, Cancellation) is { } entry
-            ? Encoding.ASCII.GetString(entry.Value.Span)
+            ? Encoding.ASCII.GetString(entry.Bytes.Span)
             : null;
 
     public Task SetAsync(char name, string value, TimeSpan? timeToLive = null, CacheKey? key = null) => On(name)

@@ -27,7 +27,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
 
         _cluster.Calls('a', PeerOperation.Get).ShouldBe(1);
         (copy.Flags, copy.Version, copy.TimeToLive).ShouldBe((entry.Flags, entry.Version, entry.TimeToLive));
-        copy.Value.ToArray().ShouldBe(entry.Value.ToArray());
+        copy.Bytes.ToArray().ShouldBe(entry.Bytes.ToArray());
     }
 
     [Fact]

@@ -178,7 +178,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
     private static CacheValue Value(string text) => new(Encoding.ASCII.GetBytes(text));
 
-    private static string Text(in CacheEntry entry) => Encoding.ASCII.GetString(entry.Value.Span);
+    private static string Text(in CacheEntry entry) => Encoding.ASCII.GetString(entry.Bytes.Span);
 
     private Task SetAsync(string text) => On("b").SetAsync(_key, Value(text), Cancellation).AsTask();
 

@@ -38,7 +38,7 @@ public sealed class LargeValueTests : IAsyncDisposable
 
         CacheEntry entry = (await Group.OpenAsync("k", Token)).ShouldNotBeNull();
         await using Stream stream = entry.Stream.ShouldNotBeNull();
-        (entry.Length, entry.Value.Length).ShouldBe((Large, 0));
+        (entry.Length, entry.Bytes.Length).ShouldBe((Large, 0));
         for (int at = 0, count; (count = await stream.ReadAsync(chunk, Token)) > 0; at += count)
         {
             chunk.AsSpan(0, count).SequenceEqual(value.AsSpan(at, count)).ShouldBeTrue();
@@ -78,7 +78,7 @@ public sealed class LargeValueTests : IAsyncDisposable
         CacheEntry entry = (await Group.OpenAsync("k", Token)).ShouldNotBeNull();
 
         entry.Stream.ShouldBeNull();
-        entry.Value.ToArray().ShouldBe(value);
+        entry.Bytes.ToArray().ShouldBe(value);
     }
 
     [Fact]
@@ -191,7 +191,7 @@ public sealed class LargeValueTests : IAsyncDisposable
 
         (GC.GetAllocatedBytesForCurrentThread() - before).ShouldBeLessThan(Megabyte);
         reply.Results.Single().Status.ShouldBe(PeerStatus.Stored);
-        (await Group.GetAsync("k", Token)).ShouldNotBeNull().Value.ToArray().ShouldBe(value);
+        (await Group.GetAsync("k", Token)).ShouldNotBeNull().Bytes.ToArray().ShouldBe(value);
         await Group.RemoveByTagAsync("tag", Token);
         (await Group.GetAsync("k", Token)).ShouldBeNull();
     }

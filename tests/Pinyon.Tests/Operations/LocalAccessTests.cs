@@ -76,8 +76,8 @@ public sealed class LocalAccessTests
             long before = GC.GetAllocatedBytesForCurrentThread();
             isSynchronous &= owner.Local.TrySet(key.Bytes.Span, "pine"u8, timeToLive: 1000, out _);
 #pragma warning disable CA2012 // The calls must complete synchronously, so there is nothing to await.
-            isSynchronous &= owner.TryGetAsync(key, output, token).IsCompletedSuccessfully;
-            isSynchronous &= holder.TryGetAsync(cluster.Key, output, token).IsCompletedSuccessfully;
+            isSynchronous &= owner.CopyToAsync(key, output, token).IsCompletedSuccessfully;
+            isSynchronous &= holder.CopyToAsync(cluster.Key, output, token).IsCompletedSuccessfully;
             isSynchronous &= owner.SetAsync(key, Nut, token).IsCompletedSuccessfully;
             isSynchronous &= owner.RemoveAsync(key, token).IsCompletedSuccessfully;
 #pragma warning restore CA2012
@@ -100,9 +100,9 @@ public sealed class LocalAccessTests
         foreach (CacheGroup group in cluster.GetGroups())
         {
             var output = new ArrayBufferWriter<byte>();
-            (await group.TryGetAsync("plain", output)).ShouldBeTrue();
-            (await group.TryGetAsync("missing", output)).ShouldBeFalse();
-            (await group.TryGetAsync("tagged", output)).ShouldBeTrue();
+            (await group.CopyToAsync("plain", output)).ShouldBeTrue();
+            (await group.CopyToAsync("missing", output)).ShouldBeFalse();
+            (await group.CopyToAsync("tagged", output)).ShouldBeTrue();
             output.WrittenSpan.SequenceEqual([.. bytes, .. bytes]).ShouldBeTrue();
         }
     });

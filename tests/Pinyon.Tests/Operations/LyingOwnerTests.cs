@@ -63,7 +63,7 @@ public sealed class LyingOwnerTests : IAsyncDisposable
 
         CacheException error = await Should.ThrowAsync<CacheException>(_cluster.SetAsync('b', "one"));
 
-        error.Failure.ShouldBe(CacheFailure.DeadlineExceeded);
+        error.Failure.ShouldBe(CacheFailure.NotAppliedInTime);
         _cluster.Calls('a', PeerOperation.Set).ShouldBe(4);
     }
 

@@ -25,7 +25,7 @@ public sealed class RemoteLookupTests : IAsyncDisposable
 
         CacheEntry? entry = await _cluster["a"].GetGroup("default").GetIfPresentAsync(_key, Cancellation);
 
-        entry.ShouldNotBeNull().Value.Span.SequenceEqual(value).ShouldBeTrue();
+        entry.ShouldNotBeNull().Bytes.Span.SequenceEqual(value).ShouldBeTrue();
         _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), PeerOperation.Get).ShouldBe(1);
     }
 

@@ -53,7 +53,7 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
         await arrived.Task.WaitAsync(Cancellation);
 
         (await On("b").GetIfPresentAsync(_key, Cancellation)).ShouldNotBeNull()
-            .Value.ToArray().ShouldBe("later"u8.ToArray());
+            .Bytes.ToArray().ShouldBe("later"u8.ToArray());
         _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), operation).ShouldBe(1);
         _cluster["b"].Statistics.WritesPastDeadline.ShouldBe(1);
     }
@@ -86,7 +86,7 @@ public sealed class UnansweredWriteTests : IAsyncDisposable
 
         error.Failure.ShouldBe(CacheFailure.OutcomeUnknown);
         _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), PeerOperation.Update).ShouldBe(1);
-        (await On("b").GetIfPresentAsync(_key, Cancellation))!.Value.Value.ToArray().ShouldBe("7"u8.ToArray());
+        (await On("b").GetIfPresentAsync(_key, Cancellation))!.Value.Bytes.ToArray().ShouldBe("7"u8.ToArray());
     }
 
     [Fact]

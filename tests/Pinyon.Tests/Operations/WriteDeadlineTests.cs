@@ -38,7 +38,7 @@ public sealed class WriteDeadlineTests : IAsyncDisposable
         reply.Results[0].Status.ShouldBe(PeerStatus.DeadlineExceeded);
         reply.Clock.ShouldBeGreaterThan(held!.Header.NotAfter);
         (await On("b").GetIfPresentAsync(key, Cancellation)).ShouldNotBeNull()
-            .Value.ToArray().ShouldBe("new"u8.ToArray());
+            .Bytes.ToArray().ShouldBe("new"u8.ToArray());
         _cluster["b"].Statistics.WritesPastDeadline.ShouldBe(1);
     }
 
@@ -177,7 +177,7 @@ public sealed class WriteDeadlineTests : IAsyncDisposable
         CacheException error = await Should.ThrowAsync<CacheException>(async () => await On("d").SetAsync(
             TestCluster.KeysOf(_cluster["d"], "c").First(), new CacheValue("nut"u8.ToArray()), Cancellation));
 
-        error.Failure.ShouldBe(CacheFailure.DeadlineExceeded);
+        error.Failure.ShouldBe(CacheFailure.NotAppliedInTime);
         _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("c"), PeerOperation.Set).ShouldBe(4);
         On("c").Statistics.Store.Entries.ShouldBe(0);
     }

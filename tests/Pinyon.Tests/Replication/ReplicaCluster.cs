@@ -72,7 +72,7 @@ internal sealed class ReplicaCluster : IAsyncDisposable
 
     public async Task<string?> GetAsync(string name, CacheKey? key = null) =>
         await On(name).GetAsync(key ?? Key, Cancellation) is { } entry
-            ? Encoding.ASCII.GetString(entry.Value.Span)
+            ? Encoding.ASCII.GetString(entry.Bytes.Span)
             : null;
 
     public Task SetAsync(string name, string value) =>

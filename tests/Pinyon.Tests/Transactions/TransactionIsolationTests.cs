@@ -119,7 +119,7 @@ public sealed class TransactionIsolationTests
 
     private static async Task<string?> GetAsync(CacheGroup group, CacheKey key) =>
         await group.GetAsync(key, CancellationToken.None) is { } entry
-            ? Encoding.ASCII.GetString(entry.Value.Span)
+            ? Encoding.ASCII.GetString(entry.Bytes.Span)
             : null;
 
     private static async Task<string> RunAsync(CacheGroup group, string operation)

@@ -51,9 +51,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         _entryTime = l2.EntryTime == l2.Time ? null : l2.EntryTime;
 
         var serializer = new PayloadSerializer(
-            services.GetRequiredService<ValueCodecProvider>(), options.MaximumPayloadBytes, _events);
+            services.GetRequiredService<ValueCodecProvider>(), options.MaxPayloadBytes, _events);
         var tiers = new TieredReader(_l1, l2, serializer, _events);
-        _components = new HybridCacheComponents(group, tiers, _events, options.MaximumFactoryTime, _disposed.Token);
+        _components = new HybridCacheComponents(group, tiers, _events, options.MaxFactoryTime, _disposed.Token);
         _reader = new HybridCacheReader(_components);
         _writer = new HybridCacheWriter(_components);
         l2.Watermarks.Forgetting += OnForgettingWatermarks;

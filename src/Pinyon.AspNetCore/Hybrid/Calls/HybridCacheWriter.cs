@@ -117,7 +117,7 @@ internal sealed class HybridCacheWriter(HybridCacheComponents components)
         try
         {
             if (await _group.GetIfPresentAsync(call.Key, cancellationToken) is not { } found) return false;
-            if (!PayloadHeader.TryRead(found.Value, out PayloadHeader header, out _)) return false;
+            if (!PayloadHeader.TryRead(found.Bytes, out PayloadHeader header, out _)) return false;
             long timeToLive = ExpirationPolicy.ToMilliseconds(found.TimeToLive);
             long remaining = Math.Min(header.ReloadInfo?.FailSafePeriod ?? 0, timeToLive);
             if (remaining <= 0) return false;

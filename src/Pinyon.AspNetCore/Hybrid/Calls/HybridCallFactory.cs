@@ -21,7 +21,7 @@ internal sealed class HybridCallFactory
     public HybridCallFactory(PinyonHybridCacheOptions options, HybridEventReporter events)
     {
         _events = events;
-        _maxKeyLength = options.MaximumKeyLength;
+        _maxKeyLength = options.MaxKeyLength;
         _defaults = options.DefaultEntryOptions ?? new PinyonEntryOptions();
         _prefixes = [.. options.EntryOptionsByPrefix
             .OrderByDescending(static pair => pair.Key.Length)

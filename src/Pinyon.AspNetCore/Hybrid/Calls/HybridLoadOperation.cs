@@ -259,7 +259,7 @@ internal sealed class HybridLoadOperation<T>(
         {
             components.Events.Report(HybridCacheEventKind.FactoryTimedOut, _call.KeyText, _call.Tags);
             return new TimeoutException(
-                $"'{_call.KeyText}' was not loaded within {nameof(PinyonHybridCacheOptions.MaximumFactoryTime)}, "
+                $"'{_call.KeyText}' was not loaded within {nameof(PinyonHybridCacheOptions.MaxFactoryTime)}, "
                 + $"{components.MaxFactoryTime.TotalSeconds} s.");
         }
 

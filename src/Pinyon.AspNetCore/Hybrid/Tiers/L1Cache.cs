@@ -28,8 +28,8 @@ internal sealed class L1Cache
 
     public L1Cache(PinyonHybridCacheOptions options, HybridEventReporter events)
     {
-        _maxEntries = options.MaximumLocalEntries;
-        _maxBytes = options.MaximumLocalBytes;
+        _maxEntries = options.MaxLocalEntries;
+        _maxBytes = options.MaxLocalBytes;
         _events = events;
         _bySpan = _entries.GetAlternateLookup<ReadOnlySpan<char>>();
         events.CreateObservableMetric(

@@ -26,7 +26,7 @@ internal sealed class PayloadSerializer(ValueCodecProvider codecs, long maxPaylo
         {
             ValueCodec<T> codec = codecs.GetCodec<T>();
             bool isReadable =
-                PayloadHeader.TryRead(found.Value, out PayloadHeader header, out ReadOnlyMemory<byte> bytes)
+                PayloadHeader.TryRead(found.Bytes, out PayloadHeader header, out ReadOnlyMemory<byte> bytes)
                 && header.SchemaVersion == (call.Options.SchemaVersion ?? 0)
                 && bytes.Length <= maxPayloadBytes;
             if (isReadable && !IsSameType(header, codec, bytes))

@@ -220,7 +220,7 @@ internal sealed class StreamingResponse(TimeProvider time)
     {
         if (entry.Stream is not null) return entry.Stream.ReadAsync(buffer, cancellationToken);
 
-        ReadOnlyMemory<byte> rest = entry.Value[(int)offset..];
+        ReadOnlyMemory<byte> rest = entry.Bytes[(int)offset..];
         int count = Math.Min(rest.Length, buffer.Length);
         rest[..count].CopyTo(buffer);
         return new(count);

@@ -46,7 +46,7 @@ internal sealed class ValueResponder(
         WriteCacheHeaders(context.Response, entry.CacheStatus);
         return entry.Length > StreamingResponse.ChunkSize
             ? streaming.SendAsync(context, entry, prefix, suffix, escapeAsJson: false)
-            : SendSmallValueAsync(context.Response, prefix, entry.Value, suffix);
+            : SendSmallValueAsync(context.Response, prefix, entry.Bytes, suffix);
     }
 
     /// <summary>Marks a stale value as RFC 9211 describes, and forbids other caches to store a private value.</summary>

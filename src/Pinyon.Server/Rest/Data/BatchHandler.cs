@@ -46,7 +46,7 @@ internal sealed partial class BatchHandler(
                 Key = batch.Keys?[i],
                 KeyBase64 = batch.KeysBase64?[i],
                 Found = entry is not null,
-                Value = entry?.Value,
+                Value = entry?.Bytes,
                 ContentType = entry is { } found ? Keyspace.GetContentType(found.ContentType, found.Flags) : null,
                 Version = JsonFields.Version(entry?.Version ?? 0),
                 TtlMs = JsonFields.Milliseconds(entry?.TimeToLive),

@@ -79,7 +79,7 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
 
         WriteVersionHeaders(context.Response, entry.Version, entry.TimeToLive, entry.CacheStatus);
         WriteContentHeaders(context, entry.ContentType, entry.Flags);
-        return ValueResponder.SendSmallValueAsync(context.Response, prefix: default, entry.Value, suffix: default);
+        return ValueResponder.SendSmallValueAsync(context.Response, prefix: default, entry.Bytes, suffix: default);
     }
 
     private async Task SendLargeAsync(HttpContext context, CacheEntry entry)
