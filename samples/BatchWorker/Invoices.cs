@@ -4,7 +4,7 @@ using Pinyon.Batching;
 namespace BatchWorker;
 
 /// <summary>Prints the total prices of three overlapping orders, and then stops the application.</summary>
-internal sealed class Invoices([FromKeyedServices("prices")] CacheGroup prices, IHostApplicationLifetime application)
+internal sealed class Invoices([FromKeyedServices("prices")] ICacheGroup prices, IHostApplicationLifetime application)
     : BackgroundService
 {
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)

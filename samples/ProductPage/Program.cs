@@ -10,11 +10,11 @@ builder.AddPinyon().AddGroup<PageLoader>("pages");
 var app = builder.Build();
 app.Services.GetRequiredService<Catalog>().Create();
 
-app.MapGet("/products/{id:int}", async (int id, [FromKeyedServices("pages")] CacheGroup pages) =>
+app.MapGet("/products/{id:int}", async (int id, [FromKeyedServices("pages")] ICacheGroup pages) =>
     await pages.GetAsync($"{id}") is { } page ? Results.Bytes(page.Bytes, "text/html") : Results.NotFound());
 
 app.MapPut("/products/{id:int}", async (
-    int id, int cents, Catalog shop, [FromKeyedServices("pages")] CacheGroup pages) =>
+    int id, int cents, Catalog shop, [FromKeyedServices("pages")] ICacheGroup pages) =>
 {
     // Update the database before removing the cached page. If a concurrent load has already read the old price, the
     // removal prevents that load's result from being cached.

@@ -72,7 +72,7 @@ public static class PinyonBuilderObjectCacheExtensions
     }
 
     /// <summary>
-    /// Adds a cache group of objects, and registers a <see cref="TypedGroup{T}"/> for it with the group's name as the
+    /// Adds a cache group of objects, and registers an <see cref="ITypedGroup{T}"/> for it with the group's name as the
     /// service key. The first group of each type can also be injected without a key.
     /// </summary>
     /// <typeparam name="T">The type of the cached objects.</typeparam>
@@ -87,19 +87,19 @@ public static class PinyonBuilderObjectCacheExtensions
         ArgumentNullException.ThrowIfNull(builder);
         string key = GetTypedGroupKey(builder, name);
         builder.Services.AddMetrics().TryAddSingleton<ValueCodecProvider>();
-        builder.Services.TryAddKeyedSingleton(key, (services, _) =>
+        builder.Services.TryAddKeyedSingleton<ITypedGroup<T>>(key, (services, _) =>
             new TypedGroup<T>(
                 GetGroup(services, builder, name),
                 services.GetRequiredService<ValueCodecProvider>().GetCodec<T>(),
                 new TypeMismatchReporter(
                     name, services.GetRequiredService<IMeterFactory>(), services.GetRequiredService<ILoggerFactory>()),
                 services.GetKeyedService<LocalLoader<T>>(key)));
-        builder.Services.TryAddSingleton(services => services.GetRequiredKeyedService<TypedGroup<T>>(key));
+        builder.Services.TryAddSingleton(services => services.GetRequiredKeyedService<ITypedGroup<T>>(key));
         return builder.AddGroup(name, configure);
     }
 
     /// <summary>
-    /// Adds a read-through cache group of objects, and registers a <see cref="TypedGroup{T}"/> for it. When a key is
+    /// Adds a read-through cache group of objects, and registers an <see cref="ITypedGroup{T}"/> for it. When a key is
     /// missing, the node that owns the key loads it with a <typeparamref name="TLoader"/> service.
     /// </summary>
     /// <typeparam name="T">The type of the cached objects.</typeparam>
@@ -107,7 +107,7 @@ public static class PinyonBuilderObjectCacheExtensions
     /// The loader. It is registered as a scoped service unless it is already registered.
     /// </typeparam>
     /// <param name="builder">The builder of the node.</param>
-    /// <param name="name">The group's name, which is also the service key of the <see cref="TypedGroup{T}"/>.</param>
+    /// <param name="name">The group's name, which is also the service key of the <see cref="ITypedGroup{T}"/>.</param>
     /// <param name="configure">Modifies the group's options.</param>
     /// <returns>The same builder, for chaining.</returns>
     public static PinyonBuilder AddTypedGroup<
@@ -121,7 +121,9 @@ public static class PinyonBuilderObjectCacheExtensions
             async (key, cancellationToken) =>
             {
                 await using AsyncServiceScope scope = services.CreateAsyncScope();
-                return await scope.ServiceProvider.GetRequiredService<TLoader>().LoadAsync(key, cancellationToken);
+                TLoader loader = scope.ServiceProvider.GetRequiredService<TLoader>();
+                T? value = await loader.LoadAsync(key, cancellationToken);
+                return value is null ? null : (value, loader.GetTags(key, value));
             });
         return builder.AddGroup<SerializingLoader<T, TLoader>>(name, configure);
     }
@@ -213,10 +215,11 @@ public static class PinyonBuilderObjectCacheExtensions
             CacheKey key, LoadContext context, CancellationToken cancellationToken)
         {
             ValueCodec<T> codec = codecs.GetCodec<T>();
-            if (await loader.LoadAsync(key.ToString(), cancellationToken) is not { } value) return LoadResult.NotFound;
+            string text = key.ToString();
+            if (await loader.LoadAsync(text, cancellationToken) is not { } value) return LoadResult.NotFound;
             ReadOnlyMemory<byte> bytes = codec.ToBytes(value);
             uint typeId = codec.FindLoss(value, bytes) is null ? codec.TypeId : TypeIdentifier.Unreadable;
-            return LoadResult.Found(bytes) with { Flags = typeId };
+            return LoadResult.Found(bytes) with { Flags = typeId, Tags = loader.GetTags(text, value) };
         }
     }
 }

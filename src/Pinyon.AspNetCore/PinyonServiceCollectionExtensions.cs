@@ -105,6 +105,8 @@ public static class PinyonServiceCollectionExtensions
 
         // Groups are transient, because some hosts resolve each singleton by its key, which fails for AnyKey.
         services.TryAddKeyedTransient(KeyedService.AnyKey, static (provider, name) => FindGroup(provider, name)!);
+        services.TryAddKeyedTransient<ICacheGroup>(
+            KeyedService.AnyKey, static (provider, name) => FindGroup(provider, name)!);
         services.AddSingleton(new NodeServiceKey(key));
         services.AddKeyedSingleton(key, static (provider, name) => new NodeSetup(provider, (string?)name));
         AddService(key, NodeFactory.CreatePeeringOptions);

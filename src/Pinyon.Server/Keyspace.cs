@@ -59,9 +59,8 @@ internal sealed class Keyspace(CacheGroup group, CancellationToken shutdown = de
     /// </summary>
     /// <returns>A stream that the caller must dispose, or null if the key is not found.</returns>
     public ValueTask<CacheEntryStream?> OpenAsync(
-        CacheKey key, Index start, bool load, CancellationToken cancellationToken) => load
-        ? group.OpenReadAsync(key, start, cancellationToken)
-        : group.OpenReadIfPresentAsync(key, start, cancellationToken);
+        CacheKey key, Index start, bool load, CancellationToken cancellationToken) =>
+        group.OpenAtAsync(key, load, start, cancellationToken);
 
     /// <summary>
     /// Gets the entry for a key, or the key's load lease if the key is missing. Waits while another caller holds the
@@ -148,10 +147,10 @@ internal sealed class Keyspace(CacheGroup group, CancellationToken shutdown = de
         return merged;
     }
 
-    /// <summary>Stores several values. If a key occurs more than once, its last value is stored.</summary>
+    /// <summary>Stores any number of values. The caller must limit their number.</summary>
     /// <returns>One result for each element of <paramref name="values"/>, in the same order.</returns>
-    public ValueTask<IReadOnlyList<BatchSetResult>> SetManyAsync(
-        IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> values, CancellationToken cancellationToken) =>
+    public ValueTask<IReadOnlyList<BatchSetResult>> SetAllAsync(
+        IReadOnlyList<BatchWrite> values, CancellationToken cancellationToken) =>
         group.SetManyAsync(values, cancellationToken);
 
     /// <summary>Stores several values, each under its own condition.</summary>
@@ -229,7 +228,7 @@ internal sealed class Keyspace(CacheGroup group, CancellationToken shutdown = de
     private static BatchGetResult[] FailAsBusy(CacheKey[] keys)
     {
         var busy = new CacheException(CacheFailure.Busy, "Other batch requests are using all their shared memory.");
-        return Array.ConvertAll(keys, key => new BatchGetResult(key, Entry: null, busy));
+        return Array.ConvertAll(keys, key => new BatchGetResult { Key = key, Error = busy });
     }
 
     private static async ValueTask<T> AwaitPageAsync<T>(ValueTask<T> page)

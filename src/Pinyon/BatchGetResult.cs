@@ -1,11 +1,17 @@
 namespace Pinyon.Batching;
 
 /// <summary>The result for one key of a batch read, such as <c>GetManyAsync</c>.</summary>
-/// <param name="Key">The requested key.</param>
-/// <param name="Entry">The entry, or null if the key has no value or the read failed.</param>
-/// <param name="Error">The reason why the read failed, or null if the read succeeded. A miss is not an error.</param>
-public readonly record struct BatchGetResult(CacheKey Key, CacheEntry? Entry, CacheException? Error)
+public readonly record struct BatchGetResult
 {
+    /// <summary>The requested key.</summary>
+    public CacheKey Key { get; init; }
+
+    /// <summary>The entry, or null if the key has no value or the read failed.</summary>
+    public CacheEntry? Entry { get; init; }
+
+    /// <summary>The reason why the read failed, or null if the read succeeded. A miss is not an error.</summary>
+    public CacheException? Error { get; init; }
+
     /// <summary>
     /// The length in bytes of a value that did not fit in the batch's size limit; otherwise 0. <see cref="Error"/> then
     /// has the reason <see cref="CacheFailure.TooLarge"/>.

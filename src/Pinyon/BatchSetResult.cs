@@ -1,15 +1,17 @@
 namespace Pinyon.Batching;
 
-/// <summary>
-/// The result for one key of <see cref="CacheGroup.SetManyAsync"/> or <see cref="CacheGroup.TrySetManyAsync"/>.
-/// </summary>
-/// <param name="Key">The key that was written.</param>
-/// <param name="Error">
-/// The reason why the write failed, or null if the value was stored or the write's condition did not hold. After some
-/// failures, such as a timeout, the value may have been stored anyway.
-/// </param>
-public readonly record struct BatchSetResult(CacheKey Key, CacheException? Error)
+/// <summary>The result for one key of <see cref="CacheGroup.SetManyAsync"/>.</summary>
+public readonly record struct BatchSetResult
 {
+    /// <summary>The key that was written.</summary>
+    public CacheKey Key { get; init; }
+
+    /// <summary>
+    /// The reason why the write failed, or null if the value was stored or the write's condition did not hold. After
+    /// some failures, such as a timeout, the value may have been stored anyway.
+    /// </summary>
+    public CacheException? Error { get; init; }
+
     /// <summary>Whether the key's owner acknowledged the write.</summary>
     public bool IsStored => Error is null && !IsConditionFailed;
 

@@ -1,7 +1,22 @@
 namespace Pinyon.Batching;
 
 /// <summary>One write in a call to <see cref="CacheGroup.TrySetManyAsync"/>.</summary>
-/// <param name="Key">The key to write.</param>
-/// <param name="Value">The value to store.</param>
-/// <param name="Condition">The condition that the key's current entry must satisfy. By default, there is none.</param>
-public readonly record struct BatchWrite(CacheKey Key, CacheValue Value, WriteCondition Condition = default);
+public readonly record struct BatchWrite
+{
+    /// <summary>Creates a write of one key.</summary>
+    public BatchWrite(CacheKey key, CacheValue value, WriteCondition condition = default)
+    {
+        Key = key;
+        Value = value;
+        Condition = condition;
+    }
+
+    /// <summary>The key to write.</summary>
+    public CacheKey Key { get; init; }
+
+    /// <summary>The value to store.</summary>
+    public CacheValue Value { get; init; }
+
+    /// <summary>The condition that the key's current entry must satisfy. By default, there is none.</summary>
+    public WriteCondition Condition { get; init; }
+}

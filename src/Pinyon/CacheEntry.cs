@@ -1,18 +1,22 @@
 namespace Pinyon;
 
 /// <summary>A cached value and its metadata, as read from the cache.</summary>
-/// <param name="Bytes">The value's bytes. The memory is a copy that belongs to the caller.</param>
-/// <param name="Flags">The application-defined flags that were stored with the value.</param>
-/// <param name="Version">
-/// The entry's version, a hybrid logical clock timestamp that increases with every write of the key.
-/// </param>
-/// <param name="TimeToLive">The remaining time to live, or null if the entry does not expire.</param>
-public readonly record struct CacheEntry(
-    ReadOnlyMemory<byte> Bytes,
-    uint Flags,
-    ulong Version,
-    TimeSpan? TimeToLive)
+public readonly record struct CacheEntry
 {
+    /// <summary>The value's bytes. The memory is a copy that belongs to the caller.</summary>
+    public ReadOnlyMemory<byte> Bytes { get; init; }
+
+    /// <summary>The application-defined flags that were stored with the value.</summary>
+    public uint Flags { get; init; }
+
+    /// <summary>
+    /// The entry's version, a hybrid logical clock timestamp that increases with every write of the key.
+    /// </summary>
+    public ulong Version { get; init; }
+
+    /// <summary>The remaining time to live, or null if the entry does not expire.</summary>
+    public TimeSpan? TimeToLive { get; init; }
+
     /// <summary>
     /// The stream that replaces <see cref="Bytes"/> when <see cref="CacheGroup.OpenAsync"/> finds a value above 64 KB;
     /// otherwise null. The caller must dispose the stream.

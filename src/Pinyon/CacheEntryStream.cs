@@ -4,7 +4,7 @@ namespace Pinyon.Advanced;
 
 /// <summary>
 /// A read-only, forward-only stream over the value of a cache entry, returned by
-/// <see cref="CacheGroup.OpenReadAsync(CacheKey, CancellationToken)"/>.
+/// <see cref="CacheGroup.OpenReadAsync"/>.
 /// </summary>
 /// <remarks>
 /// The stream behaves the same for values of every size. It supports only asynchronous reads, because the bytes may

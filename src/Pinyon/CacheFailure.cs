@@ -21,7 +21,8 @@ public enum CacheFailure
     TooLarge,
 
     /// <summary>
-    /// Every attempt of the write reached the key's owner after the write's deadline. The write was not applied.
+    /// Every attempt of the write reached the key's owner after the write's deadline. Unlike after
+    /// <see cref="TimedOut"/>, the write is known not to have been applied.
     /// </summary>
     NotAppliedInTime,
 

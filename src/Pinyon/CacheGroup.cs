@@ -15,7 +15,8 @@ namespace Pinyon;
 /// Every operation except <see cref="GetOrLeaseAsync"/> completes within
 /// <see cref="PinyonNodeOptions.RequestTimeout"/>, either with a result or with a <see cref="CacheException"/>. After a
 /// write has succeeded, no node returns an older value, as long as the members agree on the member list and can reach
-/// each other. All members of this class are thread-safe.
+/// each other. All members of this class are thread-safe. Depend on <see cref="ICacheGroup"/> in code that
+/// you test with a mock.
 /// </remarks>
 /// <example>
 /// <code>
@@ -27,7 +28,7 @@ namespace Pinyon;
 /// }
 /// </code>
 /// </example>
-public sealed class CacheGroup
+public sealed class CacheGroup : ICacheGroup
 {
     /// <summary>The maximum length of the prefix in <see cref="RemoveByPrefixAsync"/>, in bytes.</summary>
     public const int MaxPrefixLength = PeerItem.MaxPrefixLength;
@@ -64,7 +65,7 @@ public sealed class CacheGroup
     /// <summary>The longest lease that <see cref="GetOrLeaseAsync"/> grants: 60 seconds.</summary>
     public static TimeSpan MaxLeaseDuration => LoadLeaseClient.MaxDuration;
 
-    /// <summary>The group's name, which is the same on every member.</summary>
+    /// <inheritdoc/>
     public string Name => _router.LocalGroup.Name;
 
     /// <summary>
@@ -90,15 +91,7 @@ public sealed class CacheGroup
     /// <summary>Acquires and awaits the group's load leases.</summary>
     internal LoadLeaseClient Leases => _leases;
 
-    /// <summary>
-    /// Gets the entry for <paramref name="key"/>. On a miss in a group with a loader, the key's owner loads the value
-    /// once for all concurrent callers.
-    /// </summary>
-    /// <returns>
-    /// The entry, or null if the loader reports that the key does not exist, or if the key is not cached and the group
-    /// has no loader.
-    /// </returns>
-    /// <exception cref="CacheException">The key's owner could not be reached, or the load failed.</exception>
+    /// <inheritdoc/>
     public ValueTask<CacheEntry?> GetAsync(CacheKey key, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
@@ -138,29 +131,11 @@ public sealed class CacheGroup
     /// from being reused) until the stream is disposed. If open streams pin too much memory, the oldest are unpinned,
     /// and reading them fails if their entries are replaced or removed.
     /// </remarks>
-    /// <returns>A stream that the caller must dispose, or null if the key has no value.</returns>
-    /// <exception cref="CacheException">The owner is unreachable, or the load failed.</exception>
-    /// <example>
-    /// <code>
-    /// await using CacheEntryStream? film = await group.OpenReadAsync("film:7");
-    /// if (film is not null) await film.CopyToAsync(response.Body);
-    /// </code>
-    /// </example>
-    public async ValueTask<CacheEntryStream?> OpenReadAsync(
-        CacheKey key, CancellationToken cancellationToken = default)
-    {
-        CallerContext.LeaveInAsyncMethod();
-        return await OpenAsync(key, cancellationToken) is { } entry ? new CacheEntryStream(entry) : null;
-    }
-
-    /// <summary>
-    /// Opens the value of a key as a stream that begins at <paramref name="start"/>, and loads a missing key. The key's
-    /// owner does not send the skipped bytes of a large value.
-    /// </summary>
     /// <param name="key">The key to read.</param>
     /// <param name="start">
     /// The position of the first byte to read, such as <c>1000</c>, or <c>^1000</c> for the last 1,000 bytes. A
     /// position outside the value means the value's start or end. Use <c>^0</c> to get only the entry's metadata.
+    /// The key's owner does not send the skipped bytes of a large value.
     /// </param>
     /// <param name="cancellationToken">Cancels waiting for the result.</param>
     /// <returns>
@@ -168,28 +143,24 @@ public sealed class CacheGroup
     /// <see cref="CacheEntryStream.Length"/> and <see cref="CacheEntryStream.Position"/> refer to the whole value.
     /// </returns>
     /// <exception cref="CacheException">The owner is unreachable, or the load failed.</exception>
+    /// <example>
+    /// <code>
+    /// await using CacheEntryStream? film = await group.OpenReadAsync("film:7");
+    /// if (film is not null) await film.CopyToAsync(response.Body);
+    /// </code>
+    /// </example>
     public ValueTask<CacheEntryStream?> OpenReadAsync(
-        CacheKey key, Index start, CancellationToken cancellationToken = default)
+        CacheKey key, Index start = default, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
         return OpenAtAsync(key, load: true, start, cancellationToken);
     }
 
-    /// <summary>Opens the value of a key as a stream if the key is cached. Never calls the loader.</summary>
-    /// <inheritdoc cref="OpenReadAsync(CacheKey, Index, CancellationToken)" path="/param"/>
-    /// <inheritdoc cref="OpenReadAsync(CacheKey, Index, CancellationToken)" path="/returns"/>
-    /// <exception cref="CacheException">The request to the key's owner failed.</exception>
-    public ValueTask<CacheEntryStream?> OpenReadIfPresentAsync(
-        CacheKey key, Index start = default, CancellationToken cancellationToken = default)
+    /// <summary>Works like <see cref="OpenReadAsync"/>, but loads only if <paramref name="load"/> is true.</summary>
+    internal async ValueTask<CacheEntryStream?> OpenAtAsync(
+        CacheKey key, bool load, Index start, CancellationToken cancellationToken = default)
     {
-        using var scope = CallerContext.Leave();
-        return OpenAtAsync(key, load: false, start, cancellationToken);
-    }
-
-    private async ValueTask<CacheEntryStream?> OpenAtAsync(
-        CacheKey key, bool load, Index start, CancellationToken cancellationToken)
-    {
-        var options = new PeerReadOptions(start);
+        PeerReadOptions? options = start.Equals(Index.Start) ? null : new(start);
         return await _router.ReadAsync(key, load, streamLargeValue: true, options, cancellationToken) is { } entry
             ? new CacheEntryStream(entry, start)
             : null;
@@ -206,23 +177,14 @@ public sealed class CacheGroup
     internal ValueTask<CacheEntry?> OpenIfPresentAsync(CacheKey key, CancellationToken cancellationToken = default) =>
         _router.ReadAsync(key, load: false, streamLargeValue: true, cancellationToken);
 
-    /// <summary>Gets the entry for <paramref name="key"/> if it is cached. Never calls the loader.</summary>
-    /// <returns>The entry, or null if the key is not cached.</returns>
-    /// <exception cref="CacheException">The request to the key's owner failed.</exception>
+    /// <inheritdoc/>
     public ValueTask<CacheEntry?> GetIfPresentAsync(CacheKey key, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
         return _router.ReadAsync(key, load: false, streamLargeValue: false, cancellationToken);
     }
 
-    /// <summary>
-    /// Gets several entries, with one request to each owner, and a second request if the owner must load some keys.
-    /// </summary>
-    /// <remarks>
-    /// The missing keys of one owner are passed to the group's batch loader together, if the group has one. A key that
-    /// fails does not affect the other keys; check <see cref="BatchGetResult.Error"/>.
-    /// </remarks>
-    /// <returns>One result for each element of <paramref name="keys"/>, in the same order.</returns>
+    /// <inheritdoc/>
     public ValueTask<IReadOnlyList<BatchGetResult>> GetManyAsync(
         IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default)
     {
@@ -248,34 +210,18 @@ public sealed class CacheGroup
     }
 
     /// <summary>Gets the cached entries of several keys, up to a total size. Never calls the loader.</summary>
-    /// <inheritdoc cref="GetManyAsync(IReadOnlyList{CacheKey}, long, CancellationToken)"/>
-    public ValueTask<IReadOnlyList<BatchGetResult>> GetManyIfPresentAsync(
-        IReadOnlyList<CacheKey> keys, long maxBytes, CancellationToken cancellationToken = default)
-    {
-        using var scope = CallerContext.Leave();
-        return _batches.ReadAsync(PeerOperation.Get, keys, maxBytes, cancellationToken);
-    }
+    internal ValueTask<IReadOnlyList<BatchGetResult>> GetManyIfPresentAsync(
+        IReadOnlyList<CacheKey> keys, long maxBytes) =>
+        _batches.ReadAsync(PeerOperation.Get, keys, maxBytes, CancellationToken.None);
 
-    /// <summary>Stores <paramref name="value"/> under <paramref name="key"/>, replacing any existing entry.</summary>
-    /// <exception cref="CacheException">
-    /// The write failed or its outcome is unknown; see <see cref="CacheException.Failure"/>.
-    /// </exception>
+    /// <inheritdoc/>
     public async ValueTask SetAsync(CacheKey key, CacheValue value, CancellationToken cancellationToken = default)
     {
         CallerContext.LeaveInAsyncMethod();
         await _router.ExecuteAsync(PeerOperation.Set, ItemMapper.ToItem(key, value), cancellationToken);
     }
 
-    /// <summary>
-    /// Stores <paramref name="value"/> only if <paramref name="condition"/> holds. The key's owner checks the condition
-    /// and writes in one atomic step.
-    /// </summary>
-    /// <remarks>Pass <see cref="WriteCondition.Always"/> to learn the version of a plain write.</remarks>
-    /// <returns>Whether the value was stored, and the entry's current version.</returns>
-    /// <exception cref="CacheException">
-    /// The write failed or its outcome is unknown. A request that was sent but got no reply fails with
-    /// <see cref="CacheFailure.OutcomeUnknown"/> and is not retried.
-    /// </exception>
+    /// <inheritdoc/>
     public async ValueTask<SetResult> TrySetAsync(
         CacheKey key, CacheValue value, WriteCondition condition, CancellationToken cancellationToken = default)
     {
@@ -284,42 +230,11 @@ public sealed class CacheGroup
         PeerResult result = await (condition.Lease is { } lease
             ? _leases.SetAsync(item, lease, cancellationToken)
             : _router.ExecuteAsync(PeerOperation.Set, item, cancellationToken));
-        return new SetResult(result.Status is PeerStatus.Stored, result.Version);
+        return new SetResult { IsStored = result.Status is PeerStatus.Stored, Version = result.Version };
     }
 
-    /// <summary>Stores several values, with one request to each owner. The batch is not atomic.</summary>
-    /// <remarks>
-    /// If a key occurs more than once, only its last value is written, and every occurrence reports the result of that
-    /// write.
-    /// </remarks>
-    /// <returns>One result for each element of <paramref name="values"/>, in the same order.</returns>
-    /// <example>
-    /// <code>
-    /// var results = await group.SetManyAsync([new("a", new CacheValue(first)), new("b", new CacheValue(second))]);
-    /// foreach (BatchSetResult result in results.Where(result => !result.IsStored))
-    /// {
-    ///     Console.WriteLine($"{result.Key}: {result.Error}");
-    /// }
-    /// </code>
-    /// </example>
+    /// <inheritdoc/>
     public async ValueTask<IReadOnlyList<BatchSetResult>> SetManyAsync(
-        IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> values, CancellationToken cancellationToken = default)
-    {
-        CallerContext.LeaveInAsyncMethod();
-        PeerItem[] items = [.. values.Select(pair => ItemMapper.ToItem(pair.Key, pair.Value))];
-        return await _batches.WriteAsync(items, cancellationToken);
-    }
-
-    /// <summary>
-    /// Stores several values, each only if its own condition holds, with one request to each owner. The batch is not
-    /// atomic.
-    /// </summary>
-    /// <remarks>
-    /// The writes of one key take effect in order, and each needs its own round trip. Of consecutive writes without a
-    /// condition, only the last value is written.
-    /// </remarks>
-    /// <returns>One result for each element of <paramref name="writes"/>, in the same order.</returns>
-    public async ValueTask<IReadOnlyList<BatchSetResult>> TrySetManyAsync(
         IReadOnlyList<BatchWrite> writes, CancellationToken cancellationToken = default)
     {
         CallerContext.LeaveInAsyncMethod();
@@ -328,9 +243,7 @@ public sealed class CacheGroup
         return await _batches.WriteAsync(items, cancellationToken);
     }
 
-    /// <summary>Removes the entry for <paramref name="key"/>.</summary>
-    /// <returns>True if an entry was removed; false if the key had no entry.</returns>
-    /// <exception cref="CacheException">The removal failed or its outcome is unknown.</exception>
+    /// <inheritdoc/>
     public async ValueTask<bool> RemoveAsync(CacheKey key, CancellationToken cancellationToken = default)
     {
         CallerContext.LeaveInAsyncMethod();
@@ -352,8 +265,7 @@ public sealed class CacheGroup
         return result.Status is PeerStatus.Found;
     }
 
-    /// <summary>Removes several entries, with one request to each owner. The batch is not atomic.</summary>
-    /// <returns>One result for each element of <paramref name="keys"/>, in the same order.</returns>
+    /// <inheritdoc/>
     public ValueTask<IReadOnlyList<BatchRemoveResult>> RemoveManyAsync(
         IReadOnlyList<CacheKey> keys, CancellationToken cancellationToken = default)
     {
@@ -435,23 +347,7 @@ public sealed class CacheGroup
     // existing entry retains its content type, flags, tags and expiration unless the method replaces them. Updates
     // never call the loader, so a key that is not cached counts as absent.
 
-    /// <summary>
-    /// Atomically adds <paramref name="delta"/> to a value that holds a 64-bit integer as decimal text, such as
-    /// <c>-17</c>.
-    /// </summary>
-    /// <param name="key">The key of the counter.</param>
-    /// <param name="delta">The amount to add, which may be negative.</param>
-    /// <param name="initialValue">
-    /// The starting number (0 if the bytes are empty), flags, expiration and tags for a new entry. Ignored if the key
-    /// already has an entry.
-    /// </param>
-    /// <param name="cancellationToken">Cancels waiting for the result.</param>
-    /// <returns>The new value of the counter.</returns>
-    /// <exception cref="CacheException">
-    /// The value is not an integer (<see cref="CacheFailure.NotANumber"/>; an empty value, leading zeros, a plus sign
-    /// and spaces are not accepted), the sum overflows (<see cref="CacheFailure.Overflow"/>), or the write failed. A
-    /// request that was sent but got no reply fails with <see cref="CacheFailure.OutcomeUnknown"/> and is not retried.
-    /// </exception>
+    /// <inheritdoc/>
     public ValueTask<long> IncrementAsync(
         CacheKey key,
         long delta = 1,
@@ -462,24 +358,7 @@ public sealed class CacheGroup
         return _updater.IncrementAsync(key, delta, initialValue, cancellationToken);
     }
 
-    /// <summary>
-    /// Sets or removes the entry's time to live, its time to idle, or both, if <paramref name="condition"/> holds. The
-    /// entry gets a new version, and its idle timer is reset.
-    /// </summary>
-    /// <returns>
-    /// Whether the entry was changed, and its current version. The version is 0 if the key has no entry.
-    /// </returns>
-    /// <exception cref="ArgumentException">
-    /// <paramref name="change"/> changes nothing, or has a duration that is not positive.
-    /// </exception>
-    /// <exception cref="CacheException">
-    /// The update failed or its outcome is unknown (<see cref="CacheFailure.OutcomeUnknown"/>).
-    /// </exception>
-    /// <example>
-    /// <code>
-    /// await group.ChangeExpirationAsync("session:7", new ExpirationChange { TimeToIdle = ExpirationChange.Never });
-    /// </code>
-    /// </example>
+    /// <inheritdoc/>
     public ValueTask<SetResult> ChangeExpirationAsync(
         CacheKey key,
         ExpirationChange change,
@@ -524,15 +403,9 @@ public sealed class CacheGroup
     /// The member that is being scanned is up but did not reply, or a key's owner and all its fallback nodes are down.
     /// You can retry with the same cursor.
     /// </exception>
-    public ValueTask<ScanPage> ScanAsync(
-        ScanCursor cursor,
-        int count,
-        KeyPattern pattern = default,
-        CancellationToken cancellationToken = default)
-    {
-        using var scope = CallerContext.Leave();
-        return _scanner.ListAsync(cursor, count, pattern, cancellationToken);
-    }
+    internal ValueTask<ScanPage> ScanAsync(
+        ScanCursor cursor, int count, KeyPattern pattern = default, CancellationToken cancellationToken = default) =>
+        _scanner.ListAsync(cursor, count, pattern, cancellationToken);
 
     /// <summary>
     /// Returns one page of the group's entries, with their metadata and their values of up to 64 KB. The page ends
@@ -544,15 +417,9 @@ public sealed class CacheGroup
     /// </remarks>
     /// <inheritdoc cref="ScanAsync" path="/param"/>
     /// <inheritdoc cref="ScanAsync" path="/exception"/>
-    public ValueTask<EntryScanPage> ScanEntriesAsync(
-        ScanCursor cursor,
-        int count,
-        KeyPattern pattern = default,
-        CancellationToken cancellationToken = default)
-    {
-        using var scope = CallerContext.Leave();
-        return _scanner.ExportAsync(cursor, count, pattern, includesCollections: false, cancellationToken);
-    }
+    internal ValueTask<EntryScanPage> ScanEntriesAsync(
+        ScanCursor cursor, int count, KeyPattern pattern = default, CancellationToken cancellationToken = default) =>
+        _scanner.ExportAsync(cursor, count, pattern, includesCollections: false, cancellationToken);
 
     /// <summary>Works like <see cref="ScanEntriesAsync"/>, but also returns Redis collections.</summary>
     internal ValueTask<EntryScanPage> ScanAllTypesAsync(
@@ -564,8 +431,8 @@ public sealed class CacheGroup
         _router.ReadAnyTypeAsync(key, cancellationToken);
 
     /// <summary>
-    /// Enumerates the group's keys across the whole cluster by calling <see cref="ScanAsync"/> for 1,000 entries at a
-    /// time. A key may be returned twice.
+    /// Enumerates the group's keys across the whole cluster in requests of 1,000 entries. A key that exists during
+    /// the whole scan is returned at least once, even if members join, leave or restart.
     /// </summary>
     /// <exception cref="CacheException">
     /// A member is up but did not reply, or a key's owner and all its fallback nodes are down.
@@ -591,9 +458,7 @@ public sealed class CacheGroup
     internal ValueTask<long> CountInSlotsAsync(SlotSet slots, CancellationToken cancellationToken) =>
         _scanner.CountAsync(slots, cancellationToken);
 
-    /// <summary>Removes all entries that have <paramref name="tag"/>, on every member.</summary>
-    /// <remarks>A member that is down does not fail the call. It applies the removal when it reconnects.</remarks>
-    /// <exception cref="CacheException">The removal failed on some members, which the message lists.</exception>
+    /// <inheritdoc/>
     public ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
@@ -601,15 +466,7 @@ public sealed class CacheGroup
             PeerOperation.RemoveTag, ItemMapper.ToTagItem(tag), _router.CreateDeadline(), cancellationToken);
     }
 
-    /// <summary>Removes all entries whose keys start with <paramref name="prefix"/>, on every member.</summary>
-    /// <remarks>
-    /// The time that the call takes does not depend on the number of entries, whose memory is freed in the background.
-    /// A member that is down does not fail the call. It applies the removal when it reconnects.
-    /// </remarks>
-    /// <exception cref="ArgumentException">
-    /// <paramref name="prefix"/> is empty or longer than <see cref="MaxPrefixLength"/> bytes.
-    /// </exception>
-    /// <exception cref="CacheException">The removal failed on some members, which the message lists.</exception>
+    /// <inheritdoc/>
     public ValueTask RemoveByPrefixAsync(CacheKey prefix, CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();
@@ -617,9 +474,7 @@ public sealed class CacheGroup
             PeerOperation.RemovePrefix, ItemMapper.ToPrefixItem(prefix), _router.CreateDeadline(), cancellationToken);
     }
 
-    /// <summary>Removes all entries of the group, on every member.</summary>
-    /// <remarks>A member that is down does not fail the call. It applies the clear when it reconnects.</remarks>
-    /// <exception cref="CacheException">The clear failed on some members, which the message lists.</exception>
+    /// <inheritdoc/>
     public ValueTask ClearAsync(CancellationToken cancellationToken = default)
     {
         using var scope = CallerContext.Leave();

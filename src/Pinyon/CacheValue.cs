@@ -1,20 +1,31 @@
 namespace Pinyon;
 
 /// <summary>A value to store in the cache, with its content type, flags, expiration settings and tags.</summary>
-/// <param name="Bytes">
-/// The value, from 0 bytes up to the size limit of the owner's store. Do not modify the bytes until the write
-/// completes.
-/// </param>
-/// <param name="Flags">Application-defined flags, stored with the value and returned with it.</param>
-/// <param name="TimeToLive">
-/// The time after which the entry expires, rounded up to whole milliseconds. Null uses the group's default; without a
-/// default, the entry does not expire.
-/// </param>
-public readonly record struct CacheValue(
-    ReadOnlyMemory<byte> Bytes,
-    uint Flags = 0,
-    TimeSpan? TimeToLive = null)
+public readonly record struct CacheValue
 {
+    /// <summary>Creates a value from its bytes.</summary>
+    public CacheValue(ReadOnlyMemory<byte> bytes, uint flags = 0, TimeSpan? timeToLive = null)
+    {
+        Bytes = bytes;
+        Flags = flags;
+        TimeToLive = timeToLive;
+    }
+
+    /// <summary>
+    /// The value, from 0 bytes up to the size limit of the owner's store. Do not modify the bytes until the write
+    /// completes.
+    /// </summary>
+    public ReadOnlyMemory<byte> Bytes { get; init; }
+
+    /// <summary>Application-defined flags, stored with the value and returned with it.</summary>
+    public uint Flags { get; init; }
+
+    /// <summary>
+    /// The time after which the entry expires, rounded up to whole milliseconds. Null uses the group's default; without
+    /// a default, the entry does not expire.
+    /// </summary>
+    public TimeSpan? TimeToLive { get; init; }
+
     /// <summary>
     /// The media type of the value, such as <c>application/json</c>, or null for none. It is stored with the value and
     /// returned with it, and must have 1 to 255 printable ASCII characters. A common type adds up to 2 bytes to the

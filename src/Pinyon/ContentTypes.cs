@@ -1,7 +1,7 @@
 namespace Pinyon;
 
 /// <summary>The rules for the content type of an entry, such as <c>application/json</c>.</summary>
-public static class ContentTypes
+internal static class ContentTypes
 {
     /// <summary>The maximum length of a content type, in characters.</summary>
     public const int MaxLength = 255;

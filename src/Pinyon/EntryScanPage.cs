@@ -3,7 +3,7 @@ namespace Pinyon;
 /// <summary>One page of entries from <see cref="CacheGroup.ScanEntriesAsync"/>.</summary>
 /// <param name="Entries">The entries, in no particular order. The list is empty if no examined entry matched.</param>
 /// <param name="Next">The cursor for the next page, or <c>default</c> if this is the last page.</param>
-public sealed record EntryScanPage(IReadOnlyList<ExportedEntry> Entries, ScanCursor Next)
+internal sealed record EntryScanPage(IReadOnlyList<ExportedEntry> Entries, ScanCursor Next)
 {
     /// <summary>The maximum size of a page's keys, values and metadata, in bytes.</summary>
     public const int MaxBytes = 512 << 10;

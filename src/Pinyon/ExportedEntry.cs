@@ -1,7 +1,7 @@
 namespace Pinyon;
 
 /// <summary>An entry with its key and all metadata, returned by <see cref="CacheGroup.ScanEntriesAsync"/>.</summary>
-public readonly record struct ExportedEntry
+internal readonly record struct ExportedEntry
 {
     /// <summary>The entry's key.</summary>
     public required CacheKey Key { get; init; }

@@ -50,32 +50,37 @@ public readonly record struct GroupStatistics
     /// The number of recent tag removals that this node remembers, in order to invalidate older entries with those
     /// tags. Each record (watermark) takes 64 bytes and is retained for ten minutes, or for less if there are many.
     /// </summary>
-    public long TagWatermarks { get; init; }
+    [JsonInclude]
+    internal long TagWatermarks { get; init; }
 
     /// <summary>
     /// The number of records of tag removals (watermarks) that were merged into one because their table was full. The
     /// merged record applies to all tags, so it also invalidates older entries whose tags were never removed.
     /// </summary>
-    public long TagWatermarksMerged { get; init; }
+    [JsonInclude]
+    internal long TagWatermarksMerged { get; init; }
 
     /// <summary>
     /// The number of recently removed key prefixes that this node remembers, in order to invalidate older entries with
     /// those prefixes. Each record (watermark) is retained for ten minutes, or for less if there are many.
     /// </summary>
-    public long PrefixWatermarks { get; init; }
+    [JsonInclude]
+    internal long PrefixWatermarks { get; init; }
 
     /// <summary>
     /// The number of records of removed key prefixes (watermarks) that were merged because their table was full. A
     /// merged record has a shorter prefix, so it also invalidates older entries that were never removed.
     /// </summary>
-    public long PrefixWatermarksMerged { get; init; }
+    [JsonInclude]
+    internal long PrefixWatermarksMerged { get; init; }
 
     /// <summary>
     /// The estimated number of entries in a hash slot that holds a tenth or more of the group's entries on this node,
     /// or 0 if there is no such slot. The usual cause is a hash tag that many keys share
     /// (<see cref="GroupOptions.UseHashTags"/>).
     /// </summary>
-    public long OversizedSlotEntries { get; init; }
+    [JsonInclude]
+    internal long OversizedSlotEntries { get; init; }
 
     /// <summary>The statistics of the group's local store, such as entry count, memory usage and evictions.</summary>
     [JsonInclude]
@@ -106,7 +111,8 @@ public readonly record struct GroupStatistics
     /// The number of entries that other members replicated or migrated to this node, and that were too large for it,
     /// or were unevictable and found no space.
     /// </summary>
-    public long UnstoredCopies { get; init; }
+    [JsonInclude]
+    internal long UnstoredCopies { get; init; }
 
     // The following properties are excluded from JSON, because they repeat values that the Store property already has.
 

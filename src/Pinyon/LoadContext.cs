@@ -3,7 +3,8 @@ namespace Pinyon;
 /// <summary>Information about a load that is passed to the loader along with the key.</summary>
 public sealed record LoadContext
 {
-    internal LoadContext(string groupName, bool isRefresh)
+    /// <summary>Creates a context, for example to call a loader in a unit test.</summary>
+    public LoadContext(string groupName, bool isRefresh)
     {
         GroupName = groupName;
         IsRefresh = isRefresh;
@@ -22,5 +23,5 @@ public sealed record LoadContext
     /// The <see cref="LoadResult.Validator"/> of the cached value that this load replaces. It is null if there is none,
     /// and in a call for several keys. If the value is still current, return <see cref="LoadResult.NotModified"/>.
     /// </summary>
-    public string? Validator { get; internal init; }
+    public string? Validator { get; init; }
 }

@@ -9,7 +9,7 @@ namespace Pinyon;
 /// every node and does not expire. After members have joined, left or restarted, the scan can repeat keys.
 /// </remarks>
 [StructLayout(LayoutKind.Auto)]
-public readonly record struct ScanCursor
+internal readonly record struct ScanCursor
 {
     internal ScanCursor(uint passId, ulong position)
     {

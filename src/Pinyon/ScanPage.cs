@@ -6,7 +6,7 @@ namespace Pinyon;
 /// requested.
 /// </param>
 /// <param name="Next">The cursor for the next page, or <c>default</c> if this is the last page.</param>
-public sealed record ScanPage(IReadOnlyList<CacheKey> Keys, ScanCursor Next)
+internal sealed record ScanPage(IReadOnlyList<CacheKey> Keys, ScanCursor Next)
 {
     /// <summary>Whether this is the last page of the scan.</summary>
     public bool IsLast => Next == default;

@@ -14,6 +14,8 @@ internal static class ProductCode
     private const string Usings = """
         global using System; global using System.Collections.Generic; global using System.IO; global using System.Linq;
         global using System.Net.Http; global using System.Threading; global using System.Threading.Tasks;
+        global using Pinyon.Advanced; global using Pinyon.Batching;
+        global using Pinyon.Clustering; global using Pinyon.Monitoring;
         """;
 
     private const string WebUsings = """
@@ -22,6 +24,12 @@ internal static class ProductCode
         global using Microsoft.AspNetCore.Routing; global using Microsoft.Extensions.Configuration;
         global using Microsoft.Extensions.DependencyInjection; global using Microsoft.Extensions.Hosting;
         global using Microsoft.Extensions.Logging;
+        """;
+
+    /// <summary>Lets the global usings resolve in projects that do not reference the core library.</summary>
+    private const string Namespaces = """
+        namespace Pinyon.Advanced { } namespace Pinyon.Batching { }
+        namespace Pinyon.Clustering { } namespace Pinyon.Monitoring { }
         """;
 
     private static readonly Lazy<IReadOnlyDictionary<string, CSharpCompilation>> All = new(CompileAll);
@@ -44,7 +52,7 @@ internal static class ProductCode
     {
         string friends = string.Concat(SourceTree.Current.Projects.Select(project =>
             $"[assembly: System.Runtime.CompilerServices.InternalsVisibleTo(\"{project.Name}\")]\n"));
-        SourceFile prelude = new("prelude.cs", Usings + (web ? WebUsings : "") + friends);
+        SourceFile prelude = new("prelude.cs", Usings + (web ? WebUsings : "") + friends + Namespaces);
         return CSharpCompilation.Create(
             name,
             files.Append(prelude).Select(file => file.Syntax),

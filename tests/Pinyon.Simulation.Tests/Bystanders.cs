@@ -116,7 +116,7 @@ internal sealed class Bystanders
         string text = $"{write.Value}".PadLeft(_world.Scenario.IsFull ? FillingValueBytes : 0);
         var value = new CacheValue(Encoding.ASCII.GetBytes(text));
         IEnumerable<(CacheKey Key, CacheException? Error)> results = kind is OperationKind.Set
-            ? (await group.SetManyAsync([.. keys.Select(key => KeyValuePair.Create(key, value))]))
+            ? (await group.SetManyAsync([.. keys.Select(key => new BatchWrite(key, value))]))
                 .Select(result => (result.Key, result.Error))
             : (await group.RemoveManyAsync(keys)).Select(result => (result.Key, result.Error));
         Moment end = _history.Now();

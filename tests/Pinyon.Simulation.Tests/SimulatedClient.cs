@@ -131,7 +131,7 @@ internal sealed class SimulatedClient(string name, World world, HistoryRecorder 
         var sets = keys.ToDictionary(
             key => key, _ => Begin(node, OperationKind.Set, world.NextValue()));
         IReadOnlyList<BatchSetResult> results = await node.Group.SetManyAsync(
-            [.. sets.Select(set => KeyValuePair.Create(new CacheKey(set.Key), Bytes(set.Value.Value!.Value)))]);
+            [.. sets.Select(set => new BatchWrite(new CacheKey(set.Key), Bytes(set.Value.Value!.Value)))]);
         foreach ((string key, Operation set) in sets)
         {
             history.Add(key, Ended(set, results.Single(result => result.Key == key).Error));

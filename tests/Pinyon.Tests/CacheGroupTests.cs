@@ -77,8 +77,8 @@ public sealed class CacheGroupTests : IAsyncDisposable
     [Fact]
     public async Task SetMany_OfAThousandKeys_CallsEachOtherOwnerOnce()
     {
-        KeyValuePair<CacheKey, CacheValue>[] values =
-            [.. Enumerable.Range(0, 1000).Select(i => KeyValuePair.Create(new CacheKey($"key-{i}"), Text($"{i}")))];
+        BatchWrite[] values =
+            [.. Enumerable.Range(0, 1000).Select(i => new BatchWrite(new CacheKey($"key-{i}"), Text($"{i}")))];
 
         (await On('a').SetManyAsync(values, Cancellation)).ShouldAllBe(result => result.IsStored);
         CacheKey[] keys = [.. values.Select(pair => pair.Key)];
@@ -110,8 +110,8 @@ public sealed class CacheGroupTests : IAsyncDisposable
     [Fact]
     public async Task SetMany_LargerThanOneRequest_StoresEverythingAndTheLaterValuesWin()
     {
-        KeyValuePair<CacheKey, CacheValue>[] values = [.. Enumerable.Range(0, 60_000)
-            .Select(i => KeyValuePair.Create(new CacheKey($"{{t}}{i % 55_000}"), Text($"{i}")))];
+        BatchWrite[] values = [.. Enumerable.Range(0, 60_000)
+            .Select(i => new BatchWrite(new CacheKey($"{{t}}{i % 55_000}"), Text($"{i}")))];
         string owner = On('a').GetOwner("{t}").Name;
         CacheGroup other = On("abc".First(name => name.ToString() != owner));
 
@@ -145,7 +145,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
         CacheKey[] keys = [.. OneKeyOfEach(), .. OneKeyOfEach().Reverse()];
 
         IReadOnlyList<BatchSetResult> results =
-            await On('a').SetManyAsync([.. keys.Select(key => KeyValuePair.Create(key, Text("x")))], Cancellation);
+            await On('a').SetManyAsync([.. keys.Select(key => new BatchWrite(key, Text("x")))], Cancellation);
 
         results.Select(result => result.Key).ShouldBe(keys);
         results.Select(result => result.IsStored).ShouldBe(keys.Select(key => _cluster["a"].GetOwner(key).Name != "c"));
@@ -158,7 +158,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
             member.Name == "c" ? throw new IOException("no answer") : ValueTask.CompletedTask;
         CacheKey[] keys = [.. OneKeyOfEach()];
 
-        KeyValuePair<CacheKey, CacheValue>[] values = [.. keys.Select(key => KeyValuePair.Create(key, Text("x")))];
+        BatchWrite[] values = [.. keys.Select(key => new BatchWrite(key, Text("x")))];
         IReadOnlyList<BatchSetResult> results = await On('a').SetManyAsync(values, Cancellation);
         IReadOnlyList<BatchGetResult> found = await On('a').GetManyAsync(keys, Cancellation);
 

@@ -84,7 +84,7 @@ public sealed class ClearTests : IAsyncDisposable
 
         (await On('a').RemoveAsync("pine", version, Cancellation)).ShouldBeFalse();
         (await On('a').TrySetAsync("pine", Nut, WriteCondition.IfVersion(version), Cancellation))
-            .ShouldBe(new SetResult(false, 0));
+            .ShouldBe(new SetResult { IsStored = false, Version = 0 });
         (await On('a').TrySetAsync("pine", Nut, WriteCondition.IfPresent, Cancellation)).IsStored.ShouldBeFalse();
         (await On('a').TrySetAsync("pine", Nut, WriteCondition.IfAbsent, Cancellation)).IsStored.ShouldBeTrue();
         await On('b').ClearAsync(Cancellation);
@@ -152,8 +152,8 @@ public sealed class ClearTests : IAsyncDisposable
     private async Task SetAsync(int count, Func<int, string[]> tags)
     {
         CacheKey[] keys = Keys(count);
-        KeyValuePair<CacheKey, CacheValue>[] values =
-            [.. keys.Select((key, i) => KeyValuePair.Create(key, Nut with { Tags = tags(i) }))];
+        BatchWrite[] values =
+            [.. keys.Select((key, i) => new BatchWrite(key, Nut with { Tags = tags(i) }))];
         (await On('a').SetManyAsync(values, Cancellation)).ShouldAllBe(result => result.IsStored);
     }
 

@@ -29,7 +29,7 @@ public sealed class ExpirationChangeTests
             cluster.Kill(cluster.GetOwner("k")); // The replica must have the change too.
 
             CacheEntryInfo info = (await group.TouchAsync("k")).ShouldNotBeNull();
-            result.ShouldBe(new SetResult(IsStored: true, info.Version));
+            result.ShouldBe(new SetResult { IsStored = true, Version = info.Version });
             (ToHours(info.TimeToLive), ToHours(info.TimeToIdle)).ShouldBe((expectedLive, expectedIdle));
         });
 
@@ -38,12 +38,12 @@ public sealed class ExpirationChangeTests
     {
         CacheGroup group = cluster.GetRemoteGroup("k");
         var change = new ExpirationChange { TimeToIdle = TimeSpan.FromHours(1) };
-        (await group.ChangeExpirationAsync("k", change)).ShouldBe(new SetResult(IsStored: false, 0));
+        (await group.ChangeExpirationAsync("k", change)).ShouldBe(new SetResult { IsStored = false, Version = 0 });
         ulong version = (await group.TrySetAsync("k", Value, WriteCondition.Always)).Version;
 
         SetResult result = await group.ChangeExpirationAsync("k", change, WriteCondition.IfVersion(version - 1));
 
-        result.ShouldBe(new SetResult(IsStored: false, version));
+        result.ShouldBe(new SetResult { IsStored = false, Version = version });
         CancellationToken token = TestContext.Current.CancellationToken;
         ExpirationChange zero = change with { TimeToLive = TimeSpan.Zero };
         await Assert.ThrowsAsync<ArgumentException>(

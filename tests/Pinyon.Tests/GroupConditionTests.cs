@@ -29,7 +29,7 @@ public sealed class GroupConditionTests : IAsyncDisposable
 
         SetResult result = await On('c').TrySetAsync("pine", Number(2), WriteCondition.IfAbsent, Cancellation);
 
-        result.ShouldBe(new SetResult(false, version));
+        result.ShouldBe(new SetResult { IsStored = false, Version = version });
     }
 
     [Fact]

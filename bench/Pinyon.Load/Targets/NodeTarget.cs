@@ -110,7 +110,7 @@ internal sealed class NodeTarget : ITarget
     private async ValueTask<Outcome> WriteAsync(LoadRequest request, CancellationToken cancellationToken)
     {
         IReadOnlyList<BatchSetResult> results = await _group.SetManyAsync(
-            [.. request.Keys.Select(number => KeyValuePair.Create(
+            [.. request.Keys.Select(number => new BatchWrite(
                 _keys[number], new CacheValue(_values.ToBytes(number, request.Nonce))))],
             cancellationToken);
         return results.FirstOrDefault(result => !result.IsStored).Error is { } error ? ToErrorOutcome(error) : default;

@@ -76,7 +76,7 @@ internal sealed class HybridEventReporter
         bool hasListeners = _handler is not null
             || _tagCounter is not null
             || _logLevels[(int)kind] is not LogLevel.None;
-        if (hasListeners) Publish(new HybridCacheEvent(kind, key, exception), tags ?? []);
+        if (hasListeners) Publish(new() { Kind = kind, Key = key, Exception = exception }, tags ?? []);
     }
 
     private static KeyValuePair<string, object?> GetEventTag(HybridCacheEventKind kind) =>

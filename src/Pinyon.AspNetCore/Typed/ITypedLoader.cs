@@ -1,7 +1,7 @@
 namespace Pinyon;
 
 /// <summary>
-/// Loads an object that is missing from a <see cref="TypedGroup{T}"/>. The loader runs on the node that owns the key.
+/// Loads an object that is missing from an <see cref="ITypedGroup{T}"/>. The loader runs on the key's owner.
 /// </summary>
 /// <typeparam name="T">The type of the cached objects.</typeparam>
 /// <remarks>
@@ -19,4 +19,7 @@ public interface ITypedLoader<T>
     /// <see cref="GroupOptions.NotFoundTimeToLive"/>.
     /// </returns>
     ValueTask<T?> LoadAsync(string key, CancellationToken cancellationToken);
+
+    /// <summary>Returns the <see cref="LoadResult.Tags"/> of a loaded object. By default, it has none.</summary>
+    IReadOnlyList<string> GetTags(string key, T value) => [];
 }

@@ -55,7 +55,7 @@ internal sealed class SdcsApi(
             return;
         }
 
-        IReadOnlyList<BatchSetResult> results = await keyspace.SetManyAsync(pairs, context.RequestAborted);
+        IReadOnlyList<BatchSetResult> results = await keyspace.SetAllAsync(pairs, context.RequestAborted);
         if (results.All(result => result.IsStored)) return;
 
         BatchSetResult[] failed = [.. results.Where(result => !result.IsStored).DistinctBy(result => result.Key)];

@@ -1,6 +1,5 @@
 using System.Text.Json;
 using Pinyon.Server.Http.Requests;
-using Pair = System.Collections.Generic.KeyValuePair<Pinyon.CacheKey, Pinyon.CacheValue>;
 
 namespace Pinyon.Server.Compatibility;
 
@@ -13,18 +12,19 @@ internal static class SdcsBodyParser
 {
     /// <summary>Parses a JSON object into one key-value pair per field, in document order.</summary>
     /// <returns>The error to send if the body is invalid, or null on success.</returns>
-    public static RequestError? Parse(ReadOnlyMemory<byte> json, int maxFields, out IReadOnlyList<Pair> pairs)
+    public static RequestError? Parse(ReadOnlyMemory<byte> json, int maxFields, out IReadOnlyList<BatchWrite> pairs)
     {
         return JsonBodyParser.Read(json, ReadFields, out pairs);
 
-        RequestError? ReadFields(ref Utf8JsonReader reader, ReadOnlyMemory<byte> body, out IReadOnlyList<Pair> read) =>
+        RequestError? ReadFields(
+            ref Utf8JsonReader reader, ReadOnlyMemory<byte> body, out IReadOnlyList<BatchWrite> read) =>
             ReadPairs(ref reader, body, maxFields, out read);
     }
 
     private static RequestError? ReadPairs(
-        ref Utf8JsonReader reader, ReadOnlyMemory<byte> json, int maxFields, out IReadOnlyList<Pair> pairs)
+        ref Utf8JsonReader reader, ReadOnlyMemory<byte> json, int maxFields, out IReadOnlyList<BatchWrite> pairs)
     {
-        List<Pair> parsedPairs = [];
+        List<BatchWrite> parsedPairs = [];
         pairs = parsedPairs;
         while (reader.Read() && reader.TokenType is JsonTokenType.PropertyName)
         {

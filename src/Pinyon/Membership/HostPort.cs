@@ -8,12 +8,23 @@ namespace Pinyon.Clustering;
 /// A host and a TCP port, written as <c>host:port</c>. An IPv6 address is enclosed in brackets, as in
 /// <c>[::1]:7946</c>.
 /// </summary>
-/// <param name="Host">An ASCII host name, or an IP address without brackets.</param>
-/// <param name="Port">The TCP port, from 1 to 65535.</param>
-public readonly record struct HostPort(string Host, int Port)
+public readonly record struct HostPort
 {
     /// <summary>The maximum length of a DNS name, in characters.</summary>
     private const int MaxHostLength = 253;
+
+    /// <summary>Creates an address without validating it.</summary>
+    public HostPort(string host, int port)
+    {
+        Host = host;
+        Port = port;
+    }
+
+    /// <summary>An ASCII host name, or an IP address without brackets.</summary>
+    public string Host { get; init; }
+
+    /// <summary>The TCP port, from 1 to 65535.</summary>
+    public int Port { get; init; }
 
     /// <summary>Parses an address of the form <c>host:port</c> or <c>[IPv6 address]:port</c>.</summary>
     /// <param name="text">The text to parse.</param>

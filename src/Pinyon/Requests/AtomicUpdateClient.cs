@@ -40,7 +40,7 @@ internal sealed class AtomicUpdateClient(RequestRouter router)
         TimeSpan? timeToIdle = change.TimeToIdle == ExpirationChange.Never ? null : change.TimeToIdle;
         PeerItem item = ItemMapper.WithCondition(CreateExpirationItem(key, kind, timeToLive, timeToIdle), condition);
         PeerResult result = await SendUpdateAsync(item, cancellationToken);
-        return new SetResult(result.Status is PeerStatus.Found, result.Version);
+        return new SetResult { IsStored = result.Status is PeerStatus.Found, Version = result.Version };
     }
 
     public async ValueTask<CacheEntryInfo?> TouchAsync(CacheKey key, CancellationToken cancellationToken)
@@ -50,13 +50,13 @@ internal sealed class AtomicUpdateClient(RequestRouter router)
 
         PeerEntryMetadata metadata =
             result.Metadata ?? throw new CacheException(CacheFailure.InvalidReply, UnexpectedReplyMessage);
-        return new CacheEntryInfo(
-            metadata.Length,
-            result.Flags,
-            result.Version,
-            ItemMapper.ToTimeSpan(result.TimeToLive),
-            ItemMapper.ToTimeSpan(metadata.TimeToIdle))
+        return new CacheEntryInfo
         {
+            Length = metadata.Length,
+            Flags = result.Flags,
+            Version = result.Version,
+            TimeToLive = ItemMapper.ToTimeSpan(result.TimeToLive),
+            TimeToIdle = ItemMapper.ToTimeSpan(metadata.TimeToIdle),
             Type = result.Type,
             ContentType = result.ContentType,
         };

@@ -37,27 +37,32 @@ internal sealed class BatchClient(RequestRouter router)
         var batch = new OrderedBatch(router, keys.Count);
         foreach (CacheKey key in keys) batch.Add(PeerOperation.Delete, ItemMapper.ToItem(key));
         await batch.RunAsync(cancellationToken);
-        return [.. keys.Select((key, i) => new BatchRemoveResult(
-            key, batch[i] is { Error: null, Result.Status: PeerStatus.Found }, batch[i].Error))];
+        return [.. keys.Select((key, i) => new BatchRemoveResult
+        {
+            Key = key,
+            IsRemoved = batch[i] is { Error: null, Result.Status: PeerStatus.Found },
+            Error = batch[i].Error,
+        })];
     }
 
     private static BatchGetResult ToGetResult(in CacheKey key, in ItemOutcome outcome)
     {
-        if (FailureMapper.GetReadError(outcome) is { } readError) return new BatchGetResult(key, null, readError);
+        if (FailureMapper.GetReadError(outcome) is { } readError) return new() { Key = key, Error = readError };
 
         int omittedLength = outcome.Result.OmittedLength;
-        if (omittedLength == 0) return new BatchGetResult(key, ItemMapper.ToEntry(outcome.Result), null);
+        if (omittedLength == 0) return new BatchGetResult { Key = key, Entry = ItemMapper.ToEntry(outcome.Result) };
 
         var error = new CacheException(
             CacheFailure.TooLarge, "The value does not fit in the size limit of the batch. Read the key separately.");
-        return new BatchGetResult(key, null, error) { OmittedLength = omittedLength };
+        return new BatchGetResult { Key = key, Error = error, OmittedLength = omittedLength };
     }
 
     private static BatchSetResult ToSetResult(in CacheKey key, in ItemOutcome outcome) => outcome.Error is null
-        ? new BatchSetResult(key, null)
+        ? new BatchSetResult
         {
+            Key = key,
             IsConditionFailed = outcome.Result.Status is PeerStatus.ConditionFailed,
             Version = outcome.Result.Version,
         }
-        : new BatchSetResult(key, outcome.Error);
+        : new BatchSetResult { Key = key, Error = outcome.Error };
 }

@@ -93,8 +93,12 @@ internal static class ItemMapper
     public static CacheEntry? ToEntryOfAnyType(PeerResult result)
     {
         if (result.Status is not PeerStatus.Found) return null;
-        return new CacheEntry(result.Value, result.Flags, result.Version, ToTimeSpan(result.TimeToLive))
+        return new CacheEntry
         {
+            Bytes = result.Value,
+            Flags = result.Flags,
+            Version = result.Version,
+            TimeToLive = ToTimeSpan(result.TimeToLive),
             ContentType = result.ContentType,
             CacheStatus = result.CacheStatus,
             OmittedLength = result.OmittedLength,
@@ -104,8 +108,12 @@ internal static class ItemMapper
     }
 
     public static CacheEntry ToEntry(in LocalEntry entry, ReadOnlyMemory<byte> value) =>
-        new(value, entry.Flags, entry.Version, ToTimeSpan(entry.TimeToLive))
+        new()
         {
+            Bytes = value,
+            Flags = entry.Flags,
+            Version = entry.Version,
+            TimeToLive = ToTimeSpan(entry.TimeToLive),
             ContentType = entry.ContentType,
             CacheStatus = entry.CacheStatus,
         };

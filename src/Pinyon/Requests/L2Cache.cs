@@ -128,7 +128,13 @@ internal sealed class L2Cache(RequestRouter router, NodeContext node)
     {
         CacheEntry? entry = result.Status is PeerStatus.NotFound
             ? null
-            : new CacheEntry(result.Value, result.Flags, result.Version, ItemMapper.ToTimeSpan(result.TimeToLive));
+            : new CacheEntry
+            {
+                Bytes = result.Value,
+                Flags = result.Flags,
+                Version = result.Version,
+                TimeToLive = ItemMapper.ToTimeSpan(result.TimeToLive),
+            };
         return new L2Result(entry, result.Status is PeerStatus.Found, result.IsExpired, result.Bytes, changeToken);
     }
 }

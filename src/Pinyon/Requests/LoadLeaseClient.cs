@@ -166,7 +166,7 @@ internal sealed class LoadLeaseClient(RequestRouter router, LeaseWaiterLimiter w
         CacheEntry? entry = await router.ReadAsync(key, load, streamLargeValue, cancellationToken);
         return entry is null
             ? await LeaseMissingKeyAsync(key, leaseDuration, streamLargeValue, cancellationToken)
-            : new GetOrLeaseResult(entry, Lease: null);
+            : new GetOrLeaseResult { Entry = entry };
     }
 
     private async ValueTask<GetOrLeaseResult> LeaseMissingKeyAsync(
@@ -177,10 +177,10 @@ internal sealed class LoadLeaseClient(RequestRouter router, LeaseWaiterLimiter w
         var lease = new LoadLeaseHandle(key) { FixedDuration = leaseDuration, StopWaiting = cancellationToken };
         if (await AcquireAsync(lease, ShouldRetryAsync, cancellationToken))
         {
-            return new GetOrLeaseResult(Entry: null, new LoadLeaseToken(lease.Token, GetChecksum(key)));
+            return new GetOrLeaseResult { Lease = new LoadLeaseToken(lease.Token, GetChecksum(key)) };
         }
 
-        if (entry is not null) return new GetOrLeaseResult(entry, Lease: null);
+        if (entry is not null) return new GetOrLeaseResult { Entry = entry };
         cancellationToken.ThrowIfCancellationRequested();
         throw new CacheException(
             CacheFailure.TimedOut,

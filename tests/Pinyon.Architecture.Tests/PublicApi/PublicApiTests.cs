@@ -1,4 +1,5 @@
 using System.Reflection;
+using Pinyon.Architecture.Tests.Dependencies;
 
 namespace Pinyon.Architecture.Tests.PublicApi;
 
@@ -12,6 +13,9 @@ public sealed class PublicApiTests
 
     public static TheoryData<string> Libraries =>
         [.. SourceTree.Current.Projects.Where(project => project.IsLibrary).Select(project => project.Name)];
+
+    private static IEnumerable<Type> PublicTypes => SourceTree.Current.Projects.Where(project => project.IsLibrary)
+        .SelectMany(project => Assembly.Load(project.Name).GetExportedTypes());
 
     [Theory]
     [MemberData(nameof(Libraries))]
@@ -27,12 +31,14 @@ public sealed class PublicApiTests
     }
 
     [Fact]
-    public void PublicTypes_OfAllLibraries_UseThreeNamespaces() =>
-        SourceTree.Current.Projects.Where(project => project.IsLibrary)
-            .SelectMany(project => Assembly.Load(project.Name).GetExportedTypes())
-            .Select(type => type.Namespace)
-            .Distinct(StringComparer.Ordinal)
-            .ShouldBe(["Pinyon", "Pinyon.Aspire", "Pinyon.Testing"], ignoreOrder: true);
+    public void PublicTypes_OfAllLibraries_UseTheDocumentedNamespaces() =>
+        PublicTypes.Select(type => type.Namespace).Distinct(StringComparer.Ordinal)
+            .ShouldBe([.. TypeFolders.PublicNamespaces, "Pinyon.Aspire", "Pinyon.Testing"], ignoreOrder: true);
+
+    // Another parameter in a positional record would break every caller that constructs or deconstructs it.
+    [Fact]
+    public void PublicTypes_AreNoPositionalRecords() =>
+        PublicTypes.Where(type => type.GetMethod("Deconstruct") is not null).ShouldBeEmpty();
 
     [Fact]
     public void ImplementationAssemblies_ExportOnlyTheEvictionEnums()

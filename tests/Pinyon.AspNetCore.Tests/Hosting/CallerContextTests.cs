@@ -168,7 +168,7 @@ public sealed class CallerContextTests
         [
             key, new CacheKey(key), bytes, value, new ReadOnlySequence<byte>(bytes), 100, 100L, 1UL, Timeout,
             new[] { key }, new CacheKey[] { key }, new BatchWrite[] { new(key, value) },
-            new KeyValuePair<CacheKey, CacheValue>[] { new(key, value) }, new Pipe().Writer,
+            new KeyValuePair<string, string>[] { new(key, key) }, new Pipe().Writer,
             new ExpirationChange { TimeToLive = Timeout }, new DistributedCacheEntryOptions(),
             new HealthCheckContext { Registration = new(key, _ => null!, null, null) }, new FusionCacheEntryOptions(),
             new BackplaneSubscriptionOptions(key, key, key, null, null, null, null),
@@ -198,7 +198,7 @@ public sealed class CallerContextTests
         _calledTypes.Add(typeof(CacheEntryStream));
         byte[] buffer = new byte[4 << 20];
         Block(_group.SetAsync("large", new CacheValue(buffer), Token).AsTask());
-        using var stream = (Stream)Block(_group.OpenReadAsync("large", Token).AsTask())!;
+        using var stream = (Stream)Block(_group.OpenReadAsync("large", 0, Token).AsTask())!;
         while (stream.Position < stream.Length) Block(stream.ReadAsync(buffer, Token).AsTask());
     }
 }

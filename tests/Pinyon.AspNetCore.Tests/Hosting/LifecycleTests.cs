@@ -174,7 +174,7 @@ public sealed class LifecycleTests
         await GroupOf(owner).SetAsync(key, new CacheValue(new byte[24 << 20]), Token);
         owner.Exceptions.Clear();
 
-        await using (CacheEntryStream? stream = await GroupOf(reader).OpenReadAsync(key, Token))
+        await using (CacheEntryStream? stream = await GroupOf(reader).OpenReadAsync(key, 0, Token))
         {
             await stream!.ReadExactlyAsync(new byte[1], Token);
         }

@@ -70,7 +70,7 @@ public sealed class HttpFrontEndTests : IDisposable
         var error = new CacheException(failure, $"{Secret} is down", new IOException(Secret));
 
         await ShouldHideAsync(error);
-        await ShouldHideAsync(new BatchWriteException(2, [new BatchSetResult("pine", error)]));
+        await ShouldHideAsync(new BatchWriteException(2, [new BatchSetResult { Key = "pine", Error = error }]));
     }
 
     [Fact]

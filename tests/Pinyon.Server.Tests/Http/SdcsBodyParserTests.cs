@@ -20,7 +20,7 @@ public sealed class SdcsBodyParserTests
     [InlineData("""{"k": "\ud800"}""", "\"\\ud800\"", 1u)]
     public void Parse_AValueOfEachKind_KeepsTextAsTextAndTheRestAsJson(string json, string value, uint flags)
     {
-        IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> pairs = PairsOf(json);
+        IReadOnlyList<BatchWrite> pairs = PairsOf(json);
 
         pairs.Count.ShouldBe(1);
         pairs[0].Key.ToString().ShouldBe("k");
@@ -69,7 +69,7 @@ public sealed class SdcsBodyParserTests
 
     private static string Fields(int count) => string.Join(',', Enumerable.Repeat("\"a\":0", count));
 
-    private static IReadOnlyList<KeyValuePair<CacheKey, CacheValue>> PairsOf(string json)
+    private static IReadOnlyList<BatchWrite> PairsOf(string json)
     {
         SdcsBodyParser.Parse(Encoding.UTF8.GetBytes(json), BatchLimiter.MaxKeysLimit, out var pairs).ShouldBeNull();
         return pairs;

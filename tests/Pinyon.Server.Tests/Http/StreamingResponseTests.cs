@@ -62,7 +62,11 @@ public sealed class StreamingResponseTests
 
     [Fact]
     public Task Client_ThatReadsSlowly_LosesItsConnection() => ShouldAbortAsync((streaming, context) =>
-        streaming.SendAsync(context, new CacheEntry(new byte[10 << 20], 0, 1, null), default, default, false));
+        streaming.SendAsync(context, new CacheEntry
+        {
+            Bytes = new byte[10 << 20],
+            Version = 1,
+        }, default, default, false));
 
     [Fact]
     public Task Json_ThatTheClientDoesNotRead_EndsItsConnection() => ShouldAbortAsync(async (streaming, context) =>
@@ -144,8 +148,8 @@ public sealed class StreamingResponseTests
         context ??= new DefaultHttpContext();
         context.Response.Body = body;
         CacheEntry entry = inMemory
-            ? new CacheEntry(value, 0, 1, null)
-            : new CacheEntry(default, 0, 1, null) { Stream = new PartialReadStream(value) };
+            ? new CacheEntry { Bytes = value, Version = 1 }
+            : new CacheEntry { Version = 1, Stream = new PartialReadStream(value) };
         await new StreamingResponse(_time).SendAsync(context, entry, "\""u8.ToArray(), "\""u8.ToArray(), isText);
         return body.ToArray();
     }

@@ -98,7 +98,7 @@ public sealed class DetachedFlightTests : IAsyncDisposable
             "pine", new CacheValue("set"u8.ToArray()), WriteCondition.IfPresent, Cancellation);
         _loader.Release(ScriptedLoader.Text("loaded"));
 
-        result.ShouldBe(new SetResult(false, 0));
+        result.ShouldBe(new SetResult { IsStored = false, Version = 0 });
         await before;
         ScriptedLoader.TextOf(await On('c').GetIfPresentAsync("pine", Cancellation)).ShouldBe("loaded");
     }

@@ -118,7 +118,7 @@ public sealed class GetOrLeaseTests
         LoadLeaseToken lease = await LeaseAsync(cluster, 'b');
         LoadLeaseToken.TryParse(version + $"{lease}"[version.Length..], out LoadLeaseToken forged).ShouldBeTrue();
 
-        (await SetAsync(cluster, 'b', forged)).ShouldBe(new SetResult(IsStored: false, Version: 0));
+        (await SetAsync(cluster, 'b', forged)).ShouldBe(new SetResult { IsStored = false, Version = 0 });
         (await cluster.On('b').ReleaseLeaseAsync(Key, forged)).ShouldBeFalse();
 
         SetResult stored = await SetAsync(cluster, 'b', lease);

@@ -82,7 +82,7 @@ public sealed class StoredLoadTests : IAsyncDisposable
         SetResult present = await On('b').TrySetAsync("pine", Nut, WriteCondition.IfPresent, Cancellation);
         SetResult absent = await On('b').TrySetAsync("pine", Nut, WriteCondition.IfAbsent, Cancellation);
 
-        present.ShouldBe(new SetResult(false, 0));
+        present.ShouldBe(new SetResult { IsStored = false, Version = 0 });
         absent.IsStored.ShouldBeTrue();
         ScriptedLoader.TextOf(await On('c').GetAsync("pine", Cancellation)).ShouldBe("nut");
     }

@@ -53,7 +53,7 @@ public sealed class ReplicaResyncTests
         foreach (CacheKey[] some in keys.Chunk(1_000))
         {
             await cluster.On('a').SetManyAsync(
-                [.. some.Select(key => KeyValuePair.Create(key, new CacheValue("x"u8.ToArray())))],
+                [.. some.Select(key => new BatchWrite(key, new CacheValue("x"u8.ToArray())))],
                 TestContext.Current.CancellationToken);
         }
 

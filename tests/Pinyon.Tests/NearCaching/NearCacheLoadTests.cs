@@ -113,8 +113,8 @@ public sealed class NearCacheLoadTests : IAsyncDisposable
     private async Task EvictAsync()
     {
         var value = new CacheValue(new byte[10_000]);
-        KeyValuePair<CacheKey, CacheValue>[] values = [.. TestCluster.KeysOf(_cluster['a'], "a").Take(1200)
-            .Select(key => KeyValuePair.Create(key, value))];
+        BatchWrite[] values = [.. TestCluster.KeysOf(_cluster['a'], "a").Take(1200)
+            .Select(key => new BatchWrite(key, value))];
         (await _cluster.On('a').SetManyAsync(values, Cancellation)).ShouldAllBe(result => result.IsStored);
         (await _cluster.GetAsync('a')).ShouldBeNull();
     }

@@ -23,7 +23,7 @@ public sealed class CacheEntryStreamTests : IAsyncDisposable
         await Cache.SetAsync("key", new CacheValue(value, Flags: 7, TimeSpan.FromHours(1)), Token);
         CacheEntry entry = (await Cache.GetAsync("key", Token)).ShouldNotBeNull();
 
-        await using CacheEntryStream stream = (await Cache.OpenReadAsync("key", Token)).ShouldNotBeNull();
+        await using CacheEntryStream stream = (await Cache.OpenReadAsync("key", 0, Token)).ShouldNotBeNull();
         using var copy = new MemoryStream();
         await stream.CopyToAsync(copy, bufferSize: 1000, Token);
 
@@ -38,7 +38,7 @@ public sealed class CacheEntryStreamTests : IAsyncDisposable
     public async Task OpenRead_ValueOfAnySize_RejectsTheSameMisuse(int length)
     {
         await Cache.SetAsync("key", new CacheValue(new byte[length]), Token);
-        CacheEntryStream stream = (await Cache.OpenReadAsync("key", Token)).ShouldNotBeNull();
+        CacheEntryStream stream = (await Cache.OpenReadAsync("key", 0, Token)).ShouldNotBeNull();
 
         Should.Throw<NotSupportedException>(() => stream.ReadByte());
         Should.Throw<NotSupportedException>(() => stream.Position = 0);
@@ -50,7 +50,7 @@ public sealed class CacheEntryStreamTests : IAsyncDisposable
     public async Task Dispose_StreamOfARemovedLargeValue_ReleasesItsMemory()
     {
         await Cache.SetAsync("key", new CacheValue(new byte[1 << 20]), Token);
-        CacheEntryStream stream = (await Cache.OpenReadAsync("key", Token)).ShouldNotBeNull();
+        CacheEntryStream stream = (await Cache.OpenReadAsync("key", 0, Token)).ShouldNotBeNull();
         (Cache.Statistics.Entries, Cache.Statistics.Evictions).ShouldBe((1, 0));
         await Cache.RemoveAsync("key", Token);
         Cache.Statistics.UsedBytes.ShouldBeGreaterThan(1 << 20);
@@ -61,5 +61,5 @@ public sealed class CacheEntryStreamTests : IAsyncDisposable
     }
 
     [Fact]
-    public async Task OpenRead_MissingKey_ReturnsNull() => (await Cache.OpenReadAsync("key", Token)).ShouldBeNull();
+    public async Task OpenRead_MissingKey_ReturnsNull() => (await Cache.OpenReadAsync("key", 0, Token)).ShouldBeNull();
 }

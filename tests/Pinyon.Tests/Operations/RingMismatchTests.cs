@@ -95,7 +95,7 @@ public sealed class RingMismatchTests : IAsyncDisposable
         CacheKey[] keys = [.. TestCluster.KeysOf(_cluster["a"], "b").Take(300)
             .Where(key => _cluster["b"].GetOwner(key).Name != "a")];
 
-        KeyValuePair<CacheKey, CacheValue>[] values = [.. keys.Select(key => KeyValuePair.Create(key, Value))];
+        BatchWrite[] values = [.. keys.Select(key => new BatchWrite(key, Value))];
         (await On("a").SetManyAsync(values, Cancellation)).ShouldAllBe(result => result.IsStored);
         IReadOnlyList<BatchGetResult> found = await On("a").GetManyAsync(keys, Cancellation);
 

@@ -59,7 +59,7 @@ public sealed class FallbackTests : IAsyncDisposable
     {
         CacheKey[] keys = [.. Enumerable.Range(0, 100).Select(i => new CacheKey($"key-{i}"))];
         var value = new CacheValue("nut"u8.ToArray());
-        await _plain.On("a").SetManyAsync([.. keys.Select(key => KeyValuePair.Create(key, value))], Cancellation);
+        await _plain.On("a").SetManyAsync([.. keys.Select(key => new BatchWrite(key, value))], Cancellation);
         _plain.Set("b", InProcessLinkState.Refused);
 
         foreach (string node in (string[])["a", "c"])

@@ -41,7 +41,7 @@ public sealed class LargeValueReplicationTests : IAsyncDisposable
     {
         CacheKey[] keys = [.. TestCluster.KeysOf(_cluster["a"], _cluster.Owner).Take(5)];
         await _cluster.On(_cluster.Other).SetManyAsync(
-            [.. keys.Select((key, i) => KeyValuePair.Create(key, new CacheValue(i == 2 ? Value(7) : [1])))],
+            [.. keys.Select((key, i) => new BatchWrite(key, new CacheValue(i == 2 ? Value(7) : [1])))],
             Cancellation);
 
         _cluster.On(_cluster.Owner).Statistics.Replicas.Replicated.ShouldBe(5);

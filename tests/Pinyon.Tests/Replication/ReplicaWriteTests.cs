@@ -124,7 +124,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
         CacheKey[] keys = [.. Enumerable.Range(0, 50).Select(i => new CacheKey($"{{pine}}-{i}"))];
         var value = new CacheValue("nut"u8.ToArray());
 
-        await _cluster.On("a").SetManyAsync([.. keys.Select(key => KeyValuePair.Create(key, value))], Cancellation);
+        await _cluster.On("a").SetManyAsync([.. keys.Select(key => new BatchWrite(key, value))], Cancellation);
 
         _cluster.Sent(_cluster.Replica).ShouldBe(1);
         foreach (CacheKey key in keys)

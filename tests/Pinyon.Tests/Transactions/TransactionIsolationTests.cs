@@ -130,7 +130,7 @@ public sealed class TransactionIsolationTests
             case "get":
                 return await GetAsync(group, "a") ?? "nil";
             case "stream":
-                using (var reader = new StreamReader((await group.OpenReadAsync("a", none))!))
+                using (var reader = new StreamReader((await group.OpenReadAsync("a", 0, none))!))
                 {
                     return await reader.ReadToEndAsync(none);
                 }
