@@ -159,7 +159,7 @@ internal sealed class Keyspace(CacheGroup group, CancellationToken shutdown = de
         IReadOnlyList<BatchWrite> items, CancellationToken cancellationToken)
     {
         ApiArguments.BatchSize(items.Count);
-        return group.TrySetManyAsync(items, cancellationToken);
+        return group.SetManyAsync(items, cancellationToken);
     }
 
     /// <summary>Removes several entries, and returns one result for each key, in the same order.</summary>

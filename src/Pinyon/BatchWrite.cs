@@ -1,6 +1,6 @@
 namespace Pinyon.Batching;
 
-/// <summary>One write in a call to <see cref="CacheGroup.TrySetManyAsync"/>.</summary>
+/// <summary>One write in a call to <see cref="CacheGroup.SetManyAsync"/>.</summary>
 public readonly record struct BatchWrite
 {
     /// <summary>Creates a write of one key.</summary>

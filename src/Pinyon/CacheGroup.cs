@@ -21,7 +21,7 @@ namespace Pinyon;
 /// <example>
 /// <code>
 /// var users = node.GetGroup("users");
-/// await users.SetAsync("user:42", new CacheValue("Ada"u8.ToArray(), TimeToLive: TimeSpan.FromMinutes(5)));
+/// await users.SetAsync("user:42", new CacheValue("Ada"u8.ToArray(), timeToLive: TimeSpan.FromMinutes(5)));
 /// if (await users.GetAsync("user:42") is { } entry)
 /// {
 ///     Console.WriteLine(Encoding.UTF8.GetString(entry.Bytes.Span));

@@ -85,7 +85,7 @@ public sealed class BatchTests
         ulong version = (await group.TrySetAsync("a", old, WriteCondition.Always)).Version;
         await group.SetManyAsync([new("b", old), new("c", old)]);
 
-        IReadOnlyList<BatchSetResult> results = await group.TrySetManyAsync(
+        IReadOnlyList<BatchSetResult> results = await group.SetManyAsync(
         [
             new("a", value, WriteCondition.IfVersion(version)),
             new("b", value, WriteCondition.IfAbsent),
@@ -109,7 +109,7 @@ public sealed class BatchTests
     {
         CacheGroup group = cluster.GetGroups()[0];
 
-        IReadOnlyList<BatchSetResult> results = await group.TrySetManyAsync(
+        IReadOnlyList<BatchSetResult> results = await group.SetManyAsync(
         [
             new("a", new CacheValue(new byte[1]), WriteCondition.IfAbsent),
             new("a", new CacheValue(new byte[2]), WriteCondition.IfAbsent),
@@ -129,7 +129,7 @@ public sealed class BatchTests
         CacheKey[] keys = [.. CreateKeys(100).Where(key => group.GetOwner(key).Name == cluster.Nodes[2].Name)];
         cluster.Kill(cluster.Nodes[2]);
 
-        IReadOnlyList<BatchSetResult> results = await group.TrySetManyAsync(
+        IReadOnlyList<BatchSetResult> results = await group.SetManyAsync(
             [new(keys[0], default, WriteCondition.IfAbsent), new(keys[1], default)]);
 
         results.Select(result => result.IsStored).ShouldBe([true, true]);
@@ -142,7 +142,7 @@ public sealed class BatchTests
         CacheKey[] keys = [.. CreateKeys(100).Where(key => group.GetOwner(key).Name == cluster.Nodes[2].Name)];
         cluster.Freeze(cluster.Nodes[2]);
 
-        IReadOnlyList<BatchSetResult> results = await group.TrySetManyAsync(
+        IReadOnlyList<BatchSetResult> results = await group.SetManyAsync(
             [new(keys[0], default, WriteCondition.IfAbsent), new(keys[1], default)]);
 
         (results[0].Error?.Failure, results[0].IsConditionFailed).ShouldBe((CacheFailure.OutcomeUnknown, false));

@@ -19,7 +19,7 @@ public sealed class EntryScanTests
         async cluster =>
         {
             byte[] bytes = CreateBytes(length);
-            var value = new CacheValue(bytes, Flags: 7, TimeToLive: 10 * Minute)
+            var value = new CacheValue(bytes, flags: 7, timeToLive: 10 * Minute)
             {
                 ContentType = "text/nut",
                 Tags = ["pine", "松"],
@@ -49,7 +49,7 @@ public sealed class EntryScanTests
         CacheKey[] keys = CreateKeys(count);
         CacheGroup group = cluster.GetGroups()[0];
         var value = new CacheValue(new byte[length]);
-        await group.TrySetManyAsync([.. keys.Select(key => new BatchWrite(key, value))]);
+        await group.SetManyAsync([.. keys.Select(key => new BatchWrite(key, value))]);
 
         List<ExportedEntry> entries = await ScanAsync(group);
 

@@ -8,7 +8,7 @@ public sealed class ExpirationChangeTests
     private const int Never = -1;
 
     private static readonly CacheValue Value =
-        new(new byte[1], TimeToLive: TimeSpan.FromHours(10)) { TimeToIdle = TimeSpan.FromHours(5) };
+        new(new byte[1], timeToLive: TimeSpan.FromHours(10)) { TimeToIdle = TimeSpan.FromHours(5) };
 
     [Theory]
     [InlineData(2, null, 2, 5)]

@@ -86,7 +86,7 @@ internal static class ApiArguments
         }
 
         if (tags is not null) Tags(tags);
-        var value = new CacheValue(bytes, TimeToLive: timeToLive)
+        var value = new CacheValue(bytes, timeToLive: timeToLive)
         {
             ContentType = contentType,
             TimeToIdle = timeToIdle,

@@ -83,7 +83,7 @@ internal sealed class SpringcacheApi(
         bool isHot = hot.SequenceEqual("true"u8);
         if (!isHot && !hot.IsEmpty && !hot.SequenceEqual("false"u8)) return RequestError.BadRequest(BadHot);
 
-        value = new CacheValue(fields[1], TimeToLive: TimeSpan.FromMinutes(minutes)) { IsHot = isHot };
+        value = new CacheValue(fields[1], timeToLive: TimeSpan.FromMinutes(minutes)) { IsHot = isHot };
         return KeyPathParser.CreateKey(fields[0], out key);
     }
 

@@ -58,7 +58,7 @@ public sealed class CallerContextTests
         _group = caller.Node.GetGroup("texts");
 
         CallAll(_group);
-        CallAll(services.GetRequiredService<TypedGroup<string>>());
+        CallAll(services.GetRequiredService<ITypedGroup<string>>());
         CallAll(services.GetRequiredService<PinyonHybridCache>());
         CallAll(services.GetRequiredService<IDistributedCache>());
         CallAll(services.GetRequiredService<IBufferDistributedCache>());

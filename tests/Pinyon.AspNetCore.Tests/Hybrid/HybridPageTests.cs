@@ -51,7 +51,7 @@ public sealed class HybridPageTests
 
         users["user:2"].ShouldBe(new User("user:2"));
         (page, found, value).ShouldBe(("body", false, null));
-        (await host.Services.GetRequiredService<TypedGroup<User>>().GetAsync("Tom")).ShouldBe(new User("Tom"));
+        (await host.Services.GetRequiredService<ITypedGroup<User>>().GetAsync("Tom")).ShouldBe(new User("Tom"));
     }
 
     [Fact]

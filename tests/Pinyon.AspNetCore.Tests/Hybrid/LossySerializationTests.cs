@@ -44,7 +44,7 @@ public sealed partial class LossySerializationTests
         Trio.Run(
             async trio =>
             {
-                foreach (TypedGroup<Account> accounts in trio.Nodes.Select(node => node.Get<TypedGroup<Account>>()))
+                foreach (ITypedGroup<Account> accounts in trio.Nodes.Select(node => node.Get<ITypedGroup<Account>>()))
                 {
                     (await accounts.GetAsync("a"))!.Balance.ShouldBe(5);
                     (await accounts.GetIfPresentAsync("a")).ShouldBeNull();

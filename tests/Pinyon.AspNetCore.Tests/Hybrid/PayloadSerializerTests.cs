@@ -104,7 +104,7 @@ public sealed partial class PayloadSerializerTests
     public void TypedGroup_WithAGeneratedContext_LoadsAtTheOwnerAndStoresPlainJson() => Trio.Run(
         async trio =>
         {
-            TypedGroup<Tree>[] trees = [.. trio.Nodes.Select(node => node.Get<TypedGroup<Tree>>())];
+            ITypedGroup<Tree>[] trees = [.. trio.Nodes.Select(node => node.Get<ITypedGroup<Tree>>())];
 
             (await trees[1].GetIfPresentAsync("7")).ShouldBeNull();
             (await trees[1].GetAsync("7"))!.Age.ShouldBe(7);

@@ -75,8 +75,8 @@ public sealed class TypeMismatchTests
         Trio.Run(
             async trio =>
             {
-                TypedGroup<Customer> customers = trio.Nodes[1].Get<TypedGroup<Customer>>();
-                TypedGroup<Order> orders = trio.Nodes[2].Get<TypedGroup<Order>>();
+                ITypedGroup<Customer> customers = trio.Nodes[1].Get<ITypedGroup<Customer>>();
+                ITypedGroup<Order> orders = trio.Nodes[2].Get<ITypedGroup<Order>>();
                 await customers.SetAsync(Key, Ada);
 
                 (await orders.GetIfPresentAsync(Key)).ShouldBeNull();

@@ -45,7 +45,7 @@ public sealed class ReplicatedWriteAllocationTests
         CacheGroup group = owner.GetGroup(PinyonNodeOptions.DefaultGroup);
         CacheKey key = Enumerable.Range(0, 100).Select(i => new CacheKey($"key-{i}"))
             .First(each => group.GetOwner(each).Name == "owner");
-        var value = new CacheValue(new byte[100], TimeToLive: TimeSpan.FromHours(1));
+        var value = new CacheValue(new byte[100], timeToLive: TimeSpan.FromHours(1));
         CancellationToken token = TestContext.Current.CancellationToken;
         connection.DeliverRequests();
         connection.DeliverReplies();

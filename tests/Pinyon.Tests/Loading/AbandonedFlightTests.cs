@@ -44,7 +44,7 @@ public sealed class AbandonedFlightTests : IAsyncDisposable
     {
         // The written entry is gone again when the load completes.
         (Call call, Task<CacheEntry?> wanted) = await LeaveAsync();
-        var brief = new CacheValue("set"u8.ToArray(), TimeToLive: TimeSpan.FromSeconds(1));
+        var brief = new CacheValue("set"u8.ToArray(), timeToLive: TimeSpan.FromSeconds(1));
         await Owner.SetAsync(Left, brief, Cancellation);
         _cluster.Time.Advance(TimeSpan.FromSeconds(2));
 

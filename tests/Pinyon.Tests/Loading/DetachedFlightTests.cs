@@ -36,7 +36,7 @@ public sealed class DetachedFlightTests : IAsyncDisposable
     {
         // Entry versions do not help here: the written entry is gone when the load completes.
         Task<CacheEntry?> before = await BeginLoadAsync();
-        var brief = new CacheValue("set"u8.ToArray(), TimeToLive: TimeSpan.FromSeconds(1));
+        var brief = new CacheValue("set"u8.ToArray(), timeToLive: TimeSpan.FromSeconds(1));
         await On('b').SetAsync("pine", brief, Cancellation);
         _cluster.Time.Advance(TimeSpan.FromSeconds(2));
 

@@ -32,7 +32,7 @@ public sealed class LoadsDuringLossTests
             await cluster.SetAsync('a', key, "older");
             await cluster.CutOffAsync('a', "b");
             var second = TimeSpan.FromSeconds(1);
-            await cluster.On('b').SetAsync(key, new CacheValue("brief"u8.ToArray(), TimeToLive: second));
+            await cluster.On('b').SetAsync(key, new CacheValue("brief"u8.ToArray(), timeToLive: second));
             await cluster.PassAsync(5_000);
             await cluster.On('b').GetAsync(key);
 

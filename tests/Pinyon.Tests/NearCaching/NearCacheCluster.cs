@@ -79,7 +79,7 @@ internal sealed class NearCacheCluster : IAsyncDisposable
             : null;
 
     public Task SetAsync(char name, string value, TimeSpan? timeToLive = null, CacheKey? key = null) => On(name)
-        .SetAsync(key ?? Key, new CacheValue(Encoding.ASCII.GetBytes(value), TimeToLive: timeToLive), Cancellation)
+        .SetAsync(key ?? Key, new CacheValue(Encoding.ASCII.GetBytes(value), timeToLive: timeToLive), Cancellation)
         .AsTask();
 
     /// <summary>Reads a key through a node, so that the node's near cache contains it.</summary>

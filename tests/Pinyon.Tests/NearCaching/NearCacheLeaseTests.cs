@@ -17,7 +17,7 @@ public sealed class NearCacheLeaseTests : IAsyncDisposable
     [Fact]
     public async Task Get_OfANearCachedKey_ReturnsTheSameEntryWithoutCallingTheOwner()
     {
-        var value = new CacheValue("v"u8.ToArray(), Flags: 7, TimeToLive: TimeSpan.FromSeconds(60));
+        var value = new CacheValue("v"u8.ToArray(), flags: 7, timeToLive: TimeSpan.FromSeconds(60));
         await _cluster.On('a').SetAsync(_cluster.Key, value, Cancellation);
         await _cluster.NearCacheAsync('b');
         _cluster.Advance(500);

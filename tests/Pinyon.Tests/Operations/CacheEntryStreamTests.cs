@@ -20,7 +20,7 @@ public sealed class CacheEntryStreamTests : IAsyncDisposable
     public async Task OpenRead_ValueOfAnySize_StreamsItsBytesAndMetadata(int length)
     {
         byte[] value = [.. Enumerable.Range(0, length).Select(index => (byte)(index % 251))];
-        await Cache.SetAsync("key", new CacheValue(value, Flags: 7, TimeSpan.FromHours(1)), Token);
+        await Cache.SetAsync("key", new CacheValue(value, flags: 7, TimeSpan.FromHours(1)), Token);
         CacheEntry entry = (await Cache.GetAsync("key", Token)).ShouldNotBeNull();
 
         await using CacheEntryStream stream = (await Cache.OpenReadAsync("key", 0, Token)).ShouldNotBeNull();

@@ -33,7 +33,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
     [MemberData(nameof(Nodes))]
     public async Task Increment_OfAMissingKey_CountsFromTheInitialValue(string node)
     {
-        var created = new CacheValue("100"u8.ToArray(), Flags: 7, TimeSpan.FromSeconds(5));
+        var created = new CacheValue("100"u8.ToArray(), flags: 7, TimeSpan.FromSeconds(5));
 
         (await On(node).IncrementAsync(_key, 1, created, Cancellation)).ShouldBe(101);
         (await On(node).IncrementAsync(_key, 1, created, Cancellation)).ShouldBe(102);

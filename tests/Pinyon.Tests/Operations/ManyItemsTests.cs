@@ -41,7 +41,7 @@ public sealed class ManyItemsTests : IAsyncDisposable
     [Fact]
     public async Task Update_OfTimesAlone_CopiesNoValue()
     {
-        var value = new CacheValue(new byte[Large], TimeToLive: TimeSpan.FromHours(1)) { Tags = ["tree"] };
+        var value = new CacheValue(new byte[Large], timeToLive: TimeSpan.FromHours(1)) { Tags = ["tree"] };
         await Group.SetAsync("k", value, Token);
         PeerItem item = new PeerItem("k", TimeToLive: 5000) with { Update = new PeerUpdate(PeerUpdateKind.Expire) };
 

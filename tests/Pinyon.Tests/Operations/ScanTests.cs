@@ -68,7 +68,7 @@ public sealed class ScanTests : IAsyncDisposable
     public async Task ScanAndCount_OfEntriesThatAreGone_SkipThem()
     {
         await FillAsync(40);
-        var brief = new CacheValue("x"u8.ToArray(), TimeToLive: TimeSpan.FromSeconds(1));
+        var brief = new CacheValue("x"u8.ToArray(), timeToLive: TimeSpan.FromSeconds(1));
         await On("a").SetAsync("brief", brief, Cancellation);
         await On("a").SetAsync("tagged", new CacheValue("x"u8.ToArray()) { Tags = ["tree"] }, Cancellation);
         (await On("b").CountAsync(Cancellation)).ShouldBe(42);

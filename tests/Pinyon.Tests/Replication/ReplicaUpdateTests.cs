@@ -18,7 +18,7 @@ public sealed class ReplicaUpdateTests : IAsyncDisposable
     [InlineData("c")]
     public async Task Update_ThroughAnyNode_IsStoredByTheReplicaAsByTheOwner(string writer)
     {
-        var created = new CacheValue("40"u8.ToArray(), Flags: 7, TimeSpan.FromSeconds(60));
+        var created = new CacheValue("40"u8.ToArray(), flags: 7, TimeSpan.FromSeconds(60));
         await _cluster.On(writer).IncrementAsync(_cluster.Key, 1, created, Cancellation);
         await _cluster.On(writer).IncrementAsync(_cluster.Key, 369, cancellationToken: Cancellation);
         await _cluster.On(writer).IncrementAsync(_cluster.Key, 5, cancellationToken: Cancellation);

@@ -20,7 +20,7 @@ public sealed class ReplicaWriteTests : IAsyncDisposable
     [InlineData("c")]
     public async Task Set_ThroughAnyNode_IsStoredByTheReplicaAsByTheOwner(string writer)
     {
-        var value = new CacheValue("nut"u8.ToArray(), Flags: 7, TimeSpan.FromSeconds(60));
+        var value = new CacheValue("nut"u8.ToArray(), flags: 7, TimeSpan.FromSeconds(60));
         await _cluster.On(writer).SetAsync(_cluster.Key, value, Cancellation);
 
         PeerResult owner = await _cluster.StoredAtAsync(_cluster.Owner);

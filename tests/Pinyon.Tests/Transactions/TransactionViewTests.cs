@@ -43,7 +43,7 @@ public sealed class TransactionViewTests : IAsyncDisposable
     [Fact]
     public async Task RangeWriteAndExpiration_OfAnEntryWithAttributes_RetainThem()
     {
-        var value = new CacheValue("pine"u8.ToArray(), Flags: 7) { Tags = ["tree"], ContentType = "text/plain" };
+        var value = new CacheValue("pine"u8.ToArray(), flags: 7) { Tags = ["tree"], ContentType = "text/plain" };
         await _group.SetAsync("a", value, Cancellation);
 
         _group.TryRun("expire a 5000; write a 4 cone; range a 2 4").ShouldBe("Stored Stored neco");
