@@ -43,15 +43,14 @@ public sealed class PinyonBuilder
     }
 
     /// <summary>
-    /// Binds the node's options to a configuration section. The section is applied after all <c>Configure</c>
-    /// callbacks, so its settings override those made in code.
+    /// Binds the node's options to another configuration section. Its settings override those made in code and in the
+    /// section <c>Pinyon</c>.
     /// </summary>
     /// <param name="section">The configuration section to read.</param>
     /// <returns>This builder, for chaining.</returns>
     public PinyonBuilder Bind(IConfiguration section)
     {
         ArgumentNullException.ThrowIfNull(section);
-        Options.PostConfigure(static options => options.GroupsInCode ??= options.Groups.Count);
         Options.PostConfigure(options => PinyonOptionsBinder.Bind(section, options));
         return this;
     }

@@ -44,7 +44,7 @@ public sealed class PinyonHost : IAsyncDisposable
         CallerContext.LeaveInAsyncMethod();
         ArgumentNullException.ThrowIfNull(configure);
         IServiceCollection services = new ServiceCollection();
-        configure(services.AddPinyon(static _ => { }));
+        configure(services.AddPinyon());
 
         var host = new PinyonHost(services.BuildServiceProvider());
         try

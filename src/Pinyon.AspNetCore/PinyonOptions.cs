@@ -125,6 +125,12 @@ public sealed class PinyonOptions
     public string? PeerSecretFile { get; set; }
 
     /// <summary>
+    /// The shared secret itself, for example from a key vault, as an alternative to <see cref="PeerSecretFile"/>. It is
+    /// read only at startup. During a rotation, separate two secrets with a comma. The default is null.
+    /// </summary>
+    public string? PeerSecret { get; set; }
+
+    /// <summary>
     /// The certificate files that authenticate this member, as an alternative to <see cref="PeerSecretFile"/>. The
     /// certificate must contain <see cref="Name"/> as a DNS name. The default is null.
     /// </summary>
@@ -235,6 +241,8 @@ public sealed class PinyonOptions
     /// </summary>
     internal HostPort[] DiscoveryAddresses => Dns is { } name ? [name] : [.. Seeds, .. Etcd?.Addresses ?? []];
 
+    internal bool AuthenticatesPeers => this is not { PeerSecret: null, PeerSecretFile: null, PeerCertificate: null };
+
     internal bool UsesEtcd => Etcd?.Addresses.Count > 0;
 
     /// <summary>Whether the options refer to any member other than this node.</summary>
@@ -286,6 +294,7 @@ public sealed class PinyonOptions
     /// </summary>
     internal PeerIdentity? CreateIdentity(ILoggerFactory loggers, TimeProvider time)
     {
+        if (PeerSecret is { } text) return PeerIdentity.FromSecretText(Name, text, time);
         if (PeerSecretFile is { } secret) return PeerIdentity.FromSecret(Name, secret, loggers, time);
         return PeerCertificate is { } files ? PeerIdentity.FromCertificate(Name, files, loggers, time) : null;
     }

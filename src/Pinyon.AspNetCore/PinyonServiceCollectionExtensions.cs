@@ -1,3 +1,4 @@
+using Microsoft.Extensions.Configuration;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.DependencyInjection.Extensions;
 using Microsoft.Extensions.Hosting;
@@ -17,11 +18,10 @@ public static class PinyonServiceCollectionExtensions
 
     /// <summary>
     /// Adds a Pinyon node to the application, and binds its options to the configuration section <c>Pinyon</c>.
+    /// Registers <see cref="PinyonNode"/>, and each cache group with its name as the service key.
     /// </summary>
-    /// <param name="host">The builder of a web application or a worker service.</param>
-    /// <param name="configure">
-    /// Modifies the node's options. Settings in the configuration override those made here.
-    /// </param>
+    /// <param name="services">The application's services.</param>
+    /// <param name="configure">Modifies the node's options. The configuration overrides these settings.</param>
     /// <returns>A builder for adding cache groups and choosing how members are discovered.</returns>
     /// <remarks>
     /// The node joins its cluster when the host starts or the cache is first used, and leaves when the host stops.
@@ -32,70 +32,56 @@ public static class PinyonServiceCollectionExtensions
     /// builder.AddPinyon().AddHybridCache();
     /// </code>
     /// </example>
-    public static PinyonBuilder AddPinyon(this IHostApplicationBuilder host, Action<PinyonOptions>? configure = null)
-    {
-        ArgumentNullException.ThrowIfNull(host);
-        return host.Services.AddPinyon(configure ?? (_ => { })).Bind(host.Configuration.GetSection(SectionName));
-    }
-
-    /// <summary>
-    /// Adds a keyed Pinyon node to an application with several nodes, and binds its options to the configuration
-    /// section <c>Pinyon:Caches:KEY</c>.
-    /// </summary>
-    /// <param name="host">The builder of a web application or a worker service.</param>
-    /// <param name="key">The service key under which the node's services are registered.</param>
-    /// <param name="configure">
-    /// Modifies the node's options. Settings in the configuration override those made here.
-    /// </param>
-    /// <returns>A builder for adding cache groups and choosing how members are discovered.</returns>
-    public static PinyonBuilder AddPinyon(
-        this IHostApplicationBuilder host, string key, Action<PinyonOptions>? configure = null)
-    {
-        ArgumentNullException.ThrowIfNull(host);
-        return host.Services.AddPinyon(key, configure ?? (_ => { }))
-            .Bind(host.Configuration.GetSection($"{SectionName}:{PinyonOptionsBinder.CachesKey}:{key}"));
-    }
-
-    /// <summary>
-    /// Adds a Pinyon node that is configured in code. Registers <see cref="PinyonNode"/>, and each
-    /// <see cref="CacheGroup"/> with its name as the service key.
-    /// </summary>
-    /// <param name="services">The application's services.</param>
-    /// <param name="configure">Modifies the node's options.</param>
-    /// <returns>A builder for adding cache groups and choosing how members are discovered.</returns>
-    /// <remarks>
-    /// This overload does not read the application's configuration unless you call <see cref="PinyonBuilder.Bind"/>.
-    /// </remarks>
-    public static PinyonBuilder AddPinyon(this IServiceCollection services, Action<PinyonOptions> configure) =>
+    public static PinyonBuilder AddPinyon(this IServiceCollection services, Action<PinyonOptions>? configure = null) =>
         AddPinyonCore(services, key: null, configure);
 
     /// <summary>
-    /// Adds a keyed Pinyon node that is configured in code, for an application with several nodes. Registers
-    /// <see cref="PinyonNode"/> under <paramref name="key"/>, and each <see cref="CacheGroup"/> under the service key
-    /// <c>KEY/NAME</c>.
+    /// Adds a keyed Pinyon node to an application with several nodes, and binds its options to the configuration
+    /// section <c>Pinyon:Caches:KEY</c>. Each cache group is registered under the service key <c>KEY/NAME</c>.
     /// </summary>
     /// <param name="services">The application's services.</param>
-    /// <param name="key">The service key of the node.</param>
-    /// <param name="configure">Modifies the node's options.</param>
+    /// <param name="key">The service key under which the node's services are registered.</param>
+    /// <param name="configure">Modifies the node's options. The configuration overrides these settings.</param>
     /// <returns>A builder for adding cache groups and choosing how members are discovered.</returns>
     public static PinyonBuilder AddPinyon(
-        this IServiceCollection services, string key, Action<PinyonOptions> configure)
+        this IServiceCollection services, string key, Action<PinyonOptions>? configure = null)
     {
         ArgumentException.ThrowIfNullOrWhiteSpace(key);
         return AddPinyonCore(services, key, configure);
     }
 
+    /// <inheritdoc cref="AddPinyon(IServiceCollection, Action{PinyonOptions})"/>
+    public static PinyonBuilder AddPinyon(this IHostApplicationBuilder host, Action<PinyonOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(host);
+        return host.Services.AddPinyon(configure);
+    }
+
+    /// <inheritdoc cref="AddPinyon(IServiceCollection, string, Action{PinyonOptions})"/>
+    public static PinyonBuilder AddPinyon(
+        this IHostApplicationBuilder host, string key, Action<PinyonOptions>? configure = null)
+    {
+        ArgumentNullException.ThrowIfNull(host);
+        return host.Services.AddPinyon(key, configure);
+    }
+
     private static PinyonBuilder AddPinyonCore(
-        IServiceCollection services, string? key, Action<PinyonOptions> configure)
+        IServiceCollection services, string? key, Action<PinyonOptions>? configure)
     {
         ArgumentNullException.ThrowIfNull(services);
-        ArgumentNullException.ThrowIfNull(configure);
         var builder = new PinyonBuilder(services, key);
-        builder.Configure(configure);
+        if (configure is not null) builder.Configure(configure);
         if (services.Any(service => service.ServiceType == typeof(NodeSetup) && Equals(service.ServiceKey, key)))
         {
             return builder; // The node is already registered, so this call only adds to its options.
         }
+
+        string path = key is null ? SectionName : $"{SectionName}:{PinyonOptionsBinder.CachesKey}:{key}";
+        builder.Options.PostConfigure<IServiceProvider>((options, provider) =>
+        {
+            IConfiguration? section = provider.GetService<IConfiguration>()?.GetSection(path);
+            if (section is not null) PinyonOptionsBinder.Bind(section, options);
+        });
 
         // Register the options validator and the node's services. The container disposes services in reverse order of
         // creation, so at shutdown it closes the peer port first, then disposes the node, and then the transport.

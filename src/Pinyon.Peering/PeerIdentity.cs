@@ -1,6 +1,7 @@
 using System.Net.Security;
 using System.Net.Sockets;
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
 using Pinyon.Membership;
@@ -79,6 +80,15 @@ internal sealed class PeerIdentity : IDisposable
         ArgumentException.ThrowIfNullOrEmpty(file);
         TimeProvider clock = time ?? TimeProvider.System;
         return new([file], read => SecretCredentials.Read(name, read[0], clock.GetUtcNow()), loggers, clock);
+    }
+
+    /// <summary>Creates an identity from the text of a secret file, in which commas may replace line breaks.</summary>
+    /// <exception cref="InvalidDataException">The text is invalid. The message does not quote it.</exception>
+    public static PeerIdentity FromSecretText(string name, string text, TimeProvider time)
+    {
+        var fixedCredentials =
+            SecretCredentials.Read(name, Encoding.ASCII.GetBytes(text.Replace(',', '\n')), time.GetUtcNow());
+        return new(files: [], _ => fixedCredentials, loggers: null, time);
     }
 
     /// <summary>

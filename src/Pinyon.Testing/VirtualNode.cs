@@ -84,6 +84,7 @@ public sealed class VirtualNode
         options.Seeds.Clear();
         (options.Dns, options.Etcd, options.JoinLocal) = (null, null, false);
         (options.PeerEndpoint, options.PeerSecretFile, options.PeerCertificate) = (null, null, null);
+        options.PeerSecret = null;
         for (int i = 0; i < options.Groups.Count; i++)
         {
             // Copy the group's options before changing them, because the test may pass one instance to all nodes.

@@ -21,6 +21,7 @@ internal static class PinyonOptionsBinder
     /// <summary>Binds a section of an application's configuration.</summary>
     public static void Bind(IConfiguration section, PinyonOptions options)
     {
+        options.GroupsInCode ??= options.Groups.Count;
         var reader = new SettingReader([SettingNode.FromConfiguration(section)], options.ConfigurationErrors);
         Bind(reader, options, beforeGroup: null);
         reader.Bind(nameof(options.JoinLocal), Switch, value => options.JoinLocal = value);
@@ -42,6 +43,7 @@ internal static class PinyonOptionsBinder
         reader.Bind(nameof(options.Zone), Parsed<string>.Valid, value => options.Zone = value);
         reader.Bind(nameof(options.PeerEndpoint), EndpointWithAnyPort, value => options.PeerEndpoint = value);
         reader.Bind(nameof(options.AdvertisedEndpoint), Address, value => options.AdvertisedEndpoint = value);
+        reader.Bind(nameof(options.PeerSecret), AnyText, value => options.PeerSecret = value);
         reader.Bind(nameof(options.PeerSecretFile), FileName, value => options.PeerSecretFile = value);
         reader.Bind(nameof(options.InsecurePeers), Switch, value => options.InsecurePeers = value);
         reader.Bind(nameof(options.MemoryBytes), Size, value => options.MemoryBytes = value);

@@ -18,6 +18,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
     private const string Peer = nameof(PinyonOptions.PeerEndpoint);
     private const string Advertised = nameof(PinyonOptions.AdvertisedEndpoint);
     private const string Secret = nameof(PinyonOptions.PeerSecretFile);
+    private const string SecretText = nameof(PinyonOptions.PeerSecret);
     private const string Certificate = nameof(PinyonOptions.PeerCertificate);
     private const string Insecure = nameof(PinyonOptions.InsecurePeers);
     private const string Memory = nameof(PinyonOptions.MemoryBytes);
@@ -40,7 +41,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
         (ValidateOwnAddress, [Members, Peer, Advertised]),
         (ValidateAdvertisedEndpointIsUsed, [Members, Seeds, Dns, Etcd, Peer]),
         (ValidateIdentity, [Name, Secret, Certificate]),
-        (ValidatePeerPortIsProtected, [Peer, Secret, Certificate, Insecure]),
+        (ValidatePeerPortIsProtected, [Peer, Secret, SecretText, Certificate, Insecure]),
         (ValidateMemory, [Memory]),
     ];
 
@@ -223,9 +224,14 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
 
     private static IEnumerable<string> ValidateIdentity(PinyonOptions options)
     {
-        string secret = options.Describe(Secret);
+        string secret = options.Describe(options.PeerSecret is null ? Secret : SecretText);
         string certificate = options.Describe(Certificate);
-        bool hasSecret = options.PeerSecretFile is not null;
+        if (options is { PeerSecret: not null, PeerSecretFile: not null })
+        {
+            return [$"{secret} and {options.Describe(Secret)} both authenticate members; use one."];
+        }
+
+        bool hasSecret = (options.PeerSecret ?? options.PeerSecretFile) is not null;
         if (options.PeerCertificate is { } files)
         {
             (string Key, string Path)[] parts =
@@ -261,7 +267,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
 
     private static IEnumerable<string> ValidatePeerPortIsProtected(PinyonOptions options)
     {
-        if (options is not { PeerSecretFile: null, PeerCertificate: null, InsecurePeers: false }) yield break;
+        if (options.AuthenticatesPeers || options.InsecurePeers) yield break;
 
         string risk = "where non-members could read and write all entries; "
             + $"give all members {options.Describe(Secret)}, or allow it with {options.Describe(Insecure)}.";

@@ -17,7 +17,7 @@ internal sealed class InvalidOptionsException(string name, List<string> errors, 
     /// <summary>The options that errors name when production settings do not fit a developer's machine.</summary>
     private static readonly string[] ProductionOptions =
     [
-        nameof(PinyonOptions.PeerSecretFile),
+        nameof(PinyonOptions.PeerSecret), // Also matches PeerSecretFile.
         nameof(PinyonOptions.PeerCertificate),
         nameof(PinyonOptions.AdvertisedEndpoint),
         nameof(PinyonOptions.Members),

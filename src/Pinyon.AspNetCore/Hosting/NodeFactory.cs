@@ -209,8 +209,8 @@ internal static class NodeFactory
     /// </summary>
     private static IPAddress GetDefaultListenAddress(PinyonOptions options, string host)
     {
-        bool authenticatesPeers = options.PeerSecretFile is not null || options.PeerCertificate is not null;
-        return (authenticatesPeers || options.InsecurePeers ? null : ParseLoopbackAddress(host)) ?? WildcardAddress;
+        bool mayOpenPort = options.AuthenticatesPeers || options.InsecurePeers;
+        return (mayOpenPort ? null : ParseLoopbackAddress(host)) ?? WildcardAddress;
     }
 
     /// <summary>

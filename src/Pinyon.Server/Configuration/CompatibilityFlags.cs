@@ -196,7 +196,7 @@ internal sealed class CompatibilityFlags(
     /// </summary>
     private void AllowInsecurePeers()
     {
-        if (settings.IsGiven("--peer-secret-file", "--peer-cert", "--tokens", "--http-cert")) return;
+        if (settings.IsGiven("--peer-secret", "--peer-secret-file", "--peer-cert", "--tokens", "--http-cert")) return;
         if (settings.TryRead("--http", Endpoint, out IPEndPoint http) && IPAddress.IsLoopback(http.Address)) return;
         Imply("--insecure-peers", "on");
     }

@@ -59,6 +59,12 @@ internal sealed class ServerOptionsReader
                 : new() { Errors = [$"{CommandLine.NewToken} {token.Errors[0]}."] };
         }
 
+        if (flags.Contains("--peer-secret"))
+        {
+            errors.Add("--peer-secret is not allowed on the command line, which other users can see; set the "
+                + "environment variable PINYON__PEER_SECRET, or use --peer-secret-file.");
+        }
+
         var reader = new ServerOptionsReader(input, flags, errors);
         ConfigurationResult result = flags.Contains(CommandLine.Health)
             ? new() { Health = reader.ReadHealthUrl() }
@@ -364,7 +370,7 @@ internal sealed class ServerOptionsReader
 
     private void WarnAboutTokenSettings(bool allowsAnonymousLeave)
     {
-        if (_node is { PeerSecretFile: null, PeerCertificate: null })
+        if (!_node.AuthenticatesPeers)
         {
             _warnings.Add("--tokens does not protect the peer port: any process that can reach it can join the cluster "
                 + "and read and write all entries. Give all members --peer-secret-file or --peer-cert.");

@@ -200,6 +200,9 @@ internal static class Settings
             + "traffic. Create it with openssl rand -hex 32, and give every member the same file. It is reloaded every "
             + "second, and may contain two secrets during a rotation.", "Encryption costs CPU on every peer request.")
             { Summary = "Shared secret; needed between machines" },
+        new("--peer-secret HEX", "The shared secret itself, instead of --peer-secret-file. Set it in the environment "
+            + "or a configuration file; it is refused on the command line. During a rotation, separate two secrets "
+            + "with a comma.", "It needs no mounted file, but changes only with a restart."),
         new("--generate-secret on|off", "Writes a new secret to --peer-secret-file if that file does not exist.",
             "With a generated secret, containers that share a volume need no setup step. However, a wrong file "
             + "name is no longer detected at startup: the node generates its own secret, and the other members "

@@ -112,6 +112,19 @@ public sealed class CredentialsTests
             .ErrorsOf("--otlp", "http://127.0.0.1:4318").ShouldHaveSingleItem().ShouldNotContain(Secret);
 
     [Fact]
+    public void PeerSecret_IsAcceptedFromTheEnvironmentButNotFromTheCommandLine()
+    {
+        string hex = new('7', 64);
+        new TestMachine().WithVariable("PINYON__PEER_SECRET", hex)
+            .OptionsOf("--peer-listen", "10.0.0.1:7946").Node.PeerSecret.ShouldBe(hex);
+
+        string error = new TestMachine().ErrorsOf("--peer-secret", hex).ShouldHaveSingleItem();
+
+        error.ShouldContain("PINYON__PEER_SECRET");
+        error.ShouldNotContain("7777");
+    }
+
+    [Fact]
     public void Errors_OfAnApplication_HaveNoCredentials()
     {
         const string Url = $"http://jay:{Secret}@127.0.0.1:2379";
