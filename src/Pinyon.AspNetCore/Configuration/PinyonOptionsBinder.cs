@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Configuration;
+using Pinyon.Groups;
 using Pinyon.Text;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
@@ -69,7 +70,7 @@ internal static class PinyonOptionsBinder
             var groupReader = new SettingReader([.. sections], options.ConfigurationErrors);
             GroupOptions group = options.GetOrAddGroup(sections.Key);
             beforeGroup?.Invoke(groupReader, group);
-            BindGroup(groupReader, group);
+            foreach (GroupSetting setting in GroupSettings.Configurable) BindGroupSetting(groupReader, setting, group);
             if (options.HybridCaches.TryGetValue(group.Name, out var cache)) BindHybridCache(groupReader, cache);
             groupReader.RejectUnknownKeys();
 
@@ -143,29 +144,26 @@ internal static class PinyonOptionsBinder
         return all;
     }
 
-    private static void BindGroup(SettingReader reader, GroupOptions group)
+    private static void BindGroupSetting(SettingReader reader, GroupSetting setting, GroupOptions group)
     {
-        reader.Bind(nameof(group.TimeToLive), Duration, value => group.TimeToLive = value);
-        reader.Bind(nameof(group.TimeToIdle), Duration, value => group.TimeToIdle = value);
-        reader.Bind(nameof(group.JitterRatio), Number, value => group.JitterRatio = value);
-        reader.Bind(nameof(group.NotFoundTimeToLive), Duration, value => group.NotFoundTimeToLive = value);
-        reader.Bind(nameof(group.LoadTimeout), Duration, value => group.LoadTimeout = value);
-        reader.Bind(nameof(group.MaxConcurrentLoads), WholeNumber, value => group.MaxConcurrentLoads = value);
-        reader.Bind(nameof(group.RefreshAfter), Duration, value => group.RefreshAfter = value);
-        reader.Bind(nameof(group.StaleIfError), Duration, value => group.StaleIfError = value);
-        reader.Bind(nameof(group.StampedeTimeout), Duration, value => group.StampedeTimeout = value);
-        reader.Bind(nameof(group.CapacityShare), Number, value => group.CapacityShare = value);
-        reader.Bind(nameof(group.ReplicaCount), WholeNumber, value => group.ReplicaCount = value);
-        reader.Bind(nameof(group.WaitForReplicas), Switch, value => group.WaitForReplicas = value);
-        reader.Bind(nameof(group.EnableNearCache), Switch, value => group.EnableNearCache = value);
-        reader.Bind(nameof(group.NearCacheMinReadsPerSecond), Number, rate => group.NearCacheMinReadsPerSecond = rate);
-        reader.Bind(nameof(group.UseHashTags), Switch, value => group.UseHashTags = value);
-        reader.Bind(nameof(group.RedisDatabase), WholeNumber, value => group.RedisDatabase = value);
-        reader.Bind(nameof(group.Eviction), EvictionPolicy, value => group.Eviction = value);
-        reader.Bind(nameof(group.EvictionScope), EnumName<EvictionScope>, value => group.EvictionScope = value);
-        reader.Bind(nameof(group.MaxEntries), WholeNumber, value => group.MaxEntries = value);
-        reader.Bind(nameof(group.MidpointOldPercent), Percent, value => group.MidpointOldPercent = value);
-        reader.Bind(nameof(group.MidpointOldTime), Duration, value => group.MidpointOldTime = value);
+        bool isBound = TryBind(Switch) || TryBind(Duration) || TryBind(Number)
+            || TryBind<int>(setting.Name.EndsWith("Percent", StringComparison.Ordinal) ? Percent : WholeNumber)
+            || TryBind(EvictionPolicy) || TryBind(EnumName<EvictionScope>);
+        if (!isBound) throw new NotSupportedException($"The type of the group option {setting.Name} has no parser.");
+
+        // Returns false if the setting has another type than the parser.
+        bool TryBind<T>(Func<string, Parsed<T>> parse)
+            where T : struct
+        {
+            Action<T>? assign = setting.Setter switch
+            {
+                Action<GroupOptions, T> set => value => set(group, value),
+                Action<GroupOptions, T?> set => value => set(group, value),
+                _ => null,
+            };
+            if (assign is not null) reader.Bind(setting.Name, parse, assign);
+            return assign is not null;
+        }
     }
 
     private static void BindHybridCache(SettingReader reader, PinyonHybridCacheOptions cache)

@@ -1,25 +1,60 @@
 using System.Collections.Immutable;
-using System.Globalization;
 using Pinyon.Messages;
 using Pinyon.Store.Eviction;
 using Pinyon.Text;
+using static System.Globalization.CultureInfo;
 
 namespace Pinyon.Groups;
 
-/// <summary>The table of the group options that members exchange, with conversions to and from definitions.</summary>
+/// <summary>The table of group options, for configuration, the server's help, and the exchange among members.</summary>
 internal static class GroupSettings
 {
+    /// <summary>The text of an optional setting without a value.</summary>
+    public const string NotSet = "not set";
+
     private static readonly GroupOptions Defaults = new() { Name = PinyonNodeOptions.DefaultGroup };
 
-    public static GroupSetting ReplicaCount { get; } = Integer(
-        nameof(GroupOptions.ReplicaCount), group => group.ReplicaCount, (group, value) => group.ReplicaCount = value);
+    private static readonly SettingType<bool> Switch =
+        new(isOn => isOn ? 1 : 0, number => number != 0, isOn => isOn ? "on" : "off");
 
-    public static GroupSetting UseHashTags { get; } = Fixed(Switch(
-        nameof(GroupOptions.UseHashTags), group => group.UseHashTags, (group, value) => group.UseHashTags = value));
+    private static readonly SettingType<int> Integer =
+        new(value => value, int.CreateSaturating, value => value.ToString(InvariantCulture));
+
+    private static readonly SettingType<double> Number =
+        new(BitConverter.DoubleToInt64Bits, BitConverter.Int64BitsToDouble, value => value.ToString(InvariantCulture));
+
+    private static readonly SettingType<TimeSpan> Duration =
+        new(value => value.Ticks, TimeSpan.FromTicks, Quantity.FormatDuration);
+
+    private static readonly SettingType<EvictionPolicyKind> Policy =
+        new(value => (long)value, number => (EvictionPolicyKind)number, EvictionPolicies.GetName);
+
+    private static readonly SettingType<EvictionScope> Scope =
+        new(value => (long)value, number => (EvictionScope)number, value => value.ToString().ToLowerInvariant());
+
+    // A valid optional value is never zero, so zero can stand for null.
+    private static readonly SettingType<int?> OptionalInteger = new(
+        value => value ?? 0,
+        number => number == 0 ? null : int.CreateSaturating(number),
+        value => value?.ToString(InvariantCulture));
+
+    private static readonly SettingType<TimeSpan?> OptionalDuration = new(
+        value => value?.Ticks ?? 0,
+        number => number == 0 ? null : new TimeSpan(number),
+        value => value is { } duration ? Quantity.FormatDuration(duration) : null);
+
+    public static GroupSetting ReplicaCount { get; } = Integer.Bind(nameof(GroupOptions.ReplicaCount),
+        group => group.ReplicaCount, (group, value) => group.ReplicaCount = value,
+        "The number of members that store each entry in addition to its owner: 0 to 3.");
+
+    public static GroupSetting UseHashTags { get; } = Fixed(Switch.Bind(nameof(GroupOptions.UseHashTags),
+        group => group.UseHashTags, (group, value) => group.UseHashTags = value,
+        "Whether keys with the same text in their first braces, such as `{user:42}:cart`, have the same "
+        + "owner. Every member must use the same value. The default is on for `db1` to `db15`."));
 
     /// <summary>Whether the group has a loader. The loader itself is code, and stays on its member.</summary>
     public static GroupSetting Loader { get; } =
-        Switch(nameof(GroupOptions.Loader), group => group.HasLoader, (_, _) => { });
+        Switch.Bind(nameof(GroupOptions.Loader), group => group.HasLoader, (_, _) => { }, help: "");
 
     /// <summary>All settings. Their order is part of the wire format, so append new settings at the end.</summary>
     public static ImmutableArray<GroupSetting> All { get; } =
@@ -27,51 +62,71 @@ internal static class GroupSettings
         ReplicaCount,
         UseHashTags,
         Loader,
-        Switch(nameof(GroupOptions.WaitForReplicas),
-            group => group.WaitForReplicas, (group, value) => group.WaitForReplicas = value),
-        OptionalDuration(nameof(GroupOptions.TimeToLive),
-            group => group.TimeToLive, (group, value) => group.TimeToLive = value),
-        OptionalDuration(nameof(GroupOptions.TimeToIdle),
-            group => group.TimeToIdle, (group, value) => group.TimeToIdle = value),
-        OptionalDuration(nameof(GroupOptions.RefreshAfter),
-            group => group.RefreshAfter, (group, value) => group.RefreshAfter = value),
-        Duration(nameof(GroupOptions.NotFoundTimeToLive),
-            group => group.NotFoundTimeToLive, (group, value) => group.NotFoundTimeToLive = value),
-        Duration(nameof(GroupOptions.StaleIfError),
-            group => group.StaleIfError, (group, value) => group.StaleIfError = value),
-        Integer(nameof(GroupOptions.MaxConcurrentLoads),
-            group => group.MaxConcurrentLoads, (group, value) => group.MaxConcurrentLoads = value),
-        Fixed(Duration(nameof(GroupOptions.LoadTimeout),
-            group => group.LoadTimeout, (group, value) => group.LoadTimeout = value)),
-        Fixed(Number(nameof(GroupOptions.JitterRatio),
-            group => group.JitterRatio, (group, value) => group.JitterRatio = value)),
-        Fixed(Number(nameof(GroupOptions.CapacityShare),
-            group => group.CapacityShare, (group, value) => group.CapacityShare = value)),
-        Fixed(Switch(nameof(GroupOptions.EnableNearCache),
-            group => group.EnableNearCache, (group, value) => group.EnableNearCache = value)),
-        Fixed(Number(nameof(GroupOptions.NearCacheMinReadsPerSecond),
-            group => group.NearCacheMinReadsPerSecond, (group, value) => group.NearCacheMinReadsPerSecond = value)),
-        Fixed(new(nameof(GroupOptions.Eviction),
-            group => (long)group.Eviction,
-            (group, value) => group.Eviction = (EvictionPolicyKind)value,
-            value => EvictionPolicies.GetName((EvictionPolicyKind)value))),
-        Fixed(Integer(nameof(GroupOptions.MaxEntries),
-            group => group.MaxEntries, (group, value) => group.MaxEntries = value)),
-        Fixed(Integer(nameof(GroupOptions.MidpointOldPercent),
-            group => group.MidpointOldPercent, (group, value) => group.MidpointOldPercent = value)),
-        Fixed(Duration(nameof(GroupOptions.MidpointOldTime),
-            group => group.MidpointOldTime, (group, value) => group.MidpointOldTime = value)),
-        new(nameof(GroupOptions.RedisDatabase),
-            group => group.RedisDatabase ?? 0,
-            (group, value) => group.RedisDatabase = value == 0 ? null : int.CreateSaturating(value),
-            value => value == 0 ? "not set" : value.ToString(CultureInfo.InvariantCulture)),
-        Fixed(new(nameof(GroupOptions.EvictionScope),
-            group => (long)group.EvictionScope,
-            (group, value) => group.EvictionScope = (EvictionScope)value,
-            value => ((EvictionScope)value).ToString().ToLowerInvariant())),
-        OptionalDuration(nameof(GroupOptions.StampedeTimeout),
-            group => group.StampedeTimeout, (group, value) => group.StampedeTimeout = value),
+        Switch.Bind(nameof(GroupOptions.WaitForReplicas),
+            group => group.WaitForReplicas, (group, value) => group.WaitForReplicas = value,
+            "Whether a write waits for all reachable replicas. If off, an acknowledged write is lost when its "
+            + "owner crashes immediately afterwards."),
+        OptionalDuration.Bind(nameof(GroupOptions.TimeToLive),
+            group => group.TimeToLive, (group, value) => group.TimeToLive = value,
+            "How long an entry lives, unless its writer or its origin specifies a time."),
+        OptionalDuration.Bind(nameof(GroupOptions.TimeToIdle),
+            group => group.TimeToIdle, (group, value) => group.TimeToIdle = value,
+            "How long an entry lives after its last access."),
+        OptionalDuration.Bind(nameof(GroupOptions.RefreshAfter),
+            group => group.RefreshAfter, (group, value) => group.RefreshAfter = value,
+            "The age after which a read reloads the value in the background; less than `ttl`."),
+        Duration.Bind(nameof(GroupOptions.NotFoundTimeToLive),
+            group => group.NotFoundTimeToLive, (group, value) => group.NotFoundTimeToLive = value,
+            "How long the origin's \"not found\" response is cached."),
+        Duration.Bind(nameof(GroupOptions.StaleIfError),
+            group => group.StaleIfError, (group, value) => group.StaleIfError = value,
+            "How long an expired value is still served if reloading it fails."),
+        Integer.Bind(nameof(GroupOptions.MaxConcurrentLoads),
+            group => group.MaxConcurrentLoads, (group, value) => group.MaxConcurrentLoads = value,
+            "The maximum number of concurrent loads, and thus of connections to the origin, per node: 1 to "
+            + "10000."),
+        Fixed(Duration.Bind(nameof(GroupOptions.LoadTimeout),
+            group => group.LoadTimeout, (group, value) => group.LoadTimeout = value,
+            "The timeout of one load. A load that has started outlasts its callers.")),
+        Fixed(Number.Bind(nameof(GroupOptions.JitterRatio),
+            group => group.JitterRatio, (group, value) => group.JitterRatio = value,
+            "The maximum fraction by which expiration times are randomly shortened: 0 to 0.1.")),
+        Fixed(Number.Bind(nameof(GroupOptions.CapacityShare),
+            group => group.CapacityShare, (group, value) => group.CapacityShare = value,
+            "The group's guaranteed share of `--memory`, relative to the other groups. Unused memory is lent "
+            + "to other groups.")),
+        Fixed(Switch.Bind(nameof(GroupOptions.EnableNearCache),
+            group => group.EnableNearCache, (group, value) => group.EnableNearCache = value,
+            "Whether other nodes keep frequently read keys in their near caches.")),
+        Fixed(Number.Bind(nameof(GroupOptions.NearCacheMinReadsPerSecond),
+            group => group.NearCacheMinReadsPerSecond, (group, value) => group.NearCacheMinReadsPerSecond = value,
+            "How many reads per second a key needs before other nodes may keep it in their near caches.")),
+        Fixed(Policy.Bind(nameof(GroupOptions.Eviction),
+            group => group.Eviction, (group, value) => group.Eviction = value,
+            "The eviction policy.")),
+        Fixed(Integer.Bind(nameof(GroupOptions.MaxEntries),
+            group => group.MaxEntries, (group, value) => group.MaxEntries = value,
+            "The maximum number of entries per node; 0 means that only memory limits the group.")),
+        Fixed(Integer.Bind(nameof(GroupOptions.MidpointOldPercent),
+            group => group.MidpointOldPercent, (group, value) => group.MidpointOldPercent = value,
+            "For `midpoint-lru`: the size of the old segment, in percent: 5 to 95.")),
+        Fixed(Duration.Bind(nameof(GroupOptions.MidpointOldTime),
+            group => group.MidpointOldTime, (group, value) => group.MidpointOldTime = value,
+            "For `midpoint-lru`: the age from which a hit promotes an entry.")),
+        OptionalInteger.Bind(nameof(GroupOptions.RedisDatabase),
+            group => group.RedisDatabase, (group, value) => group.RedisDatabase = value,
+            "The database number with which Redis clients select the group: 1 to 15."),
+        Fixed(Scope.Bind(nameof(GroupOptions.EvictionScope),
+            group => group.EvictionScope, (group, value) => group.EvictionScope = value,
+            "The entries that may be evicted.")),
+        OptionalDuration.Bind(nameof(GroupOptions.StampedeTimeout),
+            group => group.StampedeTimeout, (group, value) => group.StampedeTimeout = value,
+            "How long a Redis client's `GET` of a missing key waits for the `SET` of the client that missed "
+            + "the key first: 100ms to 60s."),
     ];
+
+    /// <summary>The settings that have a configuration key.</summary>
+    public static IEnumerable<GroupSetting> Configurable => All.Where(setting => setting != Loader);
 
     /// <summary>Returns the definition that announces <paramref name="options"/> to other members.</summary>
     public static GroupDefinition ToDefinition(GroupOptions options, bool isDeclared) =>
@@ -106,35 +161,16 @@ internal static class GroupSettings
 
     private static GroupSetting Fixed(GroupSetting setting) => setting with { IsFixed = true };
 
-    private static GroupSetting Switch(string name, Func<GroupOptions, bool> get, Action<GroupOptions, bool> set) =>
-        new(name, group => get(group) ? 1 : 0, (group, value) => set(group, value != 0), FormatSwitch);
-
-    private static GroupSetting Integer(string name, Func<GroupOptions, int> get, Action<GroupOptions, int> set) => new(
-        name,
-        group => get(group),
-        (group, value) => set(group, int.CreateSaturating(value)),
-        value => value.ToString(CultureInfo.InvariantCulture));
-
-    private static GroupSetting Number(string name, Func<GroupOptions, double> get, Action<GroupOptions, double> set) =>
-        new(
-            name,
-            group => BitConverter.DoubleToInt64Bits(get(group)),
-            (group, value) => set(group, BitConverter.Int64BitsToDouble(value)),
-            value => BitConverter.Int64BitsToDouble(value).ToString(CultureInfo.InvariantCulture));
-
-    private static GroupSetting Duration(
-        string name, Func<GroupOptions, TimeSpan> get, Action<GroupOptions, TimeSpan> set) =>
-        new(name, group => get(group).Ticks, (group, value) => set(group, new TimeSpan(value)), FormatDuration);
-
-    // An optional duration is never zero, so zero can stand for null.
-    private static GroupSetting OptionalDuration(
-        string name, Func<GroupOptions, TimeSpan?> get, Action<GroupOptions, TimeSpan?> set) => new(
-        name,
-        group => get(group)?.Ticks ?? 0,
-        (group, value) => set(group, value == 0 ? null : new TimeSpan(value)),
-        value => value == 0 ? "not set" : FormatDuration(value));
-
-    private static string FormatSwitch(long value) => value == 0 ? "off" : "on";
-
-    private static string FormatDuration(long ticks) => Quantity.FormatDuration(new TimeSpan(ticks));
+    /// <summary>Converts the values of one type to and from the numbers that members exchange, and to text.</summary>
+    private sealed class SettingType<T>(Func<T, long> encode, Func<long, T> decode, Func<T, string?> format)
+    {
+        public GroupSetting Bind(string name, Func<GroupOptions, T> get, Action<GroupOptions, T> set, string help) =>
+            new(
+                name,
+                group => encode(get(group)),
+                (group, number) => set(group, decode(number)),
+                number => format(decode(number)) ?? NotSet,
+                set,
+                help);
+    }
 }
