@@ -51,7 +51,23 @@ public sealed class HybridPageTests
 
         users["user:2"].ShouldBe(new User("user:2"));
         (page, found, value).ShouldBe(("body", false, null));
-        (await host.Services.GetRequiredService<ITypedGroup<User>>().GetAsync("Tom")).ShouldBe(new User("Tom"));
+        var typed = host.Services.GetRequiredService<ITypedGroup<User>>();
+        (await typed.GetAsync("Tom")).ShouldBe(new User("Tom"));
+        await UseAsync(typed);
+        (await typed.GetIfPresentAsync("7")).ShouldBeNull();
+        (await typed.GetIfPresentAsync("8")).ShouldBe(new User("8"));
+
+        static async Task UseAsync(ITypedGroup<User> users)
+        {
+            await users.SetAsync(
+                "7", new User("Ada"), new() { TimeToLive = TimeSpan.FromHours(1), Tags = ["name:Ada"] });
+            foreach (var result in await users.GetManyAsync(["7", "8"])) // Calls the loader once for each missing key.
+            {
+                Console.WriteLine(result.Error?.Message ?? result.Value?.Name);
+            }
+
+            await users.RemoveByTagAsync("name:Ada");
+        }
     }
 
     [Fact]
@@ -72,5 +88,7 @@ public sealed class HybridPageTests
     private sealed class UserLoader : ITypedLoader<User>
     {
         public ValueTask<User?> LoadAsync(string key, CancellationToken cancellationToken) => new(new User(key));
+
+        public IReadOnlyList<string> GetTags(string key, User value) => [$"name:{value.Name}"]; // Optional.
     }
 }
