@@ -1,9 +1,10 @@
 using Pinyon;
+using Pinyon.Batching;
 
 namespace BatchWorker;
 
 /// <summary>Prints the total prices of three overlapping orders, and then stops the application.</summary>
-internal sealed class Invoices([FromKeyedServices("prices")] CacheGroup prices, IHostApplicationLifetime application)
+internal sealed class Invoices([FromKeyedServices("prices")] ICacheGroup prices, IHostApplicationLifetime application)
     : BackgroundService
 {
     protected override async Task ExecuteAsync(CancellationToken stoppingToken)
@@ -21,7 +22,7 @@ internal sealed class Invoices([FromKeyedServices("prices")] CacheGroup prices, 
     // GetManyAsync does not throw when a single key fails, so each result must be checked for an error.
     private static int PriceOf(BatchGetResult result) => result switch
     {
-        { Entry: { } entry } => BitConverter.ToInt32(entry.Value.Span),
+        { Entry: { } entry } => BitConverter.ToInt32(entry.Bytes.Span),
         { Error: { } error } => throw error,
         _ => throw new KeyNotFoundException($"The supplier has no article {result.Key}."),
     };

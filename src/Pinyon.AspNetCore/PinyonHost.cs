@@ -2,7 +2,7 @@ using Microsoft.Extensions.DependencyInjection;
 using Pinyon.AspNetCore.Hosting;
 using Pinyon.Blocking;
 
-namespace Pinyon;
+namespace Pinyon.Advanced;
 
 /// <summary>Runs one cluster member in a program that does not use the .NET generic host.</summary>
 /// <remarks>
@@ -44,7 +44,7 @@ public sealed class PinyonHost : IAsyncDisposable
         CallerContext.LeaveInAsyncMethod();
         ArgumentNullException.ThrowIfNull(configure);
         IServiceCollection services = new ServiceCollection();
-        configure(services.AddPinyon(static _ => { }));
+        configure(services.AddPinyon());
 
         var host = new PinyonHost(services.BuildServiceProvider());
         try

@@ -21,9 +21,10 @@ public enum CacheFailure
     TooLarge,
 
     /// <summary>
-    /// Every attempt of the write reached the key's owner after the write's deadline. The write was not applied.
+    /// Every attempt of the write reached the key's owner after the write's deadline. Unlike after
+    /// <see cref="TimedOut"/>, the write is known not to have been applied.
     /// </summary>
-    DeadlineExceeded,
+    NotAppliedInTime,
 
     /// <summary>
     /// The members disagree about which of them owns the key, and following the redirect did not resolve the conflict.

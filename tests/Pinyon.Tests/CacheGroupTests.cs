@@ -77,8 +77,8 @@ public sealed class CacheGroupTests : IAsyncDisposable
     [Fact]
     public async Task SetMany_OfAThousandKeys_CallsEachOtherOwnerOnce()
     {
-        KeyValuePair<CacheKey, CacheValue>[] values =
-            [.. Enumerable.Range(0, 1000).Select(i => KeyValuePair.Create(new CacheKey($"key-{i}"), Text($"{i}")))];
+        BatchWrite[] values =
+            [.. Enumerable.Range(0, 1000).Select(i => new BatchWrite(new CacheKey($"key-{i}"), Text($"{i}")))];
 
         (await On('a').SetManyAsync(values, Cancellation)).ShouldAllBe(result => result.IsStored);
         CacheKey[] keys = [.. values.Select(pair => pair.Key)];
@@ -110,8 +110,8 @@ public sealed class CacheGroupTests : IAsyncDisposable
     [Fact]
     public async Task SetMany_LargerThanOneRequest_StoresEverythingAndTheLaterValuesWin()
     {
-        KeyValuePair<CacheKey, CacheValue>[] values = [.. Enumerable.Range(0, 60_000)
-            .Select(i => KeyValuePair.Create(new CacheKey($"{{t}}{i % 55_000}"), Text($"{i}")))];
+        BatchWrite[] values = [.. Enumerable.Range(0, 60_000)
+            .Select(i => new BatchWrite(new CacheKey($"{{t}}{i % 55_000}"), Text($"{i}")))];
         string owner = On('a').GetOwner("{t}").Name;
         CacheGroup other = On("abc".First(name => name.ToString() != owner));
 
@@ -133,7 +133,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
         IReadOnlyList<BatchGetResult> found = await On('a').GetManyAsync(keys, Cancellation);
 
         found.Select(result => result.Key).ShouldBe(keys);
-        found.ShouldAllBe(result => result.Entry!.Value.Value.Length == 1 << 20);
+        found.ShouldAllBe(result => result.Entry!.Value.Bytes.Length == 1 << 20);
         _cluster.Transport.GetRequestCount(TestCluster.MemberNamed("b"), PeerOperation.Load).ShouldBe(3);
     }
 
@@ -145,7 +145,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
         CacheKey[] keys = [.. OneKeyOfEach(), .. OneKeyOfEach().Reverse()];
 
         IReadOnlyList<BatchSetResult> results =
-            await On('a').SetManyAsync([.. keys.Select(key => KeyValuePair.Create(key, Text("x")))], Cancellation);
+            await On('a').SetManyAsync([.. keys.Select(key => new BatchWrite(key, Text("x")))], Cancellation);
 
         results.Select(result => result.Key).ShouldBe(keys);
         results.Select(result => result.IsStored).ShouldBe(keys.Select(key => _cluster["a"].GetOwner(key).Name != "c"));
@@ -158,7 +158,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
             member.Name == "c" ? throw new IOException("no answer") : ValueTask.CompletedTask;
         CacheKey[] keys = [.. OneKeyOfEach()];
 
-        KeyValuePair<CacheKey, CacheValue>[] values = [.. keys.Select(key => KeyValuePair.Create(key, Text("x")))];
+        BatchWrite[] values = [.. keys.Select(key => new BatchWrite(key, Text("x")))];
         IReadOnlyList<BatchSetResult> results = await On('a').SetManyAsync(values, Cancellation);
         IReadOnlyList<BatchGetResult> found = await On('a').GetManyAsync(keys, Cancellation);
 
@@ -232,7 +232,7 @@ public sealed class CacheGroupTests : IAsyncDisposable
 
     private static CacheValue Text(string text) => new(System.Text.Encoding.UTF8.GetBytes(text));
 
-    private static string TextOf(CacheEntry entry) => System.Text.Encoding.UTF8.GetString(entry.Value.Span);
+    private static string TextOf(CacheEntry entry) => System.Text.Encoding.UTF8.GetString(entry.Bytes.Span);
 
     private CacheGroup On(char node) => _cluster[node.ToString()].GetGroup("default");
 

@@ -1,4 +1,5 @@
 using Microsoft.Extensions.Configuration;
+using Pinyon.Groups;
 using Pinyon.Text;
 using static Pinyon.AspNetCore.Configuration.ValueParsers;
 
@@ -21,6 +22,7 @@ internal static class PinyonOptionsBinder
     /// <summary>Binds a section of an application's configuration.</summary>
     public static void Bind(IConfiguration section, PinyonOptions options)
     {
+        options.GroupsInCode ??= options.Groups.Count;
         var reader = new SettingReader([SettingNode.FromConfiguration(section)], options.ConfigurationErrors);
         Bind(reader, options, beforeGroup: null);
         reader.Bind(nameof(options.JoinLocal), Switch, value => options.JoinLocal = value);
@@ -45,6 +47,7 @@ internal static class PinyonOptionsBinder
         reader.Bind(nameof(options.Zone), Parsed<string>.Valid, value => options.Zone = value);
         reader.Bind(nameof(options.PeerEndpoint), EndpointWithAnyPort, value => options.PeerEndpoint = value);
         reader.Bind(nameof(options.AdvertisedEndpoint), Address, value => options.AdvertisedEndpoint = value);
+        reader.Bind(nameof(options.PeerSecret), AnyText, value => options.PeerSecret = value);
         reader.Bind(nameof(options.PeerSecretFile), FileName, value => options.PeerSecretFile = value);
         reader.Bind(nameof(options.InsecurePeers), Switch, value => options.InsecurePeers = value);
         reader.Bind(nameof(options.MemoryBytes), Size, value => options.MemoryBytes = value);
@@ -70,7 +73,7 @@ internal static class PinyonOptionsBinder
             var groupReader = new SettingReader([.. sections], options.ConfigurationErrors);
             GroupOptions group = options.GetOrAddGroup(sections.Key);
             beforeGroup?.Invoke(groupReader, group);
-            BindGroup(groupReader, group);
+            foreach (GroupSetting setting in GroupSettings.Configurable) BindGroupSetting(groupReader, setting, group);
             if (options.HybridCaches.TryGetValue(group.Name, out var cache)) BindHybridCache(groupReader, cache);
             groupReader.RejectUnknownKeys();
 
@@ -144,38 +147,35 @@ internal static class PinyonOptionsBinder
         return all;
     }
 
-    private static void BindGroup(SettingReader reader, GroupOptions group)
+    private static void BindGroupSetting(SettingReader reader, GroupSetting setting, GroupOptions group)
     {
-        reader.Bind(nameof(group.TimeToLive), Duration, value => group.TimeToLive = value);
-        reader.Bind(nameof(group.TimeToIdle), Duration, value => group.TimeToIdle = value);
-        reader.Bind(nameof(group.JitterRatio), Number, value => group.JitterRatio = value);
-        reader.Bind(nameof(group.NotFoundTimeToLive), Duration, value => group.NotFoundTimeToLive = value);
-        reader.Bind(nameof(group.LoadTimeout), Duration, value => group.LoadTimeout = value);
-        reader.Bind(nameof(group.MaxConcurrentLoads), WholeNumber, value => group.MaxConcurrentLoads = value);
-        reader.Bind(nameof(group.RefreshAfter), Duration, value => group.RefreshAfter = value);
-        reader.Bind(nameof(group.StaleIfError), Duration, value => group.StaleIfError = value);
-        reader.Bind(nameof(group.StampedeTimeout), Duration, value => group.StampedeTimeout = value);
-        reader.Bind(nameof(group.CapacityShare), Number, value => group.CapacityShare = value);
-        reader.Bind(nameof(group.ReplicaCount), WholeNumber, value => group.ReplicaCount = value);
-        reader.Bind(nameof(group.WaitForReplicas), Switch, value => group.WaitForReplicas = value);
-        reader.Bind(nameof(group.EnableNearCache), Switch, value => group.EnableNearCache = value);
-        reader.Bind(nameof(group.NearCacheMinReadsPerSecond), Number, rate => group.NearCacheMinReadsPerSecond = rate);
-        reader.Bind(nameof(group.UseHashTags), Switch, value => group.UseHashTags = value);
-        reader.Bind(nameof(group.RedisDatabase), WholeNumber, value => group.RedisDatabase = value);
-        reader.Bind(nameof(group.Eviction), EvictionPolicy, value => group.Eviction = value);
-        reader.Bind(nameof(group.EvictionScope), EnumName<EvictionScope>, value => group.EvictionScope = value);
-        reader.Bind(nameof(group.MaxEntries), WholeNumber, value => group.MaxEntries = value);
-        reader.Bind(nameof(group.MidpointOldPercent), Percent, value => group.MidpointOldPercent = value);
-        reader.Bind(nameof(group.MidpointOldTime), Duration, value => group.MidpointOldTime = value);
+        bool isBound = TryBind(Switch) || TryBind(Duration) || TryBind(Number)
+            || TryBind<int>(setting.Name.EndsWith("Percent", StringComparison.Ordinal) ? Percent : WholeNumber)
+            || TryBind(EvictionPolicy) || TryBind(EnumName<EvictionScope>);
+        if (!isBound) throw new NotSupportedException($"The type of the group option {setting.Name} has no parser.");
+
+        // Returns false if the setting has another type than the parser.
+        bool TryBind<T>(Func<string, Parsed<T>> parse)
+            where T : struct
+        {
+            Action<T>? assign = setting.Setter switch
+            {
+                Action<GroupOptions, T> set => value => set(group, value),
+                Action<GroupOptions, T?> set => value => set(group, value),
+                _ => null,
+            };
+            if (assign is not null) reader.Bind(setting.Name, parse, assign);
+            return assign is not null;
+        }
     }
 
     private static void BindHybridCache(SettingReader reader, PinyonHybridCacheOptions cache)
     {
-        reader.Bind(nameof(cache.MaximumKeyLength), WholeNumber, value => cache.MaximumKeyLength = value);
-        reader.Bind(nameof(cache.MaximumPayloadBytes), Size, value => cache.MaximumPayloadBytes = value);
-        reader.Bind(nameof(cache.MaximumLocalEntries), WholeNumber, value => cache.MaximumLocalEntries = value);
-        reader.Bind(nameof(cache.MaximumLocalBytes), Size, value => cache.MaximumLocalBytes = value);
-        reader.Bind(nameof(cache.MaximumFactoryTime), Duration, value => cache.MaximumFactoryTime = value);
+        reader.Bind(nameof(cache.MaxKeyLength), WholeNumber, value => cache.MaxKeyLength = value);
+        reader.Bind(nameof(cache.MaxPayloadBytes), Size, value => cache.MaxPayloadBytes = value);
+        reader.Bind(nameof(cache.MaxLocalEntries), WholeNumber, value => cache.MaxLocalEntries = value);
+        reader.Bind(nameof(cache.MaxLocalBytes), Size, value => cache.MaxLocalBytes = value);
+        reader.Bind(nameof(cache.MaxFactoryTime), Duration, value => cache.MaxFactoryTime = value);
         reader.Bind(nameof(cache.ReportTagMetrics), Switch, value => cache.ReportTagMetrics = value);
         reader.Bind(nameof(cache.CompressAboveBytes), Size, value => cache.CompressAboveBytes = value);
         cache.DefaultEntryOptions = new PinyonEntryOptions

@@ -12,8 +12,11 @@ internal sealed class FrameBuffer : IBufferWriter<byte>
     public const int FirstBlockSize = 16 << 10;
     public const int BlockSize = 128 << 10;
 
-    private readonly byte[] _firstBlock = new byte[FirstBlockSize];
+    /// <summary>The size of the first block until it overflows, which it never does for an idle client.</summary>
+    private const int InitialSize = 1 << 10;
+
     private readonly List<ArraySegment<byte>> _fullBlocks = [];
+    private byte[] _firstBlock = new byte[InitialSize];
     private byte[] _currentBlock;
     private int _frameStart; // The offset of the frame that is being added.
     private int _end;
@@ -97,6 +100,13 @@ internal sealed class FrameBuffer : IBufferWriter<byte>
     private void EnsureCapacity(int count)
     {
         if (_currentBlock.Length - _end >= count) return;
+        if (_currentBlock == _firstBlock && count <= FirstBlockSize - _end)
+        {
+            Array.Resize(ref _firstBlock, FirstBlockSize);
+            _currentBlock = _firstBlock;
+            return;
+        }
+
         int keptLength = _currentBlock == _firstBlock ? 0 : _frameStart;
         int movedLength = _end - keptLength;
         long needed = Math.Max(BlockSize, Math.Max(2L * movedLength, (long)movedLength + count));

@@ -55,7 +55,7 @@ internal sealed class SdcsApi(
             return;
         }
 
-        IReadOnlyList<BatchSetResult> results = await keyspace.SetManyAsync(pairs, context.RequestAborted);
+        IReadOnlyList<BatchSetResult> results = await keyspace.SetAllAsync(pairs, context.RequestAborted);
         if (results.All(result => result.IsStored)) return;
 
         BatchSetResult[] failed = [.. results.Where(result => !result.IsStored).DistinctBy(result => result.Key)];
@@ -88,7 +88,7 @@ internal sealed class SdcsApi(
         context.Response.ContentType = JsonContentType;
         if (entry.Length <= StreamingResponse.ChunkSize)
         {
-            ReadOnlyMemory<byte> value = isText ? JsonStringEncoder.Quote(entry.Value.Span) : entry.Value;
+            ReadOnlyMemory<byte> value = isText ? JsonStringEncoder.Quote(entry.Bytes.Span) : entry.Bytes;
             return ValueResponder.SendSmallValueAsync(context.Response, name, value, ClosingBrace);
         }
 

@@ -60,8 +60,8 @@ public sealed class CompressionTests
     [Fact]
     public void Limits_OfAReader_ApplyToTheDecompressedSize() => Run(async trio =>
     {
-        PinyonHybridCache strict = await AddAsync(trio, options => options.MaximumPayloadBytes = Text.Length - 1);
-        PinyonHybridCache smallL1 = await AddAsync(trio, options => options.MaximumLocalBytes = Text.Length / 2);
+        PinyonHybridCache strict = await AddAsync(trio, options => options.MaxPayloadBytes = Text.Length - 1);
+        PinyonHybridCache smallL1 = await AddAsync(trio, options => options.MaxLocalBytes = Text.Length / 2);
         await trio.A.SetAsync(Key, Text);
 
         (await strict.TryGetAsync<string>(Key)).Found.ShouldBeFalse();
@@ -115,5 +115,5 @@ public sealed class CompressionTests
     private static Task<byte[]> ReadPayloadAsync(Trio trio) => ReadPayloadAsync(trio.Nodes[0].Node);
 
     private static async Task<byte[]> ReadPayloadAsync(PinyonNode node) =>
-        (await node.GetGroup("hybrid").GetAsync(Key))!.Value.Value.ToArray();
+        (await node.GetGroup("hybrid").GetAsync(Key))!.Value.Bytes.ToArray();
 }

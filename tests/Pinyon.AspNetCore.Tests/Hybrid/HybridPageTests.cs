@@ -19,7 +19,7 @@ public sealed class HybridPageTests
                     new() { Expiration = TimeSpan.FromMinutes(1), SchemaVersion = 2 };
                 options.LogLevels[HybridCacheEventKind.FactoryFailed] = LogLevel.Error;
             })
-            .AddKeyedHybridCache("pages", options => options.MaximumPayloadBytes = 8 << 20)
+            .AddKeyedHybridCache("pages", options => options.MaxPayloadBytes = 8 << 20)
             .AddGroup("hybrid", group => group.ReplicaCount = 1);
         builder.AddPinyon().AddTypedGroup<User, UserLoader>("users");
         using IHost host = builder.Build();
@@ -60,7 +60,23 @@ public sealed class HybridPageTests
         (await hybrid.TryGetAsync<User>("order:7:owner")).Found.ShouldBeFalse();
         users["user:2"].ShouldBe(new User("user:2"));
         (page, found, value).ShouldBe(("body", false, null));
-        (await host.Services.GetRequiredService<TypedGroup<User>>().GetAsync("Tom")).ShouldBe(new User("Tom"));
+        var typed = host.Services.GetRequiredService<ITypedGroup<User>>();
+        (await typed.GetAsync("Tom")).ShouldBe(new User("Tom"));
+        await UseAsync(typed);
+        (await typed.GetIfPresentAsync("7")).ShouldBeNull();
+        (await typed.GetIfPresentAsync("8")).ShouldBe(new User("8"));
+
+        static async Task UseAsync(ITypedGroup<User> users)
+        {
+            await users.SetAsync(
+                "7", new User("Ada"), new() { TimeToLive = TimeSpan.FromHours(1), Tags = ["name:Ada"] });
+            foreach (var result in await users.GetManyAsync(["7", "8"])) // Calls the loader once for each missing key.
+            {
+                Console.WriteLine(result.Error?.Message ?? result.Value?.Name);
+            }
+
+            await users.RemoveByTagAsync("name:Ada");
+        }
     }
 
     [Fact]
@@ -81,5 +97,7 @@ public sealed class HybridPageTests
     private sealed class UserLoader : ITypedLoader<User>
     {
         public ValueTask<User?> LoadAsync(string key, CancellationToken cancellationToken) => new(new User(key));
+
+        public IReadOnlyList<string> GetTags(string key, User value) => [$"name:{value.Name}"]; // Optional.
     }
 }

@@ -36,7 +36,7 @@ public sealed class DetachedFlightTests : IAsyncDisposable
     {
         // Entry versions do not help here: the written entry is gone when the load completes.
         Task<CacheEntry?> before = await BeginLoadAsync();
-        var brief = new CacheValue("set"u8.ToArray(), TimeToLive: TimeSpan.FromSeconds(1));
+        var brief = new CacheValue("set"u8.ToArray(), timeToLive: TimeSpan.FromSeconds(1));
         await On('b').SetAsync("pine", brief, Cancellation);
         _cluster.Time.Advance(TimeSpan.FromSeconds(2));
 
@@ -98,7 +98,7 @@ public sealed class DetachedFlightTests : IAsyncDisposable
             "pine", new CacheValue("set"u8.ToArray()), WriteCondition.IfPresent, Cancellation);
         _loader.Release(ScriptedLoader.Text("loaded"));
 
-        result.ShouldBe(new SetResult(false, 0));
+        result.ShouldBe(new SetResult { IsStored = false, Version = 0 });
         await before;
         ScriptedLoader.TextOf(await On('c').GetIfPresentAsync("pine", Cancellation)).ShouldBe("loaded");
     }

@@ -75,11 +75,11 @@ internal sealed class NearCacheCluster : IAsyncDisposable
 
     public async Task<string?> GetAsync(char name, CacheKey? key = null) =>
         await On(name).GetIfPresentAsync(key ?? Key, Cancellation) is { } entry
-            ? Encoding.ASCII.GetString(entry.Value.Span)
+            ? Encoding.ASCII.GetString(entry.Bytes.Span)
             : null;
 
     public Task SetAsync(char name, string value, TimeSpan? timeToLive = null, CacheKey? key = null) => On(name)
-        .SetAsync(key ?? Key, new CacheValue(Encoding.ASCII.GetBytes(value), TimeToLive: timeToLive), Cancellation)
+        .SetAsync(key ?? Key, new CacheValue(Encoding.ASCII.GetBytes(value), timeToLive: timeToLive), Cancellation)
         .AsTask();
 
     /// <summary>Reads a key through a node, so that the node's near cache contains it.</summary>

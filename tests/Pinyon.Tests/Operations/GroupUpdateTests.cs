@@ -33,7 +33,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
     [MemberData(nameof(Nodes))]
     public async Task Increment_OfAMissingKey_CountsFromTheInitialValue(string node)
     {
-        var created = new CacheValue("100"u8.ToArray(), Flags: 7, TimeSpan.FromSeconds(5));
+        var created = new CacheValue("100"u8.ToArray(), flags: 7, TimeSpan.FromSeconds(5));
 
         (await On(node).IncrementAsync(_key, 1, created, Cancellation)).ShouldBe(101);
         (await On(node).IncrementAsync(_key, 1, created, Cancellation)).ShouldBe(102);
@@ -178,7 +178,7 @@ public sealed class GroupUpdateTests : IAsyncDisposable
 
     private static CacheValue Value(string text) => new(Encoding.ASCII.GetBytes(text));
 
-    private static string Text(in CacheEntry entry) => Encoding.ASCII.GetString(entry.Value.Span);
+    private static string Text(in CacheEntry entry) => Encoding.ASCII.GetString(entry.Bytes.Span);
 
     private Task SetAsync(string text) => On("b").SetAsync(_key, Value(text), Cancellation).AsTask();
 

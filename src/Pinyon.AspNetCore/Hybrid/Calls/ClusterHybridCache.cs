@@ -52,11 +52,11 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
 
         var serializer = new PayloadSerializer(
             services.GetRequiredService<ValueCodecProvider>(),
-            options.MaximumPayloadBytes,
+            options.MaxPayloadBytes,
             options.CompressAboveBytes,
             _events);
         var tiers = new TieredReader(_l1, l2, serializer, _events);
-        _components = new HybridCacheComponents(group, tiers, _events, options.MaximumFactoryTime, _disposed.Token);
+        _components = new HybridCacheComponents(group, tiers, _events, options.MaxFactoryTime, _disposed.Token);
         _reader = new HybridCacheReader(_components);
         _writer = new HybridCacheWriter(_components);
         l2.Watermarks.Forgetting += OnForgettingWatermarks;

@@ -28,8 +28,8 @@ internal sealed class L1Cache
 
     public L1Cache(PinyonHybridCacheOptions options, HybridEventReporter events, bool isEnabled)
     {
-        _maxEntries = isEnabled ? options.MaximumLocalEntries : 0;
-        _maxBytes = options.MaximumLocalBytes;
+        _maxEntries = isEnabled ? options.MaxLocalEntries : 0;
+        _maxBytes = options.MaxLocalBytes;
         _events = events;
         _bySpan = _entries.GetAlternateLookup<ReadOnlySpan<char>>();
         events.CreateObservableMetric(

@@ -29,7 +29,7 @@ internal sealed class PayloadSerializer(
         {
             ValueCodec<T> codec = codecs.GetCodec<T>();
             bool isReadable =
-                PayloadHeader.TryRead(found.Value, out PayloadHeader header, out ReadOnlyMemory<byte> bytes)
+                PayloadHeader.TryRead(found.Bytes, out PayloadHeader header, out ReadOnlyMemory<byte> bytes)
                 && header.SchemaVersion == (call.Options.SchemaVersion ?? 0)
                 && Math.Max(bytes.Length, header.DecompressedLength) <= maxPayloadBytes;
             if (isReadable && header.DecompressedLength != 0)
