@@ -35,8 +35,11 @@ internal sealed unsafe class EntryMemory(VirtualMemoryRange memory, SizeClasses 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public byte* GetAddress(uint reference) => _origin + ((nuint)reference << EntryLayout.UnitBits);
 
+    /// <summary>Returns whether a reference, and <see cref="PageRegion.GuardBytes"/> after it, can be read.</summary>
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
-    public bool IsInRange(uint reference) => reference < _referenceLimit;
+    public bool IsInRange(uint reference) => OperatingSystem.IsWindows()
+        ? ((long)reference << EntryLayout.UnitBits) + PageRegion.GuardBytes < memory.CommittedLength
+        : reference < _referenceLimit;
 
     [MethodImpl(MethodImplOptions.AggressiveInlining)]
     public uint Header(uint entry) => *(uint*)GetAddress(entry);

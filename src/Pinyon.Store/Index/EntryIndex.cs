@@ -70,6 +70,7 @@ internal sealed unsafe class EntryIndex
         _maxDepth = BitOperations.Log2((ulong)directory.Length / sizeof(ulong));
         _compactionBuffer = new uint[allocator.Classes.PageBytes / BucketGroup.BucketBytes];
         DirectoryMemory = directory;
+        directory.Commit(PrechargedDirectoryBytes);
         _directory = (ulong*)directory.Start;
         uint group = allocator.Allocate(allocator.Classes.GetGroupClass(1));
         new BucketGroup(entries.GetAddress(group), 1).Clear();
@@ -476,6 +477,7 @@ internal sealed unsafe class EntryIndex
     {
         bool isReserved = _depth < _maxDepth && _allocator.TryReservePages(PagesToDouble());
         if (!isReserved) throw new InvalidOperationException("There are not enough free pages to double the index.");
+        DirectoryMemory.Commit((long)sizeof(ulong) << (_depth + 1));
         for (nint i = ((nint)1 << _depth) - 1; i >= 0; i--)
         {
             ulong directoryEntry = _directory[i];

@@ -20,7 +20,7 @@ internal sealed class PageRegion
     public const int UnitBits = 2;
 
     /// <summary>
-    /// The size of the readable padding after the region's last page, in bytes. The padding prevents an access
+    /// The size of the readable padding after the last used page, in bytes. The padding prevents an access
     /// violation when a lock-free reader follows an invalid length past the last page.
     /// </summary>
     public const int GuardBytes = 128 << 10;
@@ -36,7 +36,7 @@ internal sealed class PageRegion
     public PageRegion(int pages, int pageBytes)
     {
         PageBytes = pageBytes;
-        Memory = new VirtualMemoryRange((pages + 1L) * pageBytes + GuardBytes);
+        Memory = new VirtualMemoryRange((pages + 1L) * pageBytes + GuardBytes, pageBytes + GuardBytes);
         if ((long)pages * pageBytes >= MinBytesForHugePages) Memory.PreferHugePages();
         States = new PageState[pages + 1];
     }
@@ -62,7 +62,12 @@ internal sealed class PageRegion
     {
         lock (_lock)
         {
-            if (_firstFreePage == 0) return _nextUnusedPage++;
+            if (_firstFreePage == 0)
+            {
+                Memory.Commit((_nextUnusedPage + 1L) * PageBytes + GuardBytes);
+                return _nextUnusedPage++;
+            }
+
             int pageNumber = _firstFreePage;
             _firstFreePage = States[pageNumber].Next;
             return pageNumber;

@@ -58,7 +58,8 @@ internal sealed unsafe class EntryRegistry : IDisposable
         CapacityBytes = (long)PageLimit * limits.PageBytes;
         Allocator = new SlabAllocator(source, classes, PageLimit);
         Blocks = new EntryBlocks(Memory, Allocator);
-        Index = new EntryIndex(limits.ShardBits, Memory, Allocator, new VirtualMemoryRange(limits.DirectoryBytes));
+        var directory = new VirtualMemoryRange(limits.DirectoryBytes, committedLength: 0);
+        Index = new EntryIndex(limits.ShardBits, Memory, Allocator, directory);
         Wheel = new TimerWheel(Memory);
         ReadLog = new ReadLog(limits.ShardBits);
         Watermarks = shared.Watermarks;

@@ -1,0 +1,42 @@
+using Pinyon.Store.Entries;
+using Pinyon.Store.Pages;
+
+namespace Pinyon.Store.Tests.Pages;
+
+public sealed class PageRegionTests
+{
+    private const int PageBytes = 64 << 10;
+    private const int PageCount = 1024;
+
+    [Fact]
+    public void Rent_CommitsOnlyTheUsedPagesAndTheGuard()
+    {
+        var region = new PageRegion(PageCount, PageBytes);
+
+        region.Return(region.Rent());
+        region.Rent();
+        region.Rent();
+
+        region.Memory.CommittedLength.ShouldBe(3 * PageBytes + PageRegion.GuardBytes); // with the unused page 0
+    }
+
+    // A lock-free reader can see any number as a reference. A failure of this test ends the process.
+    [Fact]
+    public unsafe void Read_OfReturnedAndUnusedPages_IsSafeOrOutOfRange()
+    {
+        var region = new PageRegion(PageCount, PageBytes);
+        var memory = new EntryMemory(region.Memory, new SizeClasses(PageBytes, PageCount));
+        region.Return(region.Rent());
+        const uint UnitsPerPage = PageBytes >> PageRegion.UnitBits;
+
+        uint reference = UnitsPerPage - 1;
+        for (; memory.IsInRange(reference); reference += UnitsPerPage)
+        {
+            memory.Header(reference).ShouldBe(0u);
+            memory.GetAddress(reference)[PageRegion.GuardBytes].ShouldBe((byte)0);
+        }
+
+        reference.ShouldBeGreaterThan(2 * UnitsPerPage);
+        GC.KeepAlive(region);
+    }
+}
