@@ -2,6 +2,7 @@ using System.Net.Security;
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
 using Grpc.Net.Client;
+using Pinyon.Peering.Identity;
 
 namespace Pinyon.Etcd;
 
@@ -75,7 +76,7 @@ internal sealed class EtcdConnectionFactory : IDisposable
         }
 
         return new Credentials(caCertificates, options.CertificateFile is { } certificateFile
-            ? X509Certificate2.CreateFromPemFile(certificateFile, options.KeyFile)
+            ? TlsPlatform.PrepareCertificate(X509Certificate2.CreateFromPemFile(certificateFile, options.KeyFile))
             : null);
     }
 

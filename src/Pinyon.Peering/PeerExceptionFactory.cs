@@ -49,10 +49,16 @@ internal static class PeerExceptionFactory
             return "the host name does not resolve";
         }
 
+        // Windows has a long sentence for this most common error.
+        if (exception is SocketException { SocketErrorCode: SocketError.ConnectionRefused })
+        {
+            return "connection refused";
+        }
+
         // For a socket error, use the standard text of its error code instead of the exception's message. That message
         // may include the member's address, which the caller already puts in its own message.
         string description = exception is SocketException socket
-            ? new SocketException((int)socket.SocketErrorCode).Message
+            ? new SocketException((int)socket.SocketErrorCode).Message.TrimEnd('.')
             : exception.Message;
         return description.Length > 1 && char.IsLower(description[1])
             ? char.ToLowerInvariant(description[0]) + description[1..]

@@ -1,5 +1,6 @@
 using System.Net.Security;
 using System.Net.Sockets;
+using System.Security.Authentication;
 using System.Security.Cryptography.X509Certificates;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
@@ -9,8 +10,7 @@ using Pinyon.Peering.Identity;
 namespace Pinyon.Peering;
 
 /// <summary>
-/// The credentials with which cluster members authenticate each other and encrypt their connections, using mutual TLS
-/// 1.3.
+/// The credentials with which cluster members authenticate each other and encrypt their connections, using mutual TLS.
 /// </summary>
 /// <remarks>
 /// The credential files are checked for changes every second. New connections use the latest credentials, and
@@ -40,6 +40,9 @@ internal sealed class PeerIdentity : IDisposable
 
     /// <summary>The current credentials. When the instance changes, clients must open new connections.</summary>
     public PeerCredentials Credentials => _credentials.Current;
+
+    /// <summary>The enabled TLS versions. Tests set them to imitate another operating system.</summary>
+    public SslProtocols TlsVersions { get; set; } = TlsPlatform.Versions;
 
     /// <summary>When the current certificate chain expires, or null if the identity is a shared secret.</summary>
     public DateTimeOffset? CertificateExpiry => (_credentials.Current as CaCredentials)?.Expiry;
@@ -115,12 +118,13 @@ internal sealed class PeerIdentity : IDisposable
         {
             ServerCertificateContext = credentials.LocalCertificate,
             ClientCertificateRequired = true,
-            EnabledSslProtocols = PeerProtocols.Tls,
+            EnabledSslProtocols = TlsVersions,
+            AllowRenegotiation = false, // In TLS 1.2, a renegotiation could replace the verified certificate.
             ApplicationProtocols = PeerProtocols.GetOffer(hasTunnel),
             AllowTlsResume = false, // A resumed TLS session could outlive the certificate that authenticated it.
             CertificateChainPolicy = credentials.CreateChainPolicy(),
-            RemoteCertificateValidationCallback = (_, presented, chain, _) =>
-                ValidateRemoteCertificate(credentials, presented, chain, name: null, socket, isInbound: true),
+            RemoteCertificateValidationCallback = (stream, presented, chain, _) => ValidateCipher((SslStream)stream)
+                && ValidateRemoteCertificate(credentials, presented, chain, name: null, socket, isInbound: true),
         };
     }
 
@@ -137,13 +141,22 @@ internal sealed class PeerIdentity : IDisposable
             // checks the member's name instead.
             TargetHost = "",
             ClientCertificateContext = credentials.LocalCertificate,
-            EnabledSslProtocols = PeerProtocols.Tls,
+            EnabledSslProtocols = TlsVersions,
+            AllowRenegotiation = false,
             ApplicationProtocols = PeerProtocols.GetOffer(hasTunnel),
             AllowTlsResume = false,
             CertificateChainPolicy = credentials.CreateChainPolicy(),
-            RemoteCertificateValidationCallback = (_, presented, chain, _) =>
-                ValidateRemoteCertificate(credentials, presented, chain, name, socket, isInbound: false),
+            RemoteCertificateValidationCallback = (stream, presented, chain, _) => ValidateCipher((SslStream)stream)
+                && ValidateRemoteCertificate(credentials, presented, chain, name, socket, isInbound: false),
         };
+    }
+
+    /// <summary>Validates the negotiated cipher suite before any data is sent. Returns true or throws.</summary>
+    private static bool ValidateCipher(SslStream stream)
+    {
+        if (PeerProtocols.IsAllowed(stream.NegotiatedCipherSuite)) return true;
+        throw new PeerCertificateException(
+            $"the cipher suite {stream.NegotiatedCipherSuite} is too weak; prefer ECDHE with AES-GCM on both machines");
     }
 
     /// <summary>Validates the remote certificate during the TLS handshake. Returns true or throws.</summary>

@@ -139,6 +139,7 @@ public sealed class PeerTransportTests : IAsyncLifetime
         using var reserved = new Socket(SocketType.Stream, ProtocolType.Tcp);
         reserved.Bind(new IPEndPoint(IPAddress.Loopback, 0));
         int port = ((IPEndPoint)reserved.LocalEndPoint!).Port;
+        if (OperatingSystem.IsMacOS()) reserved.Close(); // macOS ignores connections to a port that is only bound.
 
         PeerException fault = await FailAsync(Connect(port), PeerRequests.Get("k"u8));
 

@@ -1,5 +1,6 @@
 using System.Security.Cryptography;
 using System.Security.Cryptography.X509Certificates;
+using Pinyon.Peering.Identity;
 
 namespace Pinyon.TestKit;
 
@@ -40,6 +41,9 @@ internal sealed class TestAuthority : IDisposable
         using X509Certificate2 issued = request.Create(Certificate, Now.AddDays(from), Now.AddDays(to), serial);
         return issued.CopyWithPrivateKey(key);
     }
+
+    /// <summary>Issues a certificate for a TLS server in this process. Its key may not be exportable.</summary>
+    public X509Certificate2 IssueForTls(string name) => TlsPlatform.PrepareCertificate(Issue(name));
 
     public void Dispose()
     {

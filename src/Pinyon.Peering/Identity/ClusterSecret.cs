@@ -25,9 +25,10 @@ internal sealed class ClusterSecret
 
     /// <summary>
     /// The object identifier of the certificate extension that holds the proof of membership. It is derived from a
-    /// random UUID (ITU-T X.667), so it needs no registration.
+    /// random UUID, under Microsoft's arc for that purpose. The standard arc 2.25 needs a 128-bit number, which not
+    /// every certificate parser supports.
     /// </summary>
-    public const string ProofOid = "2.25.213503186099254360124012657609447653735";
+    public const string ProofOid = "1.2.840.113556.1.8000.2554.41119.14282.30228.18673.42044.14010742.4538727";
 
     private const int MinBytes = 16;
     private const int MaxNameBytes = 1024;

@@ -1,17 +1,10 @@
 using System.Net.Security;
-using System.Security.Authentication;
 
 namespace Pinyon.Peering.Identity;
 
-/// <summary>The TLS version and ALPN protocol name that members use to connect to each other.</summary>
+/// <summary>The cipher suites and ALPN protocol name that members use to connect to each other.</summary>
 internal static class PeerProtocols
 {
-    // Require TLS 1.3, which encrypts the certificates. All members run this library, so older versions are never
-    // needed.
-#pragma warning disable CA5398
-    public const SslProtocols Tls = SslProtocols.Tls13;
-#pragma warning restore CA5398
-
     /// <summary>The ALPN protocol name of peer connections.</summary>
     public static readonly SslApplicationProtocol PeerConnection = new("pinyon-peer");
 
@@ -29,6 +22,19 @@ internal static class PeerProtocols
 
     /// <summary>A TLS record with the fatal alert <c>handshake_failure</c> (RFC 8446, section 6).</summary>
     public static ReadOnlySpan<byte> HandshakeFailureAlert => [21, 3, 3, 0, 2, 2, 40];
+
+    /// <summary>
+    /// Returns whether a cipher suite has forward secrecy and authenticated encryption. TLS 1.2 also has suites without
+    /// them, and on Windows a process cannot choose which suites it offers.
+    /// </summary>
+    public static bool IsAllowed(TlsCipherSuite suite) => suite
+        is (>= TlsCipherSuite.TLS_AES_128_GCM_SHA256 and <= TlsCipherSuite.TLS_AES_128_CCM_SHA256) // TLS 1.3
+        or TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256
+        or TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384
+        or TlsCipherSuite.TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256
+        or TlsCipherSuite.TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256
+        or TlsCipherSuite.TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384
+        or TlsCipherSuite.TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256;
 
     /// <summary>Returns the ALPN protocol names that a node offers, the preferred one first.</summary>
     public static List<SslApplicationProtocol> GetOffer(bool hasTunnel) =>

@@ -20,7 +20,8 @@ internal static class PemCertificate
         try
         {
             var leaf = X509Certificate2.CreateFromPem(text, Encoding.ASCII.GetString(key));
-            return SslStreamCertificateContext.Create(leaf, intermediates, offline: true);
+            return SslStreamCertificateContext.Create(
+                TlsPlatform.PrepareCertificate(leaf), intermediates, offline: true);
         }
         catch (ArgumentException exception)
         {

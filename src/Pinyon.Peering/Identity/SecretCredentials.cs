@@ -28,7 +28,7 @@ internal sealed class SecretCredentials : PeerCredentials
     public static SecretCredentials Read(string name, byte[] file, DateTimeOffset now)
     {
         IReadOnlyList<ClusterSecret> secrets = ClusterSecret.Parse(Encoding.ASCII.GetString(file));
-        return new SecretCredentials(secrets, secrets[0].IssueCertificate(name, now));
+        return new SecretCredentials(secrets, TlsPlatform.PrepareCertificate(secrets[0].IssueCertificate(name, now)));
     }
 
     public override IReadOnlyList<string> GetVerifiedNames(X509Certificate2 certificate, X509Chain chain)

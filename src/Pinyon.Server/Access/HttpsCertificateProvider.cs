@@ -1,5 +1,4 @@
 using System.Net.Security;
-using System.Security.Authentication;
 using Microsoft.AspNetCore.Server.Kestrel.Core;
 using Microsoft.AspNetCore.Server.Kestrel.Https;
 using Pinyon.Peering.Identity;
@@ -13,12 +12,6 @@ namespace Pinyon.Server.Access;
 /// </summary>
 internal sealed class HttpsCertificateProvider : IDisposable
 {
-    // Allow TLS 1.2 as well as TLS 1.3, so that .NET clients on older, still supported versions of Windows can connect.
-    // Windows has TLS 1.3 only since Windows 11 and Server 2022.
-#pragma warning disable CA5398
-    private const SslProtocols Protocols = SslProtocols.Tls12 | SslProtocols.Tls13;
-#pragma warning restore CA5398
-
     private static readonly TimeSpan HandshakeTimeout = TimeSpan.FromSeconds(10);
 
     private readonly FileReloader<SslStreamCertificateContext> _certificate;
@@ -54,7 +47,7 @@ internal sealed class HttpsCertificateProvider : IDisposable
     public SslServerAuthenticationOptions CreateOptions() => new()
     {
         ServerCertificateContext = _certificate.Current,
-        EnabledSslProtocols = Protocols,
+        EnabledSslProtocols = TlsPlatform.Versions,
         AllowRenegotiation = false,
     };
 

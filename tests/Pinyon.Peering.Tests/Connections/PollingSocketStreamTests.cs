@@ -8,6 +8,7 @@ using Pinyon.Messages;
 using Pinyon.Peering.Connections;
 using Pinyon.Peering.Connections.Serving;
 using Pinyon.Peering.Connections.Sockets;
+using Pinyon.Peering.Identity;
 using Pinyon.Peering.Tests.Hosting;
 
 namespace Pinyon.Peering.Tests.Connections;
@@ -77,6 +78,6 @@ public sealed class PollingSocketStreamTests
         using var key = ECDsa.Create(ECCurve.NamedCurves.nistP256);
         var request = new CertificateRequest("CN=node1", key, HashAlgorithmName.SHA256);
         DateTimeOffset now = TimeProvider.System.GetUtcNow();
-        return request.CreateSelfSigned(now.AddDays(-1), now.AddDays(1));
+        return TlsPlatform.PrepareCertificate(request.CreateSelfSigned(now.AddDays(-1), now.AddDays(1)));
     }
 }

@@ -95,6 +95,7 @@ public sealed class GossipTransportTests
     [Fact]
     public async Task Send_ToManyDifferentAddresses_LeavesNoConnectionOpen()
     {
+        Assert.SkipWhen(OperatingSystem.IsMacOS(), "macOS has only one loopback address.");
         const int count = 100;
         await using GossipingNode one = await GossipingNode.StartAsync("one", [], [], IPAddress.Any);
         GossipClient client = ClientWithoutTimeLimit();

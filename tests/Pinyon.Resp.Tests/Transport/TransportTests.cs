@@ -27,7 +27,7 @@ public sealed class TransportTests : IAsyncDisposable
     {
         _node = new PinyonNode(new PinyonNodeOptions { Name = "node1", MemoryBytes = 32 << 20 });
         _server = RespServerFactory.Create(_node, new RespOptions(), _time, _log);
-        _certificate = _authority.Issue("localhost");
+        _certificate = _authority.IssueForTls("localhost");
     }
 
     public static TheoryData<string> Kinds => ["native", "portable", "tls"];

@@ -77,7 +77,7 @@ internal sealed class CredentialProbe(PeerConnectionOptions options) : ICredenti
         }
         catch (IOException exception) when (options.Identity is not null && exception is not ForeignNodeException)
         {
-            // In TLS 1.3, the client's handshake completes before the server has validated the client's certificate.
+            // The client's handshake completes before the server has validated the client's certificate.
             throw new PeerCertificateException("it refused this node's certificate");
         }
     }

@@ -33,6 +33,7 @@ internal static partial class GossipLog
     {
         null => "those nodes use a member list instead of gossip",
         SocketException { SocketErrorCode: SocketError.TryAgain } => "the host name does not resolve",
+        SocketException { SocketErrorCode: SocketError.ConnectionRefused } => "Connection refused",
         // Use the standard text of the socket error code, because the exception's own message may repeat the address
         // that the log message already contains.
         SocketException socket => new SocketException((int)socket.SocketErrorCode).Message,
