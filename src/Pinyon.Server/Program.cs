@@ -20,6 +20,12 @@ if (configuration.Health is { } health)
     return await HealthProbe.CheckAsync(health, Console.Out) ? ExitCodes.Ok : ExitCodes.NotReady;
 }
 
+if (configuration.LocalCluster is { } plan)
+{
+    string? failure = await new LocalClusterRunner(plan, Console.Out).RunAsync();
+    return failure is null ? ExitCodes.Ok : PrintStartupErrors([failure]);
+}
+
 if (configuration.Options is not { } options)
 {
     return PrintStartupErrors(configuration.Errors);
@@ -35,6 +41,7 @@ try
 {
     await using WebApplication app = ServerHost.Build(options);
     using var systemd = SystemdNotifier.Start(app);
+    NodeProcess.StopWithParent(app.Lifetime);
     return await ServerHost.RunAsync(app);
 }
 catch (Exception exception) when (StartupErrors.GetMessages(exception).Count > 0)

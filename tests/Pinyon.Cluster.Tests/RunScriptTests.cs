@@ -76,16 +76,15 @@ public sealed class RunScriptTests
     [Fact]
     public async Task Run_WithoutOneOfItsNodes_GoesOnAndSaysHowToStartItAgain()
     {
-        await using RunScript script = await RunScript.StartAsync("./run.sh 2 --allow-leave");
+        await using RunScript script = await RunScript.StartAsync(
+            "./run.sh 2 --allow-leave --groups 'a;ttl=1m' --log-level information");
         await script.ReadyAsync();
         using var client = new HttpClient();
 
         await client.PostAsync(new Uri("http://127.0.0.1:9527/leavez"), content: null, Cancellation);
-        string last = await script.Process.LineAsync("  --name node1 ", Cancellation);
+        string command = await script.Process.LineAsync(" --name=node1 ", Cancellation);
 
-        string[] lines = script.Process.Output.Split('\n');
-        string command = string.Join('\n', lines, Array.IndexOf(lines, last) - 2, count: 3);
-        command.ShouldContain("PINYON__REPLICAS=1");
+        command.ShouldContain("--replicas=1");
         await using var again = RunningProcess.Start("env", ["--chdir", RunScript.Root, "bash", "-c", command]);
         await again.LineAsync("node1 is ready", Cancellation);
         foreach (int port in new[] { 9527, 9528 })
@@ -135,7 +134,7 @@ public sealed class RunScriptTests
 
         (await script.Process.ExitAsync(Cancellation)).ShouldBe(2);
 
-        script.Process.Output.ShouldContain("run.sh: node2 did not start");
+        script.Process.Output.ShouldContain("pinyon-server: node2 did not start");
     }
 
     [Fact]

@@ -11,9 +11,10 @@ internal static class CommandLine
     public const string Version = "--version";
     public const string Health = "--health";
     public const string NewToken = "--new-token";
+    public const string LocalCluster = "--local-cluster";
 
     private static readonly string[] Flags =
-        [.. Settings.All.Select(setting => setting.Flag), Help, HelpAll, Version, Health, NewToken];
+        [.. Settings.All.Select(setting => setting.Flag), Help, HelpAll, Version, Health, NewToken, LocalCluster];
 
     /// <summary>
     /// The flags that the server accepts for compatibility with other cache servers. They may also be written with a

@@ -20,6 +20,9 @@ internal sealed class ConfigurationResult
     /// <summary>The URL that <c>--health</c> requests, or null without that flag.</summary>
     public Uri? Health { get; init; }
 
+    /// <summary>The nodes that <c>--local-cluster</c> starts, or null without that flag.</summary>
+    public LocalClusterPlan? LocalCluster { get; init; }
+
     /// <summary>The options with which to start the node.</summary>
     public ServerOptions? Options { get; init; }
 

@@ -15,7 +15,7 @@ internal static class HelpText
 
     private const string Header = """
         pinyon-server: one node of a distributed cache.
-        Usage: pinyon-server [FLAG VALUE]...
+        Usage: pinyon-server [--local-cluster COUNT] [FLAG VALUE]...
 
 
         """;
@@ -39,6 +39,13 @@ internal static class HelpText
           --version        Prints the version.
           --health         Exits with code 0 if the node that runs with the same
                            settings is serving, and with 1 otherwise.
+          --local-cluster COUNT
+                           Runs 1 to 64 nodes on this machine until Ctrl-C, and passes
+                           the other flags to each. A port is that of the first node,
+                           and each further node uses the next. The defaults become
+                           --http 9527 --resp 9727 --peer-listen 7946 --memory 256MB
+                           --replicas 1 --log-level warning, and a majority of the
+                           nodes for --min-members.
           --new-token NAME:PERMISSIONS[:GROUPS]
                            Creates a client token, and prints its line for the
                            --tokens file. The permissions are read, write and admin,

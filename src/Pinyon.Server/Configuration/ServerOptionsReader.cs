@@ -59,6 +59,12 @@ internal sealed class ServerOptionsReader
                 : new() { Errors = [$"{CommandLine.NewToken} {token.Errors[0]}."] };
         }
 
+        if (flags.Contains(CommandLine.LocalCluster))
+        {
+            var plan = new LocalClusterPlan(flags, input, errors);
+            return errors.Count > 0 ? new() { Errors = [.. errors] } : new() { LocalCluster = plan };
+        }
+
         var reader = new ServerOptionsReader(input, flags, errors);
         ConfigurationResult result = flags.Contains(CommandLine.Health)
             ? new() { Health = reader.ReadHealthUrl() }

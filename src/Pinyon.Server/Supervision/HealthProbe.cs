@@ -13,16 +13,21 @@ internal static class HealthProbe
 
     private static readonly TimeSpan RequestTimeout = TimeSpan.FromSeconds(3);
 
-    /// <summary>Requests the health endpoint, and prints the response or the reason for the failure.</summary>
-    /// <returns>True if the node serves requests, even if it is still importing slots or is draining.</returns>
+    /// <summary>Creates a client for the health endpoints of nodes on this machine.</summary>
     [SuppressMessage("Security", "CA5359", Justification = "It sends nothing secret, and only to its own machine.")]
     [SuppressMessage("Security", "MA0039", Justification = "The certificate has the name that clients use.")]
+    public static HttpClient CreateClient()
+    {
+        var handler = new SocketsHttpHandler { UseProxy = false, AllowAutoRedirect = false };
+        handler.SslOptions.RemoteCertificateValidationCallback = static (_, _, _, _) => true;
+        return new HttpClient(handler) { Timeout = RequestTimeout, MaxResponseContentBufferSize = MaxResponseBytes };
+    }
+
+    /// <summary>Requests the health endpoint, and prints the response or the reason for the failure.</summary>
+    /// <returns>True if the node serves requests, even if it is still importing slots or is draining.</returns>
     public static async Task<bool> CheckAsync(Uri healthUrl, TextWriter output)
     {
-        using var handler = new SocketsHttpHandler { UseProxy = false, AllowAutoRedirect = false };
-        handler.SslOptions.RemoteCertificateValidationCallback = static (_, _, _, _) => true;
-        using var client = new HttpClient(handler) { Timeout = RequestTimeout };
-        client.MaxResponseContentBufferSize = MaxResponseBytes;
+        using HttpClient client = CreateClient();
         try
         {
             using HttpResponseMessage response = await client.GetAsync(healthUrl);

@@ -11,12 +11,15 @@ internal static class Ports
 
     private static int _next = First + (Environment.ProcessId * 37 % (Last - First));
 
-    public static int Next()
+    public static int Next() => Next(count: 1);
+
+    /// <summary>Returns the first of several consecutive free ports.</summary>
+    public static int Next(int count)
     {
         while (true)
         {
-            int port = First + (Interlocked.Increment(ref _next) % (Last - First));
-            if (IsFree(port))
+            int port = First + ((Interlocked.Add(ref _next, count) - count) % (Last - First));
+            if (Enumerable.Range(port, count).All(IsFree))
             {
                 return port;
             }
