@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds Pinyon and runs one tier of tests. tests/Directory.Build.props selects the tests of each tier.
-set -euo pipefail
+set -eo pipefail # without -u, under which bash 3.2 refuses empty arrays
 cd "$(dirname "${BASH_SOURCE[0]}")"
 
 export DOTNET_CLI_TELEMETRY_OPTOUT=1 DOTNET_NOLOGO=1 DOTNET_CLI_UI_LANGUAGE=en MSBUILDDISABLENODEREUSE=1
@@ -54,7 +54,7 @@ run_projects() {
             continue
         fi
         if [[ $project == *Cluster* && $* == *Simulation* ]]; then
-            (renice -n 19 -p $BASHPID >/dev/null; run_tests tests/Pinyon.Simulation.Tests) &
+            (renice -n 19 -p "$(exec sh -c 'echo $PPID')" >/dev/null; run_tests tests/Pinyon.Simulation.Tests) &
             simulation=$!
         fi
         run_tests "$project" || failed=1

@@ -7,10 +7,11 @@ readonly tools=$PWD/artifacts/test-tools policy=/usr/sbin/policy-rc.d
 
 usage() {
     cat <<'TEXT'
-Usage: tests/setup.sh [integration | all]
+Usage: tests/setup.sh [integration | emulation | all]
 
   integration  etcd, Redis, PostgreSQL, MariaDB, SQLite and clients (the default)
-  all          also Chromium, Podman, a C compiler, promtool, Helm, Compose,
+  emulation    only Wine, QEMU and the .NET runtimes for them; needs micromamba
+  all          both, and Chromium, Podman, a C compiler, promtool, Helm, Compose,
                grpcurl, the Kubernetes API server, the test suite of Redis
                and frameworks that use Redis; needs micromamba
 
@@ -128,10 +129,25 @@ install_redis_clients() {
     echo "$wanted" >"$record"
 }
 
+# tests/emulate.sh uses these files. Debian's libraries for cross-compiling lack OpenSSL.
+install_emulators() {
+    local prefix=$tools/emulation runtime
+    install_packages wine wine64 qemu-user libc6-arm64-cross libstdc++6-arm64-cross
+    [[ -f $prefix/openssl/lib/libssl.so.3 ]] || micromamba create --yes --quiet --prefix "$prefix/openssl" \
+        --platform linux-aarch64 --channel conda-forge openssl=3.6.5 </dev/null
+    for runtime in win-x64 linux-arm64; do
+        dotnet publish tests/Pinyon.Launcher -r $runtime --self-contained -v quiet --disable-build-servers \
+            --artifacts-path "$prefix/build" -o "$prefix/$runtime"
+    done
+    [[ -f $prefix/wine/system.reg ]] ||
+        WINEPREFIX=$prefix/wine WINEDEBUG=-all WINEDLLOVERRIDES=mscoree,mshtml,winemenubuilder.exe= wineboot --init
+}
+
 packages=(curl iproute2 openssl tmux python3 python3-grpcio python3-grpc-tools etcd-server etcd-client redis-server
     sqlite3 postgresql mariadb-server-core mariadb-client-core)
 case ${1-integration} in
     integration) install_packages "${packages[@]}" ;;
+    emulation) install_emulators ;;
     all)
         install_packages "${packages[@]}" chromium gcc libc6-dev zlib1g-dev podman runc netavark aardvark-dns \
             iptables systemd tcl ruby ruby-activesupport ruby-redis prometheus-redis-exporter php-cli php-redis \
@@ -140,6 +156,7 @@ case ${1-integration} in
         unpack_redis_suite
         install_deployment_tools
         install_redis_clients
+        install_emulators
         ;;
     -h | --help) usage ;;
     *) usage >&2 && exit 2 ;;

@@ -29,6 +29,29 @@ jobs:
           name: test-results
           path: artifacts/test-results
 
+  platforms:
+    name: Fast tests (${{ matrix.runner }})
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [windows-2025, macos-15, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-dotnet@v4
+        with:
+          global-json-file: global.json
+      - run: dotnet test Pinyon.slnx -c Release
+      - name: Check run.sh in bash 3.2
+        if: runner.os == 'macOS'
+        run: /bin/bash run.sh 1 --version
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: test-results-${{ matrix.runner }}
+          path: artifacts/test-results
+
   workflows:
     name: Lint the workflows
     runs-on: ubuntu-24.04

@@ -94,5 +94,5 @@ internal sealed class RunScript : IAsyncDisposable
     private static string FindRoot(string directory) =>
         File.Exists(Path.Combine(directory, "Pinyon.slnx"))
             ? directory
-            : FindRoot(Path.GetDirectoryName(directory.TrimEnd('/'))!);
+            : FindRoot(Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(directory))!);
 }

@@ -46,5 +46,5 @@ internal sealed class Shell(string[] before, string preparation)
     private static string FindRoot(string directory) =>
         File.Exists(Path.Combine(directory, "Pinyon.slnx"))
             ? directory
-            : FindRoot(Path.GetDirectoryName(directory.TrimEnd('/'))!);
+            : FindRoot(Path.GetDirectoryName(Path.TrimEndingDirectorySeparator(directory))!);
 }

@@ -81,6 +81,7 @@ public sealed class ErrorMessageTests
         "--drain-timeout takes a duration such as 500ms, 3s, 2m or 00:02:00, not '300000000h'.")]
     public void Read_OneMistakeOnTheCommandLine_IsOneErrorMessage(string line, string sentence)
     {
+        Assert.SkipWhen(OperatingSystem.IsWindows() && line.Contains("/dev/"), "Windows has no such devices.");
         using var scene = new TestMachine();
 
         scene.ErrorsOf(line.Split(' ')).ShouldBe([sentence]);
@@ -269,6 +270,7 @@ public sealed class ErrorMessageTests
     [Theory]
     [InlineData("--config")]
     [InlineData("--members-file")]
+    [Trait("Tier", "integration")]
     public async Task Read_PipeAsFile_CannotBeRead(string flag)
     {
         using TestMachine scene = new TestMachine().WithFile("c.json", "{}");

@@ -16,8 +16,6 @@ public sealed class FileLoaderTests : IDisposable
         File.WriteAllText(Path.Combine(_root, "docs", "sub", "a b.txt"), "text");
         File.WriteAllText(Path.Combine(_root, "docs", "large"), new string('x', 101));
         File.WriteAllText(Path.Combine(_root, "docs", "empty"), "");
-        File.CreateSymbolicLink(Path.Combine(_root, "docs", "link"), Path.Combine(_root, "outside.txt"));
-        Directory.CreateSymbolicLink(Path.Combine(_root, "docs", "up"), _root);
     }
 
     public void Dispose() => Directory.Delete(_root, recursive: true);
@@ -41,14 +39,24 @@ public sealed class FileLoaderTests : IDisposable
     [InlineData("../outside.txt")]
     [InlineData("sub/../../outside.txt")]
     [InlineData("sub/../empty")]
-    [InlineData("link")]
-    [InlineData("up/outside.txt")]
     [InlineData("sub\\a b.txt")]
     [InlineData("large/x")]
     public async Task Load_WhatIsNoFileBelowTheDirectory_IsNotFound(string key) =>
         (await LoadAsync(key)).Status.ShouldBe(LoadStatus.NotFound);
 
+    [Theory]
+    [InlineData("link")]
+    [InlineData("up/outside.txt")]
+    public async Task Load_ThroughASymbolicLink_IsNotFound(string key)
+    {
+        SpecialFiles.MakeLink(Path.Combine(_root, "docs", "link"), Path.Combine(_root, "outside.txt"));
+        SpecialFiles.MakeLink(Path.Combine(_root, "docs", "up"), _root);
+
+        (await LoadAsync(key)).Status.ShouldBe(LoadStatus.NotFound);
+    }
+
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Load_PipeSocketOrDevice_IsNotFoundAndNotOpened()
     {
         string docs = Path.Combine(_root, "docs");

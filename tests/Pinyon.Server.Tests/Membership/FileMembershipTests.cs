@@ -172,6 +172,7 @@ public sealed class FileMembershipTests : MembershipTests, IDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task File_ThatIsAPipeForAWhile_IsReportedAndReadAgainLater()
     {
         FileMembership source = Start(A, B);

@@ -25,7 +25,8 @@ internal static class TimeDiagram
             text.Append(Describe(operation).PadRight(labels + 2))
                 .Append(LineOf(operation, moments).PadRight(moments.Length * ColumnWidth))
                 .Append(operation.Client.PadRight(clients + 2))
-                .AppendLine(FiguresOf(operation));
+                .Append(FiguresOf(operation))
+                .Append('\n');
         }
 
         return text.ToString();

@@ -20,6 +20,9 @@ internal sealed class ServerNode(string name, int httpPort, int peerPort, string
     /// <summary>The control group that limits the node's memory, or null.</summary>
     public MemoryControlGroup? ControlGroup { get; set; }
 
+    /// <summary>The platform on which <see cref="Emulator"/> runs the node, or null for this machine's own.</summary>
+    public string? Platform { get; set; }
+
     public string Name => name;
 
     public int HttpPort => httpPort;
@@ -50,7 +53,7 @@ internal sealed class ServerNode(string name, int httpPort, int peerPort, string
     public static ServerNode WithFreePorts(string name) => new(name, Ports.Next(), Ports.Next());
 
     /// <summary>Starts the program with nothing but these flags.</summary>
-    public static RunningProcess Run(params IEnumerable<string> flags) => Run([], flags);
+    public static RunningProcess Run(params IEnumerable<string> flags) => Run([.. Command], flags);
 
     public Task StartAsync(IEnumerable<ServerNode> members, params IEnumerable<string> flags) =>
         StartAsync(["--static", string.Join(',', members.Select(member => member.Entry)), .. flags]);
@@ -62,13 +65,15 @@ internal sealed class ServerNode(string name, int httpPort, int peerPort, string
         string[] variables = Variables.Length > 0 ? ["env", .. Variables] : [];
         string[] own = ["--name", name, "--http", $"{httpPort}", "--peer-listen", Peer];
         string[] before = [.. Host?.Prefix ?? [], .. ControlGroup?.Prefix ?? [], .. limit, .. variables];
-        _process = Run(before, [.. own, .. flags]);
+        IReadOnlyList<string> program = Platform is null ? Command : Emulator.GetCommand(Platform, "pinyon-server.dll");
+        _process = Run([.. before, .. program], [.. own, .. flags]);
+        if (Platform is not null) _process.WaitTimeout = Emulator.WaitTimeout;
         await _process.LineAsync("is ready", TestContext.Current.CancellationToken);
     }
 
-    private static RunningProcess Run(string[] before, IEnumerable<string> flags)
+    private static RunningProcess Run(string[] command, IEnumerable<string> flags)
     {
-        string[] words = [.. before, .. Command, .. flags];
+        string[] words = [.. command, .. flags];
         return RunningProcess.Start(words[0], words[1..]);
     }
 

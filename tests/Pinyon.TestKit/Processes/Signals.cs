@@ -2,14 +2,16 @@ using System.Runtime.InteropServices;
 
 namespace Pinyon.TestKit.Processes;
 
-/// <summary>Sends POSIX signals to a process.</summary>
+/// <summary>Sends POSIX signals to a process. Not for the fast tier, which also runs on Windows.</summary>
 internal static partial class Signals
 {
     private const int Interrupt = 2;
     private const int Kill = 9;
     private const int Terminate = 15;
-    private const int Continue = 18;
-    private const int Stop = 19;
+
+    // POSIX fixes only the numbers above.
+    private static readonly int Continue = OperatingSystem.IsLinux() ? 18 : 19;
+    private static readonly int Stop = OperatingSystem.IsLinux() ? 19 : 17;
 
     /// <summary>Sends SIGINT, like Ctrl-C.</summary>
     public static void SendInterrupt(int pid) => Send(pid, Interrupt);

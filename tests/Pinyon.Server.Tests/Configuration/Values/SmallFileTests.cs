@@ -33,7 +33,7 @@ public sealed class SmallFileTests : IDisposable
     public async Task Read_LinkToAFile_IsItsContent()
     {
         await File.WriteAllTextAsync(Path, "pine", TestContext.Current.CancellationToken);
-        File.CreateSymbolicLink($"{Path}.link", Path);
+        SpecialFiles.MakeLink($"{Path}.link", Path);
 
         (await ReadAsync($"{Path}.link")).Value.ShouldBe("pine"u8.ToArray());
     }
@@ -67,7 +67,7 @@ public sealed class SmallFileTests : IDisposable
     [Fact]
     public async Task Read_LinkToItself_IsRefused()
     {
-        File.CreateSymbolicLink(Path, Path);
+        SpecialFiles.MakeLink(Path, Path);
 
         (await ReadAsync(Path)).Errors.ShouldHaveSingleItem().ShouldStartWith("cannot be read: ");
     }
@@ -84,6 +84,7 @@ public sealed class SmallFileTests : IDisposable
             .ShouldStartWith("cannot be read: ");
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Read_Pipe_IsRefusedAtOnce()
     {
         await SpecialFiles.MakePipeAsync(Path);
@@ -92,6 +93,7 @@ public sealed class SmallFileTests : IDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Read_Socket_IsRefused()
     {
         using Socket socket = SpecialFiles.MakeSocket(Path);
@@ -100,6 +102,7 @@ public sealed class SmallFileTests : IDisposable
     }
 
     [Fact]
+    [Trait("Tier", "integration")]
     public async Task Read_DeviceThatNeverEnds_IsRefused() =>
         (await ReadAsync("/dev/zero")).Errors.ShouldBe(["exceeds 1MB"]);
 

@@ -6,6 +6,21 @@ namespace Pinyon.Server.Tests.Configuration.Values;
 /// <summary>Creates file system entries that are not regular files.</summary>
 internal static class SpecialFiles
 {
+    /// <summary>Creates a symbolic link, or skips the test if Windows does not permit this user to.</summary>
+    public static void MakeLink(string path, string target)
+    {
+        const int PrivilegeNotHeld = unchecked((int)0x80070522);
+        try
+        {
+            if (Directory.Exists(target)) Directory.CreateSymbolicLink(path, target);
+            else File.CreateSymbolicLink(path, target);
+        }
+        catch (IOException exception) when (exception.HResult == PrivilegeNotHeld)
+        {
+            Assert.Skip("On Windows, symbolic links need developer mode.");
+        }
+    }
+
     /// <summary>Creates a named pipe. Opening it for reading blocks until there is a writer.</summary>
     public static async Task MakePipeAsync(string path)
     {

@@ -1,0 +1,25 @@
+using Pinyon.TestKit.Processes;
+
+namespace Pinyon.Store.Tests;
+
+/// <summary>Repeats the tests that depend on virtual memory or on vector instructions on emulated platforms.</summary>
+[Trait("Tier", "full")]
+public sealed class EmulatedPlatformTests
+{
+    [Theory]
+    [InlineData(Emulator.Windows)]
+    [InlineData(Emulator.Arm64)]
+    public async Task StoreTests_OnAnotherPlatform_Pass(string platform)
+    {
+        string[] classes = ["*.Pages.*", "*.Index.*", "*.KeyHashTests", "*.StressTests"];
+        await using var tests = RunningProcess.Start("env", [
+            "PINYON_TIER=fast", .. Emulator.GetCommand(platform, "Pinyon.Store.Tests.dll"), "-noColor",
+            "-trait-", "Tier=full", .. classes.SelectMany(name => new[] { "-class", name }),
+        ]);
+        tests.WaitTimeout = Emulator.WaitTimeout;
+
+        (await tests.ExitAsync(TestContext.Current.CancellationToken)).ShouldBe(0, tests.Output);
+
+        tests.Output.ShouldMatch(@"Total: [1-9]\d+, Errors: 0, Failed: 0");
+    }
+}
