@@ -61,7 +61,7 @@ def measure_many(plan, has_secret):
         result = {"bytes": (resident_bytes(server) - bytes_before) / CLIENT_COUNT, "threads": max(threads), "stale": 0}
 
         for _ in ("warm-up", "measurement"):
-            print(20 * plan.rounds, file=clients.process.stdin, flush=True)
+            print(6 * plan.rounds, file=clients.process.stdin, flush=True)
             reply = json.loads(clients.read_line())
             result["stale"] += reply["stale"]
         result |= {"p50": statistics.median(reply["seconds"]), "max": max(reply["seconds"])}

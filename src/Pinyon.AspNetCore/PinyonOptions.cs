@@ -1,7 +1,6 @@
 using System.Net;
 using Microsoft.Extensions.Logging;
 using Pinyon.AspNetCore.Discovery;
-using Pinyon.Clients;
 using Pinyon.Peering;
 using Pinyon.Peering.Connections;
 
@@ -48,8 +47,8 @@ public sealed class PinyonOptions
 
     /// <summary>
     /// Whether this node keeps local copies of entries, in the L1 of <c>HybridCache</c> and in its near cache. Without
-    /// them, every read asks the key's owner, and no write waits for this node. The default, null, means false on AWS
-    /// Lambda, Azure Functions and Cloud Run, which suspend idle processes, and true elsewhere.
+    /// them, every read asks the key's owner, and no write waits for this node. The default, null, means false for a
+    /// client on AWS Lambda, Azure Functions and Cloud Run, which suspend idle processes, and true elsewhere.
     /// </summary>
     public bool? EnableLocalCache { get; set; }
 
@@ -271,6 +270,8 @@ public sealed class PinyonOptions
 
     internal bool IsClient => !string.IsNullOrEmpty(Servers);
 
+    private bool IsServerlessClient => IsClient && ServerlessVariables.Any(name => ReadEnvironment(name) is [_, ..]);
+
     internal bool AuthenticatesPeers => this is not { PeerSecret: null, PeerSecretFile: null, PeerCertificate: null };
 
     internal bool UsesEtcd => Etcd?.Addresses.Count > 0;
@@ -345,7 +346,7 @@ public sealed class PinyonOptions
         MemoryPlan = MemoryPlan,
         MinMembers = MinMembers,
         Client = Client,
-        HasLocalCache = EnableLocalCache ?? ServerlessVariables.Select(ReadEnvironment).All(string.IsNullOrEmpty),
+        HasLocalCache = EnableLocalCache ?? !IsServerlessClient,
         RequestTimeout = RequestTimeout,
         MigrationBytesPerSecond = MigrationBytesPerSecond,
         Groups = [.. Groups.Count > 0 ? Groups : NodeDefaults.Groups],

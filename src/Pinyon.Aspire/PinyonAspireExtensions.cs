@@ -41,6 +41,7 @@ public static class PinyonAspireExtensions
 
     /// <summary>
     /// Configures a project to wait until the Pinyon servers are healthy and then use them as a client.
+    /// Publishing omits the servers and this reference, so set <c>Pinyon:Servers</c> in a deployment.
     /// </summary>
     /// <param name="project">
     /// A project that calls <c>AddPinyon()</c> and does not configure its own member discovery.

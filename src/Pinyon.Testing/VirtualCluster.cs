@@ -1,4 +1,3 @@
-using Pinyon.Clients;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Testing;

@@ -1,7 +1,6 @@
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Hosting;
-using Pinyon.Clients;
 using Pinyon.Testing.InProcess;
 
 namespace Pinyon.Testing;

@@ -33,7 +33,11 @@ public readonly record struct CacheEntry
     internal EntryType Type { get; init; }
 
     /// <summary>Whether the value has expired, and is returned under <see cref="GroupOptions.StaleIfError"/>.</summary>
-    public bool IsStale => CacheStatus.IsStale;
+    public bool IsStale
+    {
+        get => field || CacheStatus.IsStale;
+        init;
+    }
 
     /// <summary>The content type that was stored with the value, or null if there is none.</summary>
     public string? ContentType { get; init; }

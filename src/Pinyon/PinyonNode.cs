@@ -116,7 +116,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
                     ? null
                     : new MonotonicTime(new ApplicationClock(applicationClock, options.TimeProvider)),
                 StartGate = isClient
-                    ? new(options.Start ?? (() => JoinAsync())) { RefusalSummary = "This client reaches no server." }
+                    ? new(() => ConnectAsync(options.Start)) { RefusalSummary = "This client reaches no server." }
                     : new(options.Start),
                 IsClient = isClient,
                 HasLocalCache = options.HasLocalCache,
@@ -541,6 +541,13 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         if (_probe is null || View.Links.IsEmpty) return;
         Member? listed = await _probe.ProbeAsync(Self.Address, cancellationToken);
         if (listed?.Name == Self.Name && listed.RunId != _node.RunId) throw new NameConflictException(listed);
+    }
+
+    // Runs before each request of a client that is not connected.
+    private async Task ConnectAsync(Func<Task>? start)
+    {
+        await (start?.Invoke() ?? JoinAsync());
+        await _connector!.CatchUpAsync();
     }
 
     private ClusterConnector CreateConnector(ClientOptions options)

@@ -1,4 +1,3 @@
-using Pinyon.Clients;
 using Pinyon.Testing.InProcess;
 using Pinyon.TestKit.Network;
 

@@ -1,5 +1,4 @@
 using Microsoft.Extensions.Logging.Abstractions;
-using Pinyon.Clients;
 using Pinyon.Membership.Gossip;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;

@@ -186,8 +186,12 @@ public sealed class PreciseInvalidationTests
         await FillAsync(cluster);
         for (int i = 0; i < 2; i++) await ShouldHaveAsync(cluster, Removed, "old");
         var invalidator = cluster['b'].GetLocalGroup(PinyonNodeOptions.DefaultGroup).Invalidator;
-        var abandoned = new PeerItem("other") { Detail = new UpcomingRemoval(Id: 1, IsPrefix: false) };
-        for (int i = 0; i < RemovalFilter.MaxAnnounced; i++) invalidator.Announce(abandoned);
+        var abandoned = new PeerItem("other") { Detail = new UpcomingRemoval(Id: 0, IsPrefix: false) };
+        for (ulong id = 1; id <= RemovalFilter.MaxAnnounced; id++)
+        {
+            invalidator.Announce(abandoned with { Detail = new UpcomingRemoval(id, IsPrefix: false) });
+        }
+
         invalidator.Announce(abandoned).ShouldBe(PeerStatus.NotFound);
 
         await cluster.On('a').RemoveByTagAsync("gone:");

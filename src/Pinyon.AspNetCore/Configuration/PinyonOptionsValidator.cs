@@ -97,7 +97,7 @@ internal sealed class PinyonOptionsValidator : IValidateOptions<PinyonOptions>
 
     private static IEnumerable<string> ValidateServers(PinyonOptions options) =>
         ValueParsers.ListOf(options.Servers!, ValueParsers.Address).Errors
-            .Select(error => $"{options.Describe(nameof(options.Servers))} {error}.");
+            .Select(error => $"{options.Describe(nameof(options.Servers))} {error}; use a server's peer port.");
 
     private static IEnumerable<string> ValidateMemberList(PinyonOptions options)
     {

@@ -5,6 +5,7 @@ using System.Security.Cryptography;
 using Microsoft.Extensions.DependencyInjection;
 using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
+using Microsoft.Extensions.Logging.Abstractions;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
 using Pinyon.AspNetCore.Monitoring;
@@ -31,7 +32,11 @@ internal static class NodeFactory
     public static PeeringOptions CreatePeeringOptions(IServiceProvider services, string? key)
     {
         PinyonOptions options = GetOptions(services, key);
-        ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger<PinyonNode>();
+
+        // A client reports a node of another cluster itself, with the fix for its own settings.
+        ILogger logger = options.IsClient
+            ? NullLogger.Instance
+            : services.GetRequiredService<ILoggerFactory>().CreateLogger<PinyonNode>();
         return new PeeringOptions
         {
             Verifier = new ClusterVerifier(options.ClusterName, new ForeignNodeLog(logger, services.GetTimeProvider())),

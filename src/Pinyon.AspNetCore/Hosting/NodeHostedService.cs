@@ -2,6 +2,7 @@ using System.Net.Sockets;
 using Microsoft.Extensions.Hosting;
 using Pinyon.Blocking;
 using Pinyon.Peering;
+using Pinyon.Peering.Identity;
 
 namespace Pinyon.AspNetCore.Hosting;
 
@@ -82,6 +83,7 @@ internal sealed class NodeHostedService(PeerServer? server, NodeSetup setup, Pee
             // Run the start on the thread pool and without the caller's ambient state, because the caller may be a
             // request, and the start creates background work that lives as long as the node.
             AppDomain.CurrentDomain.ProcessExit += OnProcessExit;
+            TlsPlatform.DeleteKeysLast();
             using AsyncFlowControl suppressedFlow = ExecutionContext.SuppressFlow();
             return _startTask = Task.Run(() => JoinCoreAsync(_stopping.Token), CancellationToken.None);
         }

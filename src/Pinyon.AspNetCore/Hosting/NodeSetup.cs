@@ -6,7 +6,6 @@ using Microsoft.Extensions.Hosting;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Options;
 using Pinyon.AspNetCore.Configuration;
-using Pinyon.Clients;
 
 namespace Pinyon.AspNetCore.Hosting;
 

@@ -63,6 +63,12 @@ internal sealed class NodeHealthCheck(PinyonNode node, IHostApplicationLifetime?
             string message = count == 1
                 ? "One member cannot be reached. Fallback nodes serve its keys."
                 : $"{count} members cannot be reached. Fallback nodes serve their keys.";
+            if (node.IsClient)
+            {
+                message = $"This client cannot reach {count} of its servers, and its log says why. Requests for their "
+                    + "keys fail as long as the other servers reach them.";
+            }
+
             yield return new(HealthProblem.UnreachableMembers, message);
         }
 

@@ -10,13 +10,13 @@ internal sealed class TypedGroup<T>(
 {
     public ICacheGroup Untyped => group;
 
-    public async ValueTask<T?> GetAsync(string key, CancellationToken cancellationToken)
+    public async ValueTask<T?> GetAsync(string key, CancellationToken cancellationToken = default)
     {
         CallerContext.LeaveInAsyncMethod();
         return await ReadAsync(key, await group.GetAsync(key, cancellationToken), loader, cancellationToken);
     }
 
-    public async ValueTask<T?> GetIfPresentAsync(string key, CancellationToken cancellationToken)
+    public async ValueTask<T?> GetIfPresentAsync(string key, CancellationToken cancellationToken = default)
     {
         CallerContext.LeaveInAsyncMethod();
         CacheEntry? entry = await group.GetIfPresentAsync(key, cancellationToken);
@@ -24,7 +24,7 @@ internal sealed class TypedGroup<T>(
     }
 
     public async ValueTask<IReadOnlyList<TypedGetResult<T>>> GetManyAsync(
-        IReadOnlyList<string> keys, CancellationToken cancellationToken)
+        IReadOnlyList<string> keys, CancellationToken cancellationToken = default)
     {
         CallerContext.LeaveInAsyncMethod();
         ArgumentNullException.ThrowIfNull(keys);
@@ -45,22 +45,25 @@ internal sealed class TypedGroup<T>(
         return results;
     }
 
-    public ValueTask SetAsync(string key, T value, TypedEntryOptions options, CancellationToken cancellationToken) =>
+    public ValueTask SetAsync(
+        string key, T value, TypedEntryOptions options = default, CancellationToken cancellationToken = default) =>
         group.SetAsync(key, Serialize(value, options), cancellationToken);
 
     public ValueTask<IReadOnlyList<BatchSetResult>> SetManyAsync(
-        IEnumerable<KeyValuePair<string, T>> values, TypedEntryOptions options, CancellationToken cancellationToken) =>
+        IEnumerable<KeyValuePair<string, T>> values,
+        TypedEntryOptions options = default,
+        CancellationToken cancellationToken = default) =>
         group.SetManyAsync(
             [.. values.Select(pair => new BatchWrite(pair.Key, Serialize(pair.Value, options)))], cancellationToken);
 
-    public ValueTask<bool> RemoveAsync(string key, CancellationToken cancellationToken) =>
+    public ValueTask<bool> RemoveAsync(string key, CancellationToken cancellationToken = default) =>
         group.RemoveAsync(key, cancellationToken);
 
     public ValueTask<IReadOnlyList<BatchRemoveResult>> RemoveManyAsync(
-        IReadOnlyList<string> keys, CancellationToken cancellationToken) =>
+        IReadOnlyList<string> keys, CancellationToken cancellationToken = default) =>
         group.RemoveManyAsync([.. keys ?? throw new ArgumentNullException(nameof(keys))], cancellationToken);
 
-    public ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken) =>
+    public ValueTask RemoveByTagAsync(string tag, CancellationToken cancellationToken = default) =>
         group.RemoveByTagAsync(tag, cancellationToken);
 
     private CacheValue Serialize(T value, TypedEntryOptions options)

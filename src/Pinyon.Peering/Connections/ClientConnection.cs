@@ -110,7 +110,7 @@ internal sealed class ClientConnection
         Volatile.Write(ref _stream, stream);
         HelloMessage hello = _options.Verifier.CreateClientHello(
             _observer?.Hello ?? PeerHello.Unknown, HelloRecipient.FromMember(_member));
-        _localHello = hello with { HasClientRole = Multiplexer.Server is not null };
+        _localHello = hello with { HasClientRole = _observer?.ClientHandler is not null };
         if (IsClosed) stream.Dispose();
         _ = SendHelloAsync(stream);
         _keepAlive.Start();
@@ -215,7 +215,9 @@ internal sealed class ClientConnection
         }
         else if (hello.RejectionReason.Length > 0)
         {
-            Close(PeerFailure.InvalidMessage, $"it refused the connection: {hello.RejectionReason}");
+            // A member that has too many clients counts as down until it accepts this one.
+            PeerFailure failure = _localHello!.HasClientRole ? PeerFailure.Unreachable : PeerFailure.InvalidMessage;
+            Close(failure, $"it refused the connection: {hello.RejectionReason}");
         }
         else if (HelloMessage.NegotiateVersion(_localHello!.Peer, peer) is not { } version)
         {

@@ -7,7 +7,7 @@ namespace Pinyon.Peering.Connections;
 internal static partial class PeerConnectionLog
 {
     [LoggerMessage(1, LogLevel.Warning,
-        "This node closed a connection that another member had opened to its peer port: {Reason}")]
+        "This node closed a connection that a member or client had opened to its peer port: {Reason}")]
     public static partial void ConnectionClosed(ILogger logger, string reason);
 
     [LoggerMessage(4, LogLevel.Error, "This node failed to handle a {Operation} request from another member.")]

@@ -12,10 +12,7 @@ internal static class TlsPlatform
     // process exits, so the remaining certificates are disposed then.
     private static readonly ConditionalWeakTable<X509Certificate2, object?> Imported = [];
 
-    static TlsPlatform() => AppDomain.CurrentDomain.ProcessExit += static (_, _) =>
-    {
-        foreach ((X509Certificate2 certificate, _) in Imported) certificate.Dispose();
-    };
+    static TlsPlatform() => DeleteKeysLast();
 
 #pragma warning disable CA5398 // The defaults of some systems include TLS 1.0 and 1.1.
     /// <summary>The TLS versions that a node enables. A connection uses the highest that both sides have.</summary>
@@ -49,6 +46,18 @@ internal static class TlsPlatform
             CryptographicOperations.ZeroMemory(archive);
             certificate.Dispose();
         }
+    }
+
+    /// <summary>Deletes the imported keys only after the exit handlers that have been registered so far.</summary>
+    public static void DeleteKeysLast()
+    {
+        AppDomain.CurrentDomain.ProcessExit -= DeleteKeys;
+        AppDomain.CurrentDomain.ProcessExit += DeleteKeys;
+    }
+
+    private static void DeleteKeys(object? sender, EventArgs arguments)
+    {
+        foreach ((X509Certificate2 certificate, _) in Imported) certificate.Dispose();
     }
 
     private static X509Certificate2 Import(byte[] archive)

@@ -72,6 +72,8 @@ internal sealed class LocalClusterPlan
 
     public int FirstRespPort => _firstPorts["--resp"];
 
+    public int FirstPeerPort => _firstPorts["--peer-listen"];
+
     public static string GetName(int node) => $"node{node + 1}";
 
     /// <summary>Returns the URL of a node's HTTP port, without a trailing slash.</summary>
@@ -83,7 +85,7 @@ internal sealed class LocalClusterPlan
     {
         List<string> arguments = [$"--name={GetName(node)}"];
         arguments.AddRange(_firstPorts.Select(port => $"{port.Key}={port.Value + node}"));
-        if (_needsSeed) arguments.Add($"--join=127.0.0.1:{_firstPorts["--peer-listen"] + seed}");
+        if (_needsSeed) arguments.Add($"--join=127.0.0.1:{FirstPeerPort + seed}");
         return [.. arguments, .. _sharedArguments];
     }
 }

@@ -136,6 +136,7 @@ internal sealed class LocalClusterRunner(LocalClusterPlan plan, TextWriter outpu
               {command} members --node {first}
 
             Dashboard: {first}/ui/
+            Setting for .NET applications: Pinyon:Servers=127.0.0.1:{plan.FirstPeerPort}
             Press Ctrl-C to stop the cluster.
 
             """;

@@ -28,7 +28,7 @@ internal sealed class InProcessPeer(
     private (IPeerHandler? Receiver, GroupAnnouncement? Announcement) _announced;
     private (IPeerHandler Receiver, IClientSession Session)? _client;
 
-    /// <summary>For a member's requests to a client: the client's handler, and the action that disconnects it.</summary>
+    /// <summary>For a member's requests to a client: the client's handler, and an action to disconnect it.</summary>
     private (IPeerHandler Handler, Action Close)? Reverse { get; init; }
 
     public void Dispose()

@@ -16,7 +16,14 @@ internal sealed class ClientRequestHandler(
     private readonly Dictionary<(string Sender, ulong Clock), Task> _deliveries = [];
     private readonly Queue<(string Sender, ulong Clock)> _recentMessages = [];
 
-    public async ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
+    public ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
+    {
+        Task<PeerReply> reply = ExecuteAsync(request);
+        node.Tasks.Observe(reply); // An outgoing connection has no logger for failures.
+        return new(reply);
+    }
+
+    private async Task<PeerReply> ExecuteAsync(PeerRequest request)
     {
         node.Clock.Observe(request.Header.Clock);
         LocalGroup? group = groups.Find(request.Group);
@@ -57,9 +64,7 @@ internal sealed class ClientRequestHandler(
             if (_deliveries.TryGetValue(id, out Task? delivery)) return delivery;
             if (_recentMessages.Count == MaxRecentMessages) _deliveries.Remove(_recentMessages.Dequeue());
             _recentMessages.Enqueue(id);
-            delivery = _deliveries[id] = channels.ReceiveAsync(request.Items[0]).AsTask();
-            node.Tasks.Observe(delivery);
-            return delivery;
+            return _deliveries[id] = channels.ReceiveAsync(request.Items[0]).AsTask();
         }
     }
 }

@@ -33,7 +33,7 @@ internal sealed class ClusterConnector(
     /// <summary>The attempts at startup. The first TLS handshake of a process can exceed the connect timeout.</summary>
     private const int StartAttempts = 3;
 
-    /// <summary>How often one refresh continues with the members that the previous replies have added.</summary>
+    /// <summary>The maximum rounds of heartbeats in one refresh. The replies of a round can add members.</summary>
     private const int MaxRounds = 3;
 
     private static readonly TimeSpan HeartbeatInterval = TimeSpan.FromSeconds(10);
@@ -46,6 +46,8 @@ internal sealed class ClusterConnector(
     private Task? _refresh;
     private Task _update = Task.CompletedTask;
     private long _refreshedAt;
+    private long _runningAt = node.Time.Now;
+    private Task _refreshAfterFreeze = Task.CompletedTask;
     private volatile string? _lastError;
 
     public IPeerHandler Handler { get; set; } = null!;
@@ -87,8 +89,29 @@ internal sealed class ClusterConnector(
     public Task OnTopologyAsync(string member, Topology topology) =>
         views.Current.FindLink(member) is { } link ? RecordAsync(link, GetState(link), topology) : Task.CompletedTask;
 
+    /// <summary>
+    /// Repeats a failed attempt to connect if this process has been frozen since, because the outage may be over.
+    /// </summary>
+    public Task CatchUpAsync()
+    {
+        lock (_lock)
+        {
+            bool wasFrozen = HasPassed(2 * RetryInterval, _runningAt);
+            _runningAt = node.Time.Now;
+            if (wasFrozen && node.StartGate.Obstacle is not null) _refreshAfterFreeze = RefreshAfterAsync(_refresh!);
+            return _refreshAfterFreeze;
+        }
+
+        async Task RefreshAfterAsync(Task interrupted)
+        {
+            await Task.WhenAny(interrupted);
+            await RefreshAsync();
+        }
+    }
+
     public void Tick()
     {
+        node.Tasks.Observe(CatchUpAsync());
         if (_refresh is not { IsCompleted: true }) return;
         bool isServing = node.StartGate.IsOpen && IsConnected;
         bool isRetryDue = !isServing && HasPassed(RetryInterval, _refreshedAt);
@@ -114,7 +137,8 @@ internal sealed class ClusterConnector(
         bool wasRefusing = node.StartGate.Obstacle is not null;
         if (problem is null)
         {
-            if (!node.StartGate.IsOpen) NodeLog.ClientConnected(node.Logger, views.Current.Members.Length);
+            string localCache = node.HasLocalCache ? "on" : "off";
+            if (!node.StartGate.IsOpen) NodeLog.ClientConnected(node.Logger, views.Current.Members.Length, localCache);
             node.StartGate.Open();
         }
         else
@@ -168,7 +192,7 @@ internal sealed class ClusterConnector(
     {
         bool hasLocalCache = node.HasLocalCache && !node.IsLeaving;
         if (!hasLocalCache) link?.HeldLeases.Release();
-        PeerRequest ping = PeerRequest.CreatePing(node.Clock.Now);
+        var ping = PeerRequest.CreatePing(node.Clock.Now);
         return ping with
         {
             Operation = PeerOperation.GetTopology,

@@ -41,7 +41,7 @@ internal sealed class ServerDiscovery(ClientOptions options, ViewPublisher views
         ForeignNodeException foreign =>
             $"{server} answers, but {foreign.Message}; set ClusterName to the servers' --cluster.",
         PeerCertificateException refusal => $"{server} has other credentials ({refusal.Message}); give this "
-            + "application the servers' peer secret, or a certificate from their CA.",
+            + "application the servers' peer secret in PeerSecret or PeerSecretFile, or a PeerCertificate of their CA.",
         AuthenticationException => $"{server} refuses TLS; {CheckAddress}, and configure a peer secret on both "
             + "sides or on neither.",
         SocketException { SocketErrorCode: SocketError.ConnectionRefused } =>

@@ -46,7 +46,7 @@ internal sealed class ClientLink(IPeer peer, GrantedLease lease, NodeContext nod
     {
         bool isInformed =
             announcement.SentAt > Volatile.Read(ref _informedSince) && node.Clock.IsPlausible(announcement.SentAt);
-        return !isInformed && lease.IsActive(node.Time.Now);
+        return (_isClosed || !isInformed) && lease.IsActive(node.Time.Now);
     }
 
     public async ValueTask<PeerReply> SendAsync(
@@ -71,7 +71,8 @@ internal sealed class ClientLink(IPeer peer, GrantedLease lease, NodeContext nod
     /// </summary>
     public async Task NotifyAsync(PeerRequest request)
     {
-        bool waits = _isResponsive;
+        // No writer waits for a client without a local cache, but a leaving member does.
+        bool waits = _isResponsive && (_hasLocalCache || request.Operation is PeerOperation.UpdateTopology);
         Task<bool> confirmation = TrySendAsync(request);
         bool isConfirmed = waits && await confirmation;
         if (!isConfirmed) MarkUninformed();
@@ -80,7 +81,7 @@ internal sealed class ClientLink(IPeer peer, GrantedLease lease, NodeContext nod
     /// <summary>Closes the connection. The read lease stays valid until it expires.</summary>
     public void Close()
     {
-        _isClosed = true;
+        if (Interlocked.Exchange(ref _isClosed, true)) return;
         lease.Retire();
         peer.Dispose();
     }

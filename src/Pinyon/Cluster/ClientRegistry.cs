@@ -31,7 +31,9 @@ internal sealed class ClientRegistry(ViewPublisher views, NodeContext node)
 
     public void Remove(ClientLink link)
     {
-        if (ImmutableInterlocked.Update(ref _links, links => links.Remove(link))) link.Close();
+        // Close the link first, so that no removal counts on an announcement that has skipped it.
+        link.Close();
+        ImmutableInterlocked.Update(ref _links, links => links.Remove(link));
     }
 
     /// <summary>Answers a <see cref="PeerOperation.GetTopology"/> request.</summary>
@@ -57,7 +59,7 @@ internal sealed class ClientRegistry(ViewPublisher views, NodeContext node)
     {
         _sentView = views.Current;
         if (_links.IsEmpty || CreateTopology() is not { } topology) return Task.CompletedTask;
-        PeerRequest ping = PeerRequest.CreatePing(node.Clock.Now);
+        var ping = PeerRequest.CreatePing(node.Clock.Now);
         return NotifyAllAsync(ping with
         {
             Operation = PeerOperation.UpdateTopology,

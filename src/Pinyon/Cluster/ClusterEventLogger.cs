@@ -21,7 +21,8 @@ internal sealed class ClusterEventLogger(NodeContext node) : ILinkObserver, IVie
         string description = reason.Message.StartsWith(prefix, StringComparison.Ordinal)
             ? reason.Message[prefix.Length..]
             : $"cannot be reached: {reason.Message}";
-        NodeLog.LinkDown(node.Logger, name, address, description.TrimEnd('.'));
+        if (node.IsClient) NodeLog.ServerDown(node.Logger, name, address, description.TrimEnd('.'));
+        else NodeLog.LinkDown(node.Logger, name, address, description.TrimEnd('.'));
     }
 
     public void OnViewChanged(ClusterView before, ClusterView after)

@@ -19,11 +19,15 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// </summary>
     private const int MaxAttempts = 3;
 
+    /// <summary>How long <see cref="IsCutOff"/> stays true after a failed ping.</summary>
+    private static readonly TimeSpan CutOffLifetime = TimeSpan.FromSeconds(5);
+
     private readonly IPeer _peer;
     private readonly NodeContext _node;
     private readonly ILinkObserver _observer;
     private readonly LinkProber _prober;
     private PeerException? _lastFailure;
+    private long _cutOffUntil;
     private int _state;
     private PeerHello _hello = PeerHello.Unknown;
     private ulong _lastRingChecksum;
@@ -112,12 +116,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     public bool HasExited =>
         State is LinkState.Down && Volatile.Read(ref _lastFailure) is { IsConnectionRefused: true };
 
-    /// <summary>
-    /// Whether a member that is down may have restarted and serve its slots again. That can escape only a client,
-    /// because a starting member contacts all other members first.
-    /// </summary>
-    public bool MayHaveRestarted =>
-        _node.IsClient && (IsLeaving || Volatile.Read(ref _lastFailure) is { IsUnresponsive: false });
+    /// <summary>Whether this client has recently failed to reach the member although other members reach it.</summary>
+    public bool IsCutOff => State is LinkState.Down && _node.Time.Now < Volatile.Read(ref _cutOffUntil);
 
     /// <summary>Whether the member is down only because it has not started or joined yet.</summary>
     public bool IsStarting => State is LinkState.Down
@@ -145,6 +145,13 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     /// <summary>Pings the member, updates <see cref="State"/>, and returns true if the member is reachable.</summary>
     public Task<bool> ProbeAsync() => _prober.ProbeAsync();
 
+    /// <summary>Pings a member that a fallback node may have reached, and updates <see cref="IsCutOff"/>.</summary>
+    public async Task ProbeAfterRefusalAsync()
+    {
+        if (await ProbeAsync() || !_node.IsClient) return;
+        Volatile.Write(ref _cutOffUntil, _node.Time.Now + (long)CutOffLifetime.TotalMilliseconds);
+    }
+
     /// <summary>Starts <see cref="ProbeAsync"/> in the background.</summary>
     public void StartProbe() => _node.Tasks.Observe(ProbeAsync());
 
@@ -157,7 +164,8 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
     {
         if (State is LinkState.Down)
         {
-            if (request.Header.IsRedirected && MayHaveRestarted) StartProbe();
+            // A member that recovers contacts the other members, but not the clients.
+            if (request.Header.IsRedirected && _node.IsClient) StartProbe();
             return ValueTask.FromException<PeerReply>(CreateDownException());
         }
 
@@ -369,6 +377,7 @@ internal sealed class MemberLink : ILeaseHolderLink, IPeerObserver
 
     private void MarkOpen()
     {
+        Volatile.Write(ref _cutOffUntil, 0);
         if (Interlocked.Exchange(ref _state, (int)LinkState.Open) != (int)LinkState.Open && !_isClosed)
         {
             _observer.OnLinkOpened(this, Volatile.Read(ref _hello));

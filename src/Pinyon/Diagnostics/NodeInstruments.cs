@@ -181,7 +181,7 @@ internal sealed class NodeInstruments : IDisposable
     private void AddPeerPortInstruments()
     {
         _meter.CreateObservableUpDownCounter(PeerPortConnectionsName, ReadPeerPortConnections, "{connection}",
-            "Open connections to the peer port, by type: pending (handshake not finished), peer (TCP), grpc or client.");
+            "Open connections to the peer port, by type: pending (in the handshake), peer (TCP), grpc or client.");
         AddCounter("pinyon.peer_port.closed", "{connection}",
             "Connections to the peer port that were closed for failing to authenticate or exceeding a limit.",
             node => node.PeerPort.Closed);

@@ -28,8 +28,12 @@ internal static partial class NodeLog
         "This node is not ready and refuses writes, because it has not joined its cluster. {Obstacle}")]
     public static partial void NotJoined(ILogger logger, string obstacle);
 
-    [LoggerMessage(65, LogLevel.Information, "This client is connected to its cluster. Servers: {Count}.")]
-    public static partial void ClientConnected(ILogger logger, int count);
+    [LoggerMessage(65, LogLevel.Information,
+        "This client is connected to its cluster. Servers: {Count}. EnableLocalCache: {LocalCache}.")]
+    public static partial void ClientConnected(ILogger logger, int count, string localCache);
+
+    [LoggerMessage(67, LogLevel.Warning, "This client cannot use the server {Member} at {Address}: it {Reason}.")]
+    public static partial void ServerDown(ILogger logger, string member, string address, string reason);
 
     [LoggerMessage(66, LogLevel.Warning,
         "This client reaches no server, so factories run uncached and writes fail. {Problem}")]
@@ -121,7 +125,7 @@ internal static partial class NodeLog
     public static partial void ImportCompleted(ILogger logger, long entries);
 
     [LoggerMessage(40, LogLevel.Information,
-        "Another member declares the group {Group}, so this node now stores its share of that group.")]
+        "A member or client declares the group {Group}, so this node now stores its share of that group.")]
     public static partial void UndeclaredGroupCreated(ILogger logger, string group);
 
     [LoggerMessage(41, LogLevel.Information,

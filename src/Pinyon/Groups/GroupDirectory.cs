@@ -74,11 +74,11 @@ internal sealed class GroupDirectory
 
     /// <summary>
     /// Returns the declaration of a group by the member that joined last, and thus runs the latest deployment. Returns
-    /// null if no member declares the group with the given use of hash tags.
+    /// null if no member declares the group with the given use of hash tags. Members take precedence over clients.
     /// </summary>
     public AnnouncedGroup? FindDeclaration(string group, bool usesHashTags) => GetDefinitions(group)
         .Where(other => other.Definition.IsDeclared && other.UsesHashTags == usesHashTags)
-        .MaxBy(other => other.Sender.JoinedAt);
+        .MaxBy(other => (!other.Sender.IsClient, other.Sender.JoinedAt));
 
     /// <summary>Returns the replica counts of the group that has <paramref name="options"/> on this node.</summary>
     public ReplicaCounts GetReplicaCounts(GroupOptions options)

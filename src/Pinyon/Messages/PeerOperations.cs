@@ -237,7 +237,7 @@ internal static class PeerOperations
     /// reply with any other status.
     /// </summary>
     public static bool IsValidResult(this PeerOperation operation, in PeerItem item, PeerStatus status) =>
-        operation.GetDefinition().CanReturn(status) && status switch
+        CanReturn(operation, status) && status switch
         {
             ConditionFailed => HasCondition(operation, item),
             NotFound when operation is PeerOperation.Replicate => item.State?.Chain is not null,
@@ -246,6 +246,10 @@ internal static class PeerOperations
             Unchanged => item.Detail is CachedCopy,
             _ => true,
         };
+
+    // A fallback node may refuse any request of a client for a key.
+    private static bool CanReturn(PeerOperation operation, PeerStatus status) =>
+        operation.GetDefinition().CanReturn(status) || (status is RejectedByFallback && operation.IsForOwner());
 
     // Returns whether the write is conditional. Replicate always is, because it applies only if its version is higher
     // than the replica's.

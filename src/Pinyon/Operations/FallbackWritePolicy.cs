@@ -49,6 +49,23 @@ internal static class FallbackWritePolicy
         foreach (MemberLink link in GetLivePredecessors(view, request)) link.StartProbe();
     }
 
+    /// <summary>
+    /// Returns the refusals for a client's read at this fallback node if the owner is reachable, or else null.
+    /// </summary>
+    /// <remarks>
+    /// A client that was frozen or interrupted, or has missed a restart, may count a healthy owner as down. A miss
+    /// would then make it replace a session with an empty one.
+    /// </remarks>
+    public static async ValueTask<PeerResult[]?> FindReadRefusalsAsync(ViewPublisher views, PeerRequest request)
+    {
+        if (!request.Operation.IsForOwner() || request.Operation.NeedsTakeover()) return null;
+        await Task.WhenAll(GetLivePredecessors(views.Current, request).Select(link => link.ProbeAsync()));
+        ClusterView view = views.Current;
+        return GetLivePredecessors(view, request).Count == 0
+            ? null
+            : Array.ConvertAll(request.Items, item => CreateRefusal(view, request, item.Key.Slot));
+    }
+
     /// <summary>Answers another member's <see cref="PeerOperation.ProbeMembers"/> without awaiting the pings.</summary>
     public static PeerResult[] StartProbingMembers(ClusterView view, PeerRequest request)
     {

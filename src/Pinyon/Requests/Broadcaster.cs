@@ -156,7 +156,7 @@ internal sealed class Broadcaster(LocalGroup localGroup, ViewPublisher views, No
     {
         PeerResult[] results = await localGroup.Executor.ExecuteAsync(request, cancellationToken);
         PeerItem item = request.Items[0];
-        InvalidationRound round = InvalidationRound.Of(item);
+        var round = InvalidationRound.Of(item);
 
         // A watermark ends the announcement of its removal, so only the final one may follow an announcement.
         bool isDue = IsSecondRound(request) || round.Announcement is null;

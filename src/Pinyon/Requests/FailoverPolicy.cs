@@ -86,8 +86,15 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
             (outcome.WasUnresponsive ? unresponsive : broken).Add(link);
         }
 
+        // A client that is cut off from a healthy owner fails at once, so that its caller can go to the origin.
+        bool isCutOff = possiblyRecovered.Count > 0 && possiblyRecovered.All(link => link.IsCutOff);
+        if (isCutOff) return [];
+
         await FallbackProber.ProbeAsync(call, views.Current, node, cancellationToken);
-        await Task.WhenAll(possiblyRecovered.Union(broken).Select(link => link.ProbeAsync()));
+        await Task.WhenAll([
+            .. possiblyRecovered.Select(link => link.ProbeAfterRefusalAsync()),
+            .. broken.Except(possiblyRecovered).Select(link => link.ProbeAsync()),
+        ]);
         unresponsive.UnionWith(broken.Where(link => link is { State: LinkState.Down, HasExited: false }));
         broken.RemoveWhere(link => link.State is LinkState.Down);
         if (unresponsive.Count > 0)

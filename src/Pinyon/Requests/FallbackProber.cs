@@ -35,7 +35,7 @@ internal static class FallbackProber
 
         var probes = GetPredecessors(view, slots).ToDictionary(
             static fallback => fallback.Key,
-            fallback => call.Operation.NeedsTakeover()
+            fallback => call.Operation.NeedsTakeover() || node.IsClient
                 ? PrepareTakeoverAsync(fallback.Key, fallback.Value, node)
                 : fallback.Key.ProbeAsync());
         await Task.WhenAll(slots.Select(WaitForFirstResponsiveAsync))

@@ -144,13 +144,8 @@ internal sealed record RoutedRequest(
     /// </summary>
     public RequestTarget GetTarget(int index)
     {
-        int slot = Items[index].Key.Slot;
-        int rank = View.ChooseTarget(slot, out MemberLink? link);
-
-        // A fallback node answers reads on the caller's word that the owner is down. A caller that cannot be sure
-        // addresses that node as an owner, and is redirected unless the node serves the slot.
-        bool isUnsure = rank > 0 && !Operation.NeedsTakeover() && View.GetOwnerLink(slot)!.MayHaveRestarted;
-        return isUnsure ? new RequestTarget(link, IsRedirected: true) : new RequestTarget(link, Rank: rank);
+        int rank = View.ChooseTarget(Items[index].Key.Slot, out MemberLink? link);
+        return new RequestTarget(link, Rank: rank);
     }
 
     /// <summary>Creates the batch for a single-item request.</summary>

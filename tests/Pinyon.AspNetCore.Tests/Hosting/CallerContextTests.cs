@@ -1,5 +1,6 @@
 using System.Buffers;
 using System.IO.Pipelines;
+using System.Net;
 using System.Reflection;
 using System.Text;
 using Microsoft.AspNetCore.Components;
@@ -50,8 +51,8 @@ public sealed class CallerContextTests
     [InlineData("scheduler")]
     public Task EveryAsynchronousMethod_OnABlockedContext_Completes(string context) => RunOnAsync(context, () =>
     {
-        // The caller owns no keys, so each of its requests has to wait for the network.
-        Member[] members = [new("owner", $"127.0.0.1:{Ports.Next()}"), new("caller", $"127.0.0.1:{Ports.Next()}", 0)];
+        // The caller is a client, so each of its requests has to wait for the network.
+        Member[] members = [new("owner", $"127.0.0.1:{Ports.Next()}")];
         PinyonHost owner = Start("owner", members);
         PinyonHost caller = Start("caller", members);
         IServiceProvider services = caller.Services;
@@ -100,7 +101,8 @@ public sealed class CallerContextTests
         void Configure(PinyonBuilder pinyon) => pinyon
             .Configure(options => options.Name = name)
             .Configure(options => options.RequestTimeout = Timeout)
-            .Configure(options => Array.ForEach(members, options.Members.Add))
+            .Configure(options => options.PeerEndpoint = IPEndPoint.Parse($"{members[0].Address}"))
+            .Configure(options => options.Servers = name is "caller" ? $"{members[0].Address}" : null)
             .AddTypedGroup<string>("texts").AddHybridCache().AddDistributedCache().AddOutputCache().AddHealthCheck();
     }
 

@@ -93,6 +93,7 @@ public sealed class ClientHostingTests : IDisposable
             for (int i = 0; i < 10; i++) clients.Add(await StartClientAsync());
 
             (await CheckHealthAsync(clients[9])).Description!.ShouldContain("at most 9 clients");
+            await Wait.UntilAsync(() => clients[9].Node.Statistics.LinksDown == 1);
             server.Node.Statistics.PeerPort.ClientConnections.ShouldBe(9);
             clients[0].Dispose();
             await Wait.UntilAsync(() => clients[9].Node.MembershipProblem is null);

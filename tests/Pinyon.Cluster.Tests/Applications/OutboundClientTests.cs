@@ -25,7 +25,7 @@ public sealed class OutboundClientTests : IDisposable
     {
         await File.WriteAllTextAsync(SecretFile, RandomNumberGenerator.GetHexString(64), Token);
         using var network = HostNetwork.Create(6);
-        await using LocalCluster cluster = LocalCluster.On(network);
+        await using var cluster = LocalCluster.On(network);
         ServerNode[] servers = [.. cluster.Nodes.Take(3)], replacements = [cluster.Nodes[3], cluster.Nodes[4]];
         Host host = network.Hosts[5];
         network.DropInboundConnections(host);

@@ -41,6 +41,25 @@ public sealed class PackagesTests(NewApplication application) : IClassFixture<Ne
     }
 
     [Fact]
+    public async Task Newcomer_FollowingTheGuideOfClients_ChangesNoCode()
+    {
+        string url = $"http://127.0.0.1:{Ports.Next()}";
+        string[] terminals =
+            NewApplication.BlocksOf("client.md", "sh")[0].Replace("7946", $"{Ports.Next()}").Split('\n');
+        string program = NewApplication.BlocksOf("hybridcache.md", "csharp")[0];
+        await File.WriteAllTextAsync(Path.Combine(application.Folder, "Program.cs"), program, Token);
+        string command = $"'{string.Join("' '", ServerNode.Command)}' --http {Ports.Next()}";
+        RunningProcess server = application.Start(terminals[0].Replace("pinyon-server", command));
+        await server.LineAsync("is ready", Token);
+        RunningProcess client = application.Start(terminals[1].Replace("dotnet run", $"dotnet run --urls {url}"));
+        await client.LineAsync("Application started", Token);
+
+        (await application.RunAsync($"curl -s {url}/pine")).ShouldStartWith("pine was loaded");
+
+        await server.LineAsync("declares the group hybrid", Token);
+    }
+
+    [Fact]
     public async Task Tool_InstalledAsTheGuideSays_IsCalledPinyonAndReadsAKey()
     {
         await using LocalCluster cluster = await LocalCluster.StartAsync(1);

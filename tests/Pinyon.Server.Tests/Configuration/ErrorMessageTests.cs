@@ -65,7 +65,7 @@ public sealed class ErrorMessageTests
             + "a=127.0.0.1:1@east.")]
     [InlineData("--name a --static a=127.0.0.1:1@",
         "--static cannot be used: the zone of 'a' must have 1 to 255 characters.")]
-    [InlineData("--weight 101", "--weight must be from 0 to 100, not 101.")]
+    [InlineData("--weight 101", "--weight must be from 1 to 100, not 101.")]
     [InlineData("--etcd ftp://a", "--etcd takes addresses such as http://10.0.0.5:2379, not 'ftp://a'.")]
     [InlineData("--etcd a:1 --etcd-ca /dev/zero", "--etcd-ca names /dev/zero, which exceeds 1MB.")]
     [InlineData(

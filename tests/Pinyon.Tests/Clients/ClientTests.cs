@@ -71,22 +71,37 @@ public sealed class ClientTests
         cluster.Freeze('Y');
 
         (await TimeAsync(cluster, () => RemoveAsync(cluster.On('b'), kind))).ShouldBe(0);
+        (await TimeAsync(cluster, () => cluster['b'].Channels.PublishAsync("news", default, default))).ShouldBe(0);
 
         cluster.Thaw('Y');
         cluster.On('Y').Statistics.NearCache.Hits.ShouldBe(0);
     });
 
-    [Fact]
-    public void Write_AfterAClientHasLostItsConnection_WaitsForTheLease() => Run(async cluster =>
+    [Theory]
+    [MemberData(nameof(Removals))]
+    public void Removal_AfterAClientHasLostItsConnections_WaitsForTheLease(string kind) => Run(async cluster =>
     {
         await CacheAsync(cluster);
-        cluster.SetLinks("X", "a", InProcessLinkState.Silent);
-        ClientRegistry clients = cluster['a'].Views.Clients;
-        clients.Remove(clients.Links.Single());
+        cluster.SetLinks("X", "abc", InProcessLinkState.Silent);
+        foreach (ClientRegistry clients in "abc".Select(name => cluster[name].Views.Clients))
+        {
+            clients.Remove(clients.Links.Single());
+        }
 
-        await cluster.SetAsync('b', Key, "two");
+        await RemoveAsync(cluster.On('b'), kind);
 
-        (await cluster.GetAsync('X', Key)).ShouldNotBe("one");
+        await Assert.ThrowsAsync<CacheException>(() => cluster.GetAsync('X', Key));
+    });
+
+    [Fact]
+    public void OptionsOfAMember_WinOverThoseOfALaterClient_OnAllMembers() => Run(async cluster =>
+    {
+        await cluster.RestartAsync('b', "abc", Deployment.UsersWith(group => group.ReplicaCount = 1));
+        await cluster.StartAsync('Y', "abc", Deployment.UsersWith());
+
+        await cluster.UsersOn('Y').SetAsync(Key, new CacheValue(new byte[1]));
+
+        cluster['a'].GetLocalGroup(Deployment.Users).Options.ReplicaCount.ShouldBe(1);
     });
 
     [Fact]
@@ -158,6 +173,59 @@ public sealed class ClientTests
             duration.ShouldBeLessThan(100);
         }
     });
+
+    [Fact]
+    public void Read_JustAfterAnInterruptionOfTheClient_DoesNotMiss() => Run(async cluster =>
+    {
+        await cluster.SetAsync('b', Key, "one");
+        await cluster.CutOffAsync('X', "a");
+        cluster.SetLinks("X", "a", InProcessLinkState.Up);
+
+        (await cluster.GetAsync('X', Key)).ShouldBe("one");
+    });
+
+    [Theory]
+    [InlineData(true)]
+    [InlineData(false)]
+    public void Requests_ForAnOwnerThatOnlyTheClientCannotReach_FailAtOnce(bool isSilent) => Run(async cluster =>
+    {
+        await cluster.SetAsync('b', Key, "one");
+        cluster.SetLinks("X", "a", isSilent ? InProcessLinkState.Silent : InProcessLinkState.Refused);
+        await FailAsync();
+
+        (await TimeAsync(cluster, FailAsync)).ShouldBe(0);
+
+        async Task FailAsync()
+        {
+            await Assert.ThrowsAsync<CacheException>(() => cluster.GetAsync('X', Key));
+            await Assert.ThrowsAsync<CacheException>(() => cluster.SetAsync('X', Key, "two"));
+        }
+    });
+
+    [Theory]
+    [MemberData(nameof(Removals))]
+    public void FirstRequest_OfAClientThatSleptThroughTheEndOfAnOutage_Succeeds(string kind) => Run(async cluster =>
+    {
+        cluster.SetLinks("X", "abc", InProcessLinkState.Refused);
+        await Assert.ThrowsAsync<CacheException>(() => cluster.GetAsync('X', Key));
+        cluster.Freeze('X');
+        await cluster.PassAsync(10_000);
+        cluster.Thaw('X');
+
+        await RemoveAsync(cluster.On('X'), kind);
+    });
+
+    [Fact]
+    public void Read_WhileTheOwnerIsFrozen_FindsTheReplica() =>
+        ChangingCluster.Run("abcX", ChangingCluster.Group(replicas: 1), async cluster =>
+        {
+            await cluster.SetAsync('X', Key, "one");
+            cluster.Freeze('a');
+
+            (await cluster.GetAsync('X', Key)).ShouldBe("one");
+
+            cluster.Thaw('a');
+        });
 
     [Fact]
     public void Read_AfterTheOwnerHasCrashed_FindsTheReplica() =>

@@ -1,5 +1,4 @@
 using System.Text;
-using Pinyon.Clients;
 using Pinyon.Cluster;
 using Pinyon.Entries;
 using Pinyon.Messages;

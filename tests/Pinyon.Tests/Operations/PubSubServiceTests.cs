@@ -8,7 +8,7 @@ namespace Pinyon.Tests.Operations;
 public sealed class PubSubServiceTests : IAsyncDisposable
 {
     private static readonly Member[] Members =
-        [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b"), new("guest", "guest.test:7946", 0)];
+        [TestCluster.MemberNamed("a"), TestCluster.MemberNamed("b"), new("guest", "guest.test:7946")];
 
     private readonly TestCluster _cluster = new() { Groups = [new GroupOptions { Name = "any" }] };
     private readonly ConcurrentBag<string> _heard = [];

@@ -177,9 +177,11 @@ internal sealed class ServerConnection : IPeer
 
     private bool TryStartSession(string name)
     {
-        if (!Member.IsValidName(name) || !_context.ClientPermits.TryReserve(1))
+        if (!Member.IsValidName(name)) name = "unnamed";
+        if (!_context.ClientPermits.TryReserve(1))
         {
-            Reject($"This server accepts at most {_context.ClientPermits.MaxBytes} clients, each with a name.");
+            long limit = _context.ClientPermits.MaxBytes;
+            Reject($"This server accepts at most {limit} clients, depending on its limit on open files (ulimit -n).");
             return false;
         }
 

@@ -7,7 +7,7 @@ namespace Pinyon.Peering.Connections.Sockets;
 /// <summary>Opens the socket of a peer connection with blocking calls, on the connection's dedicated thread.</summary>
 internal static class BlockingConnector
 {
-    /// <summary>The timer ticks of the connect timeout. A freeze of this process uses up only one of them.</summary>
+    /// <summary>The number of intervals in the connect timeout. A freeze of this process uses up only one.</summary>
     private const int TimeoutSteps = 4;
 
     /// <summary>

@@ -80,6 +80,12 @@ internal sealed class PeerRequestHandler(
             node.Counters.RingMismatches.Add(1);
         }
 
+        bool isClientFallback = client is not null && request.Header.FallbackRank > 0 && slots.HasStarted;
+        if (isClientFallback && await FallbackWritePolicy.FindReadRefusalsAsync(views, request) is { } refusals)
+        {
+            return new PeerReply(view.RingChecksum, node.Clock.Now, refusals);
+        }
+
         GrantedLease? readLease = view.FindReadLease(request.Header, client);
         views.ReadLeases.BeginRequest(readLease, request);
         (PeerResult[] results, BudgetReservation share) = group is not null && IsForExecutor(request.Operation)

@@ -1,4 +1,4 @@
-namespace Pinyon.Clients;
+namespace Pinyon;
 
 /// <summary>The options that make a node a client, which uses a cluster without being one of its members.</summary>
 /// <param name="Servers">The peer addresses at which the client asks for the members.</param>
