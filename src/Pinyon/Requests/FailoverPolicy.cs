@@ -93,7 +93,7 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
         await FallbackProber.ProbeAsync(call, views.Current, node, cancellationToken);
         await Task.WhenAll([
             .. possiblyRecovered.Select(link => link.ProbeAfterRefusalAsync()),
-            .. broken.Except(possiblyRecovered).Select(link => link.ProbeAsync()),
+            .. broken.Except(possiblyRecovered).Select(ProbeBrokenAsync),
         ]);
         unresponsive.UnionWith(broken.Where(link => link is { State: LinkState.Down, HasExited: false }));
         broken.RemoveWhere(link => link.State is LinkState.Down);
@@ -123,6 +123,11 @@ internal sealed class FailoverPolicy(ViewPublisher views, NodeContext node)
     /// </summary>
     private static bool IsInDoubtWrite(RoutedRequest call, in ItemOutcome outcome) =>
         outcome.MayBeApplied && call.Operation.IsWrite();
+
+    // A client that wakes can send a write just before it learns that the member has left. The retired link no longer
+    // probes, but the write can be retried if the member has exited.
+    private Task<bool> ProbeBrokenAsync(MemberLink link) =>
+        link.IsClosed && node.IsClient ? link.PingAsync(LinkProber.PingTimeout) : link.ProbeAsync();
 
     private static RequestTarget? SelectRetryTarget(RoutedRequest call, int index, HashSet<MemberLink> broken)
     {

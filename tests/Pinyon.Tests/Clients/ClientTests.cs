@@ -240,6 +240,23 @@ public sealed class ClientTests
         });
 
     [Fact]
+    public void Write_ThatReachesAMemberAsItExits_IsRetried() => Run(async cluster =>
+    {
+        cluster.Transport.BeforeDelivery = async (member, request) =>
+        {
+            if (member.Name != "a" || request.Operation is not PeerOperation.Set) return;
+            await cluster['a'].LeaveAsync();
+            await cluster.ChangeAsync("bc");
+            await cluster.StopAsync('a');
+            throw new PeerException(PeerFailure.Unreachable, "The connection has closed.");
+        };
+
+        await cluster.SetAsync('X', Key, "one");
+
+        (await cluster.GetAsync('b', Key)).ShouldBe("one");
+    });
+
+    [Fact]
     public void IdleClient_FollowsTheReplacementOfAllMembers_WithoutItsConfiguredAddress() => Run(async cluster =>
     {
         cluster.ServerAddresses = [cluster['a'].Self.Address];
