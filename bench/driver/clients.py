@@ -23,7 +23,7 @@ def measure(plan):
         redis, port = processes.start_redis()
         microsoft = processes.start_worker(CURRENT, "microsoft", f"127.0.0.1:{port}")
         hits = {CLIENT: client.in_process("hybrid-string"), EMBEDDED: embedded.in_process("hybrid-string")}
-        results = {"l1": interleave(plan, "L1 hit", hits, warmup=3, seconds=0.5), "l2": {}}
+        results = {"l1": interleave(plan, "L1 hit", hits, warmup=10, seconds=1), "l2": {}}
         for operation in ("get", "set"):
             for callers in (32, 1):
                 case = f"L2 {operation}, {callers} concurrent"
@@ -50,7 +50,9 @@ def start_server(processes, has_secret=False):
 def measure_many(plan, has_secret):
     with Processes() as processes:
         server, settings = start_server(processes, has_secret)
-        processes.start_worker(CURRENT, "client", *settings)  # The first client creates the group and loads the code.
+        # The first client's requests load the server's code, and fill the 16 MB of its garbage collector's nursery.
+        # Every server in use has that memory, however many clients it has.
+        processes.start_worker(CURRENT, "client", *settings).remote("l2-get", 32, server)(plan.seconds(3))
         bytes_before, threads_before = resident_bytes(server), count_threads(server)
         clients = processes.start_worker(CURRENT, "clients", CLIENT_COUNT, *settings)
         time.sleep(plan.seconds(10))

@@ -291,8 +291,8 @@ def render_clients(page, data):
 
     page.prose(f"""
         {clients.CLIENT_COUNT} clients run in one process on the server's machine. The table shows how the server's
-        resident memory and threads grow while they are idle, in one round. One client then writes a key that all have
-        in their L1, and all read it.""")
+        resident memory and threads grow while they are idle, in one round. The server has already served requests, so
+        its heap has its working size. One client then writes a key that all have in their L1, and all read it.""")
     page.table(["Transport", "Memory per client", "Added threads, peak", "Write, median", "Write, max", "Stale reads"],
                [[name, size(row["bytes"]), f"{row['threads']}", duration(row["p50"]), duration(row["max"]),
                  f"{row['stale']}"] for name, row in data["many"].items()])

@@ -86,8 +86,8 @@ internal sealed record ApiError(string Code, int Status, bool IsRetryable, strin
 
     public static readonly ApiError TimedOut = Transient("timed_out", 504, "The request timed out.");
 
-    public static readonly ApiError DeadlineExceeded = Transient(
-        "deadline_exceeded", 504, "The write reached the key's owner after its deadline, and was not applied.");
+    public static readonly ApiError NotAppliedInTime = Transient(
+        "not_applied_in_time", 504, "The write reached the key's owner after its deadline, and was not applied.");
 
     public static readonly ApiError OutcomeUnknown = Permanent(
         "outcome_unknown", 504, "The write may or may not have been applied. Read the key before you retry.");
@@ -103,7 +103,7 @@ internal sealed record ApiError(string Code, int Status, bool IsRetryable, strin
         CacheFailure.OwnerUnreachable => OwnerUnreachable,
         CacheFailure.TimedOut => TimedOut,
         CacheFailure.TooLarge => TooLarge,
-        CacheFailure.NotAppliedInTime => DeadlineExceeded,
+        CacheFailure.NotAppliedInTime => NotAppliedInTime,
         CacheFailure.OwnershipConflict => OwnershipConflict,
         CacheFailure.NoSuchGroup => GroupUnavailable,
         CacheFailure.LoadFailed => LoadFailed,

@@ -15,6 +15,13 @@ internal static class GroupRows
         },
         new()
         {
+            Resource = "Backplane messages that a client remembers, to deliver each of them once",
+            Bound = "{ClientRequestHandler.MaxRecentMessages}",
+            WhenFull = "The oldest message is forgotten",
+            Test = "ClientTests.MoreMessagesThanAClientRemembers_EachArriveOnce",
+        },
+        new()
+        {
             Resource = "Groups that a node stores without declaring them",
             Bound = "{GroupRegistry.MaxUndeclaredGroups}",
             Time = "{GroupRegistry.RetentionTime:ms} after the last declaration has gone",

@@ -194,7 +194,7 @@ internal static class LimitTable
         },
         new()
         {
-            Resource = "Requests queued for a member that is not reading them",
+            Resource = "Requests queued for a member or client that is not reading them",
             Bound = "{RequestClient.MaxQueuedBytes:bytes}",
             Time = "{--request-timeout}",
             WhenFull = "Further requests to that member fail as busy",

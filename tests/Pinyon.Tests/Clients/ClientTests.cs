@@ -1,6 +1,7 @@
 using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.NearCaching.Leases;
+using Pinyon.PubSub;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Groups;
 using Pinyon.Tests.Migration;
@@ -332,6 +333,18 @@ public sealed class ClientTests
         await cluster['a'].Channels.PublishToMembersAsync("news", new byte[1]);
 
         received.ShouldBe(1);
+    });
+
+    [Fact]
+    public void MoreMessagesThanAClientRemembers_EachArriveOnce() => Run(async cluster =>
+    {
+        const int Count = PubSubService.MaxConcurrentMessages + 100;
+        int received = 0;
+        using IDisposable subscription = cluster['X'].Channels.Subscribe("news", _ => Task.FromResult(++received));
+
+        for (int i = 0; i < Count; i++) await cluster['a'].Channels.PublishAsync("news", new byte[1], default);
+
+        received.ShouldBe(Count);
     });
 
     private static void Run(Func<ChangingCluster, Task> test) =>
