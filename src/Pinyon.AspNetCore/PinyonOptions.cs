@@ -186,6 +186,9 @@ public sealed class PinyonOptions
     /// <inheritdoc cref="PinyonNodeOptions.MigrationBytesPerSecond"/>
     public long MigrationBytesPerSecond { get; set; }
 
+    /// <inheritdoc cref="PinyonNodeOptions.KeyPatterns"/>
+    public IList<string> KeyPatterns { get; } = [];
+
     /// <summary>
     /// The cache groups. Members may have different groups. If the list is empty, the node has one group,
     /// named <c>default</c>.
@@ -349,6 +352,7 @@ public sealed class PinyonOptions
         HasLocalCache = EnableLocalCache ?? !IsServerlessClient,
         RequestTimeout = RequestTimeout,
         MigrationBytesPerSecond = MigrationBytesPerSecond,
+        KeyPatterns = KeyPatterns,
         Groups = [.. Groups.Count > 0 ? Groups : NodeDefaults.Groups],
     };
 }

@@ -6,4 +6,5 @@ namespace Pinyon.Store;
 /// </summary>
 /// <param name="key">The entry's key.</param>
 /// <param name="hasExpired">True if the entry has expired; false if it is evicted.</param>
-internal delegate void EntryDroppedHandler(ReadOnlySpan<byte> key, bool hasExpired);
+/// <param name="marker">The first byte of the value if the entry is marked, and otherwise 0.</param>
+internal delegate void EntryDroppedHandler(EntryKey key, bool hasExpired, byte marker);

@@ -96,6 +96,13 @@ public sealed class GroupOptions
     public TimeSpan? StampedeTimeout { get; set; }
 
     /// <summary>
+    /// The share of hits for which the loader or factory runs anyway, to find values that differ from the origin: from
+    /// 0 (the default) to 1. Each node audits at most two hits per second, with up to two loads each. A factory runs
+    /// inside the call that was a hit, and delays that call, but never changes its result or the cache.
+    /// </summary>
+    public double AuditRatio { get; set; }
+
+    /// <summary>
     /// The group's guaranteed share of the node's memory, relative to the shares of the other groups. It must be
     /// greater than zero, and the default is 1. A group also borrows the memory that other groups do not use.
     /// </summary>
@@ -229,6 +236,7 @@ public sealed class GroupOptions
         Require(nameof(StampedeTimeout), StampedeTimeout,
             StampedeTimeout >= TimeSpan.FromMilliseconds(100) && StampedeTimeout <= TimeSpan.FromMinutes(1),
             "from 100ms to 60s");
+        Require(nameof(AuditRatio), AuditRatio, AuditRatio is >= 0 and <= 1, "from 0 to 1");
         Require(nameof(CapacityShare), CapacityShare, CapacityShare is > 0 and <= double.MaxValue, "greater than zero");
         Require(nameof(ReplicaCount), ReplicaCount, ReplicaCount is >= 0 and <= MaxReplicaCount,
             $"from 0 to {MaxReplicaCount}");

@@ -33,6 +33,30 @@ public sealed record KeyExplanation
     /// <summary>Whether the key is cached at its owner. The loader is not called to find out.</summary>
     public bool IsFound { get; init; }
 
+    /// <summary>Whether the owner has cached that the origin has no value for the key.</summary>
+    public bool IsCachedAsNotFound { get; init; }
+
+    /// <summary>Why the key has no entry. Null if it has one, or is cached as not found.</summary>
+    public MissCause? MissCause { get; init; }
+
+    /// <summary>
+    /// Roughly how long ago the entry was removed. If there is no record, this is how far back the owner knows that
+    /// the key was missing. Null if <see cref="MissCause"/> is null.
+    /// </summary>
+    public TimeSpan? MissingFor { get; init; }
+
+    /// <summary>
+    /// The entry's data type: <c>string</c> for plain bytes, or <c>hash</c>, <c>set</c>, <c>zset</c> or <c>list</c>.
+    /// Null if there is no entry.
+    /// </summary>
+    public string? Type { get; init; }
+
+    /// <summary>The size of the stored value in bytes, or null if there is no entry.</summary>
+    public long? Length { get; init; }
+
+    /// <summary>The entry's tags. An entry with more than 16 tags has only their hashes, which are omitted.</summary>
+    public IReadOnlyList<string> Tags { get; init; } = [];
+
     /// <summary>The entry's version, or 0 if the key has no entry.</summary>
     public ulong Version { get; init; }
 

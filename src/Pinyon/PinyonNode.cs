@@ -2,6 +2,7 @@ using System.Collections.Frozen;
 using System.Collections.Immutable;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
+using Pinyon.Analysis;
 using Pinyon.Blocking;
 using Pinyon.Budgets;
 using Pinyon.Clients;
@@ -111,6 +112,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
             {
                 Tasks = tasks,
                 MemoryPlan = options.MemoryPlan,
+                KeyHistory = new KeyHistory(options.MemoryBytes),
+                KeyPatterns = new ConfiguredPatterns([.. options.KeyPatterns]),
                 MigrationRateLimiter = new ByteRateLimiter(options.MigrationBytesPerSecond, options.TimeProvider),
                 EntryTime = applicationClock == options.TimeProvider
                     ? null
@@ -554,7 +557,11 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     {
         var discovery = new ServerDiscovery(options, _views, _node);
         var connector = new ClusterConnector(discovery, (MutableMembership)Membership, _views, _node);
-        connector.Handler = new ClientRequestHandler(connector, _localGroups, Channels, _node);
+        connector.Handler = new ClientRequestHandler(connector, _localGroups, Channels, _node)
+        {
+            Reporter = Reporter,
+            Budget = Budgets.RepliesSent,
+        };
         return connector;
     }
 
@@ -567,6 +574,8 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
         {
             LeaseWaiters = _leaseWaiters,
         };
+        if (localGroup.Options.AuditRatio > 0) router.Audits = new AuditClient(router, _node);
+
         var scanner = new ClusterScanner(router, _scanPasses, _views);
         return new CacheGroup(
             router,
@@ -607,6 +616,7 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     {
         try
         {
+            _node.KeyHistory.Tick(_node.EntryTime.Now);
             _slots.Tick();
             _views.Tick();
             _views.Clients.Tick();

@@ -1,6 +1,7 @@
 using System.Diagnostics.Metrics;
 using Microsoft.Extensions.Logging;
 using Microsoft.Extensions.Logging.Abstractions;
+using Pinyon.Analysis;
 using Pinyon.Store;
 using Pinyon.Text;
 
@@ -75,6 +76,13 @@ public sealed class PinyonNodeOptions
     public long MigrationBytesPerSecond { get; set; }
 
     /// <summary>
+    /// Up to 32 globs, such as <c>product:*</c>, by which the analysis divides the keys of every group. The first match
+    /// counts, and the patterns of all other keys are detected. Only these patterns become labels of metrics. Give all
+    /// members and clients the same list.
+    /// </summary>
+    public IList<string> KeyPatterns { get; set; } = [];
+
+    /// <summary>
     /// The clock by which entries expire. The default is <see cref="TimeProvider.System"/>. Timeouts and background
     /// work use the system's clock regardless of this option, except with the clock of a <c>VirtualCluster</c>.
     /// </summary>
@@ -111,6 +119,7 @@ public sealed class PinyonNodeOptions
 
         // Copy each group's options. Keep a null list or a null element as it is, so that Validate can report it.
         copy.Groups = Groups?.Select(group => group?.Clone()!).ToList()!;
+        copy.KeyPatterns = KeyPatterns?.ToList()!;
         return copy;
     }
 
@@ -124,6 +133,8 @@ public sealed class PinyonNodeOptions
         Require(nameof(Name), Member.IsValidName(Name ?? ""), $"must have 1 to {Member.MaxNameLength} characters, "
             + "not only spaces, and no unpaired surrogate or U+FFFD");
         Require(nameof(MinMembers), MinMembers >= 1, $"must be 1 or more, not {MinMembers}");
+        Require(nameof(KeyPatterns), ConfiguredPatterns.AreValid(KeyPatterns), "must have at most "
+            + $"{ConfiguredPatterns.MaxCount} patterns, each of 1 to {ConfiguredPatterns.MaxLength} characters");
         Require(nameof(TimeProvider), TimeProvider is not null, "must not be null");
         Require(nameof(LoggerFactory), LoggerFactory is not null, "must not be null");
         Require(nameof(RequestTimeout), RequestTimeout > TimeSpan.Zero && RequestTimeout <= MaxRequestTimeout,

@@ -10,7 +10,7 @@ public sealed class EntryDroppedTests
     {
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 8 << 20, MaxEntries = 1 }, shardCount: 1);
         List<string?> valuesSeen = [];
-        store.EntryDropped = (key, _) => valuesSeen.Add(store.Get(Encoding.UTF8.GetString(key)));
+        store.EntryDropped = (key, _, _) => valuesSeen.Add(store.Get(Encoding.UTF8.GetString(key.Bytes)));
 
         store.Put("first", "value");
         store.Put("second", "value");
@@ -26,7 +26,7 @@ public sealed class EntryDroppedTests
         using var store = new EntryStore(new StoreOptions { BudgetBytes = 8 << 20 }, shardCount: 1);
         if (replacesAnEntry) store.Put("key", "old");
         List<(string, bool)> reports = [];
-        store.EntryDropped = (key, hasExpired) => reports.Add((Encoding.UTF8.GetString(key), hasExpired));
+        store.EntryDropped = (key, hasExpired, _) => reports.Add((Encoding.UTF8.GetString(key.Bytes), hasExpired));
 
         store.Put("key", "new", new WriteOptions { ExpiresAt = 5 }, now: 5);
 

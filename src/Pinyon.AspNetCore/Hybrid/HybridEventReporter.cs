@@ -1,6 +1,7 @@
 using System.Diagnostics.Metrics;
 using System.Runtime.CompilerServices;
 using Microsoft.Extensions.Logging;
+using Pinyon.Analysis;
 using Pinyon.Diagnostics;
 using Pinyon.Timing;
 
@@ -25,6 +26,7 @@ internal sealed class HybridEventReporter
     private readonly KeyValuePair<string, object?> _groupTag;
     private readonly Action<HybridCacheEvent>? _handler;
     private readonly Counter<long>? _tagCounter;
+    private readonly GroupAnalyzer _analyzer;
     private readonly Meter _meter;
     private readonly ILogger _logger;
     private readonly MonotonicTime _time;
@@ -32,6 +34,7 @@ internal sealed class HybridEventReporter
     public HybridEventReporter(
         string group,
         GroupCounters counters,
+        GroupAnalyzer analyzer,
         PinyonHybridCacheOptions options,
         Meter meter,
         ILogger logger,
@@ -41,6 +44,7 @@ internal sealed class HybridEventReporter
         // then include these events, and each event needs only one increment.
         _counts[(int)HybridCacheEventKind.LocalHit] = counters.L1Hits;
         _counts[(int)HybridCacheEventKind.Load] = counters.FactoryCalls;
+        _analyzer = analyzer;
         _meter = meter;
         _logger = logger;
         _time = time;
@@ -72,7 +76,9 @@ internal sealed class HybridEventReporter
     public void Report(
         HybridCacheEventKind kind, string key, IEnumerable<string>? tags = null, Exception? exception = null)
     {
-        _counts[(int)kind].Add(1);
+        long number = _counts[(int)kind].Increment();
+        if (kind is HybridCacheEventKind.LocalHit) _analyzer.RecordL1Hit(key, number);
+
         bool hasListeners = _handler is not null
             || _tagCounter is not null
             || _logLevels[(int)kind] is not LogLevel.None;

@@ -15,7 +15,15 @@ internal sealed class KeyUsageCodec : DetailCodec<KeyUsage>
 
         var names = new string[count];
         for (int i = 0; i < names.Length; i++) names[i] = message.ReadText();
-        return new KeyUsage(isHot, names);
+        var usage = new KeyUsage(isHot, names)
+        {
+            Length = message.ReadUInt32(),
+            Tags = TagsCodec.Read(ref message, out ProtocolError error),
+            IsNegative = message.ReadBoolean(),
+            MissCause = (MissCause)message.ReadByte(),
+            MissingSeconds = message.ReadUInt32(),
+        };
+        return error is ProtocolError.None && Enum.IsDefined(usage.MissCause) ? usage : null;
     }
 
     protected override void Write(KeyUsage detail, ref MessageWriter message)
@@ -23,5 +31,10 @@ internal sealed class KeyUsageCodec : DetailCodec<KeyUsage>
         message.Write(detail.IsHot);
         message.Write((uint)detail.LeaseHolders.Count);
         foreach (string name in detail.LeaseHolders) message.Write(name);
+        message.Write(detail.Length);
+        TagsCodec.Write(detail.Tags, ref message);
+        message.Write(detail.IsNegative);
+        message.Write((byte)detail.MissCause);
+        message.Write(detail.MissingSeconds);
     }
 }

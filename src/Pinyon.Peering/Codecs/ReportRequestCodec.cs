@@ -5,7 +5,7 @@ namespace Pinyon.Peering.Codecs;
 /// <summary>Wire format: diagnoses u8.</summary>
 internal sealed class ReportRequestCodec : DetailCodec<ReportRequest>
 {
-    public override ReportRequest? Read(ref MessageReader message) => new(message.ReadBoolean());
+    public override ReportRequest? Read(ref MessageReader message) => new((ReportKind)message.ReadByte());
 
-    protected override void Write(ReportRequest detail, ref MessageWriter message) => message.Write(detail.Diagnoses);
+    protected override void Write(ReportRequest detail, ref MessageWriter message) => message.Write((byte)detail.Kind);
 }

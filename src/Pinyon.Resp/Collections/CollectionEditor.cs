@@ -309,7 +309,7 @@ internal sealed class CollectionEditor : IDisposable
         bool exists = _mode is OpenMode.Maintain
             ? view.TryPeek(Key, out TransactionEntry entry)
             : view.TryRead(Key, out entry, out start, 0, FirstReadLength);
-        if (_mode is OpenMode.Read) view.CountRead(exists);
+        if (_mode is OpenMode.Read) view.CountRead(Key, exists);
         if (!exists) return;
         if (entry.Attributes.Type != _type) throw CollectionErrors.WrongType();
 

@@ -13,6 +13,8 @@ namespace Pinyon.Resp.Execution;
 /// </summary>
 internal static class LocalCommands
 {
+    private const int MaxKeysOnStack = 1024;
+
     /// <summary>Executes GET. If <paramref name="isMissing"/> is set, the caller must write the reply.</summary>
     public static bool TryGet(CacheGroup group, ReadOnlySpan<byte> key, RespWriter output, out bool isMissing)
     {
@@ -76,7 +78,7 @@ internal static class LocalCommands
     {
         int keyCount = arguments.Count - 1;
         int freeBytes = SplitRead.MaxAtomicBytes;
-        int hits = 0;
+        Span<bool> isHit = keyCount <= MaxKeysOnStack ? stackalloc bool[keyCount] : new bool[keyCount];
         output.WriteArrayHeader(keyCount);
         for (int i = 1; i <= keyCount; i++)
         {
@@ -85,13 +87,13 @@ internal static class LocalCommands
             if (exists && entry.Length > freeBytes) return false;
 
             freeBytes -= value.Length;
-            if (exists) hits++;
+            isHit[i - 1] = exists;
             if (exists && entry.Attributes.Type is EntryType.String) output.WriteBulkString(value);
             else output.WriteNull();
         }
 
         // Count the reads only now, because a command that gives up is executed again.
-        for (int i = 0; i < keyCount; i++) transaction.CountRead(isHit: i < hits);
+        for (int i = 0; i < keyCount; i++) transaction.CountRead(arguments[i + 1], isHit[i]);
         return true;
     }
 }

@@ -70,11 +70,11 @@ internal readonly struct Keyspace(
             int count = (int)Math.Clamp(entry.Length - offset, 0, length);
             if (lookup is StringLookup.Found && !TryWriteRange(key, entry.Version, offset, count, reply)) continue;
 
-            view.CountRead(isHit: true);
+            view.CountRead(key, isHit: true);
             return lookup;
         }
 
-        view.CountRead(isHit: false);
+        view.CountRead(key, isHit: false);
         return StringLookup.Missing;
     }
 

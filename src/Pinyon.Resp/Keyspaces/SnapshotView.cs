@@ -84,7 +84,7 @@ internal sealed class SnapshotView : ITransactionView, IKeyspaceObserver
     }
 
     // Hits and misses are statistics of a key's owner, and this node is not the owner.
-    public void CountRead(bool isHit)
+    public void CountRead(ReadOnlySpan<byte> key, bool isHit)
     {
     }
 

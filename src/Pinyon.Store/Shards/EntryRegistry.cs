@@ -179,7 +179,7 @@ internal sealed unsafe class EntryRegistry : IDisposable
     public void ReportExpiredWrite(scoped EntryKey key)
     {
         _counters.Expired++;
-        _shared.EntryDropped?.Invoke(key.Bytes, hasExpired: true);
+        _shared.EntryDropped?.Invoke(key, hasExpired: true, marker: 0);
     }
 
     /// <summary>Returns the unexpired entry for a key, or 0 if the key has no entry or only a tombstone.</summary>
@@ -467,12 +467,14 @@ internal sealed unsafe class EntryRegistry : IDisposable
         }
 
         EntryShape shape = Memory.ReadShape(entry);
-        byte[] buffer = ArrayPool<byte>.Shared.Rent(shape.KeyLength);
-        Span<byte> key = buffer.AsSpan(0, shape.KeyLength);
-        _ = new PayloadReader(Memory, entry, in shape).TryCopyTo(key);
+        bool hasMarker = shape.Has(EntryLayout.MarkedBit) && shape.ValueLength > 0;
+        int length = shape.KeyLength + (hasMarker ? 1 : 0);
+        byte[]? rented = length > EntryLayout.MaxCompactKeyLength ? ArrayPool<byte>.Shared.Rent(length) : null;
+        Span<byte> copy = rented ?? stackalloc byte[EntryLayout.MaxCompactKeyLength];
+        _ = new PayloadReader(Memory, entry, in shape).TryCopyTo(copy[..length]);
         UnlinkAndFree(entry, hash);
-        handler(key, hasExpired);
-        ArrayPool<byte>.Shared.Return(buffer);
+        handler(new EntryKey(copy[..shape.KeyLength], hash), hasExpired, hasMarker ? copy[shape.KeyLength] : default);
+        if (rented is not null) ArrayPool<byte>.Shared.Return(rented);
     }
 
     private void CountRemoval(RemovalReason reason)

@@ -1,8 +1,10 @@
+using Pinyon.Budgets;
 using Pinyon.Cluster;
 using Pinyon.Groups;
 using Pinyon.Messages;
 using Pinyon.Operations;
 using Pinyon.PubSub;
+using Pinyon.Reports;
 
 namespace Pinyon.Clients;
 
@@ -15,6 +17,11 @@ internal sealed class ClientRequestHandler(
 
     private readonly Dictionary<(string Sender, ulong Clock), Task> _deliveries = [];
     private readonly Queue<(string Sender, ulong Clock)> _recentMessages = [];
+
+    public required MemberReporter Reporter { get; init; }
+
+    /// <summary>The budget of large replies.</summary>
+    public required MemoryBudget Budget { get; init; }
 
     public ValueTask<PeerReply> HandleAsync(PeerRequest request, CancellationToken cancellationToken)
     {
@@ -45,6 +52,10 @@ internal sealed class ClientRequestHandler(
             case PeerOperation.UpdateTopology:
                 await connector.OnTopologyAsync(request.Header.Sender, (Topology)request.Items[0].Detail!);
                 break;
+            case PeerOperation.GetReport:
+                (PeerResult[] report, BudgetReservation share) =
+                    await Reporter.HandleAsync(request, Budget, CancellationToken.None);
+                return new PeerReply(RingChecksum: 0, node.Clock.Now, report) { Reservation = share };
             default:
                 isConfirmed = false;
                 break;

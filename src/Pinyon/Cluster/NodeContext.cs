@@ -1,5 +1,6 @@
 using System.Diagnostics.CodeAnalysis;
 using Microsoft.Extensions.Logging;
+using Pinyon.Analysis;
 using Pinyon.Budgets;
 using Pinyon.Cluster.Watermarks;
 using Pinyon.Diagnostics;
@@ -54,6 +55,15 @@ internal sealed record NodeContext(TimeProvider TimeProvider, NodeMeter Meter, I
     public bool HasLocalCache { get; init; } = true;
 
     public NodeCounters Counters { get; } = new();
+
+    /// <summary>The recent removals of the keys of all groups.</summary>
+    public KeyHistory KeyHistory
+    {
+        get => field ??= new(budgetBytes: 0);
+        init;
+    }
+
+    public ConfiguredPatterns KeyPatterns { get; init; } = new([]);
 
     /// <summary>Owns the tasks that no caller awaits. It is stopped when the node's disposal begins.</summary>
     public BackgroundTasks Tasks { get; init; } = new(Logger);

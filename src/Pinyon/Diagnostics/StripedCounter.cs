@@ -34,6 +34,10 @@ internal sealed class StripedCounter
         }
     }
 
-    public void Add(long count) =>
-        Interlocked.Add(ref _cells[((Thread.GetCurrentProcessorId() & (CellCount - 1)) + 1) * Stride], count);
+    private ref long Cell => ref _cells[((Thread.GetCurrentProcessorId() & (CellCount - 1)) + 1) * Stride];
+
+    public void Add(long count) => Interlocked.Add(ref Cell, count);
+
+    /// <summary>Adds one, and returns the event's number within its cell, by which events can be sampled.</summary>
+    public long Increment() => Interlocked.Increment(ref Cell);
 }

@@ -56,6 +56,14 @@ internal readonly record struct EntryLookupResult(
     /// <summary>Whether the lookup is a miss that requires a load, because the entry is absent or stale.</summary>
     public bool IsMissing => State is EntryState.Absent or EntryState.Stale;
 
+    /// <summary>The cause of a miss, if the store still has the expired or invalidated entry.</summary>
+    public MissCause? KnownMissCause => State switch
+    {
+        EntryState.Stale => MissCause.Expired,
+        EntryState.Absent when Version != 0 => MissCause.Invalidated,
+        _ => null,
+    };
+
     /// <summary>
     /// The version that conditional writes compare against: the entry's version if the entry was found, otherwise 0.
     /// </summary>

@@ -27,7 +27,9 @@ internal readonly ref struct EntryPrefix
     public const int MaxLength =
         1 + TimesLength + LoadResultValidator.MaxValidatorLength + ContentTypeCodec.MaxLength + TagList.MaxLength;
 
-    private const byte NegativeBit = 1;
+    /// <summary>The bit in a prefix's first byte that marks a negative cache entry.</summary>
+    public const byte NegativeBit = 1;
+
     private const byte TimesBit = 2;
     private const byte TagsBit = 4;
     private const byte ProvisionalBit = 8;

@@ -216,6 +216,14 @@ internal sealed class EntryReader(EntryStore store, InvalidationWatermarks water
         return Evaluate(key.Bytes.Span, key.Slot, sink.Info, buffer, now, out _);
     }
 
+    /// <inheritdoc cref="EntryLookupResult.KnownMissCause"/>
+    public MissCause? FindMissCause(scoped EntryKey key)
+    {
+        var sink = new CopySink(NoValue);
+        bool isStored = store.Peek(key, Locks.GetTime(key.Hash), ref sink) is ReadStatus.Found;
+        return isStored ? Peek(CreateKey(key.Bytes), out _).KnownMissCause : null;
+    }
+
     /// <inheritdoc cref="EntryStore.GetUsage"/>
     public EntryUsage? GetUsage(in CacheKey key) => store.GetUsage(key.StoreKey, Locks.GetTime(key.Hash));
 

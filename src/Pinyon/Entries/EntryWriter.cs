@@ -1,3 +1,4 @@
+using Pinyon.Analysis;
 using Pinyon.Store;
 
 namespace Pinyon.Entries;
@@ -27,6 +28,9 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
 
     /// <summary>Reports the writes that create a key, or null if nobody listens.</summary>
     public CreationDetector? Creations { get; set; }
+
+    /// <summary>Remembers the keys that are removed.</summary>
+    public GroupAnalyzer? Analyzer { get; init; }
 
     /// <summary>Returns the upper limit on the size of a value of the given type, in bytes.</summary>
     public int GetMaxBytes(EntryType type) => type is EntryType.String ? MaxValueBytes : MaxCollectionBytes;
@@ -116,8 +120,12 @@ internal sealed class EntryWriter(EntryStore store, KeyLockTable locks)
     /// Removes an entry. If <paramref name="options"/> has a version and an expiration time, the store leaves a
     /// tombstone.
     /// </summary>
-    public WriteResult Remove(in CacheKey key, in WriteOptions options) =>
-        store.Remove(key.StoreKey, options, locks.GetTime(key.Hash));
+    public WriteResult Remove(in CacheKey key, in WriteOptions options)
+    {
+        WriteResult result = store.Remove(key.StoreKey, options, locks.GetTime(key.Hash));
+        if (result.Status is WriteStatus.Removed) Analyzer?.RecordRemoval(key.Hash, MissCause.Deleted);
+        return result;
+    }
 
     /// <summary>
     /// Returns whether a key has neither an entry nor a tombstone. It finds out by attempting a removal with the lowest

@@ -1,3 +1,4 @@
+using Pinyon.Analysis;
 using Pinyon.Store;
 using Pinyon.Timing;
 
@@ -36,6 +37,9 @@ internal sealed class InvalidationSweeper(
     /// The <see cref="InvalidationWatermarks.RaiseCount"/> up to which all invalidated entries have been removed.
     /// </summary>
     public long SweptRaiseCount => Volatile.Read(ref _sweptRaiseCount);
+
+    /// <summary>Remembers the keys that are removed.</summary>
+    public GroupAnalyzer? Analyzer { get; init; }
 
     private bool IsDue => SweptRaiseCount != watermarks.RaiseCount;
 
@@ -83,9 +87,13 @@ internal sealed class InvalidationSweeper(
 
     private void Visit(scoped in ScannedEntry entry)
     {
-        if (!reader.IsInvalidated(entry, reader.GetSlot(entry.Key), out ulong version)) return;
+        int slot = reader.GetSlot(entry.Key);
+        if (!reader.IsInvalidated(entry, slot, out ulong version)) return;
         var options = new WriteOptions(version, When: Condition.IfVersion, ExpectedVersion: version);
-        if (store.Remove(new EntryKey(entry.Key), options, time.Now).Status is not WriteStatus.Removed) return;
+        var key = new EntryKey(entry.Key);
+        if (store.Remove(key, options, time.Now).Status is not WriteStatus.Removed) return;
+        // The entries of a slot that has moved to another member were not invalidated by any caller.
+        if (!watermarks.HasSlotWatermark(slot)) Analyzer?.RecordRemoval(key.Hash, MissCause.Invalidated);
         _removedEntries++;
         _tokens += TokensPerRemoval + (entry.Info.Length / 8);
     }

@@ -123,6 +123,10 @@ internal static class GroupSettings
             group => group.StampedeTimeout, (group, value) => group.StampedeTimeout = value,
             "How long a Redis client's `GET` of a missing key waits for the `SET` of the client that missed "
             + "the key first: 100ms to 60s."),
+        Number.Bind(nameof(GroupOptions.AuditRatio),
+            group => group.AuditRatio, (group, value) => group.AuditRatio = value,
+            "The share of hits that are compared with the origin to find stale values: 0 to 1. Each node audits "
+            + "at most two hits per second."),
     ];
 
     /// <summary>The settings that have a configuration key.</summary>

@@ -1,3 +1,4 @@
+using Pinyon.Analysis;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Entries;
@@ -27,6 +28,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     private readonly BudgetShare _share;
     private readonly TrackingTable _table;
     private readonly HotKeyTracker _hotKeys;
+    private readonly GroupAnalyzer _analyzer;
     private readonly KeyChangeCounters _changeCounters;
     private readonly StripedCounter _granted = new();
 
@@ -37,6 +39,7 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
     /// </param>
     /// <param name="hotKeys">The set of this node's hot keys, which other members may cache.</param>
     /// <param name="watermarks">The group's invalidation watermarks.</param>
+    /// <param name="analyzer">Counts the hits in the near cache.</param>
     /// <param name="views">The source of the current cluster view.</param>
     /// <param name="node">The node's shared clocks and counters.</param>
     public NearCacheCoordinator(
@@ -44,12 +47,14 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         BudgetShare share,
         HotKeyTracker hotKeys,
         InvalidationWatermarks watermarks,
+        GroupAnalyzer analyzer,
         ViewPublisher views,
         NodeContext node)
     {
         _views = views;
         _node = node;
         _hotKeys = hotKeys;
+        _analyzer = analyzer;
         _changeCounters = new KeyChangeCounters(watermarks);
         _share = share;
         _table = new TrackingTable(GetTableBudget(share.PlannedBytes));
@@ -97,9 +102,11 @@ internal sealed class NearCacheCoordinator : IAsyncDisposable
         // this line, the returned value was valid at this moment, which is within the caller's request.
         long now = _node.Time.Now;
         entry = default;
-        return owner.HeldLeases.GetValidLease(view.RingChecksum, now) is { } lease
+        LocalReadStatus status = owner.HeldLeases.GetValidLease(view.RingChecksum, now) is { } lease
             ? Cache.Read(key, lease, now, _node.GetEntryTime(now), maxBytes, ref sink, out entry)
             : LocalReadStatus.NeedsRequest;
+        if (status is not LocalReadStatus.NeedsRequest) _analyzer.RecordNearCacheHit(key.Bytes);
+        return status;
     }
 
     /// <summary>Reads a key like <see cref="Read"/>, and returns the entry as its owner would.</summary>

@@ -1,3 +1,4 @@
+using Pinyon.Analysis;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Entries;
@@ -54,6 +55,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     private readonly ReplicationReceiver _receiver;
     private readonly HotKeyTracker _hotKeys;
     private readonly OversizedSlotDetector _oversizedSlots;
+    private readonly MemoryProfiler _memoryProfiler;
     private readonly ReadReporter _readReporter;
     private readonly NearCacheHitReporter? _hitReporter;
     private readonly Lock _tickLock = new();
@@ -82,6 +84,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         UsesHashTags = options.UseHashTags;
         _node = node;
         _views = views;
+        Analyzer = new GroupAnalyzer(Name, Counters, node.KeyHistory, node.KeyPatterns, node.Clock);
         _share = memory.AddShare(options.CapacityShare, isActive: hasShare);
         long budgetBytes = _share.PlannedBytes;
         bool hasNearCache = options.EnableNearCache && NearCacheCoordinator.IsLargeEnough(budgetBytes, memory);
@@ -97,16 +100,19 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         Locks = new LockManager(node.Clock, node.TimeProvider);
         _store.RetainsExpired = (hash, expiredAt) => KeyLocks.IsLiveInTransaction(hash, expiredAt)
             || Locks.Retains(hash, expiredAt);
+        _store.EntryDropped = OnEntryDropped;
+        _memoryProfiler = new MemoryProfiler(Name, _store, Analyzer, IsServed, node.EntryTime);
         _oversizedSlots = new OversizedSlotDetector(options, _store, node);
         _largeValues = new LargeValueStore(
             new LargeValueReader(_reader, node.TimeProvider),
             new LargeValueWriter(_store, node.EntryTime, node.TimeProvider, node.Tasks));
-        _sweeper = new InvalidationSweeper(_store, _reader, _watermarks, node.EntryTime);
+        _sweeper = new InvalidationSweeper(_store, _reader, _watermarks, node.EntryTime) { Analyzer = Analyzer };
         _hotKeys = new HotKeyTracker(_store, options.NearCacheMinReadsPerSecond);
         var writer = new EntryWriter(_store, KeyLocks)
         {
             MaxValueBytes = GroupStoreFactory.GetMaxValueBytes(memory.Bytes),
             MaxCollectionBytes = GroupStoreFactory.GetMaxCollectionBytes(memory.Bytes),
+            Analyzer = Analyzer,
             MissingKeys = new MissingKeyStamps(node.MemoryPlan.QueueKeys),
         };
         _writer = writer;
@@ -127,7 +133,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         }
 
         NearCache = hasNearCache
-            ? new NearCacheCoordinator(options.Name, _share, _hotKeys, _watermarks, views, node)
+            ? new NearCacheCoordinator(options.Name, _share, _hotKeys, _watermarks, Analyzer, views, node)
             : null;
         LoadLeases = new LoadLeaseTable(_reader, options.LoadTimeout, node.MemoryPlan.QueueBytes, views, node);
         _pruner = new WatermarkPruner(_watermarks, _sweeper, NearCache?.Cache, replication.Outages, views, node);
@@ -189,6 +195,9 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
 
     public GroupCounters Counters { get; } = new();
 
+    /// <summary>Counts reads and loads by key pattern, and knows why keys are missing.</summary>
+    public GroupAnalyzer Analyzer { get; }
+
     /// <summary>Executes the requests of local callers and of other members.</summary>
     public OperationExecutor Executor { get; }
 
@@ -214,7 +223,6 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         {
             KeyWriter.Observer = value;
             Invalidator.Observer = value;
-            _store.EntryDropped = value is null ? null : OnEntryDropped;
         }
     }
 
@@ -302,11 +310,19 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     }
 
     /// <summary>
-    /// Returns the part of a memory budget that is reserved for tag watermarks and the near-cache tracking table. These
-    /// tables are managed objects, so they neither borrow nor lend memory.
+    /// Returns the part of a memory budget that is reserved for tag watermarks, the near-cache tracking table and the
+    /// analysis. These tables are outside the store, so they neither borrow nor lend memory.
     /// </summary>
     public static long GetTableBytes(long budget) =>
-        budget / WatermarkMemoryDivisor + NearCacheCoordinator.GetTableBudget(budget);
+        (budget / WatermarkMemoryDivisor)
+        + NearCacheCoordinator.GetTableBudget(budget)
+        + (budget / KeyHistory.MemoryDivisor);
+
+    /// <summary>Returns this node's observations of the group's requests and memory.</summary>
+    public IEnumerable<GroupSnapshot> Analyze() => Analyzer.GetSnapshots()
+        .Append(_memoryProfiler.GetSnapshot())
+        .OfType<GroupSnapshot>()
+        .Select(snapshot => snapshot with { IsAudited = Options.AuditRatio > 0 });
 
     /// <summary>
     /// Returns up to <paramref name="count"/> of the most frequently read keys from the store, and as many from the
@@ -342,7 +358,7 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
         where TSink : IValueSink, allows ref struct
     {
         EntryLookupResult lookup = _reader.Read(key, slot, maxBytes, ref sink, servesStale: true);
-        RecordHit(key.Bytes, lookup);
+        RecordHit(key, lookup);
         return lookup;
     }
 
@@ -449,16 +465,41 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     /// </summary>
     public PeerResult Explain(in CacheKey key)
     {
-        EntryLookupResult lookup = _reader.Peek(key, out _);
+        EntryLookupResult lookup = _reader.Peek(key, out EntryMetadata metadata);
         // Update the hot keys here, because the periodic update runs only if the group has a near cache.
         _hotKeys.Tick(_node.EntryTime.Now);
         PeerResult result = lookup.State is EntryState.Found
             ? PeerResultMapper.ToResult(lookup)
             : new PeerResult(PeerStatus.NotFound);
-        return result with
+        var usage = new KeyUsage(_hotKeys.Contains(key.Hash), [.. NearCache?.GetHolderNames(key) ?? []]);
+        return result with { Detail = Describe(usage, key, lookup, metadata), NearCacheMilliseconds = 0 };
+    }
+
+    private KeyUsage Describe(KeyUsage usage, in CacheKey key, in EntryLookupResult lookup, in EntryMetadata metadata)
+    {
+        Removal removal = Analyzer.FindRemoval(key.Hash);
+        KeyHistory history = _node.KeyHistory;
+        return lookup switch
         {
-            Detail = new KeyUsage(_hotKeys.Contains(key.Hash), [.. NearCache?.GetHolderNames(key) ?? []]),
-            NearCacheMilliseconds = 0,
+            { State: EntryState.Found } => usage with
+            {
+                Length = (uint)metadata.Length,
+                Tags = metadata.Tags.IsEmpty ? default : TagList.Decode(metadata.Tags.Span),
+            },
+            { State: EntryState.NegativeHit } => usage with { IsNegative = true },
+            { State: EntryState.Stale } => usage with
+            {
+                MissCause = MissCause.Expired,
+                MissingSeconds = (uint)((_node.EntryTime.Now - metadata.ExpiresAt) / TimeSpan.MillisecondsPerSecond),
+            },
+
+            // The sweep has not reached the entry yet, so the invalidation is recent.
+            { KnownMissCause: { } cause } => usage with { MissCause = cause },
+            _ => usage with
+            {
+                MissCause = removal.Cause,
+                MissingSeconds = history.GetAge(removal.Time == 0 ? history.AllKeys.CompleteSince : removal.Time),
+            },
         };
     }
 
@@ -480,13 +521,13 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
 
     private long GetWatermarkBytes(long budget) => (budget / WatermarkMemoryDivisor) + _node.MemoryPlan.WatermarkBytes;
 
-    private void RecordHit(in CacheKey key, in EntryLookupResult lookup) => RecordHit(key.Bytes.Span, lookup);
+    private void RecordHit(in CacheKey key, in EntryLookupResult lookup) => RecordHit(key.StoreKey, lookup);
 
-    private void RecordHit(ReadOnlySpan<byte> key, in EntryLookupResult lookup)
+    private void RecordHit(scoped EntryKey key, in EntryLookupResult lookup)
     {
         if (lookup.State is not (EntryState.Found or EntryState.NegativeHit)) return;
-        Counters.Hits.Add(1);
-        if (lookup.IsRefreshDue) _readThrough?.Refresh(_reader.CreateKey(key));
+        Analyzer.RecordHit(key);
+        if (lookup.IsRefreshDue) _readThrough?.Refresh(_reader.CreateKey(key.Bytes));
     }
 
     /// <summary>Applies a change of the expiration times in <see cref="Options"/>.</summary>
@@ -549,12 +590,30 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
     }
 
     /// <inheritdoc/>
-    void IFlightObserver.OnCompleted(IReadOnlyList<Flight> flights) => Replicas.ReplicateLoads(flights);
-
-    private void OnEntryDropped(ReadOnlySpan<byte> key, bool hasExpired)
+    void IFlightObserver.OnCompleted(IReadOnlyList<Flight> flights)
     {
-        if (!_views.Current.IsServing(_reader.GetSlot(key))) return;
-        Observer?.OnChanged(key, hasExpired ? KeyChange.Expired : KeyChange.Evicted);
+        Replicas.ReplicateLoads(flights);
+        if (flights[0].Call is not { HasStarted: true } call) return;
+
+        TimeSpan duration = _node.Time.PreciseNow - call.StartedAt;
+        for (int i = 0; i < flights.Count; i++) Analyzer.RecordLoad(flights[i].Key.Bytes.Span, duration, flights.Count);
+    }
+
+    private void OnEntryDropped(EntryKey key, bool hasExpired, byte marker)
+    {
+        // A cached "not found" was no value, so neither a longer lifetime nor more memory would have produced one.
+        bool wasNegative = (marker & EntryPrefix.NegativeBit) != 0;
+        MissCause cause = hasExpired ? MissCause.Expired : MissCause.Evicted;
+        Analyzer.RecordRemoval(key.Hash, wasNegative ? MissCause.NoRecord : cause);
+
+        if (Observer is not { } observer || !_views.Current.IsServing(_reader.GetSlot(key.Bytes))) return;
+        observer.OnChanged(key.Bytes, hasExpired ? KeyChange.Expired : KeyChange.Evicted);
+    }
+
+    private bool IsServed(ScannedEntry entry)
+    {
+        int slot = _reader.GetSlot(entry.Key);
+        return _views.Current.IsServing(slot) && _reader.IsVisible(entry, slot, !_writer.HasLoadedEntries);
     }
 
     /// <summary>
@@ -581,6 +640,8 @@ internal sealed class LocalGroup : IFlightObserver, IAsyncDisposable
             _oversizedSlots.Tick(_views.Current);
             FullGroupMonitor.Tick();
             _dropper.Tick();
+            Analyzer.Tick();
+            _memoryProfiler.Tick();
         }
         finally
         {

@@ -137,8 +137,23 @@ internal sealed class OperationExecutor(
         return BudgetReservation.None;
     }
 
-    private async ValueTask<OperationResults> ManageLoadLeasesAsync(PeerRequest request, CancellationToken token) =>
-        new(await group.LoadLeases.HandleAsync(request, token));
+    private async ValueTask<OperationResults> ManageLoadLeasesAsync(PeerRequest request, CancellationToken token)
+    {
+        PeerResult[] results = await group.LoadLeases.HandleAsync(request, token);
+        for (int i = 0; i < results.Length; i++)
+        {
+            if (results[i].Status is PeerStatus.Found && request.Items[i].Detail is LoadLeaseRelease release)
+            {
+                RecordLeasedLoad(request.Items[i].Key, release.Token, results.Length);
+            }
+        }
+
+        return new(results);
+    }
+
+    // A lease token is this node's clock at the start of the load.
+    private void RecordLeasedLoad(in CacheKey key, ulong token, int batchSize) =>
+        group.Analyzer.RecordLoad(key.Bytes.Span, HybridClock.Between(token, node.Clock.Now), batchSize);
 
     // Runs a request, and reserves the memory of its results: an estimate first, because a procedure cannot wait.
     [AsyncMethodBuilder(typeof(PoolingAsyncValueTaskMethodBuilder<>))]
@@ -265,6 +280,7 @@ internal sealed class OperationExecutor(
         if (write.Operation is PeerOperation.SetWithLoadLease && result.Status is PeerStatus.Stored)
         {
             group.Replicas.ReplicateLoads([new Flight(item.Key, result.Version) { IsStored = true }]);
+            RecordLeasedLoad(item.Key, result.Version, write.Request!.Items.Length);
         }
         else if (write.Operation.IsForOwner() && write.Operation.IsApplied(result.Status))
         {

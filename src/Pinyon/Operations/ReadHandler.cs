@@ -166,6 +166,8 @@ internal sealed class ReadHandler(LocalGroup group, ViewPublisher views, NodeCon
     private PeerResult? ToResult(
         Caller caller, PeerRequest request, in CacheKey key, in EntryLookupResult lookup, bool isGranted)
     {
+        if (lookup.IsMissing) group.Analyzer.RecordMiss(key.StoreKey, lookup.KnownMissCause);
+
         bool needsLoad = lookup.IsMissing && request.Operation is PeerOperation.Load;
         if (!needsLoad) return WithGrant(caller, key, PeerResultMapper.ToResult(lookup), isGranted);
         return group.HasLoader ? null : new PeerResult(PeerStatus.NotFound) { IsNotLoaded = true };

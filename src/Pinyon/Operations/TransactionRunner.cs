@@ -1,3 +1,4 @@
+using Pinyon.Analysis;
 using Pinyon.Budgets;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
@@ -41,6 +42,9 @@ internal sealed class TransactionRunner(LocalGroup group, EntryEditor entries, V
 
     /// <inheritdoc/>
     public GroupCounters Counters => group.Counters;
+
+    /// <inheritdoc/>
+    public GroupAnalyzer Analyzer => group.Analyzer;
 
     /// <summary>Runs one transaction of a request, or redirects it if this node does not serve all its keys.</summary>
     /// <param name="request">The request.</param>

@@ -1,3 +1,5 @@
+using Pinyon.Analysis;
+
 namespace Pinyon.Reports;
 
 /// <summary>
@@ -108,4 +110,7 @@ internal sealed record MemberReport
 
     /// <summary>The names of the members that did not answer this member's ping. Set only in a diagnosis.</summary>
     public IReadOnlyList<string>? UnreachableMembers { get; init; }
+
+    /// <summary>The member's observations of keys and requests. Set only for an analysis.</summary>
+    public NodeSnapshot? Analysis { get; init; }
 }

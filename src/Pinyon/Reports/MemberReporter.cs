@@ -1,4 +1,5 @@
 using System.Collections.Immutable;
+using Pinyon.Analysis;
 using Pinyon.Budgets;
 using Pinyon.Cluster;
 using Pinyon.Groups;
@@ -30,7 +31,7 @@ internal sealed class MemberReporter(
     /// <summary>The maximum number of hot keys in one report, over all groups.</summary>
     public const int MaxHotKeys = 50;
 
-    /// <summary>How long a diagnosis waits for the replies to its pings.</summary>
+    /// <summary>How long a diagnosis waits for the replies to its pings, and an analysis for clients.</summary>
     public static readonly TimeSpan ProbeTimeout = TimeSpan.FromSeconds(1.5);
 
     /// <summary>Keys with a lower read rate are omitted, because they are not being read any more.</summary>
@@ -74,6 +75,7 @@ internal sealed class MemberReporter(
             {
                 [nameof(options.RequestTimeout)] = Quantity.FormatDuration(options.RequestTimeout),
                 [nameof(options.MinMembers)] = $"{options.MinMembers}",
+                [nameof(options.KeyPatterns)] = string.Join(',', options.KeyPatterns.DefaultIfEmpty("none")),
             },
             Groups = groupReports,
             UnreachableMembers = unreachableMembers,
@@ -93,6 +95,26 @@ internal sealed class MemberReporter(
         static bool HasSucceeded(Task<bool> ping) => ping is { IsCompletedSuccessfully: true, Result: true };
     }
 
+    /// <summary>Returns the observations that a report of the given kind includes, or null if it has none.</summary>
+    public async Task<NodeSnapshot?> AnalyzeAsync(ReportKind kind)
+    {
+        if (kind is not (ReportKind.Analysis or ReportKind.AnalysisWithClients)) return null;
+
+        ImmutableArray<ClientLink> clients = kind is ReportKind.AnalysisWithClients ? views.Clients.Links : [];
+        Task<NodeSnapshot?[]> replies = Task.WhenAll(clients.Select(AskClientAsync));
+        long uptimeSeconds = (node.Time.Now / TimeSpan.MillisecondsPerSecond) + 1;
+        uint window = (uint)Math.Min(GroupAnalyzer.GetWindowSeconds(node.Clock), uptimeSeconds);
+        GroupSnapshot[] own = [.. groups.All.SelectMany(group => group.Analyze())];
+
+        NodeSnapshot[] others = [.. (await replies).OfType<NodeSnapshot>()];
+        return new NodeSnapshot(
+            NodeSnapshot.Merge([.. own, .. others.SelectMany(client => client.Groups)]),
+            window,
+            node.KeyHistory.GetAge(node.KeyHistory.TrackedKeys.CompleteSince),
+            Clients: (ushort)others.Length,
+            MissingClients: (ushort)(clients.Length - others.Length));
+    }
+
     /// <summary>Answers another member's <see cref="PeerOperation.GetReport"/> request.</summary>
     /// <returns>The single result, and its reservation in <paramref name="budget"/>.</returns>
     public async ValueTask<OperationResults> HandleAsync(
@@ -105,10 +127,12 @@ internal sealed class MemberReporter(
 
             // Leave the thread that reads the member's connection, because a report locks every shard of every group.
             await Task.Yield();
-            bool diagnoses = request.Items[0].Detail is ReportRequest { Diagnoses: true };
-            MemberReport report = CreateReport(diagnoses ? await FindUnreachableMembersAsync() : null);
+            ReportKind kind = ((ReportRequest)request.Items[0].Detail!).Kind;
+            NodeSnapshot? analysis = await AnalyzeAsync(kind);
+            MemberReport report =
+                CreateReport(kind is ReportKind.Diagnosis ? await FindUnreachableMembersAsync() : null);
             int processingMs = (int)node.TimeProvider.GetElapsedTime(receivedAt).TotalMilliseconds;
-            byte[] json = ReportCodec.Encode(report with { ProcessingMs = processingMs });
+            byte[] json = ReportCodec.Encode(report with { ProcessingMs = processingMs, Analysis = analysis });
             if (json.Length > ReportCodec.MaxReportBytes) return Refuse(PeerStatus.TooLarge);
 
             BudgetReservation? share = await budget.ReserveAsync(json.Length, request.BudgetTimeout, cancellationToken);
@@ -122,6 +146,22 @@ internal sealed class MemberReporter(
 
         static OperationResults Refuse(PeerStatus status) =>
             new(new PeerResult(status));
+    }
+
+    private async Task<NodeSnapshot?> AskClientAsync(ClientLink client)
+    {
+        if (!client.IsResponsive) return null;
+        try
+        {
+            using var timeout = new CancellationTokenSource(ProbeTimeout, node.TimeProvider);
+            PeerRequest request = ReportCodec.CreateRequest(ReportKind.Analysis, node.Clock.Now);
+            using PeerReply reply = await client.SendAsync(request, ProbeTimeout, CancellationToken.None);
+            return (await ReportCodec.ReadAsync(reply, "A client", timeout.Token)).Analysis;
+        }
+        catch (IOException)
+        {
+            return null;
+        }
     }
 
     private GroupReport[] CreateGroupReports(bool diagnose)

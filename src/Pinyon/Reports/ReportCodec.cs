@@ -1,4 +1,5 @@
 using System.Text.Json;
+using Pinyon.Analysis;
 using Pinyon.Messages;
 
 namespace Pinyon.Reports;
@@ -13,13 +14,13 @@ internal static class ReportCodec
     private const double MaxReadsPerSecond = 1e12;
 
     /// <summary>Creates the request for a member's report.</summary>
-    /// <param name="diagnose">Whether the member should ping all others, and include the group settings.</param>
+    /// <param name="kind">What the report should include.</param>
     /// <param name="clock">The sender's hybrid logical clock.</param>
-    public static PeerRequest CreateRequest(bool diagnose, ulong clock) => new(
+    public static PeerRequest CreateRequest(ReportKind kind, ulong clock) => new(
         PeerOperation.GetReport,
         PinyonNodeOptions.DefaultGroup,
         new PeerHeader(RingChecksum: 0, clock, IsRedirected: false, NotAfter: 0),
-        [new PeerItem { Detail = new ReportRequest(diagnose) }]);
+        [new PeerItem { Detail = new ReportRequest(kind) }]);
 
     public static byte[] Encode(MemberReport report) =>
         JsonSerializer.SerializeToUtf8Bytes(report, MemberReportJsonContext.Default.MemberReport);
@@ -38,13 +39,39 @@ internal static class ReportCodec
         }
     }
 
+    /// <summary>Reads and decodes the report in a reply.</summary>
+    /// <param name="reply">The reply of a member or client.</param>
+    /// <param name="sender">Names the member or client in error messages.</param>
+    /// <param name="timeout">Is cancelled when the whole report should have arrived.</param>
+    /// <exception cref="IOException">No valid report has arrived within the timeout.</exception>
+    public static async Task<MemberReport> ReadAsync(PeerReply reply, string sender, CancellationToken timeout)
+    {
+        PeerResult result = reply.Results[0];
+        if (result.Status is PeerStatus.TooLarge || result.Length > MaxReportBytes)
+        {
+            throw new IOException($"{sender} has a report of more than {MaxReportBytes >> 20} MB");
+        }
+
+        if (result.Status is not PeerStatus.Found) throw new IOException($"{sender} is too busy to send a report");
+        try
+        {
+            if (reply.IsStreamed) result = await result.ReadToEndAsync(timeout);
+            return Decode(result.Value.Span) ?? throw new IOException($"{sender} sent an invalid report");
+        }
+        catch (OperationCanceledException)
+        {
+            throw new IOException($"{sender} did not send its whole report in time");
+        }
+    }
+
     // The serializer rejects null properties, but accepts null elements and infinite numbers.
     private static bool IsValid(MemberReport report) =>
         report is { MigrationProgress: null or (>= 0 and <= 1), ProcessingMs: >= 0 }
         && HasNoNull(report.Problems)
         && HasNoNull(report.Settings.Values)
         && HasNoNull(report.UnreachableMembers)
-        && report.Groups.All(IsValid);
+        && report.Groups.All(IsValid)
+        && (report.Analysis?.Groups ?? []).All(GroupSnapshot.IsValid);
 
     private static bool IsValid(GroupReport? group) =>
         group is not null

@@ -1,14 +1,14 @@
+using Pinyon.Analysis;
 using Pinyon.Cluster;
 using Pinyon.Messages;
 using Pinyon.Routing;
-using Pinyon.Timing;
 
 namespace Pinyon.Reports;
 
 /// <summary>Collects the reports of all members, including embedded ones, over the peer port.</summary>
 /// <remarks>
 /// Callers that arrive during a collection receive its result. However many callers there are, a node therefore runs
-/// at most one plain collection and one diagnosis at a time.
+/// at most one collection of each kind at a time.
 /// </remarks>
 /// <param name="reporter">Creates this node's own report.</param>
 /// <param name="views">The source of the current cluster view.</param>
@@ -20,8 +20,7 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
 
     private readonly Lock _lock = new();
 
-    /// <summary>The running collections. The key is true for a diagnosis.</summary>
-    private readonly Dictionary<bool, Task<ClusterReport>> _running = [];
+    private readonly Dictionary<ReportKind, Task<ClusterReport>> _running = [];
 
     /// <summary>Creates this node's report without contacting other members.</summary>
     public MemberReport CreateLocalReport() => reporter.CreateReport();
@@ -50,25 +49,30 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
     /// Whether every member should ping all others, and also report its group settings and open files.
     /// </param>
     /// <param name="cancellationToken">Stops waiting. The collection continues for other callers.</param>
-    public Task<ClusterReport> CollectAsync(bool diagnose, CancellationToken cancellationToken)
-    {
-        lock (_lock)
-        {
-            if (!_running.TryGetValue(diagnose, out Task<ClusterReport>? collection))
-            {
-                collection = RunCollectionAsync(diagnose);
-                _running[diagnose] = collection;
-            }
+    public Task<ClusterReport> CollectAsync(bool diagnose, CancellationToken cancellationToken) =>
+        JoinCollectionAsync(diagnose ? ReportKind.Diagnosis : ReportKind.Plain).WaitAsync(cancellationToken);
 
-            return collection.WaitAsync(cancellationToken);
-        }
+    /// <summary>Explains the cluster's recent behavior, from the observations of all members and clients.</summary>
+    /// <param name="seesGroup">Returns whether the reader may see a group.</param>
+    /// <param name="seesNodes">Whether the reader may see the members' problems and their clients.</param>
+    /// <param name="cancellationToken">Stops waiting. The collection continues for other callers.</param>
+    public async Task<AnalysisReport> AnalyzeAsync(
+        Func<string, bool> seesGroup, bool seesNodes, CancellationToken cancellationToken)
+    {
+        ClusterReport cluster = await JoinCollectionAsync(ReportKind.Analysis).WaitAsync(cancellationToken);
+        return cluster.Analyze(seesGroup, seesNodes, node.TimeProvider.GetUtcNow());
     }
 
     /// <summary>Asks one other member for its plain report. Returns null if the member fails or is slow.</summary>
     public async Task<MemberReport?> RequestAsync(Member member) =>
-        (await AskAsync(member, views.Current, diagnose: false)).Report;
+        (await AskAsync(member, views.Current, ReportKind.Plain)).Report;
 
-    private async Task<ClusterReport> RunCollectionAsync(bool diagnose)
+    private Task<ClusterReport> JoinCollectionAsync(ReportKind kind)
+    {
+        lock (_lock) return _running.GetValueOrDefault(kind) ?? (_running[kind] = RunCollectionAsync(kind));
+    }
+
+    private async Task<ClusterReport> RunCollectionAsync(ReportKind kind)
     {
         await Task.Yield(); // Let the caller register this collection and release the lock.
         try
@@ -77,8 +81,18 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
             ClusterView view = views.Current;
             Member[] others =
                 [.. views.Membership.Current.Members.Where(member => member.IsLive && member.Name != view.Self.Name)];
-            Task<MemberStatus[]> rows = Task.WhenAll(others.Select(member => AskAsync(member, view, diagnose)));
-            IReadOnlyList<string>? unreachable = diagnose ? await reporter.FindUnreachableMembersAsync() : null;
+
+            // Every member is connected to all clients, so just one member asks them.
+            Member? asksClients = node.IsClient
+                ? Array.Find(others, member => view.FindLink(member.Name) is { State: LinkState.Open })
+                : view.Self;
+            ReportKind KindOf(Member member) =>
+                kind is ReportKind.Analysis && member == asksClients ? ReportKind.AnalysisWithClients : kind;
+
+            Task<MemberStatus[]> rows = Task.WhenAll(others.Select(member => AskAsync(member, view, KindOf(member))));
+            NodeSnapshot? analysis = node.IsClient ? null : await reporter.AnalyzeAsync(KindOf(view.Self));
+            IReadOnlyList<string>? unreachable =
+                kind is ReportKind.Diagnosis ? await reporter.FindUnreachableMembersAsync() : null;
             MemberStatus[] otherRows = await rows;
 
             // 2. Create this node's report last, so that it includes the failures that the requests have revealed.
@@ -86,18 +100,18 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
             if (node.IsClient) state = "client";
             var ownRow = new MemberStatus(view.Self, state, view.AssignedSlots.Count)
             {
-                Report = reporter.CreateReport(unreachable),
+                Report = reporter.CreateReport(unreachable) with { Analysis = analysis },
             };
             return new ClusterReport(
                 view.Self.Name, [.. otherRows.Append(ownRow).OrderBy(row => row.Member.Name, StringComparer.Ordinal)]);
         }
         finally
         {
-            lock (_lock) _running.Remove(diagnose);
+            lock (_lock) _running.Remove(kind);
         }
     }
 
-    private async Task<MemberStatus> AskAsync(Member member, ClusterView view, bool diagnose)
+    private async Task<MemberStatus> AskAsync(Member member, ClusterView view, ReportKind kind)
     {
         if (view.FindLink(member.Name) is not { } link)
         {
@@ -106,11 +120,14 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
 
         try
         {
+            TimeSpan timeout = kind is ReportKind.Plain ? ReportTimeout : ReportTimeout + MemberReporter.ProbeTimeout;
+            using var timer = new CancellationTokenSource(timeout, node.TimeProvider);
             long sentAt = node.TimeProvider.GetTimestamp();
-            ReadOnlyMemory<byte> json = await RequestReportAsync(link, diagnose);
+            using PeerReply reply =
+                await link.SendAsync(ReportCodec.CreateRequest(kind, node.Clock.Now), timeout, CancellationToken.None);
             TimeSpan elapsed = node.TimeProvider.GetElapsedTime(sentAt);
             DateTimeOffset receivedAt = node.TimeProvider.GetUtcNow();
-            MemberReport report = ReportCodec.Decode(json.Span) ?? throw CreateError(link, "sent an invalid report");
+            MemberReport report = await ReportCodec.ReadAsync(reply, $"{member.Name} ({member.Address})", timer.Token);
 
             // Estimate the clock offset as NTP does (RFC 5905): assume that both directions took equally long.
             TimeSpan transit = elapsed - TimeSpan.FromMilliseconds(report.ProcessingMs);
@@ -128,40 +145,9 @@ internal sealed class ReportCollector(MemberReporter reporter, ViewPublisher vie
         }
     }
 
-    /// <summary>Returns a member's encoded report.</summary>
-    /// <exception cref="IOException">The member sent no report within the timeout.</exception>
-    private async Task<ReadOnlyMemory<byte>> RequestReportAsync(MemberLink link, bool diagnose)
-    {
-        TimeSpan timeout = diagnose ? ReportTimeout + MemberReporter.ProbeTimeout : ReportTimeout;
-        var deadline = Deadline.After(timeout, node.TimeProvider);
-        PeerRequest request = ReportCodec.CreateRequest(diagnose, node.Clock.Now);
-        using PeerReply reply = await link.SendAsync(request, timeout, CancellationToken.None);
-        PeerResult result = reply.Results[0];
-        if (result.Status is PeerStatus.TooLarge || result.Length > ReportCodec.MaxReportBytes)
-        {
-            throw CreateError(link, $"has a report of more than {ReportCodec.MaxReportBytes >> 20} MB");
-        }
-
-        if (result.Status is not PeerStatus.Found) throw CreateError(link, "is too busy to send a report");
-        if (!reply.IsStreamed) return result.Value;
-
-        using var cancellation = new CancellationTokenSource(deadline.Remaining, node.TimeProvider);
-        try
-        {
-            return (await result.ReadToEndAsync(cancellation.Token)).Value;
-        }
-        catch (OperationCanceledException)
-        {
-            throw CreateError(link, "did not send its whole report in time");
-        }
-    }
-
     private static MemberStatus CreateRow(Member member, ClusterView view)
     {
         int slots = view.FindLink(member.Name) is { } link ? view.GetSlotsAssignedTo(link).Count : 0;
         return new MemberStatus(member, MemberStatus.DescribeState(member, view), slots);
     }
-
-    private static IOException CreateError(MemberLink link, string reason) =>
-        new($"{link.Member.Name} ({link.Member.Address}) {reason}");
 }

@@ -1,4 +1,6 @@
+using System.Text;
 using Pinyon.Cluster;
+using Pinyon.Diagnostics;
 using Pinyon.Messages;
 using Pinyon.Timing;
 
@@ -29,7 +31,10 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
             .Select(index => view.Members[index])
             .Where(member => member.Name != owner.Name && view.FindLink(member.Name)?.State is not LinkState.Down);
         bool isFound = result.Status is PeerStatus.Found;
-        var usage = result.Detail as KeyUsage;
+        KeyUsage usage = result.Detail as KeyUsage ?? new(IsHot: false, LeaseHolders: []);
+        bool isMissing = !isFound && !usage.IsNegative;
+        string type = result.Type is EntryType.SortedSet ? "zset" : SnakeCase<EntryType>.Of(result.Type);
+        IEnumerable<string> tags = usage.Tags.AsSpan().ToArray().Select(tag => Encoding.UTF8.GetString(tag.Span));
         return new KeyExplanation
         {
             Slot = slot,
@@ -40,8 +45,14 @@ internal sealed class KeyExplainer(RequestRouter router, ViewPublisher views, No
             Version = result.Version,
             Age = isFound ? HybridClock.Between(result.Version, node.Clock.Now) : null,
             TimeToLive = ItemMapper.ToTimeSpan(result.TimeToLive),
-            IsHot = usage is { IsHot: true },
-            LeaseHolders = usage?.LeaseHolders ?? [],
+            IsHot = usage.IsHot,
+            LeaseHolders = usage.LeaseHolders,
+            IsCachedAsNotFound = usage.IsNegative,
+            MissCause = isMissing ? usage.MissCause : null,
+            MissingFor = isMissing ? TimeSpan.FromSeconds(usage.MissingSeconds) : null,
+            Type = isFound ? type : null,
+            Length = isFound ? usage.Length : null,
+            Tags = [.. tags.Where(tag => !tag.StartsWith('\0'))],
         };
     }
 

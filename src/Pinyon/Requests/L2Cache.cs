@@ -1,4 +1,5 @@
 using System.Runtime.CompilerServices;
+using Pinyon.Analysis;
 using Pinyon.Cluster;
 using Pinyon.Diagnostics;
 using Pinyon.Entries;
@@ -40,6 +41,11 @@ internal sealed class L2Cache(RequestRouter router, NodeContext node)
     public bool AllowsL1 => node.HasLocalCache;
 
     public GroupCounters Counters => router.LocalGroup.Counters;
+
+    public GroupAnalyzer Analyzer => router.LocalGroup.Analyzer;
+
+    /// <inheritdoc cref="RequestRouter.Audits"/>
+    public StalenessAuditor? Auditor => router.Audits?.Auditor;
 
     /// <summary>
     /// The group's invalidation watermarks: the versions up to which clears and tag removals have invalidated entries.

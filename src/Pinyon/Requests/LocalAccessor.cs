@@ -147,6 +147,7 @@ internal sealed class LocalAccessor(LocalGroup group, ViewPublisher views, NodeC
 
         if (lookup.State is EntryState.TooLarge) return LocalReadStatus.TooLarge;
         bool needsLoad = lookup.IsMissing && load && group.HasLoader;
+        if (lookup.IsMissing && !needsLoad) group.Analyzer.RecordMiss(key, lookup.KnownMissCause);
         return needsLoad ? LocalReadStatus.NeedsRequest : LocalReadStatus.Miss;
     }
 

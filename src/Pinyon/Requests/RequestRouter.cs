@@ -58,6 +58,9 @@ internal sealed class RequestRouter(
 
     public LoadLeaseClient Leases => field ??= new(this, LeaseWaiters, node.TimeProvider);
 
+    /// <summary>The group's staleness audit, or null if it is turned off.</summary>
+    public AuditClient? Audits { get; set; }
+
     public TransactionCoordinator CreateCoordinator(TransactionMode mode) => new(this, mode, node);
 
     public L2Cache AsL2Cache() => new(this, node);
@@ -255,12 +258,28 @@ internal sealed class RequestRouter(
 
         // 1. Serve the keys that are in the near cache, and send all other items to their owners in parallel.
         await SendBatchesAsync(call, PlanFirstAttempt(call), cancellationToken);
-        if (call.IsAnsweredByOwners(LocalGroup.HasLoader)) return call.Outcomes;
 
         // 2. Retry the items that were redirected to another member, or whose member was unreachable.
-        await ResolveRemainingAsync(call, cancellationToken);
-        LocalGroup.Replicas.FallbackReads.Add(call.Outcomes.Count(outcome => outcome.IsFallbackRead(call.Operation)));
+        if (!call.IsAnsweredByOwners(LocalGroup.HasLoader))
+        {
+            await ResolveRemainingAsync(call, cancellationToken);
+            LocalGroup.Replicas.FallbackReads.Add(call.Outcomes.Count(each => each.IsFallbackRead(call.Operation)));
+        }
+
+        Observe(call);
         return call.Outcomes;
+    }
+
+    private void Observe(RoutedRequest call)
+    {
+        // A request for a load lease waits for another caller's load on purpose.
+        if (!call.Operation.IsLoadLeaseOperation()) LocalGroup.Analyzer.RecordRequest(call.Deadline);
+
+        // Members audit the hits that they serve, but servers do not have the loaders of their clients.
+        if (Audits is not null && node.IsClient && call is { Operation: PeerOperation.Load, Items: [var first, ..] })
+        {
+            Audits.Offer(first.Key.Bytes.Span, call.Items.Length);
+        }
     }
 
     // Sends a single item to its owner, then follows redirects and fails over as RouteBatchAsync does. The first
@@ -305,6 +324,7 @@ internal sealed class RequestRouter(
         }
 
         if (!call.IsAnsweredByOwners(LocalGroup.HasLoader)) await ResolveRemainingAsync(call, cancellationToken);
+        Observe(call);
         ItemOutcome outcome = call.Outcomes[0];
         if (outcome.IsFallbackRead(call.Operation)) LocalGroup.Replicas.FallbackReads.Add(1);
         return outcome.Error is { } error ? throw error : convertResult(outcome.Result);

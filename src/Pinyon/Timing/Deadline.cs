@@ -16,6 +16,9 @@ internal readonly struct Deadline
         _timeout = timeout;
     }
 
+    /// <summary>The time since the deadline was set.</summary>
+    public TimeSpan Elapsed => _time.GetElapsedTime(_start);
+
     /// <summary>The time left until the deadline, or zero if the deadline has passed.</summary>
     public TimeSpan Remaining
     {

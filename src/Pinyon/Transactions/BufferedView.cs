@@ -104,7 +104,7 @@ internal sealed class BufferedView(int maxBytes, Func<long, bool>? tryReserve = 
 
     public long GetLockTime(ReadOnlySpan<byte> key) => _store.GetLockTime(key);
 
-    public void CountRead(bool isHit) => _store.CountRead(isHit);
+    public void CountRead(ReadOnlySpan<byte> key, bool isHit) => _store.CountRead(key, isHit);
 
     public EntryAttributes CreateAttributes() => _store.CreateAttributes();
 

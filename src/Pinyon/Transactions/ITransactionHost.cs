@@ -1,3 +1,4 @@
+using Pinyon.Analysis;
 using Pinyon.Diagnostics;
 using Pinyon.Store;
 using Pinyon.Timing;
@@ -24,6 +25,8 @@ internal interface ITransactionHost
     HybridClock Clock { get; }
 
     GroupCounters Counters { get; }
+
+    GroupAnalyzer Analyzer { get; }
 
     /// <summary>
     /// Locks a transaction's keys and opens it, or returns false if it cannot complete on this node without waiting.

@@ -70,7 +70,7 @@ internal interface ITransactionView
     bool TryCopy(ReadOnlySpan<byte> key, ulong version, long offset, Span<byte> destination);
 
     /// <summary>Counts a client's read in the group's statistics of gets and hits.</summary>
-    void CountRead(bool isHit);
+    void CountRead(ReadOnlySpan<byte> key, bool isHit);
 
     /// <summary>Returns the attributes of a new entry, which has the group's default expiration.</summary>
     EntryAttributes CreateAttributes();

@@ -228,10 +228,12 @@ internal sealed class Transaction : ITransactionView, IDisposable
     }
 
     /// <inheritdoc/>
-    public void CountRead(bool isHit)
+    public void CountRead(ReadOnlySpan<byte> key, bool isHit)
     {
         Host.Counters.Gets.Add(1);
-        if (isHit) Host.Counters.Hits.Add(1);
+        var hashed = new EntryKey(key);
+        if (isHit) Host.Analyzer.RecordHit(hashed);
+        else Host.Analyzer.RecordMiss(hashed, Entries.Reader.FindMissCause(hashed));
     }
 
     /// <inheritdoc/>

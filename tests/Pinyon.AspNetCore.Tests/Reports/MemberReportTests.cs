@@ -150,7 +150,7 @@ public sealed class MemberReportTests
         (await RequestAsync()).Results[0].Status.ShouldBe(PeerStatus.Found);
 
         Task<PeerReply> RequestAsync() => cluster.Nodes[0].Node.Handler
-            .HandleAsync(ReportCodec.CreateRequest(diagnose: true, clock: 0), CancellationToken.None).AsTask();
+            .HandleAsync(ReportCodec.CreateRequest(ReportKind.Diagnosis, clock: 0), CancellationToken.None).AsTask();
     });
 
     [Fact]

@@ -94,7 +94,7 @@ public sealed class DetailCodecsTests
     [Fact]
     public void Read_UnknownCode_IsUnsupported()
     {
-        byte[] bytes = BytesOf(PeerOperation.GetReport, new ReportRequest(Diagnoses: true));
+        byte[] bytes = BytesOf(PeerOperation.GetReport, new ReportRequest(ReportKind.Diagnosis));
 
         RequestCodec.Read(Damage.Put(bytes, bytes.Length - 2, 255), out _).ShouldBe(ProtocolError.Unsupported);
     }

@@ -161,7 +161,7 @@ internal static class Messages
         PeerOperation.ReportChanges => new ChangeReport(AnyNumber(random), IsYes(random)),
         PeerOperation.ReportReads =>
             new ReadReport(AnyNumber(random) | 1, AnyOf<AccessFrequency>(random), AnyTime(random)),
-        PeerOperation.GetReport => new ReportRequest(IsYes(random)),
+        PeerOperation.GetReport => new ReportRequest((ReportKind)random.Next(4)),
         PeerOperation.ExchangeSlotStatus => AnySlotStatus(random),
         PeerOperation.UpdateTopology => new Topology(
             AnyNumber(random),
@@ -178,7 +178,13 @@ internal static class Messages
         0 => new FallbackRedirect(random.Next(256)),
         1 => new ClockRejection(AnyNumber(random)),
         2 => new PeerError(AnyText(random, 0, 300)),
-        3 => new KeyUsage(IsYes(random), [.. Enumerable.Range(0, random.Next(4)).Select(_ => AnyText(random, 1, 20))]),
+        3 => new KeyUsage(IsYes(random), [.. Enumerable.Range(0, random.Next(4)).Select(_ => AnyText(random, 1, 20))])
+        {
+            Length = (uint)random.Next(),
+            IsNegative = IsYes(random),
+            MissCause = (MissCause)random.Next(5),
+            MissingSeconds = (uint)random.Next(),
+        },
         4 => new TransactionSize(random.Next()),
         5 => new LoadLeaseGrant(AnyNumber(random), IsYes(random), IsYes(random)),
         6 => new SubscriberCount(random.Next()),

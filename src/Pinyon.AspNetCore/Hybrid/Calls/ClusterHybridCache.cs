@@ -34,6 +34,7 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
     private readonly HybridCallFactory _callFactory;
     private readonly HybridEventReporter _events;
     private readonly HybridCacheComponents _components;
+    private readonly FactoryAuditor? _auditor;
     private readonly HybridCacheReader _reader;
     private readonly HybridCacheWriter _writer;
     private readonly ITimer _sweepTimer;
@@ -44,20 +45,18 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         Meter meter = services.GetRequiredService<IMeterFactory>().Create(NodeMeter.Name);
         ILogger logger = services.GetRequiredService<ILoggerFactory>().CreateLogger("Pinyon.HybridCache");
         _events = new HybridEventReporter(
-            group.Name, l2.Counters, options, meter, new NonThrowingLogger(logger), l2.Time);
+            group.Name, l2.Counters, l2.Analyzer, options, meter, new NonThrowingLogger(logger), l2.Time);
         _l1 = new L1Cache(options, _events, l2.AllowsL1);
         _callFactory = new HybridCallFactory(options, _events);
         _clock = new CoarseClock(l2.Time, l2.TimeProvider);
         _entryTime = l2.EntryTime == l2.Time ? null : l2.EntryTime;
 
-        var serializer = new PayloadSerializer(
-            services.GetRequiredService<ValueCodecProvider>(),
-            options.MaxPayloadBytes,
-            options.CompressAboveBytes,
-            _events);
+        var codecs = services.GetRequiredService<ValueCodecProvider>();
+        var serializer = new PayloadSerializer(codecs, options.MaxPayloadBytes, options.CompressAboveBytes, _events);
         var tiers = new TieredReader(_l1, l2, serializer, _events);
         _components = new HybridCacheComponents(group, tiers, _events, options.MaxFactoryTime, _disposed.Token);
-        _reader = new HybridCacheReader(_components);
+        _auditor = l2.Auditor is { } auditor ? new FactoryAuditor(auditor, codecs, _components) : null;
+        _reader = new HybridCacheReader(_components, _auditor);
         _writer = new HybridCacheWriter(_components);
         l2.Watermarks.Forgetting += OnForgettingWatermarks;
         using AsyncFlowControl suppressedFlow = ExecutionContext.SuppressFlow();
@@ -71,9 +70,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         HybridCacheEntryOptions? options = null,
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default) =>
-        TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken)
+        !SelectsAudit(out bool audits) && TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken)
             ? new(value)
-            : GetOrCreateSlowAsync(key, BindState(state, factory), options, tags, cancellationToken);
+            : GetOrCreateSlowAsync(key, BindState(state, factory), options, tags, audits, cancellationToken);
 
     public override ValueTask<T> GetOrCreateAsync<TState, T>(
         ReadOnlySpan<char> key,
@@ -82,9 +81,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         HybridCacheEntryOptions? options = null,
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default) =>
-        TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken)
+        !SelectsAudit(out bool audits) && TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken)
             ? new(value)
-            : GetOrCreateSlowAsync(key.ToString(), BindState(state, factory), options, tags, cancellationToken);
+            : GetOrCreateSlowAsync(key.ToString(), BindState(state, factory), options, tags, audits, cancellationToken);
 
     public override ValueTask<T> GetOrCreateAsync<TState, T>(
         string key,
@@ -93,9 +92,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         HybridCacheEntryOptions? options = null,
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default) =>
-        TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken)
+        !SelectsAudit(out bool audits) && TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken)
             ? new(value)
-            : GetOrCreateSlowAsync(key, BindState(state, factory), options, tags, cancellationToken);
+            : GetOrCreateSlowAsync(key, BindState(state, factory), options, tags, audits, cancellationToken);
 
     public override ValueTask<T> GetOrCreateAsync<TState, T>(
         ReadOnlySpan<char> key,
@@ -104,9 +103,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         HybridCacheEntryOptions? options = null,
         IEnumerable<string>? tags = null,
         CancellationToken cancellationToken = default) =>
-        TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken)
+        !SelectsAudit(out bool audits) && TryGetFromL1(_l1.Find(key), options, tags, out T value, cancellationToken)
             ? new(value)
-            : GetOrCreateSlowAsync(key.ToString(), BindState(state, factory), options, tags, cancellationToken);
+            : GetOrCreateSlowAsync(key.ToString(), BindState(state, factory), options, tags, audits, cancellationToken);
 
     public override ValueTask<IReadOnlyDictionary<string, T>> GetOrCreateAsync<T>(
         IEnumerable<string> keys,
@@ -142,7 +141,12 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
             }
         }
 
-        return batch?.RunAsync(values, cancellationToken) ?? new(values);
+        if (batch is not null) return batch.RunAsync(values, cancellationToken);
+        if (values.Count == 0 || _auditor?.Selects(values.Count) is not true) return new(values);
+
+        string audited = values.Keys.ElementAt((int)(_clock.UpperBound % values.Count));
+        return _auditor.AuditBatchAsync(
+            values, _callFactory.TryCreateCall(audited, options, tags: null)!, factory, cancellationToken);
     }
 
     public override ValueTask<(bool Found, T? Value)> TryGetAsync<T>(
@@ -251,11 +255,12 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
         PinyonEntryOptions? options,
         IEnumerable<string>? tags,
+        bool audits,
         CancellationToken cancellationToken)
     {
         using var scope = CallerContext.Leave();
         HybridCall? call = TryCreateCall(key, options, tags, cancellationToken);
-        if (call is not null) return _reader.GetOrCreateAsync(call, factory, cancellationToken);
+        if (call is not null) return _reader.GetOrCreateAsync(call, factory, audits, cancellationToken);
         options = _callFactory.ResolveOptions(key, options);
         return options.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData)
             ? default
@@ -268,6 +273,9 @@ internal sealed class ClusterHybridCache : PinyonHybridCache, IDisposable
         ThrowIfDisposedOrCancelled(cancellationToken);
         return _callFactory.TryCreateCall(key, options, tags);
     }
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    private bool SelectsAudit(out bool audits) => audits = _auditor is not null && _auditor.Selects();
 
     private void ThrowIfDisposedOrCancelled(CancellationToken cancellationToken)
     {

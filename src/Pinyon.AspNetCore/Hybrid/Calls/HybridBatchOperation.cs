@@ -61,7 +61,7 @@ internal sealed class HybridBatchOperation<T>(
             return await PauseAfterAsync(member, reader.TryGetAsync<T>(call, cancellationToken).AsTask());
         }
 
-        T value = await reader.GetOrCreateAsync<T>(call, LoadAsync, cancellationToken);
+        T value = await reader.GetOrCreateAsync<T>(call, LoadAsync, audits: false, cancellationToken);
         return (!member.IsOmitted, value);
 
         async ValueTask<T> LoadAsync(PinyonEntryContext context, CancellationToken token)

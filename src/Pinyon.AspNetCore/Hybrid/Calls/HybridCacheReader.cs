@@ -9,7 +9,7 @@ namespace Pinyon.AspNetCore.Hybrid.Calls;
 /// The slow path of <c>HybridCache</c> reads, used when the in-process (L1) cache has no valid entry. Looks the key up
 /// in the cluster and, on a miss, joins or starts a single-flight load.
 /// </summary>
-internal sealed class HybridCacheReader(HybridCacheComponents components)
+internal sealed class HybridCacheReader(HybridCacheComponents components, FactoryAuditor? auditor)
 {
     private readonly TieredReader _tiers = components.Tiers;
     private readonly LocalFlightTable _flights = components.Flights;
@@ -19,7 +19,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
     {
         CallerContext.LeaveInAsyncMethod();
         TieredLookupResult<T> lookup = await _tiers.LookupAsync<T>(call, cancellationToken);
-        Report(lookup.IsHit ? lookup.Kind : HybridCacheEventKind.Miss, call);
+        ReportLookup(call, lookup);
         bool canReturnValue =
             lookup.IsHit || (call.Options.AllowStaleOnReadOnly is true && lookup.HasFailSafeValue(_tiers.Now));
         return (canReturnValue, canReturnValue ? lookup.Value : default);
@@ -28,6 +28,7 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
     public async ValueTask<T> GetOrCreateAsync<T>(
         HybridCall call,
         Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
+        bool audits,
         CancellationToken cancellationToken)
     {
         if (call.Options.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData))
@@ -51,10 +52,16 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
                 // 1. Look up the key. Every caller does its own lookup, so that it sees all writes that completed
                 //    before its call began.
                 TieredLookupResult<T> lookup = await _tiers.LookupAsync<T>(call, cancellationToken);
-                if (flight is null) Report(lookup.IsHit ? lookup.Kind : HybridCacheEventKind.Miss, call);
+                if (flight is null) ReportLookup(call, lookup);
                 if (lookup.IsHit)
                 {
                     if (lookup.Entry!.TryBeginRefresh(_tiers.Now)) isNew = TryStartEagerRefresh(call, factory, lookup);
+                    bool isFactoryIdle = flight is null && !isNew;
+                    if (audits && isFactoryIdle)
+                    {
+                        await auditor!.AuditAsync(call, lookup.Entry, factory, cancellationToken);
+                    }
+
                     return lookup.Value;
                 }
 
@@ -171,6 +178,15 @@ internal sealed class HybridCacheReader(HybridCacheComponents components)
     {
         Report(HybridCacheEventKind.FailSafe, call);
         return lookup.Value;
+    }
+
+    private void ReportLookup<T>(HybridCall call, in TieredLookupResult<T> lookup)
+    {
+        Report(lookup.IsHit ? lookup.Kind : HybridCacheEventKind.Miss, call);
+        if (lookup is { IsHit: false, Entry: not null })
+        {
+            _tiers.L2.Analyzer.RecordExpiredHit(call.Key.StoreKey, wasCountedAsHit: lookup.IsFromOwner);
+        }
     }
 
     private void Report(HybridCacheEventKind kind, HybridCall call) =>

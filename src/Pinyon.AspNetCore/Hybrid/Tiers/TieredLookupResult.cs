@@ -14,6 +14,9 @@ namespace Pinyon.AspNetCore.Hybrid.Tiers;
 internal readonly record struct TieredLookupResult<T>(
     TypedL1Entry<T>? Entry, T Value, ulong Version, HybridCacheEventKind Kind)
 {
+    /// <summary>Whether the key's owner has sent or confirmed the entry for this lookup.</summary>
+    public bool IsFromOwner { get; init; }
+
     public bool IsHit => Kind is HybridCacheEventKind.LocalHit or HybridCacheEventKind.Hit;
 
     /// <summary>

@@ -158,5 +158,8 @@ internal sealed class TieredReader(L1Cache l1, L2Cache l2, PayloadSerializer ser
 
     private static TieredLookupResult<T> ToResult<T>(
         TypedL1Entry<T> entry, T value, HybridCacheEventKind kind, long now) =>
-        new(entry, value, entry.Version, now < entry.ExpiresAt ? kind : HybridCacheEventKind.Miss);
+        new(entry, value, entry.Version, now < entry.ExpiresAt ? kind : HybridCacheEventKind.Miss)
+        {
+            IsFromOwner = kind is HybridCacheEventKind.Hit,
+        };
 }

@@ -1,0 +1,73 @@
+using Microsoft.Extensions.Caching.Hybrid;
+using Pinyon.Analysis;
+using Pinyon.AspNetCore.Hybrid.Tiers;
+using Pinyon.AspNetCore.Serialization;
+
+namespace Pinyon.AspNetCore.Hybrid.Calls;
+
+/// <summary>Compares the value of a <c>HybridCache</c> hit with the result of the caller's factory.</summary>
+/// <remarks>
+/// A factory often uses a service of its caller's scope, such as a database context. It therefore runs inside the call,
+/// and is awaited even after its timeout.
+/// </remarks>
+internal sealed class FactoryAuditor(
+    StalenessAuditor auditor, ValueCodecProvider codecs, HybridCacheComponents components)
+{
+    /// <inheritdoc cref="StalenessAuditor.Selects"/>
+    public bool Selects(long weight = 1) => auditor.Selects(weight);
+
+    /// <summary>Audits an entry, without changing the cache. Never throws.</summary>
+    public async Task AuditAsync<T>(
+        HybridCall call,
+        TypedL1Entry<T> entry,
+        Func<PinyonEntryContext, CancellationToken, ValueTask<T>> factory,
+        CancellationToken cancellationToken)
+    {
+        if (entry.LocalOnly is not null || entry.Size > StalenessAuditor.MaxValueBytes) return;
+        if (call.Options.HasFlag(HybridCacheEntryFlags.DisableUnderlyingData) || !entry.TryRead(out T cached)) return;
+
+        long maxTime = EntryLifetime.ToMilliseconds(components.MaxFactoryTime, 0);
+        long time = EntryLifetime.ToMilliseconds(
+            call.Options.FactorySoftTimeout ?? call.Options.FactoryHardTimeout, maxTime);
+        using var timeout =
+            new CancellationTokenSource(TimeSpan.FromMilliseconds(Math.Clamp(time, 0, maxTime)), components.Time);
+        using var linked = CancellationTokenSource.CreateLinkedTokenSource(timeout.Token, cancellationToken);
+        await auditor.RunAsync(call.Key, () => Task.FromResult((entry.Version, Serialize(cached))), LoadAsync);
+
+        async Task<byte[]?> LoadAsync()
+        {
+            await Task.Yield(); // The current thread may be serving a connection, and the factory may block.
+            linked.Token.ThrowIfCancellationRequested();
+            using var running = FactoryScope.Enter(components, call.KeyText);
+            return Serialize(await factory(new PinyonEntryContext(call.Options), linked.Token));
+        }
+    }
+
+    /// <summary>Audits one key of a batch call that the L1 cache has served, and returns the call's values.</summary>
+    public async ValueTask<IReadOnlyDictionary<string, T>> AuditBatchAsync<T>(
+        IReadOnlyDictionary<string, T> values,
+        HybridCall call,
+        PinyonBatchFactory<T> factory,
+        CancellationToken cancellationToken)
+    {
+        if (components.Tiers.L1.Find(call.KeyText) is TypedL1Entry<T> entry)
+        {
+            await AuditAsync(call, entry, LoadAsync, cancellationToken);
+        }
+
+        return values;
+
+        async ValueTask<T> LoadAsync(PinyonEntryContext context, CancellationToken token)
+        {
+            Dictionary<string, PinyonEntryContext> contexts = new(StringComparer.Ordinal) { [call.KeyText] = context };
+            return (await factory([call.KeyText], contexts, token)).GetValueOrDefault(call.KeyText)!;
+        }
+    }
+
+    // A cached value has been deserialized, which can change it, so a fresh value is deserialized too.
+    private byte[]? Serialize<T>(T value)
+    {
+        ValueCodec<T> codec = codecs.GetCodec<T>();
+        return value is null ? null : codec.ToBytes(codec.Read(codec.ToBytes(value))).ToArray();
+    }
+}

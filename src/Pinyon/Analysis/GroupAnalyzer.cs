@@ -1,0 +1,287 @@
+using System.Runtime.CompilerServices;
+using System.Text.Unicode;
+using Pinyon.Diagnostics;
+using Pinyon.Routing;
+using Pinyon.Store;
+using Pinyon.Timing;
+
+namespace Pinyon.Analysis;
+
+/// <summary>Observes the reads, loads and removals of one group on this node.</summary>
+/// <remarks>
+/// A read is counted by the node that answers it: from its store, its near cache or its L1 cache. Only the events that
+/// a <see cref="Sampler"/> selects take the lock, so the cost per second is bounded. The counters cover the current and
+/// the previous minute of the hybrid logical clock. All nodes therefore count the same period, and one node's L1 hits
+/// can be compared with another node's misses.
+/// </remarks>
+internal sealed class GroupAnalyzer(
+    string group, GroupCounters counters, KeyHistory history, ConfiguredPatterns patterns, HybridClock clock)
+{
+    private readonly Lock _lock = new();
+
+    // Keeps equal keys of different groups apart in the history.
+    private readonly ulong _salt = MemberHash.OfName(group);
+    private readonly Sampler _hits = new();
+    private readonly Sampler _misses = new();
+    private readonly Sampler _loads = new();
+    private readonly Sampler _requests = new();
+    private readonly StripedCounter _nearCacheHitCount = new();
+    private readonly StripedCounter _missCount = new();
+    private readonly StripedCounter _loadCount = new();
+    private readonly StripedCounter _requestCount = new();
+
+    // The counters since the start, for each configured pattern and for all other keys.
+    private readonly Dictionary<string, PatternRow> _totals = new(StringComparer.Ordinal);
+    private long _minuteNumber = GetMinuteNumber(clock);
+    private Minute? _current;
+    private Minute? _previous;
+
+    /// <summary>Receives the key of each sampled hit, and the number of hits for which it stands.</summary>
+    public Action<ReadOnlySpan<byte>, long>? HitSampled { get; set; }
+
+    public ConfiguredPatterns Patterns => patterns;
+
+    private Minute Current => _current ??= new Minute(patterns);
+
+    /// <summary>Returns the seconds since the previous minute began, which is the time that the counters cover.</summary>
+    public static uint GetWindowSeconds(HybridClock clock) => 60 + (uint)HybridClock.Between(0, clock.Now).Seconds;
+
+    /// <summary>Counts a hit in this node's store.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public void RecordHit(scoped EntryKey key)
+    {
+        if (_hits.Selects(counters.Hits.Increment())) SampleHit(key.Bytes);
+        if (KeyHistory.IsTracked(key.Hash ^ _salt)) history.RecordRead(key.Hash ^ _salt);
+    }
+
+    public void RecordNearCacheHit(ReadOnlySpan<byte> key)
+    {
+        if (_hits.Selects(_nearCacheHitCount.Increment())) SampleHit(key);
+    }
+
+    /// <summary>Observes an L1 hit, whose number <see cref="GroupCounters.L1Hits"/> has returned.</summary>
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public void RecordL1Hit(string key, long number)
+    {
+        if (_hits.Selects(number)) SampleHit(key);
+    }
+
+    /// <summary>Counts a miss in this node's store.</summary>
+    /// <param name="key">The key.</param>
+    /// <param name="knownCause">The cause, if the store still has an expired or invalidated entry.</param>
+    public void RecordMiss(scoped EntryKey key, MissCause? knownCause)
+    {
+        if (_misses.Selects(_missCount.Increment())) SampleMiss(key, knownCause, wasCountedAsHit: false);
+    }
+
+    /// <summary>Counts a miss of a caller that was given an entry that only fail-safe may use.</summary>
+    public void RecordExpiredHit(scoped EntryKey key, bool wasCountedAsHit)
+    {
+        if (_misses.Selects(_missCount.Increment())) SampleMiss(key, MissCause.Expired, wasCountedAsHit);
+    }
+
+    /// <summary>Remembers why a key was removed. Takes no lock.</summary>
+    public void RecordRemoval(ulong keyHash, MissCause cause) => history.RecordRemoval(keyHash ^ _salt, cause);
+
+    public Removal FindRemoval(ulong keyHash) =>
+        history.AllKeys.Find(keyHash ^ _salt) ?? history.TrackedKeys.Find(keyHash ^ _salt) ?? default;
+
+    /// <summary>Returns whether a key had a hit since it was last missing, or null if the key is not tracked.</summary>
+    public bool? WasRead(ulong keyHash) =>
+        KeyHistory.IsTracked(keyHash ^ _salt) ? history.WasRead(keyHash ^ _salt) : null;
+
+    /// <summary>Counts the load of a key, which shared its duration with the other keys of a batch.</summary>
+    public void RecordLoad(ReadOnlySpan<byte> key, TimeSpan duration, int batchSize)
+    {
+        if (!_loads.Selects(_loadCount.Increment())) return;
+
+        lock (_lock)
+        {
+            long weight = _loads.TakeWeight();
+            PatternRow row = Current.Table.GetRow(key);
+            AddLocked(row, Tally.Loads, weight);
+            row[Tally.TimedLoads] += weight;
+            row[Tally.LoadMicroseconds] += weight * (long)duration.TotalMicroseconds / batchSize;
+            Current.LoadDurations.Add(duration, weight);
+        }
+    }
+
+    /// <summary>Records the duration of a request that had to wait, from the start of its deadline.</summary>
+    public void RecordRequest(in Deadline deadline)
+    {
+        if (!_requests.Selects(_requestCount.Increment())) return;
+
+        TimeSpan duration = deadline.Elapsed;
+        lock (_lock) Current.RequestDurations.Add(duration, _requests.TakeWeight());
+    }
+
+    public void RecordAudit(ReadOnlySpan<byte> key, bool isStale)
+    {
+        lock (_lock)
+        {
+            PatternRow row = Current.Table.GetRow(key);
+            AddLocked(row, Tally.Audits, 1);
+            if (!isStale) return;
+
+            AddLocked(row, Tally.StaleAudits, 1);
+            row.StaleKey = KeyText.Format(key);
+        }
+    }
+
+    /// <summary>Returns the counters since the start, for each configured pattern and for all other keys.</summary>
+    public PatternRow[] GetTotals()
+    {
+        lock (_lock) return Copy(_totals.Values);
+    }
+
+    /// <summary>Returns one snapshot for each of the last two minutes that had requests.</summary>
+    public GroupSnapshot[] GetSnapshots()
+    {
+        lock (_lock)
+        {
+            AdvanceLocked();
+            return [.. new[] { _current, _previous }.OfType<Minute>().Select(minute => new GroupSnapshot
+            {
+                Name = group,
+                Rows = Copy(minute.Table.Rows),
+                Configured = patterns.Texts,
+                VariablePrefixes = [.. minute.Table.VariablePrefixes],
+                MissedKeys = [.. minute.MissedKeys.Keys],
+                RequestDurations = minute.RequestDurations.Counts,
+                LoadDurations = minute.LoadDurations.Counts,
+                AreReadsEstimated = minute.IsSampled,
+            })];
+        }
+    }
+
+    /// <summary>Runs the periodic maintenance. Call it every 100 ms.</summary>
+    public void Tick()
+    {
+        lock (_lock)
+        {
+            foreach (Sampler sampler in (ReadOnlySpan<Sampler>)[_hits, _misses, _loads, _requests]) sampler.Tick();
+            _current?.Table.TrimIfFull();
+            AdvanceLocked();
+        }
+    }
+
+    private static long GetMinuteNumber(HybridClock clock) => (long)HybridClock.Between(0, clock.Now).TotalMinutes;
+
+    private static PatternRow[] Copy(IEnumerable<PatternRow> rows) =>
+        [.. rows.Select(row => row with { Counts = [.. row.Counts] })];
+
+    // A pattern that is read but rarely loaded keeps its average load time, from which the saved time is computed.
+    private static PatternRow CarryOver(PatternRow row)
+    {
+        var next = PatternRow.Create(row.Pattern);
+        next[Tally.TimedLoads] = Math.Min(row[Tally.TimedLoads], 1);
+        next[Tally.LoadMicroseconds] = row[Tally.LoadMicroseconds] / Math.Max(row[Tally.TimedLoads], 1);
+        return next;
+    }
+
+    private void AdvanceLocked()
+    {
+        long number = GetMinuteNumber(clock);
+        if (number == _minuteNumber) return;
+
+        _previous = number == _minuteNumber + 1 ? _current : null;
+        _minuteNumber = number;
+        _current = null;
+        if (_previous?.Table is { Rows.Count: > 0 } table)
+        {
+            Current.Table.Add(table.Rows.Where(row => row.Reads > 0).Select(CarryOver), variablePrefixes: []);
+        }
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private void SampleHit(string key)
+    {
+        Span<byte> bytes = stackalloc byte[ConfiguredPatterns.MaxExaminedBytes];
+        _ = Utf8.FromUtf16(key, bytes, out _, out int length);
+        CountHit(bytes[..length]);
+    }
+
+    [MethodImpl(MethodImplOptions.NoInlining)]
+    private void SampleHit(ReadOnlySpan<byte> key)
+    {
+        long weight = CountHit(key);
+        HitSampled?.Invoke(key, weight);
+    }
+
+    private long CountHit(ReadOnlySpan<byte> key)
+    {
+        lock (_lock)
+        {
+            long weight = _hits.TakeWeight();
+            AddLocked(Current.Table.GetRow(key), Tally.Hits, weight);
+            return weight;
+        }
+    }
+
+    private void SampleMiss(scoped EntryKey key, MissCause? knownCause, bool wasCountedAsHit)
+    {
+        // 1. Find the key's removal, and renew its record, so that a key that keeps missing keeps its cause.
+        ulong hash = key.Hash ^ _salt;
+        Removal? recent = knownCause is { } known ? new Removal(known, history.Now) : history.AllKeys.Find(hash);
+        Removal? old = recent is null && KeyHistory.IsTracked(hash) ? history.TrackedKeys.Find(hash) : null;
+        Removal removal = recent ?? old ?? default;
+        if (knownCause is null && removal.Time != 0) history.AllKeys.Add(hash, removal);
+
+        lock (_lock)
+        {
+            long weight = _misses.TakeWeight();
+            PatternRow row = Current.Table.GetRow(key.Bytes);
+            Current.MissedKeys.Add(key, removal, weight, history.Now);
+            if (removal.Cause is MissCause.NoRecord) row.NewKey ??= KeyText.Format(key.Bytes);
+            if (wasCountedAsHit) AddLocked(row, Tally.ExpiredHits, weight);
+
+            // 2. An old removal of a tracked key stands for 15 forgotten removals of other keys. Give its cause to as
+            //    many later misses without a record. The causes then add up to the misses, and no counter decreases.
+            MissCause cause = removal.Cause;
+            if (old is not null)
+            {
+                row.ExtrapolatedMisses[(int)cause] += weight * (KeyHistory.KeysPerTrackedKey - 1);
+            }
+            else if (recent is null && !KeyHistory.IsTracked(hash))
+            {
+                cause = TakeExtrapolatedCauseLocked(row.ExtrapolatedMisses, weight);
+            }
+
+            AddLocked(row, (Tally)cause, weight);
+        }
+    }
+
+    private MissCause TakeExtrapolatedCauseLocked(long[] extrapolated, long weight)
+    {
+        int cause = Array.IndexOf(extrapolated, extrapolated.Max());
+        if (extrapolated[cause] <= 0) return MissCause.NoRecord;
+
+        extrapolated[cause] -= weight;
+        Current.IsSampled = true;
+        return (MissCause)cause;
+    }
+
+    private void AddLocked(PatternRow row, Tally tally, long weight)
+    {
+        row[tally] += weight;
+        Current.IsSampled |= weight > 1;
+
+        string label = patterns.Texts.Contains(row.Pattern) ? row.Pattern : PatternTable.OtherKeys;
+        if (!_totals.TryGetValue(label, out PatternRow? total)) _totals[label] = total = PatternRow.Create(label);
+        total[tally] += weight;
+    }
+
+    /// <summary>The counters of one minute.</summary>
+    private sealed class Minute(ConfiguredPatterns patterns)
+    {
+        public PatternTable Table { get; } = new(patterns);
+
+        public MissedKeySketch MissedKeys { get; } = new();
+
+        public DurationHistogram RequestDurations { get; } = new();
+
+        public DurationHistogram LoadDurations { get; } = new();
+
+        public bool IsSampled { get; set; }
+    }
+}

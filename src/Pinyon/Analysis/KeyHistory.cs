@@ -1,0 +1,64 @@
+using System.Runtime.CompilerServices;
+using Pinyon.Store.Pages;
+
+namespace Pinyon.Analysis;
+
+/// <summary>Remembers, for all groups of a node, why keys were removed and whether entries were read.</summary>
+/// <remarks>
+/// A table of all removals fills quickly in a cache of small entries. One key in 16, chosen by its hash, is therefore
+/// <i>tracked</i>: its removal also goes into a second table of the same size, which reaches back 16 times as far, and
+/// one bit says whether its entry was read. Statistics are extrapolated from the tracked keys. Sampling by hash is from
+/// Waldspurger et al., "Efficient MRC Construction with SHARDS" (2015).
+/// </remarks>
+/// <param name="budgetBytes">The node's memory for entries.</param>
+internal sealed class KeyHistory(long budgetBytes)
+{
+    /// <summary>The number of keys for which one tracked key stands.</summary>
+    public const int KeysPerTrackedKey = 16;
+
+    /// <summary>The analysis gets 1/64 of a node's memory for entries.</summary>
+    public const int MemoryDivisor = 64;
+
+    private const int TrackingShift = 29;
+    private const int BitsPerWord = 64;
+
+    // These three tables use 3/4 of the memory of the analysis. The rest is for the groups' counters.
+    private readonly NativeWords _readBits = new(Math.Max(budgetBytes / MemoryDivisor / 8 / sizeof(ulong), 1));
+
+    public RemovalTable AllKeys { get; } = new(budgetBytes / MemoryDivisor * 5 / 16);
+
+    public RemovalTable TrackedKeys { get; } = new(budgetBytes / MemoryDivisor * 5 / 16);
+
+    /// <summary>The seconds since the node started, plus one, as of the last <see cref="Tick"/>.</summary>
+    public uint Now { get; private set; } = 1;
+
+    [MethodImpl(MethodImplOptions.AggressiveInlining)]
+    public static bool IsTracked(ulong hash) => (hash >> TrackingShift) % KeysPerTrackedKey == 0;
+
+    public void Tick(long milliseconds) => Now = (uint)(milliseconds / TimeSpan.MillisecondsPerSecond) + 1;
+
+    /// <summary>Returns the seconds that have passed since an earlier <see cref="Now"/>, or since the start.</summary>
+    public uint GetAge(uint time) => Now - Math.Clamp(time, 1, Now);
+
+    public void RecordRemoval(ulong hash, MissCause cause)
+    {
+        AllKeys.Add(hash, new Removal(cause, Now));
+        if (!IsTracked(hash)) return;
+
+        TrackedKeys.Add(hash, new Removal(cause, Now));
+        if (WasRead(hash)) _readBits[GetWord(hash)] &= ~GetBit(hash);
+    }
+
+    /// <summary>Records a hit on a tracked key.</summary>
+    public void RecordRead(ulong hash)
+    {
+        if (!WasRead(hash)) _readBits[GetWord(hash)] |= GetBit(hash);
+    }
+
+    /// <summary>Returns whether a tracked key had a hit since its last removal. A few keys share their bit.</summary>
+    public bool WasRead(ulong hash) => (_readBits[GetWord(hash)] & GetBit(hash)) != 0;
+
+    private static ulong GetBit(ulong hash) => 1UL << (int)(hash % BitsPerWord);
+
+    private long GetWord(ulong hash) => (long)Math.BigMul(hash, (ulong)_readBits.Length, out _);
+}

@@ -1,0 +1,75 @@
+using System.Text.Json.Serialization;
+
+namespace Pinyon.Analysis;
+
+/// <summary>The counters of the keys that have one pattern. Rows of different times and nodes are added up.</summary>
+/// <param name="Pattern">A glob, such as <c>product:*</c>.</param>
+/// <param name="Counts">The counters, in the order of <see cref="Tally"/>.</param>
+internal sealed record PatternRow(string Pattern, long[] Counts)
+{
+    private static readonly int TallyCount = Enum.GetValues<Tally>().Length;
+
+    /// <summary>The tallies of misses. Each has the number of its <see cref="MissCause"/>.</summary>
+    public static ReadOnlySpan<Tally> MissTallies =>
+        [Tally.NoRecord, Tally.Expired, Tally.Evicted, Tally.Deleted, Tally.Invalidated];
+
+    /// <summary>One key that missed without a record of its removal.</summary>
+    public string? NewKey { get; set; }
+
+    /// <summary>One key whose value an audit found to be stale.</summary>
+    public string? StaleKey { get; set; }
+
+    [JsonIgnore]
+    public long Hits => Math.Max(this[Tally.Hits] - this[Tally.ExpiredHits], 0);
+
+    [JsonIgnore]
+    public long Misses => Counts.Take(MissTallies.Length).Sum();
+
+    [JsonIgnore]
+    public long Reads => Hits + Misses;
+
+    /// <summary>Misses that are extrapolated from tracked keys and are not in the counters yet, by cause.</summary>
+    internal long[] ExtrapolatedMisses { get; } = new long[MissTallies.Length];
+
+    public ref long this[Tally tally] => ref Counts[(int)tally];
+
+    public static PatternRow Create(string pattern) => new(pattern, new long[TallyCount]);
+
+    public void Add(PatternRow other)
+    {
+        for (int i = 0; i < Math.Min(Counts.Length, other.Counts.Length); i++) Counts[i] += other.Counts[i];
+        NewKey ??= other.NewKey;
+        StaleKey ??= other.StaleKey;
+    }
+}
+
+/// <summary>The counters of a <see cref="PatternRow"/>. Members exchange them by number, so only append.</summary>
+internal enum Tally
+{
+    NoRecord = MissCause.NoRecord,
+    Expired = MissCause.Expired,
+    Evicted = MissCause.Evicted,
+    Deleted = MissCause.Deleted,
+    Invalidated = MissCause.Invalidated,
+    Hits,
+
+    /// <summary>Hits at an owner that were misses for the caller, because only fail-safe may use the entry.</summary>
+    ExpiredHits,
+    Loads,
+
+    /// <summary>The loads in <see cref="LoadMicroseconds"/>. One of them is the average of earlier minutes.</summary>
+    TimedLoads,
+    LoadMicroseconds,
+    Audits,
+    StaleAudits,
+
+    /// <summary>Entries that a read would find, without replicas.</summary>
+    Entries,
+
+    /// <summary>The memory of all stored entries, including replicas.</summary>
+    Bytes,
+
+    /// <summary>The examined entries for which <see cref="KeyHistory"/> knows whether they were read.</summary>
+    TrackedEntries,
+    UnreadTrackedEntries,
+}

@@ -1,0 +1,167 @@
+using System.Globalization;
+using System.Text;
+using Pinyon.Diagnostics;
+
+namespace Pinyon.Analysis;
+
+/// <summary>Derives the findings about one group from the merged snapshots of all nodes.</summary>
+/// <param name="group">The observations of the group.</param>
+/// <param name="historySeconds">How far back all members remember removals.</param>
+/// <param name="now">The wall clock.</param>
+internal sealed class WorkloadAdvisor(GroupSnapshot group, uint historySeconds, DateTimeOffset now)
+{
+    // Fewer misses than this, in one to two minutes, cost too little to be worth a finding.
+    private const int MinMisses = 50;
+
+    // The shares of a pattern's reads from which its misses are a finding.
+    private const double MinExpiredShare = 0.1;
+    private const double MinEvictedShare = 0.05;
+    private const double MinRemovedShare = 0.3;
+    private const double MinNewShare = 0.95;
+    private const double MinTimestampedShare = 0.1;
+
+    // The share of the group's reads from which the misses of one key are a finding.
+    private const double MinAbsentKeyShare = 0.01;
+
+    // A key that misses for a shorter time may just be loading.
+    private const int MinAbsentSeconds = 5;
+
+    // Until then, all keys are new to a member that has just started.
+    private const int WarmUpSeconds = 30;
+
+    private readonly long _reads = group.Rows.Sum(row => row.Reads);
+
+    public IEnumerable<AnalysisFinding> Advise()
+    {
+        MissedKey[] absentKeys = [.. group.MissedKeys.Where(key =>
+            key.AbsentSeconds >= MinAbsentSeconds && IsCostly(key.Misses, _reads, MinAbsentKeyShare))];
+        PatternRow[] rows = Exclude(absentKeys);
+        AnalysisFinding?[] findings =
+        [
+            .. rows.Select(FindStaleValues),
+            .. absentKeys.Select(DescribeAbsentKey),
+            .. rows.Select(FindUniqueKeys),
+            FindLowMemory(rows),
+            .. rows.Select(FindShortLifetime),
+            .. rows.Select(FindFrequentRemovals),
+        ];
+        return findings.OfType<AnalysisFinding>();
+    }
+
+    private static bool IsCostly(long misses, long reads, double minShare) =>
+        misses >= MinMisses && misses >= reads * minShare;
+
+    private static string Percent(double part, double whole) => $"{Math.Round(100 * part / Math.Max(whole, 1))} %";
+
+    private static string Name(PatternRow row) =>
+        row.Pattern is PatternTable.OtherKeys ? "keys without a pattern" : $"'{row.Pattern}'";
+
+    // Returns the rows without the misses of absent keys, which would otherwise cause a second finding.
+    private PatternRow[] Exclude(MissedKey[] absentKeys)
+    {
+        var table = new PatternTable(new ConfiguredPatterns(group.Configured));
+        table.Add(group.Rows, group.VariablePrefixes);
+        foreach (MissedKey key in absentKeys)
+        {
+            PatternRow row = table.GetRow(Encoding.UTF8.GetBytes(key.Key));
+            MissCause cause =
+                Enum.GetValues<MissCause>().FirstOrDefault(each => SnakeCase<MissCause>.Of(each) == key.Cause);
+            long excluded = Math.Min(key.Misses, row[(Tally)cause]);
+            row[(Tally)cause] -= excluded;
+            row[Tally.Hits] += excluded;
+        }
+
+        return table.SortByImportance();
+    }
+
+    private AnalysisFinding? FindStaleValues(PatternRow row) => row[Tally.StaleAudits] == 0 ? null : Create(
+        "stale_values",
+        row.Pattern,
+        $"{row[Tally.StaleAudits]} of {row[Tally.Audits]} audited hits of {Name(row)} differed from the origin, for "
+            + $"example '{row.StaleKey}'.",
+        "An invalidation is probably missing. Remove the key or its tag wherever the data is changed.");
+
+    private AnalysisFinding DescribeAbsentKey(MissedKey key) => Create(
+        "hot_absent_key",
+        key.Key,
+        $"The key '{key.Key}' gets {Percent(key.Misses, _reads)} of the reads, but is never stored.",
+        "Cache its absence as an empty value or with the group's not-found time to live, or stop asking for it. If it "
+            + "should exist, find out why loading or storing it fails.");
+
+    private AnalysisFinding? FindUniqueKeys(PatternRow row)
+    {
+        long misses = row[Tally.NoRecord];
+        bool hasTimestamp = row.NewKey is { } key && HasTimestamp(key);
+        if (!IsCostly(misses, row.Reads, hasTimestamp ? MinTimestampedShare : MinNewShare)) return null;
+        if (!hasTimestamp && historySeconds < WarmUpSeconds) return null;
+
+        return Create(
+            "unique_keys",
+            row.Pattern,
+            $"{Percent(misses, row.Reads)} of the reads of {Name(row)} ask for a key that was not cached before, for "
+                + $"example '{row.NewKey}'.",
+            hasTimestamp
+                ? "The key seems to contain the current time. Remove it from the key, and let the entry expire."
+                : "Unless these keys are still warming up, remove any timestamp or request ID from them, check that "
+                    + "writers use the same keys, or stop caching them.");
+    }
+
+    private AnalysisFinding? FindLowMemory(PatternRow[] rows)
+    {
+        PatternRow? affected = rows
+            .Where(row => IsCostly(row[Tally.Evicted], row.Reads, MinEvictedShare))
+            .MaxBy(row => row[Tally.Evicted]);
+        if (affected is null) return null;
+
+        PatternRow largest = rows.MaxBy(row => row[Tally.Bytes])!;
+        string share = Percent(largest[Tally.Bytes], rows.Sum(row => row[Tally.Bytes]));
+        string unread = ReportBuilder.GetNeverReadRatio(largest) is >= 0.5 and var ratio
+            ? $", and about {Percent(ratio, 1)} of them were never read"
+            : "";
+        return Create(
+            "low_memory",
+            affected.Pattern,
+            $"{Percent(affected[Tally.Evicted], affected.Reads)} of the reads of {Name(affected)} miss because the "
+                + "entry was evicted.",
+            $"Give the group more memory or members, or cache less. The entries of {Name(largest)} use {share} of the "
+                + $"group's memory{unread}.");
+    }
+
+    private AnalysisFinding? FindShortLifetime(PatternRow row)
+    {
+        long misses = row[Tally.Expired];
+        return !IsCostly(misses, row.Reads, MinExpiredShare) ? null : Create(
+            "short_lifetime",
+            row.Pattern,
+            $"{Percent(misses, row.Misses)} of the misses of {Name(row)} follow an expiration.",
+            $"A longer lifetime would turn up to {Percent(misses, row.Reads)} of their reads into hits. Raise the time "
+                + "to live, and remove a key when its data changes.");
+    }
+
+    private AnalysisFinding? FindFrequentRemovals(PatternRow row)
+    {
+        long misses = row[Tally.Deleted] + row[Tally.Invalidated];
+        return !IsCostly(misses, row.Reads, MinRemovedShare) ? null : Create(
+            "frequent_removals",
+            row.Pattern,
+            $"{Percent(misses, row.Reads)} of the reads of {Name(row)} miss because the entry was deleted or "
+                + "invalidated.",
+            "If that is not intended, use narrower tags, or write the new value instead of removing the key.");
+    }
+
+    // Looks for the leading digits of the Unix time or of .NET ticks, or for today's date followed by a time.
+    private bool HasTimestamp(string key)
+    {
+        string compact = string.Concat(key.Where(c => c is not ('-' or ':' or '/' or 'T' or ' ')));
+        DateTimeOffset[] days = [now.AddDays(-1), now, now.AddDays(1)];
+        return days.Any(day => ContainsNumber(key, $"{day.ToUnixTimeSeconds() / 100_000}", furtherDigits: 5)
+            || ContainsNumber(key, $"{day.UtcTicks / 1_000_000_000_000}", furtherDigits: 12)
+            || ContainsNumber(compact, day.ToString("yyyyMMdd", CultureInfo.InvariantCulture), furtherDigits: 4));
+
+        static bool ContainsNumber(string text, string start, int furtherDigits) =>
+            text.Split(start).Skip(1).Any(rest => rest.TakeWhile(char.IsAsciiDigit).Count() >= furtherDigits);
+    }
+
+    private AnalysisFinding Create(string code, string subject, string message, string nextStep) =>
+        new() { Code = code, Group = group.Name, Subject = subject, Message = message, NextStep = nextStep };
+}
