@@ -30,7 +30,8 @@ internal sealed class StalenessAuditor(
     /// <summary>The time that a writer has between changing the origin and invalidating the key.</summary>
     public const long GraceMilliseconds = 2000;
 
-    private readonly StripedCounter _offers = new();
+    // Not synchronized, because a lost increment does no harm.
+    private ulong _offers;
     private long _allowedAt;
     private volatile bool _isRunning;
 
@@ -38,12 +39,13 @@ internal sealed class StalenessAuditor(
     /// <param name="weight">The number of reads for which this one stands.</param>
     public bool Selects(long weight = 1)
     {
-        double draw = (ulong)_offers.Increment() * Sampler.GoldenRatio / (double)ulong.MaxValue;
-        if (draw > options.AuditRatio * weight || _isRunning) return false;
-
+        // Between two audits, this method writes nothing that threads share.
         long now = time.Now;
         long allowedAt = Volatile.Read(ref _allowedAt);
-        return now >= allowedAt
+        if (now < allowedAt || _isRunning) return false;
+
+        double draw = ++_offers * Sampler.GoldenRatio / (double)ulong.MaxValue;
+        return draw <= options.AuditRatio * weight
             && Interlocked.CompareExchange(ref _allowedAt, now + IntervalMilliseconds, allowedAt) == allowedAt;
     }
 

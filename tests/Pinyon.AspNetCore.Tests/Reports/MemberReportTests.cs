@@ -9,6 +9,7 @@ namespace Pinyon.AspNetCore.Tests.Reports;
 public sealed class MemberReportTests
 {
     private const string Group = "default";
+    private const string Counts = """ "windowSeconds":1,"historySeconds":1,"clients":0,"missingClients":0 """;
 
     private static readonly CacheValue Value = new(new byte[1_000]);
 
@@ -201,6 +202,10 @@ public sealed class MemberReportTests
     [InlineData("settings", """{"a":null}""")]
     [InlineData("unreachableMembers", "[null]")]
     [InlineData("groups", "[null]")]
+    [InlineData("analysis", $$"""{ {{Counts}}, "groups":[null]}""")]
+    [InlineData("analysis", $$"""{ {{Counts}}, "groups":[{"name":"g","rows":[null]}]}""")]
+    [InlineData("analysis", $$"""{ {{Counts}}, "groups":[{"name":"g","rows":[{"pattern":"*","counts":[-1]}]}]}""")]
+    [InlineData("analysis", $$"""{ {{Counts}}, "groups":[{"name":"g","configured":[null]}]}""")]
     [InlineData("groups", """[{"name":"g","isDeclared":true,"totals":{},"hotKeys":null}]""")]
     [InlineData("groups", """[{"name":"g","isDeclared":true,"totals":{},"hotKeys":[null]}]""")]
     public void Decode_DamagedReport_IsRejected(string property, string value)

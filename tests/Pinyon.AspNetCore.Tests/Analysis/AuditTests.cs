@@ -1,0 +1,109 @@
+using Pinyon.Analysis;
+using Pinyon.Testing;
+
+namespace Pinyon.AspNetCore.Tests.Analysis;
+
+public sealed class AuditTests
+{
+    private byte _origin = 1;
+    private int _loads;
+
+    [Theory]
+    [InlineData("unchanged", 1, 0)]
+    [InlineData("changed", 1, 1)]
+    [InlineData("differs on every load", 0, 0)]
+    [InlineData("fails", 0, 0)]
+    [InlineData("invalidated a second later", 0, 0)]
+    public void OnlyALastingDifferenceIsStale_AndTheResultIsUnchanged(string origin, int audits, int stale) =>
+        Run(ratio: 1, async cluster =>
+        {
+            PinyonHybridCache cache = cluster.Nodes[0].Hybrid();
+            await cache.SetAsync("price:1", 1, tags: ["tag"]);
+
+            (await cache.GetOrCreateAsync("price:1", LoadAsync)).ShouldBe(1);
+            int loadsInCall = _loads;
+            (await cache.TryGetAsync<int>("price:1")).Value.ShouldBe(1);
+            await cluster.PassAsync(1);
+            if (origin is "invalidated a second later") await cluster.Nodes[1].Hybrid().RemoveByTagAsync("tag");
+            await cluster.PassAsync(5);
+
+            PatternAnalysis row = (await cluster.AnalyzeAsync()).Row("price:*");
+            (row.Audits, row.StaleAudits, _loads).ShouldBe((audits, stale, loadsInCall));
+
+            async ValueTask<int> LoadAsync(CancellationToken token)
+            {
+                await cluster.PassAsync(0.01);
+                _loads++;
+                return origin switch
+                {
+                    "unchanged" => 1,
+                    "differs on every load" => 10 + _loads,
+                    "fails" => throw new InvalidOperationException(),
+                    _ => 2,
+                };
+            }
+        });
+
+    [Theory]
+    [InlineData(0, 0)]
+    [InlineData(0.001, 1)]
+    [InlineData(1, 20)]
+    public void AuditsFollowTheRatio_UpToTwoPerSecond(double ratio, int loads) => Run(ratio, async cluster =>
+    {
+        await cluster.Nodes[0].Hybrid().SetAsync("key", 1);
+        for (int i = 0; i < 1_000; i++)
+        {
+            await cluster.Nodes[0].Hybrid().GetOrCreateAsync("key", _ => new ValueTask<int>(Math.Sign(++_loads)));
+            await cluster.PassAsync(0.01);
+        }
+
+        _loads.ShouldBe(loads);
+    });
+
+    [Fact]
+    public void BatchFactory_IsAudited() => Run(ratio: 1, async cluster =>
+    {
+        for (int i = 0; i < 5; i++, _origin = 2)
+        {
+            IReadOnlyDictionary<string, byte> values = await cluster.Nodes[0].Hybrid().GetOrCreateAsync<byte>(
+                ["price:1", "price:2"], (keys, _, _) => new(keys.ToDictionary(key => key, _ => _origin)));
+            values.Values.ShouldBe([1, 1]);
+            await cluster.PassAsync(0.1);
+        }
+
+        await cluster.PassAsync(5);
+        (await cluster.AnalyzeAsync()).Row("price:*").StaleAudits.ShouldBe(1);
+    });
+
+    [Theory]
+    [InlineData(false)]
+    [InlineData(true)]
+    public void Loader_IsAuditedInTheBackground(bool isOnlyInClient) =>
+        VirtualCluster.Run(2, isOnlyInClient ? _ => { } : AddLoader, async cluster =>
+        {
+            VirtualNode node = isOnlyInClient ? await cluster.AddClientAsync(AddLoader) : cluster.Nodes[0];
+            for (int i = 0; i < 3; i++, _origin = 2)
+            {
+                (await node.GetGroup("prices").GetAsync("price:1"))!.Value.Bytes.ToArray().ShouldBe([1]);
+                await cluster.PassAsync(3);
+            }
+
+            AnalysisReport report = await cluster.AnalyzeAsync();
+            (report.Row("price:*").StaleAudits, report.Groups[0].Audited).ShouldBe((2, true));
+            report.Findings.ShouldHaveSingleItem().Message.ShouldContain("'price:1'");
+        });
+
+    private static void Run(double ratio, Func<VirtualCluster, Task> test) => VirtualCluster.Run(
+        2,
+        pinyon => pinyon.AddHybridCache().Configure(options =>
+        {
+            foreach (GroupOptions group in options.Groups) group.AuditRatio = ratio;
+        }),
+        test);
+
+    private void AddLoader(PinyonBuilder pinyon) => pinyon.Configure(options =>
+    {
+        options.GetOrAddGroup("prices").AuditRatio = 1;
+        options.GetOrAddGroup("prices").Loader = (_, _, _) => new(LoadResult.Found(new[] { _origin }));
+    });
+}

@@ -1,0 +1,89 @@
+using System.Text;
+using Pinyon.Analysis;
+
+namespace Pinyon.Tests.Analysis;
+
+public sealed class PatternTableTests
+{
+    private readonly Random _random = new(1);
+    private PatternTable _table = new(new ConfiguredPatterns([]));
+
+    [Theory]
+    [InlineData("product:42", "product:*")]
+    [InlineData("product:blue-shoes", "product:*")]
+    [InlineData("user:42:cart", "user:*:cart")]
+    [InlineData("session:3fa85f64-abcd-4562-b3fc-2c963f66afa6", "session:*")]
+    [InlineData("/api/v2/orders/7?page=2", "/api/v2/orders/*?page=*")]
+    [InlineData("price_17_eur", "price_*_eur")]
+    [InlineData("key42", "key*")]
+    [InlineData("GET\u001eHTTP\u001e17", "GET?HTTP?*")]
+    [InlineData("a:b:c:d:e:f:g:h", "a:b:c:d:e:*")]
+    [InlineData("homepage", "*")]
+    [InlineData("17:18", "*")]
+    [InlineData("42", "*")]
+    [InlineData("", "*")]
+    public void PatternMatchesItsKey_AndIsItsOwnPattern(string key, string pattern)
+    {
+        Count(key).Pattern.ShouldBe(pattern);
+        Count(pattern).Pattern.ShouldBe(pattern);
+        KeyPattern.Glob(pattern).Matches(Encoding.UTF8.GetBytes(key)).ShouldBeTrue();
+    }
+
+    [Fact]
+    public void IdentifiersThatAreWords_AreLearned_AndOtherTablesAdoptThem()
+    {
+        for (int i = 0; i < 200; i++) Count($"user:{CreateWord()}:cart:{i}");
+        PatternTable learned = _table;
+        _table = new(new ConfiguredPatterns([]));
+        Count("user:alice:cart:1");
+
+        _table.Add(learned.Rows, learned.VariablePrefixes);
+
+        _table.Rows.Select(row => (row.Pattern, row.Hits)).ShouldBe([("user:*:cart:*", 201)]);
+    }
+
+    [Fact]
+    public void FirstConfiguredPatternWins_AndKeepsItsRow()
+    {
+        _table = new(new ConfiguredPatterns(["*:eur", "price:*"]));
+        Array.ForEach(["price:1:eur", "price:1:usd", "other:1"], key => Count(key));
+
+        _table.Trim(0);
+
+        _table.Rows.Select(row => row.Pattern).ShouldBe(["*:eur", "price:*", "*"], ignoreOrder: true);
+    }
+
+    [Fact]
+    public void FloodOfPatterns_StaysBounded_AndHidesNoFrequentPattern()
+    {
+        for (int i = 1; i <= 10_000; i++)
+        {
+            byte[] binary = new byte[_random.Next(400)];
+            _random.NextBytes(binary);
+            _table.GetRow(binary)[Tally.Hits]++;
+            Count($"{CreateWord()}:{i}");
+            if (i > 5_000) Count($"product:{i}");
+            if (i % 100 == 0) _table.TrimIfFull();
+            _table.Rows.Count.ShouldBeLessThanOrEqualTo(PatternTable.MaxRows + 1);
+        }
+
+        _table.Sum().Hits.ShouldBe(25_000);
+        Count("product:1").Hits.ShouldBeGreaterThan(4_900);
+    }
+
+    [Fact]
+    public void KeysAreShownEscapedAndShortened()
+    {
+        KeyText.Format([.. "é\u001b"u8, 0xff]).ShouldBe(@"é\x1b\xff");
+        KeyText.Format(Encoding.ASCII.GetBytes(new string('k', 500))).ShouldBe($"{new string('k', 128)}…");
+    }
+
+    private string CreateWord() => _random.GetString("abcdefghijklmnopqrstuvwxyz", 8);
+
+    private PatternRow Count(string key)
+    {
+        PatternRow row = _table.GetRow(Encoding.UTF8.GetBytes(key));
+        row[Tally.Hits]++;
+        return row;
+    }
+}
