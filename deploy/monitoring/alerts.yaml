@@ -42,13 +42,21 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the loads of {{ $labels.pinyon_group }} fail. Check its origin."
 
-      # A full cache is normal. A cache is too small if it evicts more entries in five minutes than it holds.
+      # A full cache is normal. A cache is too small if callers ask for the entries that it has evicted.
       - alert: PinyonMemoryTooSmall
-        expr: increase(pinyon_evictions_total[5m]) > pinyon_entries
+        expr: >-
+          (sum by (job, pinyon_group) (rate(pinyon_reads_total{pinyon_result="evicted"}[5m])) > 0.5)
+          / sum by (job, pinyon_group) (rate(pinyon_reads_total[5m])) > 0.05
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.pinyon_group }} needs more memory on {{ $labels.pinyon_node }}."
+          summary: "{{ $value | humanizePercentage }} of the reads of {{ $labels.pinyon_group }} miss an evicted entry."
+
+      - alert: PinyonStaleValues
+        expr: sum by (job, pinyon_group, pinyon_pattern) (increase(pinyon_audits_total{pinyon_result="stale"}[15m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "Values of {{ $labels.pinyon_pattern }} in {{ $labels.pinyon_group }} differ from their origin."
 
       - alert: PinyonMigrationStuck
         expr: pinyon_migration_slots_migrating > 0 and rate(pinyon_migration_bytes_total[5m]) == 0

@@ -10,7 +10,7 @@ internal sealed class GlobalOptions
         "--node", "url", $"Any node's HTTP address, as URL or HOST:PORT. [PINYON_NODE, or {NodeAddress.Default}]");
 
     private readonly Option<string?> _group = CliCommand.TextOption(
-        "--group", "name", "The cache group. [PINYON_GROUP, or default; all groups for top, dump and load]");
+        "--group", "name", "The cache group. [PINYON_GROUP, or default; all groups for top, analyze, dump and load]");
 
     private readonly Option<bool> _json = CliCommand.Switch("--json", "Print the result as JSON.");
 

@@ -2,6 +2,7 @@ using System.CommandLine;
 using System.CommandLine.Help;
 using System.CommandLine.Invocation;
 using System.CommandLine.Parsing;
+using Pinyon.Cli.Analyze;
 using Pinyon.Cli.Client;
 using Pinyon.Cli.Doctor;
 using Pinyon.Cli.Dumps;
@@ -76,6 +77,7 @@ internal static class PinyonCommand
         new ExplainCommand(),
         new MembersCommand(),
         new TopCommand(),
+        new AnalyzeCommand(),
         new DoctorCommand(),
         new LeaveCommand(),
         new DumpCommand(),

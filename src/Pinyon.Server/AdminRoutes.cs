@@ -8,10 +8,7 @@ using Pinyon.Server.Telemetry;
 
 namespace Pinyon.Server;
 
-/// <summary>
-/// The administrative HTTP routes: health, statistics, diagnostics for a single key, leaving the cluster, metrics and
-/// the dashboard.
-/// </summary>
+/// <summary>The administrative HTTP routes: health, statistics, leaving, metrics and the dashboard.</summary>
 /// <param name="node">The node that the routes report on.</param>
 /// <param name="keyspaces">The node's cache groups.</param>
 /// <param name="connections">The limiter that tracks client connections, for the statistics.</param>
@@ -39,12 +36,6 @@ internal sealed class AdminRoutes(
         {
             IsReadOnly = true,
             Access = RouteAccess.Admin,
-        },
-        new("explainz/", new ExplainApi(keyspaces).HandleAsync)
-        {
-            IsReadOnly = true,
-            Access = RouteAccess.Admin,
-            IsPerGroup = true,
         },
         new("leavez", new LeaveApi(Leaver).HandleAsync) { Access = RouteAccess.Admin },
         .. MonitoringRoutes.Create(node, _health, access, services),

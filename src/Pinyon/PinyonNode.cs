@@ -254,6 +254,10 @@ public sealed class PinyonNode : INodeStatisticsSource, IAsyncDisposable, IDispo
     IEnumerable<KeyValuePair<string, GroupStatistics>> INodeStatisticsSource.Groups =>
         _localGroups.All.Select(localGroup => KeyValuePair.Create(localGroup.Name, localGroup.Statistics));
 
+    /// <inheritdoc/>
+    IEnumerable<PatternCount> INodeStatisticsSource.PatternCounts =>
+        _localGroups.All.SelectMany(localGroup => PatternMetrics.Read(localGroup.Name, localGroup.Analyzer));
+
     /// <inheritdoc cref="GroupRegistry.Problem"/>
     internal string? GroupProblem => _localGroups.Problem;
 

@@ -22,14 +22,14 @@ public sealed class HiddenAddressTests
         {
             answers.Add(await cluster.GetAsync(node, $"key-{i}"));
             answers.Add(await cluster.DeleteAsync(node, $"key-{i}"));
-            answers.Add(await cluster.GetAsync(node, $"explainz/default/key-{i}"));
+            answers.Add(await cluster.GetAsync(node, $"v1/groups/default/explain/key-{i}"));
             answers.Add(await cluster.GetAsync(node, $"_geecache/users/key-{i}"));
             answers.Add(await cluster.PostAsync(node, $$"""{"key-{{i}}": 1, "other-{{i}}": 2}"""));
         }
 
         HttpResponseMessage[] failed = [.. answers.Where(answer => (int)answer.StatusCode >= 500)];
         failed.ShouldContain(answer => answer.StatusCode == HttpStatusCode.BadGateway);
-        answers.Where(answer => $"{answer.RequestMessage!.RequestUri}".Contains("explainz"))
+        answers.Where(answer => $"{answer.RequestMessage!.RequestUri}".Contains("/explain/"))
             .ShouldAllBe(answer => answer.StatusCode == HttpStatusCode.OK); // served by a fallback node
         string[] hidden =
             ["127.0.0.1", "localhost", lost.Name, $"{lost.PeerPort}", $"{originPort}", "inner", "refused"];

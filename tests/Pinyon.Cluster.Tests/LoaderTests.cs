@@ -73,7 +73,8 @@ public sealed class LoaderTests
             (await cluster.GetAsync(node, "_geecache/scores/Ann")).StatusCode.ShouldBe(HttpStatusCode.NotFound);
             (await cluster.GetAsync(node, "_geecache/score/Tom")).StatusCode.ShouldBe(HttpStatusCode.NotFound);
             (await cluster.GetAsync(node, "_geecache/scores")).StatusCode.ShouldBe(HttpStatusCode.BadRequest);
-            (await TextAsync(await cluster.GetAsync(node, "explainz/scores/Tom"))).ShouldContain("\"found\":true");
+            (await TextAsync(await cluster.GetAsync(node, "v1/groups/scores/explain/Tom")))
+                .ShouldContain("\"found\":true");
         }
     }
 

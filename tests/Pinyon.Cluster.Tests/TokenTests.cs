@@ -27,7 +27,7 @@ public sealed class TokenTests : IAsyncLifetime
         ("DELETE", "key", "write"),
         ("DELETE", "_geecache/default/key", "write"),
         ("GET", "statz", "admin"),
-        ("GET", "explainz/default/key", "admin"),
+        ("GET", "v1/analysis", "admin"),
         ("GET", "leavez", "admin"), // rejected, because the method is not POST
         ("GET", "healthz", null),
         ("GET", "healthz/live", null),

@@ -55,6 +55,9 @@ internal static class PinyonOptionsBinder
         reader.Bind(nameof(options.RequestTimeout), Duration, value => options.RequestTimeout = value);
         reader.Bind(nameof(options.MigrationTimeout), Duration, value => options.MigrationTimeout = value);
         reader.Bind(nameof(options.MigrationBytesPerSecond), Size, value => options.MigrationBytesPerSecond = value);
+        reader.FlattenList(nameof(options.KeyPatterns));
+        reader.Bind(
+            nameof(options.KeyPatterns), text => ListOf(text, AnyText), globs => Replace(options.KeyPatterns, globs));
         BindMembership(reader, options);
         if (reader.GetSection(nameof(options.PeerCertificate)) is { } certificate)
         {

@@ -1,12 +1,13 @@
 using Pinyon.Cli.Client;
 using Pinyon.Cli.Output;
 using Pinyon.Server.Rest.Contracts;
+using Pinyon.Text;
 
 namespace Pinyon.Cli.Keys;
 
 /// <summary><c>pinyon explain</c>: shows which nodes store a key, and the state of its entry.</summary>
 internal sealed class ExplainCommand()
-    : KeyCommand("explain", "Show which node owns a key, and the state of its entry.")
+    : KeyCommand("explain", "Show which node owns a key, and its entry or why it has none.")
 {
     protected override async Task<ExitCode> RunAsync(
         CommandContext context, byte[] key, CancellationToken cancellationToken)
@@ -27,7 +28,10 @@ internal sealed class ExplainCommand()
             ("Owner", report.Owner),
             ("Replicas", Join(report.Replicas)),
             ("Fallback", Join(report.FallbackNodes)),
-            ("Entry", report.Found ? $"version {report.Version}" : "none"),
+            ("Entry", report.Found ? $"version {report.Version}" : DescribeMiss(report)),
+            ("Type", report.Type),
+            ("Size", report.Length is { } length ? Quantity.FormatSize(length) : null),
+            ("Tags", report.Tags is { } tags ? Join(tags) : null),
             ("Written", report.AgeMs is { } age ? $"{FormatMilliseconds(age)} ago" : null),
             ("Expires", report.TtlMs is { } timeToLive ? $"in {FormatMilliseconds(timeToLive)}" : null),
             ("Hot", report.Hot ? "yes" : "no"),
@@ -41,8 +45,20 @@ internal sealed class ExplainCommand()
         return ExitCode.Success;
     }
 
-    private static string Join(IReadOnlyList<string> members) =>
-        members.Count > 0 ? string.Join(", ", members) : "none";
+    private static string DescribeMiss(KeyReport report)
+    {
+        // The owner remembers removals in whole seconds.
+        string time = FormatMilliseconds(Math.Max(report.MissingForMs ?? 0, 1000));
+        return report switch
+        {
+            { CachedAsNotFound: true } => "none: cached as not found at the origin",
+            { MissCause: null } => "none",
+            { MissCause: "no_record" } => $"none: no record in the last {time}",
+            _ => $"none: {report.MissCause} about {time} ago",
+        };
+    }
+
+    private static string Join(IReadOnlyList<string> names) => names.Count > 0 ? string.Join(", ", names) : "none";
 
     private static string FormatMilliseconds(long milliseconds) =>
         Format.Duration(TimeSpan.FromMilliseconds(milliseconds));

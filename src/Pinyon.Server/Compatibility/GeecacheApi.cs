@@ -13,7 +13,7 @@ namespace Pinyon.Server.Compatibility;
 /// <param name="streaming">Streams large values to the client.</param>
 internal sealed class GeecacheApi(Keyspace apiKeyspace, KeyspaceDirectory keyspaces, StreamingResponse streaming)
 {
-    private readonly GroupKeyPathParser _paths = new(keyspaces, ClientPermissions.Read);
+    private readonly GroupKeyPathParser _paths = new(keyspaces);
     private readonly ValueResponder _value = new(streaming, "application/octet-stream");
 
     /// <summary>Handles <c>GET /api?key={key}</c>, which responds with the key's raw value.</summary>

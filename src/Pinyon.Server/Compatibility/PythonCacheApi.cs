@@ -14,7 +14,7 @@ internal sealed class PythonCacheApi(KeyspaceDirectory keyspaces, StreamingRespo
 {
     private static readonly RequestError GroupNotFound = RequestError.NotFound("group isn't exist");
 
-    private readonly GroupKeyPathParser _paths = new(keyspaces, ClientPermissions.Read);
+    private readonly GroupKeyPathParser _paths = new(keyspaces);
     private readonly ValueResponder _value = new(streaming, "text/plain; charset=utf-8");
 
     /// <summary>Handles <c>GET /cache/{group}/{key}</c>, which responds with the key's value as plain text.</summary>

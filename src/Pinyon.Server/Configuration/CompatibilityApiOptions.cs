@@ -22,7 +22,7 @@ internal sealed record CompatibilityApiOptions(RootApi Root, string ApiGroup, st
     /// </summary>
     private static readonly string[] ReservedPrefixes =
     [
-        "v1/", "healthz/", "ui/", "explainz/", "sdcs/", "gee/", "_geecache/", "cache/", "documents/", "spring/", "api/",
+        "v1/", "healthz/", "ui/", "sdcs/", "gee/", "_geecache/", "cache/", "documents/", "spring/", "api/",
     ];
 
     public static CompatibilityApiOptions Read(SettingSources settings, string[] groups, List<string> errors)

@@ -331,6 +331,11 @@ internal static class Settings
             + "(--otlp) is set. It applies only to requests without a traceparent "
             + "header.", "Each traced request costs a few microseconds and up to four spans.")
             { Default = "0.01", Min = "0", Max = "1" },
+        new("--key-patterns GLOB,...", "Up to 32 patterns, such as product:*, by which 'pinyon analyze' and the "
+            + "metrics divide the keys of every group. The first match counts. Write ? for a comma in a key, and give "
+            + "all members the same list.",
+            "The analysis detects patterns by itself, but only configured patterns become labels of metrics. Each adds "
+            + "nine time series for every group that has such keys."),
     ];
 
     private static Setting[] CompatibilityApis =>

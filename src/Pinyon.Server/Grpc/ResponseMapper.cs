@@ -1,5 +1,6 @@
 using Google.Protobuf;
 using Google.Protobuf.WellKnownTypes;
+using Pinyon.Diagnostics;
 using Pinyon.Reports;
 using Pinyon.Server.Api;
 using Pinyon.V1;
@@ -57,6 +58,12 @@ internal static class ResponseMapper
         Replicas = { key.Replicas.Select(member => member.Name) },
         FallbackNodes = { key.FallbackNodes.Select(member => member.Name) },
         Found = key.IsFound,
+        MissCause = key.MissCause is { } cause ? SnakeCase<MissCause>.Of(cause) : "",
+        MissingFor = key.MissingFor?.ToDuration(),
+        CachedAsNotFound = key.IsCachedAsNotFound,
+        Type = key.Type ?? "",
+        Length = key.Length ?? 0,
+        Tags = { key.Tags },
         Version = key.Version,
         Age = key.Age?.ToDuration(),
         Ttl = ToDuration(key.TimeToLive),

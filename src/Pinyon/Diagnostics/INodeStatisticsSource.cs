@@ -7,4 +7,7 @@ internal interface INodeStatisticsSource
 
     /// <summary>The statistics of each group, keyed by group name.</summary>
     IEnumerable<KeyValuePair<string, GroupStatistics>> Groups { get; }
+
+    /// <summary>The reads and audits of all groups, by configured key pattern.</summary>
+    IEnumerable<PatternCount> PatternCounts { get; }
 }

@@ -98,22 +98,16 @@ internal sealed class NodeInstruments : IDisposable
 
     private void AddGroupInstruments()
     {
-        AddGroupCounter("pinyon.gets", "{key}",
-            "Keys looked up on this node, by its own callers and by other members.",
-            group => group.Gets);
-        AddGroupCounter(
-            "pinyon.hits", "{key}", "Key lookups that were served from this node's memory.", group => group.Hits);
-        AddGroupCounter("pinyon.loads", "{key}",
-            "Keys that this node was asked to load, before concurrent requests for a key are merged.",
-            group => group.Loads);
+        AddPatternCounter(PatternCount.Reads, "{key}",
+            "Reads that this node answered from its store, near cache or L1 cache, as hits or by miss cause.");
+        AddPatternCounter(PatternCount.ExpiredHits, "{key}",
+            "Reads that the key's owner counted as hits, but whose entry HybridCache may use only for fail-safe.");
+        AddPatternCounter(PatternCount.Audits, "{audit}", "Hits whose value was compared with the origin.");
         AddGroupCounter("pinyon.loads.started", "{load}",
             "Loads that this node started, after concurrent requests for a key were merged.",
             group => group.LoadsDeduplicated);
         AddGroupCounter(
             "pinyon.loads.errors", "{load}", "Loads that failed or timed out.", group => group.LocalLoadErrors);
-        AddGroupCounter("pinyon.peer.loads", "{key}",
-            "Keys that other members served for this node's callers.",
-            group => group.PeerLoads);
         AddGroupCounter(
             "pinyon.writes", "{entry}", "Entries written to the store on this node.", group => group.Store.Writes);
         AddGroupCounter("pinyon.evictions", "{entry}",
@@ -151,8 +145,6 @@ internal sealed class NodeInstruments : IDisposable
         AddGroupUpDownCounter("pinyon.near_cache.bytes", "By",
             "Memory used by near-cache entries, in bytes.",
             group => group.NearCache.Bytes);
-        AddGroupCounter(
-            "pinyon.near_cache.gets", "{key}", "Reads that checked the near cache.", group => group.NearCache.Gets);
         AddGroupCounter(
             "pinyon.near_cache.hits", "{key}", "Reads served from the near cache.", group => group.NearCache.Hits);
         AddGroupCounter("pinyon.near_cache.granted", "{entry}",
@@ -230,6 +222,19 @@ internal sealed class NodeInstruments : IDisposable
     private void AddGroupUpDownCounter(
         string name, string unit, string description, Func<GroupStatistics, long> read) =>
         _meter.CreateObservableUpDownCounter(name, () => ReadGroups(name, read), unit, description);
+
+    private void AddPatternCounter(string name, string unit, string description) =>
+        _meter.CreateObservableCounter(name, () => ReadPatterns(name), unit, description);
+
+    private IEnumerable<Measurement<long>> ReadPatterns(string name) =>
+        (_snapshots.GetSnapshot(name)?.PatternCounts ?? [])
+            .Where(count => count.Instrument == name)
+            .Select(count => new Measurement<long>(
+                count.Value,
+                _nodeTag,
+                new("pinyon.group", count.Group),
+                new("pinyon.pattern", count.Pattern),
+                new("pinyon.result", count.Result)));
 
     private IEnumerable<Measurement<long>> ReadNode(string name, Func<NodeStatistics, long> read) =>
         _snapshots.GetSnapshot(name) is { } snapshot ? [new(read(snapshot.Node), _nodeTag)] : [];

@@ -36,7 +36,7 @@ internal sealed class StatisticsSnapshotCache(INodeStatisticsSource node, TimePr
             _collectedInstruments.Clear();
             _collectedInstruments.Add(instrument);
             _readAt = time.GetTimestamp();
-            return _snapshot = new StatisticsSnapshot(_node.Statistics, [.. _node.Groups]);
+            return _snapshot = new StatisticsSnapshot(_node.Statistics, [.. _node.Groups], [.. _node.PatternCounts]);
         }
     }
 

@@ -95,6 +95,19 @@ public sealed class KeyCommandTests : IAsyncLifetime
     }
 
     [Fact]
+    public async Task Explain_ThroughTheLifeOfAKey_DescribesTheEntryOrWhyItIsMissing()
+    {
+        (await _cli.RunAsync("explain", "a")).Output.ShouldMatch(@"Entry      none: no record in the last \d");
+
+        await _cli.RunAsync("set", "a", "nut", "--tag", "x", "--tag", "y\u202e");
+        (await _cli.RunAsync("explain", "a")).Output
+            .ShouldContain("Type       string\nSize       3B\nTags       x, y\\xe2\\x80\\xae\n");
+
+        await _cli.RunAsync("delete", "a");
+        (await _cli.RunAsync("explain", "a")).Output.ShouldMatch(@"Entry      none: deleted about \d+s ago\nHot");
+    }
+
+    [Fact]
     public async Task Key_InBase64_CanBeAnyBytes()
     {
         (await _cli.RunAsync("set", "--key-base64", "AP8=", "v")).ShouldSucceed();

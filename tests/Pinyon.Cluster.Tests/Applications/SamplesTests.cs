@@ -110,7 +110,8 @@ public sealed class SamplesTests : IDisposable
         }
 
         async Task<bool> IsCountedAsync(string client) =>
-            (await _client.GetStringAsync($"{cache}explainz/limits/client {client}", Token)).Contains("\"found\":true");
+            (await _client.GetStringAsync($"{cache}v1/groups/limits/explain/client {client}", Token))
+                .Contains("\"found\":true");
     }
 
     public void Dispose()

@@ -42,8 +42,9 @@ public sealed class SpringcacheTests(CompatibilityCluster nodes)
     {
         await nodes.RequestAsync("POST /api/set", $"key=spring-{hot}&value=1&expire=5&hot={hot}");
 
-        var entry = JsonElement.Parse((await nodes.RequestAsync($"GET /explainz/default/spring-{hot}")).Text);
-        entry.GetProperty("timeToLiveMilliseconds").GetInt64().ShouldBeInRange(240_001, 300_000);
+        var entry =
+            JsonElement.Parse((await nodes.RequestAsync($"GET /v1/groups/default/explain/spring-{hot}")).Text);
+        entry.GetProperty("ttlMs").GetInt64().ShouldBeInRange(240_001, 300_000);
         entry.GetProperty("hot").GetRawText().ShouldBe(hot);
     }
 

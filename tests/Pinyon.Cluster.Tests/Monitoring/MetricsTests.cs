@@ -55,7 +55,8 @@ public sealed class MetricsTests
         Parallel.For(0, 3003, i => waits.Record(0.5 + (i % 3), new KeyValuePair<string, object?>("a.b", "\"\n\\")));
 
         string[] lines = await ScrapeAsync(web);
-        lines.ShouldContain("""pinyon_gets_total{pinyon_node="web1",pinyon_group="default"} 1""");
+        lines.ShouldContain("""pinyon_reads_total{pinyon_node="web1",pinyon_group="default","""
+            + """pinyon_pattern="*",pinyon_result="no_record"} 1""");
         string.Join('\n', lines.Where(line => line.Contains("pinyon_wait_"))).ShouldBe("""
             # HELP pinyon_wait_seconds Waits.
             # TYPE pinyon_wait_seconds histogram

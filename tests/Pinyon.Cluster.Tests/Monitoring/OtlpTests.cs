@@ -36,7 +36,8 @@ public sealed class OtlpTests
         await cluster.SettledAsync();
         using var client = new HttpClient { BaseAddress = first.Http };
         int key = 0;
-        while (!(await client.GetStringAsync($"explainz/default/secret{key}", Cancellation)).Contains(":\"node2"))
+        while (!(await client.GetStringAsync($"v1/groups/default/explain/secret{key}", Cancellation))
+            .Contains(":\"node2"))
         {
             key++;
         }
@@ -45,7 +46,7 @@ public sealed class OtlpTests
         client.DefaultRequestHeaders.Add("traceparent", $"00-{Trace}-{ClientSpan}-01");
         await client.GetAsync($"secret{key}", Cancellation);
         await UntilAsync(() => Below(ClientSpan), "node2 load default");
-        await UntilAsync(() => NodesThatSent("metrics", "pinyon.gets"), "node1, node2");
+        await UntilAsync(() => NodesThatSent("metrics", "pinyon.reads"), "node1, node2");
         await UntilAsync(() => NodesThatSent("logs", " is ready"), "node1, node2");
         await StopAsync(second);
         await StopAsync(first);

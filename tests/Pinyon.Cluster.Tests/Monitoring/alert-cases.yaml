@@ -17,10 +17,13 @@ tests:
       - {series: 'pinyon_loads_errors_total{job="well"}', values: 0+1x30}
       - {series: 'pinyon_loads_started_total{job="ill"}', values: 0+100x30}
       - {series: 'pinyon_loads_started_total{job="well"}', values: 0+100x30}
-      - {series: 'pinyon_evictions_total{job="ill"}', values: 0+300x30}
-      - {series: 'pinyon_evictions_total{job="well"}', values: 0+100x30}
-      - {series: 'pinyon_entries{job="ill"}', values: 1000x30}
-      - {series: 'pinyon_entries{job="well"}', values: 1000x30}
+      - {series: 'pinyon_reads_total{job="ill",pinyon_result="evicted"}', values: 0+100x30}
+      - {series: 'pinyon_reads_total{job="well",pinyon_result="evicted"}', values: 0+40x30}
+      - {series: 'pinyon_reads_total{job="ill",pinyon_result="hit"}', values: 0+1000x30}
+      - {series: 'pinyon_reads_total{job="well",pinyon_result="hit"}', values: 0+1000x30}
+      - {series: 'pinyon_audits_total{job="ill",pinyon_result="stale"}', values: 0+1x30}
+      - {series: 'pinyon_audits_total{job="well",pinyon_result="stale"}', values: 3x30}
+      - {series: 'pinyon_audits_total{job="well",pinyon_result="fresh"}', values: 0+100x30}
       - {series: 'pinyon_migration_slots_migrating{job="ill"}', values: 9x30}
       - {series: 'pinyon_migration_slots_migrating{job="well"}', values: 9x30}
       - {series: 'pinyon_migration_bytes_total{job="ill"}', values: 7x30}
@@ -35,4 +38,4 @@ tests:
       - expr: count by (job) (ALERTS{alertstate="firing"})
         eval_time: 25m
         exp_samples:
-          - {labels: '{job="ill"}', value: 10}
+          - {labels: '{job="ill"}', value: 11}

@@ -73,7 +73,8 @@ public sealed class GroupTokenTests : IAsyncLifetime
         string[] others = [.. Groups.Where(group => group != own)];
         string before = DescribeUse(others);
 
-        foreach (string template in GetTargets().SelectMany(GetUrls).Union(RestOperations.Select(GetUrl)))
+        // REST comes first, because later routes read the key "vault/pine" of the own group, which an analysis lists.
+        foreach (string template in RestOperations.Select(GetUrl).Union(GetTargets().SelectMany(GetUrls)))
         {
             foreach (string method in Methods)
             {
@@ -119,7 +120,7 @@ public sealed class GroupTokenTests : IAsyncLifetime
     {
         foreach (RestOperation operation in RestOperations)
         {
-            bool isOpen = operation.Path is "/v1/openapi.json" or "/v1/groups";
+            bool isOpen = operation.Path is "/v1/openapi.json" or "/v1/groups" or "/v1/analysis";
 
             (int status, _) = await SendAsync(operation.Method, WithGroup(GetUrl(operation), "vault"), "carts");
             (int ownStatus, _) = await SendAsync(operation.Method, WithGroup(GetUrl(operation), "carts"), "carts");
@@ -137,7 +138,7 @@ public sealed class GroupTokenTests : IAsyncLifetime
     [InlineData("reader", "GET", "v1/groups/absent/keys/pine", 404)]
     [InlineData("carts", "GET", "_geecache/carts/pine", 200)]
     [InlineData("carts", "GET", "p/c%61rts/pine", 200)]
-    [InlineData("carts", "GET", "explainz/carts/pine", 200)]
+    [InlineData("carts", "GET", "v1/groups/carts/explain/pine", 200)]
     [InlineData("carts", "POST", "leavez", 403)]
     [InlineData("default", "DELETE", "pine", 200)]
     [InlineData("default", "GET", "documents?key=pine", 200)]
@@ -146,12 +147,31 @@ public sealed class GroupTokenTests : IAsyncLifetime
     [InlineData("vault", "GET", "setpeer?peer=me", 403)]
     [InlineData("reader", "GET", "cache/carts/pine", 200)]
     [InlineData("reader", "GET", "cache/absent/pine", 404)]
-    [InlineData("reader", "GET", "explainz/carts/pine", 403)]
+    [InlineData("reader", "GET", "v1/analysis", 403)]
+    [InlineData("carts", "GET", "v1/analysis?group=carts", 200)]
+    [InlineData("carts", "GET", "v1/analysis?group=vault", 403)]
+    [InlineData("carts", "GET", "v1/analysis?group=absent", 403)]
+    [InlineData(Unlimited, "GET", "v1/analysis?group=absent", 404)]
     [InlineData("reader", "GET", "ui/api/state", 403)]
     [Trait("Tier", "integration")]
     public async Task Request_ForTheTokensOwnGroup_FollowsItsPermissions(
         string token, string method, string path, int status) =>
         (await SendAsync(method, $"{_port}/{path}", token)).Status.ShouldBe(status);
+
+    [Theory]
+    [InlineData(Unlimited, "", new[] { "carts", "default", "vault" })]
+    [InlineData(Unlimited, "?group=vault", new[] { "vault" })]
+    [InlineData("carts", "", new[] { "carts" })]
+    public async Task Analysis_ForSomeGroups_NeitherListsNorCountsTheOthers(string token, string query, string[] seen)
+    {
+        foreach (string group in Groups) await Node.GetGroup(group).GetAsync("pine", Cancellation);
+
+        JsonNode report = JsonNode.Parse((await SendAsync("GET", $"{_port}/v1/analysis{query}", token)).Body)!;
+
+        report["groups"]!.AsArray().Select(group => $"{group!["name"]}").ShouldBe(seen, ignoreOrder: true);
+        ((int)report["traffic"]!["hits"]!).ShouldBe(seen.Length);
+        if (token != Unlimited) report["clients"]!.AsArray().ShouldBeEmpty();
+    }
 
     [Fact]
     public async Task Reports_ForALimitedAdmin_HaveOnlyItsGroup()

@@ -33,6 +33,31 @@ public sealed class ServerOptionsReaderTests
         options.LogLevel.ShouldBe(LogLevel.Information);
     }
 
+    [Theory]
+    [InlineData("--key-patterns user:*:cart,price:* --groups shop;audit-ratio=0.01")]
+    [InlineData("--config shop.json")]
+    public void Read_KeyPatternsAndAuditRatio_ReachTheirOptions(string flags)
+    {
+        using var scene = new TestMachine();
+        scene.WithFile(
+            "shop.json", """{"KeyPatterns": ["user:*:cart", "price:*"], "Groups": {"shop": {"AuditRatio": 0.01}}}""");
+
+        PinyonOptions node = scene.OptionsOf(flags.Split(' ')).Node;
+
+        node.KeyPatterns.ShouldBe(["user:*:cart", "price:*"]);
+        node.Groups.Single(group => group.Name == "shop").AuditRatio.ShouldBe(0.01);
+    }
+
+    [Fact]
+    public void Read_InvalidKeyPatternsOrAuditRatio_NamesTheLimit()
+    {
+        using var scene = new TestMachine();
+
+        scene.ErrorsOf("--key-patterns", string.Join(',', Enumerable.Range(0, 33)))
+            .ShouldHaveSingleItem().ShouldMatch("--key-patterns.*at most 32");
+        scene.ErrorsOf("--groups", "shop;audit-ratio=2").ShouldHaveSingleItem().ShouldContain("from 0 to 1");
+    }
+
     [Fact]
     public void Read_EveryFlag_ReachesItsOption()
     {

@@ -257,6 +257,22 @@ public sealed class GrpcCacheTests(GrpcServer server) : IClassFixture<GrpcServer
     }
 
     [Fact]
+    public async Task Explain_BeforeAndAfterADelete_DescribesTheEntryAndThenItsRemoval()
+    {
+        var request = new ExplainRequest { Key = Bytes("removed") };
+        await _cache.SetAsync(
+            new SetRequest { Key = request.Key, Value = Bytes("nut"), Options = new() { Tags = { "pine" } } }, Options);
+
+        ExplainResponse present = await _cache.ExplainAsync(request, Options);
+        await _cache.DeleteAsync(new DeleteRequest { Key = request.Key }, Options);
+        ExplainResponse absent = await _cache.ExplainAsync(request, Options);
+
+        (present.Type, present.Length, present.Tags.Single(), present.MissCause).ShouldBe(("string", 3L, "pine", ""));
+        absent.MissCause.ShouldBe("deleted");
+        absent.MissingFor.ShouldNotBeNull();
+    }
+
+    [Fact]
     public async Task Reports_OfOneNode_DescribeTheKeyTheGroupsAndTheMember()
     {
         ulong version = (await _cache.SetAsync("explained", Bytes("v"))).Version;

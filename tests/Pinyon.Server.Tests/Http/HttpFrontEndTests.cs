@@ -23,7 +23,7 @@ public sealed class HttpFrontEndTests : IDisposable
         _access,
         HostFilter.AllowAll,
         new HttpRoute("healthz", Echo("health")) { IsReadOnly = true },
-        new HttpRoute("explainz/", Echo("explain")) { IsReadOnly = true },
+        new HttpRoute("lookup/", Echo("explain")) { IsReadOnly = true },
         new HttpRoute("sdcs/", Echo("keys")),
         new HttpRoute("broken", _ => throw _exception!),
         new HttpRoute("v1/broken", _ => throw _exception!),
@@ -43,8 +43,8 @@ public sealed class HttpFrontEndTests : IDisposable
     [InlineData("GET", "/HealthZ", "keys:HealthZ")]
     [InlineData("GET", "/x/../healthz", "keys:x/../healthz")]
     [InlineData("GET", "/%68ealthz", "keys:%68ealthz")]
-    [InlineData("GET", "/explainz/users/a%2Fb", "explain:users/a%2Fb")]
-    [InlineData("GET", "/explainz", "keys:explainz")]
+    [InlineData("GET", "/lookup/users/a%2Fb", "explain:users/a%2Fb")]
+    [InlineData("GET", "/lookup", "keys:lookup")]
     [InlineData("POST", "/sdcs/", "keys:")]
     [InlineData("GET", "/sdcs", "keys:sdcs")]
     [InlineData("POST", "/", "keys:")]
@@ -54,7 +54,7 @@ public sealed class HttpFrontEndTests : IDisposable
 
     [Theory]
     [InlineData("POST", "/healthz")]
-    [InlineData("DELETE", "/explainz/users/Ann")]
+    [InlineData("DELETE", "/lookup/users/Ann")]
     public async Task Method_OfAPathThatIsOnlyRead_IsRefused(string method, string target)
     {
         (int status, string text) = await AnswerAsync(method, target);

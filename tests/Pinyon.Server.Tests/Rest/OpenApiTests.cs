@@ -39,6 +39,7 @@ public sealed class OpenApiTests(RestServer server) : IClassFixture<RestServer>
                 await client.InvalidateAsync(group, tag: "y");
                 await client.DeleteAsync(group, "n");
                 var page = await client.ScanEntriesAsync(group, count: 10_000);
+                await client.AnalyzeAsync(group);
                 var report = await client.ExplainAsync(group, "b");
                 try
                 {

@@ -140,11 +140,43 @@ public sealed class RestClusterTests : IAsyncDisposable
         }
 
         (await a.SendAsync("GET /v1/members")).ShouldBeProblem(503, "busy");
+        (await a.SendAsync("GET /v1/analysis")).ShouldBeProblem(503, "busy");
         (await a.SendAsync("GET /v1/groups?statistics=false")).ShouldHaveStatus(200);
 
         slowClient.Dispose();
         unread.ForEach(response => response.Dispose());
         await Wait.UntilAsync(async () => (await a.SendAsync("GET /v1/groups")).Status == 200);
+    }
+
+    [Fact]
+    public async Task AnalysisAndMetrics_OfTwoNodes_CountEachReadOnceAndLabelOnlyConfiguredPatterns()
+    {
+        (RestClient a, RestClient b) = await StartBothAsync("--key-patterns=price:*");
+        for (int i = 0; i < 20; i++)
+        {
+            await a.SendAsync($"PUT /v1/groups/default/keys/price:{i}", "value");
+            await a.SendAsync($"GET /v1/groups/default/keys/price:{i}");
+            await a.SendAsync($"DELETE /v1/groups/default/keys/price:{i}");
+            await a.SendAsync($"GET /v1/groups/default/keys/price:{i}");
+            await a.SendAsync($"GET /v1/groups/default/keys/walnut:{i}");
+        }
+
+        RestReply analysis = (await b.SendAsync("GET /v1/analysis")).ShouldHaveStatus(200);
+        string metrics = (await a.SendAsync("GET /metrics")).Text + (await b.SendAsync("GET /metrics")).Text;
+
+        analysis.Headers["Cache-Control"].ShouldBe("no-store");
+        analysis.Json.GetProperty("traffic").GetProperty("reads").GetInt32().ShouldBe(60);
+        analysis.Text.ShouldContain("walnut:*");
+        metrics.ShouldNotContain("walnut");
+        metrics.Replace("price:*", "", StringComparison.Ordinal).ShouldNotContain("price:");
+        Sum("pinyon_reads_total{").ShouldBe(60);
+        Sum("""pinyon_pattern="price:*",pinyon_result="hit"}""").ShouldBe(20);
+        Sum("""pinyon_pattern="price:*",pinyon_result="deleted"}""").ShouldBe(20);
+        Sum("""pinyon_pattern="*",pinyon_result="no_record"}""").ShouldBe(20);
+
+        int Sum(string series) => metrics.Split('\n')
+            .Where(line => line.Contains(series, StringComparison.Ordinal))
+            .Sum(line => int.Parse(line.Split(' ')[^1], provider: null));
     }
 
     [Fact]

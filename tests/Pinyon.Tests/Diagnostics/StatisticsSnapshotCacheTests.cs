@@ -40,26 +40,26 @@ public sealed class StatisticsSnapshotCacheTests : IDisposable
 
         for (int i = 1; i <= 3; i++)
         {
-            _node.Gets = i;
+            _node.Reads = i;
             all.RecordObservableInstruments();
         }
 
-        ValuesOf("pinyon.gets").ShouldBe([1, 2, 3]);
+        ValuesOf("pinyon.reads").ShouldBe([1, 2, 3]);
         _node.GroupsRead.ShouldBe(3);
     }
 
     [Fact]
     public void Scrape_ByListenersToDifferentInstruments_NeverReturnsStaleCounters()
     {
-        using MeterListener hits = Listen(name => name == "pinyon.hits");
-        using MeterListener gets = Listen(name => name == "pinyon.gets");
-        hits.RecordObservableInstruments();
+        using MeterListener writes = Listen(name => name == "pinyon.writes");
+        using MeterListener reads = Listen(name => name == "pinyon.reads");
+        writes.RecordObservableInstruments();
 
-        _node.Gets = 5;
+        _node.Reads = 5;
         _time.Advance(TimeSpan.FromSeconds(10));
-        gets.RecordObservableInstruments();
+        reads.RecordObservableInstruments();
 
-        ValuesOf("pinyon.gets").ShouldBe([5]);
+        ValuesOf("pinyon.reads").ShouldBe([5]);
     }
 
     [Fact]
@@ -113,9 +113,11 @@ public sealed class StatisticsSnapshotCacheTests : IDisposable
 
         public int GroupsRead { get; private set; }
 
-        public long Gets { get; set; }
+        public long Reads { get; set; }
 
         public Action? WhenRead { get; set; }
+
+        public IEnumerable<PatternCount> PatternCounts => [new(PatternCount.Reads, "default", "*", "hit", Reads)];
 
         public NodeStatistics Statistics
         {
@@ -132,7 +134,7 @@ public sealed class StatisticsSnapshotCacheTests : IDisposable
             get
             {
                 GroupsRead++;
-                return [new("default", new GroupStatistics { Gets = Gets })];
+                return [new("default", new GroupStatistics())];
             }
         }
     }

@@ -27,6 +27,9 @@ internal static class TelemetryPage
         | `pinyon.member` | traces only | The member that was called. Metrics omit it, because names come and go. |
         | `pinyon.operation` | durations | The operation, such as `get` or `set`. |
         | `pinyon.result` | durations | The outcome, such as "found", "not_found", "stored" or "owner_unreachable". |
+        | `pinyon.result` | `pinyon.reads` | "hit", "expired", "evicted", "deleted", "invalidated" or "no_record". |
+        | `pinyon.result` | `pinyon.audits` | "fresh" or "stale". |
+        | `pinyon.pattern` | reads and audits | A [configured key pattern](analysis.md#key-patterns), or `*`. |
         | `pinyon.state` | `pinyon.links` | `open`, `down` or `unused`. |
         | `pinyon.type` | `pinyon.peer_port.connections` | `pending`, `peer` (TCP) or `grpc`. |
 

@@ -1,5 +1,6 @@
 using System.Collections.Concurrent;
 using System.Diagnostics;
+using Pinyon.Analysis;
 using Pinyon.Messages;
 using Pinyon.Testing.InProcess;
 using Pinyon.Tests.Operations;
@@ -77,10 +78,34 @@ public sealed class TelemetryTests
         await group.GetAsync("none", Token);
         using var measured = new RecordedMeasurements("counting");
 
-        measured.Read("pinyon.gets").ShouldBe(new Dictionary<string, double> { ["group=default"] = 2 });
-        measured.Read("pinyon.hits").ShouldBe(new Dictionary<string, double> { ["group=default"] = 1 });
+        measured.Read("pinyon.reads").Values.Sum().ShouldBe(2);
+        measured.Read("pinyon.reads")["group=default pattern=* result=hit"].ShouldBe(1);
         measured.Read("pinyon.entries").ShouldBe(new Dictionary<string, double> { ["group=default"] = 1 });
         measured.Read("pinyon.memory.usage")["group=default"].ShouldBe(group.Statistics.Store.Bytes);
+    }
+
+    [Fact]
+    public async Task Counters_OfExpiredHitsAndAudits_CountEachEventOnce()
+    {
+        await using var cluster = TestCluster.Of("auditing");
+        CacheGroup group = cluster["auditing"].GetGroup("default");
+        GroupAnalyzer analyzer = group.AsL2Cache().Analyzer;
+        CacheKey key = "user:1";
+        await group.SetAsync(key, Value, Token);
+        await group.GetAsync(key, Token);
+        analyzer.RecordExpiredHit(key.StoreKey, wasCountedAsHit: true);
+        analyzer.RecordExpiredHit(key.StoreKey, wasCountedAsHit: false);
+        for (int i = 0; i < 3; i++) analyzer.RecordAudit("user:1"u8, isStale: i == 0);
+        using var measured = new RecordedMeasurements("auditing");
+
+        measured.Read("pinyon.reads").Values.Sum().ShouldBe(2);
+        measured.Read("pinyon.reads")["group=default pattern=* result=hit"].ShouldBe(1);
+        measured.Read("pinyon.reads.expired_hits").Values.ShouldBe([1]);
+        measured.Read("pinyon.audits").ShouldBe(new Dictionary<string, double>
+        {
+            ["group=default pattern=* result=fresh"] = 2,
+            ["group=default pattern=* result=stale"] = 1,
+        });
     }
 
     [Fact]
@@ -89,7 +114,7 @@ public sealed class TelemetryTests
         using var measured = new RecordedMeasurements("ended");
         await TestCluster.Of("ended").DisposeAsync();
 
-        measured.Read("pinyon.gets").ShouldBeEmpty();
+        measured.Read("pinyon.reads").ShouldBeEmpty();
     }
 
     [Fact]

@@ -2,10 +2,9 @@ using Pinyon.Server.Access;
 
 namespace Pinyon.Server.Http.Requests;
 
-/// <summary>Parses the <c>{group}/{key}</c> suffix of a request path.</summary>
+/// <summary>Parses the <c>{group}/{key}</c> suffix of the path of a read request.</summary>
 /// <param name="keyspaces">The node's cache groups.</param>
-/// <param name="required">The permission that a client needs for the group in the path.</param>
-internal sealed class GroupKeyPathParser(KeyspaceDirectory keyspaces, ClientPermissions required)
+internal sealed class GroupKeyPathParser(KeyspaceDirectory keyspaces)
 {
     /// <summary>Decodes a <c>{group}/{key}</c> path, and opens the group with the client's grant.</summary>
     /// <returns>
@@ -28,7 +27,7 @@ internal sealed class GroupKeyPathParser(KeyspaceDirectory keyspaces, ClientPerm
             return RequestError.BadRequest("bad request: the path must end with {group}/{key}");
         }
 
-        if (keyspaces.Open(grant, group.ToString(), required, out Keyspace? opened) is { } denial)
+        if (keyspaces.Open(grant, group.ToString(), ClientPermissions.Read, out Keyspace? opened) is { } denial)
         {
             return RequestError.Denied(denial);
         }

@@ -1,7 +1,10 @@
 using System.Text.Json.Serialization.Metadata;
+using Pinyon.Analysis;
 using Pinyon.Reports;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
+using Pinyon.Server.Http.Requests;
+using Pinyon.Server.Http.Responses;
 using Pinyon.Server.Rest.Contracts;
 
 namespace Pinyon.Server.Rest.Cluster;
@@ -25,7 +28,11 @@ internal sealed class ClusterEndpoints(
     private static readonly RestParameter ExpectedName = new(
         "name", typeof(string), "The name of the node that should leave. Any other node refuses the request.");
 
-    public IJsonTypeInfoResolver JsonTypes => ClusterJsonContext.Default;
+    private static readonly RestParameter Group = new(
+        "group", typeof(string), "The only group to analyze. The default is every group on which the token has admin.");
+
+    public IJsonTypeInfoResolver JsonTypes =>
+        JsonTypeInfoResolver.Combine(ClusterJsonContext.Default, AnalysisJsonContext.Default);
 
     public IEnumerable<RestOperation> Operations =>
     [
@@ -41,6 +48,14 @@ internal sealed class ClusterEndpoints(
             Summary = "Returns a group's settings, and its statistics and hot keys if the token has admin.",
             Parameters = [Statistics],
             Responses = [new(200, "The group.", typeof(GroupInfo))],
+        },
+        new("Analyze", "GET", "/v1/analysis", Admin, AnalyzeAsync)
+        {
+            Summary = "Explains the cluster's recent misses, memory use, stale values, latency and load.",
+            IsPerGroup = true,
+            Parameters = [Group],
+            Responses = [new(200, "The analysis.", typeof(AnalysisReport))],
+            Errors = [ApiError.GroupNotFound, ApiError.Busy],
         },
         new("ListMembers", "GET", "/v1/members", Admin, ListMembersAsync)
         {
@@ -84,6 +99,34 @@ internal sealed class ClusterEndpoints(
         ClusterReport? cluster = await CollectStatisticsAsync(request, [group]);
         await WriteAsync(request, ClusterJsonContext.Default.GroupInfo, hasReports: cluster is not null, () =>
             AddStatisticsIfAllowed(request, group, cluster));
+    }
+
+    private async Task AnalyzeAsync(RestRequest request)
+    {
+        ClientGrant grant = request.Grant;
+        string? group = request.Query.GetString(Group);
+        Keyspace? declared = null;
+        if (group is not null && keyspaces.Open(grant, group, Admin, out declared) is { } denial)
+        {
+            await HttpResponses.WriteErrorAsync(request.Context, RequestError.Denied(denial));
+            return;
+        }
+
+        // Each request builds its own report, so the permit covers that work too.
+        using IDisposable permit = limiter.Acquire();
+        AnalysisReport report = await reports.AnalyzeAsync(
+            name => group is null ? grant.AllowsGroup(name, Admin) : name == group,
+            seesNodes: grant.AllowsNode(Admin),
+            request.Aborted);
+
+        // The report can have a group that only other members or clients declare.
+        if (group is not null && declared is null && report.Groups is [])
+        {
+            throw new ApiException(ApiError.GroupNotFound, $"The cluster has no group '{group}' in use.");
+        }
+
+        request.Context.Response.Headers.CacheControl = "no-store";
+        await request.WriteJsonAsync(report, AnalysisJsonContext.Default.AnalysisReport);
     }
 
     private async Task ListMembersAsync(RestRequest request)

@@ -20,6 +20,24 @@ internal sealed record KeyReport
     [Description("Whether the owner has an entry for the key.")]
     public required bool Found { get; init; }
 
+    [Description("Why the key has no entry: expired, evicted, deleted, invalidated or no_record.")]
+    public string? MissCause { get; init; }
+
+    [Description("Roughly how long ago the entry was removed. For no_record, how far back the owner remembers.")]
+    public long? MissingForMs { get; init; }
+
+    [Description("Whether the owner has cached that the origin has no value for the key.")]
+    public bool CachedAsNotFound { get; init; }
+
+    [Description("The data type of the entry: string, hash, set, zset or list.")]
+    public string? Type { get; init; }
+
+    [Description("The size of the stored value in bytes.")]
+    public long? Length { get; init; }
+
+    [Description("The tags of the entry, unless it has more than 16.")]
+    public IReadOnlyList<string>? Tags { get; init; }
+
     [Description("The version of the entry.")]
     public string? Version { get; init; }
 

@@ -1,4 +1,5 @@
 using System.Globalization;
+using Pinyon.Diagnostics;
 using Pinyon.Server.Access;
 using Pinyon.Server.Api;
 using Pinyon.Server.Http;
@@ -49,6 +50,12 @@ internal sealed class KeyReadHandler(CollectionConverter collections, StreamingR
             Replicas = [.. key.Replicas.Select(member => member.Name)],
             FallbackNodes = [.. key.FallbackNodes.Select(member => member.Name)],
             Found = key.IsFound,
+            MissCause = key.MissCause is { } cause ? SnakeCase<MissCause>.Of(cause) : null,
+            MissingForMs = JsonFields.Milliseconds(key.MissingFor),
+            CachedAsNotFound = key.IsCachedAsNotFound,
+            Type = key.Type,
+            Length = key.Length,
+            Tags = key.IsFound ? key.Tags : null,
             Version = JsonFields.Version(key.Version),
             AgeMs = JsonFields.Milliseconds(key.Age),
             TtlMs = JsonFields.Milliseconds(key.TimeToLive),
