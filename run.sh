@@ -14,7 +14,7 @@ Builds and runs "pinyon-server --local-cluster N FLAG ...".
 
   N         the number of nodes (default 3)
   FLAG ...  passed to every node; "./run.sh 1 --help-all" lists the flags
-  demo      runs three nodes under load; press a key to kill one
+  demo      runs a shop with three caching mistakes; press a key to kill a node
 
 Set SKIP_BUILD=1 to start the last build without building again.
 TEXT

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Regenerates docs/dashboard.png from a minute of ./run.sh demo, and prints the dashboard's size and first paint.
+# Regenerates docs/dashboard.png from ./run.sh demo, and prints the dashboard's size and first paint.
 # Needs chromium, tmux, pngquant and the font Inter, and the tests built in Release.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."

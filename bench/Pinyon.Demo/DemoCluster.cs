@@ -6,7 +6,7 @@ namespace Pinyon.Demo;
 /// <summary>
 /// Runs three pinyon-server processes on the ports that run.sh uses, with one replica of every entry.
 /// </summary>
-/// <param name="origin">The URL from which the nodes load products.</param>
+/// <param name="origin">The URL from which the nodes load products, prices, stock and searches.</param>
 internal sealed class DemoCluster(string origin) : IDisposable
 {
     public static readonly int[] Numbers = [1, 2, 3];
@@ -35,7 +35,8 @@ internal sealed class DemoCluster(string origin) : IDisposable
             Path.Combine(AppContext.BaseDirectory, "pinyon-server.dll"), "--interactive", "--name", $"node{node}",
             "--http", $"{AddressOf(node).Port}", "--peer-listen", $"{7945 + node}", "--join", "127.0.0.1:7946",
             "--memory", "48MB", "--request-timeout", "30s", "--log-level", "information",
-            "--groups", $"default;replicas=1,products={origin}/{{key}};replicas=1;share=2;near-cache-min-reads=20",
+            "--groups", $"default;replicas=1,products={origin}/{{key}};replicas=1;share=2;near-cache-min-reads=20,"
+                + $"shop={origin}/{{key}};replicas=1;audit-ratio=0.05;not-found-time-to-live=0s",
         ];
         var ready = new TaskCompletionSource(TaskCreationOptions.RunContinuationsAsynchronously);
         Process process = _processes[node] = Process.Start(new ProcessStartInfo("dotnet", arguments)

@@ -1,10 +1,12 @@
+using System.Net;
+
 namespace Pinyon.Demo;
 
 /// <summary>Simulates the clients of a shop. The clients verify every response and never retry.</summary>
 /// <remarks>
-/// Products are loaded from the origin, and the first request for a product goes to all nodes at once. Orders are
+/// Products are loaded from the origin, and the first request for a product goes to all nodes at once. Carts are
 /// counters with a single writer: a read is stale if it returns less than the last value that was acknowledged before
-/// the read began.
+/// the read began. Prices, stock and the banner have the mistakes that <see cref="DemoOrigin"/> describes.
 /// </remarks>
 /// <param name="nodes">The nodes that receive the requests.</param>
 internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
@@ -39,14 +41,13 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
     {
         for (int i = 0; i < Samples; i++)
         {
-            Uri sample = UrlOf(nodes[i % nodes.Length], "products", $"{DemoOrigin.Sample}{i}");
-            await CountAsync(_client.GetAsync(sample, stop), stop);
+            await ReadShopAsync(nodes[i % nodes.Length], $"stock:{i}", stop);
         }
     }
 
     public Task RunAsync(CancellationToken stop) => Task.WhenAll(
     [
-        OrderAsync(stop),
+        FillCartsAsync(stop),
         .. Enumerable.Range(0, FirstReaders).Select(_ => ReadNewProductsAsync(stop)),
         .. Enumerable.Range(0, Shoppers).Select(seed => ShopAsync(new Random(seed), stop)),
     ]);
@@ -65,25 +66,34 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
     {
         while (true)
         {
-            int popular = (int)Math.Pow(Products, random.NextDouble()) - 1;   // close to Zipf's law
             Uri node = nodes[random.Next(nodes.Length)];
-            if (random.Next(4) > 0) await ReadProductAsync(node, popular, stop);
-            else await ReadOrdersAsync(node, random.Next(_acknowledged.Length), stop);
+            await (random.Next(100) switch
+            {
+                < 45 => ReadProductAsync(node, PickPopular(Products), stop),
+                < 63 => ReadShopAsync(node, $"price:{PickPopular(100)}", stop),
+                < 76 => ReadShopAsync(node, $"stock:{PickPopular(100)}", stop),
+                < 84 => ReadShopAsync(node, $"search:{Trees[PickPopular(Trees.Length)]}", stop),
+                < 88 => ReadShopAsync(node, DemoOrigin.AbsentKey, stop),
+                _ => ReadCartAsync(node, random.Next(_acknowledged.Length), stop),
+            });
             await PauseAsync(stop);
         }
+
+        // Returns a number below the count, distributed roughly by Zipf's law.
+        int PickPopular(int count) => (int)Math.Pow(count + 1, random.NextDouble()) - 1;
     }
 
-    private async Task OrderAsync(CancellationToken stop)
+    private async Task FillCartsAsync(CancellationToken stop)
     {
         var random = new Random(Shoppers);
         for (long count = 1; ; count++)
         {
-            int shop = random.Next(_acknowledged.Length);
+            int cart = random.Next(_acknowledged.Length);
             using var body = new StringContent($"{count}");
-            Uri url = UrlOf(nodes[count % nodes.Length], "default", $"orders-{shop}");
+            Uri url = UrlOf(nodes[count % nodes.Length], "default", $"cart:{cart}");
             if (await CountAsync(_client.PutAsync(url, body, stop), stop) is not null)
             {
-                Volatile.Write(ref _acknowledged[shop], count);
+                Volatile.Write(ref _acknowledged[cart], count);
             }
 
             await PauseAsync(stop);
@@ -92,32 +102,43 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
 
     private async Task ReadProductAsync(Uri node, int number, CancellationToken stop)
     {
-        string product = $"{Trees[number % Trees.Length]}-{(number / Trees.Length) + 1}";
+        string product = $"product:{number}";
         string? page = await CountAsync(_client.GetAsync(UrlOf(node, "products", product), stop), stop);
         if (page is not null && page != DemoOrigin.PageOf(product)) Interlocked.Increment(ref _failed);
     }
 
-    private async Task ReadOrdersAsync(Uri node, int shop, CancellationToken stop)
+    private async Task ReadShopAsync(Uri node, string key, CancellationToken stop)
     {
-        long acknowledged = Volatile.Read(ref _acknowledged[shop]);
+        Task<HttpResponseMessage> request = _client.GetAsync(UrlOf(node, "shop", key), stop);
+        string? value = await CountAsync(request, key is DemoOrigin.AbsentKey, stop);
+        if (value is not null && !value.StartsWith(key, StringComparison.Ordinal)) Interlocked.Increment(ref _failed);
+    }
+
+    private async Task ReadCartAsync(Uri node, int cart, CancellationToken stop)
+    {
+        long acknowledged = Volatile.Read(ref _acknowledged[cart]);
         if (acknowledged == 0) return;
-        string? text = await CountAsync(_client.GetAsync(UrlOf(node, "default", $"orders-{shop}"), stop), stop);
+        string? text = await CountAsync(_client.GetAsync(UrlOf(node, "default", $"cart:{cart}"), stop), stop);
         if (text is not null && !(long.TryParse(text, out long count) && count >= acknowledged))
         {
             Interlocked.Increment(ref _stale);
         }
     }
 
+    private Task<string?> CountAsync(Task<HttpResponseMessage> request, CancellationToken stop) =>
+        CountAsync(request, isAbsent: false, stop);
+
     /// <summary>
     /// Counts a request, and returns its response body, or null if the request failed. A missing key counts as a
-    /// failure.
+    /// failure unless it <paramref name="isAbsent"/> at the origin.
     /// </summary>
-    private async Task<string?> CountAsync(Task<HttpResponseMessage> request, CancellationToken stop)
+    private async Task<string?> CountAsync(Task<HttpResponseMessage> request, bool isAbsent, CancellationToken stop)
     {
         Interlocked.Increment(ref _requests);
         try
         {
             using HttpResponseMessage response = await request;
+            if (isAbsent && response.StatusCode is HttpStatusCode.NotFound) return null;
             return await response.EnsureSuccessStatusCode().Content.ReadAsStringAsync(stop);
         }
         catch (Exception exception) when (exception is HttpRequestException or OperationCanceledException)
@@ -131,5 +152,5 @@ internal sealed class DemoLoad(params Uri[] nodes) : IDisposable
     private static Uri UrlOf(Uri node, string group, string key) => new(node, $"v1/groups/{group}/keys/{key}");
 
     private static Task PauseAsync(CancellationToken stop) =>
-        Task.Delay(TimeSpan.FromMilliseconds(4), TimeProvider.System, stop);
+        Task.Delay(TimeSpan.FromMilliseconds(20), TimeProvider.System, stop);
 }

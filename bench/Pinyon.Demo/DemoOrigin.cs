@@ -8,10 +8,8 @@ namespace Pinyon.Demo;
 /// </summary>
 internal sealed class DemoOrigin : IAsyncDisposable
 {
-    /// <summary>The prefix of the warm-up's keys, which are neither counted nor cached.</summary>
-    public const string Sample = "sample-";
-
-    private static readonly TimeSpan Delay = TimeSpan.FromMilliseconds(20);
+    /// <summary>A key that shoppers often read, but that the origin does not have.</summary>
+    public const string AbsentKey = "banner:sale";
 
     private readonly ConcurrentDictionary<string, int> _loads = new();
     private readonly WebApplication _server;
@@ -24,10 +22,12 @@ internal sealed class DemoOrigin : IAsyncDisposable
         _server.Run(RespondAsync);
     }
 
-    /// <summary>How often each key was loaded.</summary>
+    /// <summary>How often each product was loaded.</summary>
     public ICollection<int> Loads => _loads.Values;
 
-    public static string PageOf(string product) => product.PadRight(12_000, '.');
+    /// <summary>Returns the value of a product, whose size depends on its key.</summary>
+    public static string PageOf(string product) =>
+        product.PadRight(2_000 + product.Aggregate(0, (hash, letter) => ((hash * 397) + letter) % 16_000), '.');
 
     /// <summary>Starts the server and returns its URL.</summary>
     public async Task<string> StartAsync()
@@ -40,10 +40,31 @@ internal sealed class DemoOrigin : IAsyncDisposable
 
     private async Task RespondAsync(HttpContext context)
     {
-        string product = context.Request.Path.Value![1..];
-        if (product.StartsWith(Sample, StringComparison.Ordinal)) context.Response.Headers.CacheControl = "no-store";
-        else _loads.AddOrUpdate(product, 1, (_, count) => count + 1);
-        await Task.Delay(Delay, TimeProvider.System, context.RequestAborted);
-        await context.Response.WriteAsync(PageOf(product), context.RequestAborted);
+        string key = context.Request.Path.Value![1..];
+        string value = key;
+        int milliseconds = 20;
+        switch (key.Split(':')[0])
+        {
+            case "product":
+                _loads.AddOrUpdate(key, 1, (_, count) => count + 1);
+                value = PageOf(key);
+                break;
+            case "search":
+                value = key.PadRight(key.Length * 2_000, '.');
+                milliseconds = 120;
+                break;
+            case "price": // A mistake to find: prices never change, but expire after two seconds.
+                context.Response.Headers.CacheControl = "max-age=2";
+                break;
+            case "stock": // A mistake to find: the stock changes, but nobody invalidates it.
+                value = $"{key} {TimeProvider.System.GetUtcNow().ToUnixTimeSeconds() / 10}";
+                break;
+            default: // A mistake to find: the group does not cache that a key is absent.
+                context.Response.StatusCode = StatusCodes.Status404NotFound;
+                break;
+        }
+
+        await Task.Delay(TimeSpan.FromMilliseconds(milliseconds), TimeProvider.System, context.RequestAborted);
+        await context.Response.WriteAsync(value, context.RequestAborted);
     }
 }

@@ -21,11 +21,11 @@ internal sealed class DemoScreen(DemoCluster cluster, DemoLoad load, DemoOrigin 
     private volatile string _step = "Loading the products, each through two nodes at once …";
 
     public string Summary =>
-        $"{load.Requests:N0} requests: {load.Failed:N0} failed, {load.Stale:N0} stale, {MaxLoadsPerKey} {PerKey}.";
+        $"{load.Requests:N0} requests: {load.Failed:N0} failed, {load.Stale:N0} stale, {MaxLoadsPerProduct} {PerProduct}.";
 
-    private int MaxLoadsPerKey => origin.Loads.DefaultIfEmpty().Max();
+    private int MaxLoadsPerProduct => origin.Loads.DefaultIfEmpty().Max();
 
-    private string PerKey => MaxLoadsPerKey == 1 ? "load per key" : "loads per key";
+    private string PerProduct => MaxLoadsPerProduct == 1 ? "load per product" : "loads per product";
 
     public async Task PlayAsync(CancellationToken stop)
     {
@@ -87,21 +87,24 @@ internal sealed class DemoScreen(DemoCluster cluster, DemoLoad load, DemoOrigin 
     private string[] LinesOf(NodeState?[] nodes) =>
     [
         "",
-        $"{Paint(Bold, "Pinyon")}   The dashboard is at {DemoCluster.AddressOf(1)}ui/",
+        $"{Paint(Bold, "Pinyon")}   This shop makes three caching mistakes. Find them in a minute:",
+        "",
+        $"         in the dashboard      {Paint(Bold, $"{DemoCluster.AddressOf(1)}ui/")}",
+        $"         in another terminal   {Paint(Bold, "./pinyon.sh analyze")}",
         "",
         .. nodes.Select(RowOf),
         "",
         FormatCounter(Bold, load.Requests, "requests", "through node1 and node2, none repeated"),
         FormatCounter(load.Failed == 0 ? Green : Red, load.Failed, "failed", "an error, a lost key or a wrong value"),
-        FormatCounter(load.Stale == 0 ? Green : Red, load.Stale, "stale", "older than an acknowledged write"),
-        FormatCounter(MaxLoadsPerKey <= 1 ? Green : Red, MaxLoadsPerKey, PerKey, Counted(origin.Loads)),
+        FormatCounter(load.Stale == 0 ? Green : Red, load.Stale, "stale", "a cart older than an acknowledged write"),
+        FormatCounter(MaxLoadsPerProduct <= 1 ? Green : Red, MaxLoadsPerProduct, PerProduct, Counted(origin.Loads)),
         "",
         Paint(Bold, _step),
         Paint(Faint, "Press q to stop everything."),
     ];
 
     private static string Counted(ICollection<int> loads) =>
-        $"the origin counted {loads.Sum():N0} loads of {loads.Count:N0} keys";
+        $"the origin counted {loads.Sum():N0} loads of {loads.Count:N0} products";
 
     private static string RowOf(NodeState? node, int index)
     {
@@ -111,7 +114,7 @@ internal sealed class DemoScreen(DemoCluster cluster, DemoLoad load, DemoOrigin 
     }
 
     private static string FormatCounter(int colour, long count, string name, string meaning) =>
-        $"{Paint(colour, $"{count,14:N0} {name,-14}")}{Paint(Faint, meaning)}";
+        $"{Paint(colour, $"{count,9:N0} {name,-18}")}{Paint(Faint, meaning)}";
 
     private static string Paint(int code, string text) => HasColour ? $"\e[{code}m{text}\e[0m" : text;
 }

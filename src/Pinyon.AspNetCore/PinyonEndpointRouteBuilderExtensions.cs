@@ -84,7 +84,7 @@ public static class PinyonEndpointRouteBuilderExtensions
     }
 
     /// <summary>
-    /// Maps the web dashboard, which shows members, slots, traffic, memory, hot keys and the state of individual keys.
+    /// Maps the web dashboard, which shows the cluster's findings, hit ratio, misses, key patterns and members.
     /// </summary>
     /// <param name="endpoints">The application's route builder.</param>
     /// <param name="prefix">The path of the dashboard.</param>
@@ -117,6 +117,8 @@ public static class PinyonEndpointRouteBuilderExtensions
         var api = new DashboardApi(node, GetHealthCheck(services, key), time, DashboardKeyApi.BaseUrl);
         var keys = new DashboardKeyApi(node);
         ui.MapMethods("api/state", ReadMethods, DashboardAccess.RequireApiAccess(api.HandleStateAsync, removePolicy));
+        ui.MapMethods(
+            "api/analysis", ReadMethods, DashboardAccess.RequireApiAccess(api.HandleAnalysisAsync, removePolicy: null));
         ui.MapMethods(
             DashboardKeyApi.ExplainPattern,
             ReadMethods,

@@ -33,6 +33,7 @@ public sealed class TokenTests : IAsyncLifetime
         ("GET", "healthz/live", null),
         ("GET", "ui/", null),
         ("GET", "ui/api/state", "admin"),
+        ("GET", "ui/api/analysis", "admin"),
         ("GET", "v1/groups/default/explain/key", "admin"),
         ("GET", "v1/groups/default/keys/key", "read"),
         ("PUT", "v1/groups/default/keys/other", "write"),

@@ -1,12 +1,14 @@
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Http;
+using Pinyon.Analysis;
 using Pinyon.AspNetCore.Monitoring;
+using Pinyon.Reports;
 
 namespace Pinyon.AspNetCore.Dashboard;
 
 /// <summary>
-/// The JSON endpoint that the dashboard's JavaScript polls. It is not a public API, and may change together with the
-/// dashboard.
+/// The JSON endpoints that the dashboard's JavaScript polls. They are not a public API, and may change together with
+/// the dashboard.
 /// </summary>
 /// <param name="node">The node that the dashboard shows.</param>
 /// <param name="health">Provides the node's health status.</param>
@@ -19,7 +21,10 @@ internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, Time
 {
     private const string JsonContentType = "application/json";
 
-    private readonly ReportLimiter _limiter = new(time);
+    private readonly ReportLimiter _stateLimiter = new(time);
+
+    // An analysis can wait seconds for a slow member, and must not use up the permits of the node's own state.
+    private readonly ReportLimiter _analysisLimiter = new(time);
     private readonly long _startTimestamp = time.GetTimestamp();
 
     /// <summary>
@@ -28,7 +33,7 @@ internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, Time
     /// checksum is still current, the owners have not changed and are omitted.
     /// </summary>
     public Task HandleStateAsync(HttpContext context, DashboardPermissions user) =>
-        _limiter.SendAsync(context, JsonContentType, () =>
+        _stateLimiter.SendAsync(context, JsonContentType, () =>
         {
             JsonObject state = DashboardReports.ToJson(node, context.Request.Query["ring"], user);
             state["seconds"] = time.GetElapsedTime(_startTimestamp).TotalSeconds;
@@ -36,6 +41,16 @@ internal sealed class DashboardApi(PinyonNode node, NodeHealthCheck health, Time
             state["status"] = health.Status;
             state["problem"] = user.SeesNode ? health.Problem : null;
             return state.ToJsonString();
+        });
+
+    /// <summary>Handles <c>GET api/analysis</c>. Responds with the analysis and the hot keys of the cluster.</summary>
+    public Task HandleAnalysisAsync(HttpContext context, DashboardPermissions user) =>
+        _analysisLimiter.SendAsync(context, JsonContentType, async aborted =>
+        {
+            Task<AnalysisReport> analysis = node.Reports.AnalyzeAsync(user.SeesGroup, user.SeesNode, aborted);
+            Task<ClusterReport> cluster = node.Reports.CollectAsync(diagnose: false, aborted);
+            await Task.WhenAll(analysis, cluster);
+            return DashboardReports.ToJson(await analysis, await cluster, user).ToJsonString();
         });
 
     public static Task WriteErrorAsync(HttpContext context, int status, string reason)

@@ -1,12 +1,15 @@
 using System.Text;
+using System.Text.Json;
 using System.Text.Json.Nodes;
 using System.Text.Unicode;
+using Pinyon.Analysis;
+using Pinyon.Diagnostics;
 using Pinyon.Reports;
 
 namespace Pinyon.AspNetCore.Dashboard;
 
 /// <summary>
-/// Builds the JSON objects that describe a node and a key to the dashboard. They never contain cached values.
+/// Builds the JSON objects that describe the cluster, a node and a key. They never contain cached values.
 /// </summary>
 internal static class DashboardReports
 {
@@ -21,18 +24,27 @@ internal static class DashboardReports
         return new JsonObject
         {
             ["name"] = node.Self.Name,
+            ["isClient"] = node.IsClient,
             ["ring"] = ring,
             ["owners"] = ring == knownRingChecksum ? null : CountSlotsByOwner(node),
             ["members"] = ToJsonArray(node.Membership.Current.Members
-                .Where(member => member.State is not MemberState.Left).Select(member => ToJson(member, node, user))),
+                .Where(member => member.State is not MemberState.Left && IsMember(member, node))
+                .Select(member => ToJson(member, node, user))),
             ["groups"] = ToJsonArray(groups.Select(group => ToJson(group.Name, group.Totals, user))),
-            ["hotKeys"] = ToJsonArray(groups
-                .Where(group => group.IsDeclared)
-                .SelectMany(group => group.HotKeys, (group, hot) => (group.Name, hot))
-                .OrderByDescending(each => each.hot.ReadsPerSecond).Take(MaxHotKeys)
-                .Select(each => ToJson(each.Name, each.hot))),
             ["migration"] = ToJson(report.Migration, user),
         };
+    }
+
+    /// <summary>Returns the analysis, with the hottest keys of the groups that it contains.</summary>
+    public static JsonNode ToJson(AnalysisReport analysis, ClusterReport cluster, DashboardPermissions user)
+    {
+        JsonNode json = JsonSerializer.SerializeToNode(analysis, AnalysisJsonContext.Default.AnalysisReport)!;
+        json["seesNodes"] = user.SeesNode;
+        json["hotKeys"] = ToJsonArray(analysis.Groups
+            .SelectMany(group => cluster.Summarize(group.Name).HotKeys, (group, hot) => (group.Name, hot))
+            .OrderByDescending(each => each.hot.ReadsPerSecond).Take(MaxHotKeys)
+            .Select(each => ToJson(each.Name, each.hot)));
+        return json;
     }
 
     /// <summary>Describes a key with the same names as the <c>explain</c> request of the server's REST API.</summary>
@@ -47,14 +59,25 @@ internal static class DashboardReports
         ["hot"] = key.IsHot,
         ["ageMs"] = (long?)key.Age?.TotalMilliseconds,
         ["ttlMs"] = (long?)key.TimeToLive?.TotalMilliseconds,
+        ["cachedAsNotFound"] = key.IsCachedAsNotFound,
+        ["missCause"] = key.MissCause is { } cause ? SnakeCase<MissCause>.Of(cause) : null,
+        ["missingForMs"] = (long?)key.MissingFor?.TotalMilliseconds,
+        ["type"] = key.Type,
+        ["length"] = key.Length,
+        ["tags"] = ToJsonArray(key.Tags.Select(tag => (JsonNode)tag)),
     };
+
+    // A client lists itself in its own view of the cluster, although it is not a member.
+    private static bool IsMember(Member member, PinyonNode node) => !node.IsClient || member.Name != node.Self.Name;
 
     /// <summary>
     /// Returns, for each member, how many slots it owns in each range of 128 consecutive slots. The dashboard draws
     /// each range as one spoke of the ring.
     /// </summary>
-    private static JsonArray CountSlotsByOwner(PinyonNode node) =>
-        ToJsonArray(node.Reports.CountAssignedSlots(SpokeCount).Select(owner => new JsonObject
+    private static JsonArray CountSlotsByOwner(PinyonNode node) => ToJsonArray(node.Reports
+        .CountAssignedSlots(SpokeCount)
+        .Where(owner => IsMember(owner.Member, node))
+        .Select(owner => new JsonObject
         {
             ["name"] = owner.Member.Name,
             ["spokes"] = ToJsonArray(owner.Counts.Select(count => (JsonNode)count)),
@@ -72,8 +95,6 @@ internal static class DashboardReports
         ["name"] = name,
         ["mayRemove"] = user.MayRemove(name),
         ["reads"] = group.Gets,
-        ["forwarded"] = group.ForwardedGets,
-        ["hits"] = group.Hits,
         ["writes"] = group.Writes,
         ["loads"] = group.Loads,
         ["entries"] = group.Entries,

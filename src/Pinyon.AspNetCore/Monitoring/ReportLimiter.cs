@@ -14,7 +14,11 @@ internal sealed class ReportLimiter(TimeProvider time)
 
     private int _activeReports;
 
-    public async Task SendAsync(HttpContext context, string contentType, Func<string> createReport)
+    public Task SendAsync(HttpContext context, string contentType, Func<string> createReport) =>
+        SendAsync(context, contentType, _ => Task.FromResult(createReport()));
+
+    public async Task SendAsync(
+        HttpContext context, string contentType, Func<CancellationToken, Task<string>> createReport)
     {
         bool hasPermit = Interlocked.Increment(ref _activeReports) <= MaxConcurrentReports;
         try
@@ -22,7 +26,9 @@ internal sealed class ReportLimiter(TimeProvider time)
             if (!hasPermit) context.Response.StatusCode = StatusCodes.Status503ServiceUnavailable;
             context.Response.ContentType = hasPermit ? contentType : "text/plain";
             context.Response.Headers.CacheControl = "no-store";
-            string text = hasPermit ? createReport() : "Too many reports are being sent. Try again.\n";
+            string text = hasPermit
+                ? await createReport(context.RequestAborted)
+                : "Too many reports are being sent. Try again.\n";
             using var deadline = new CancellationTokenSource(SendTimeout, time);
             using var sending = CancellationTokenSource.CreateLinkedTokenSource(deadline.Token, context.RequestAborted);
             await context.Response.WriteAsync(text, sending.Token);

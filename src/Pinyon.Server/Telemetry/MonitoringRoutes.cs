@@ -29,15 +29,19 @@ internal static class MonitoringRoutes
             },
             new("healthz/ready", health.HandleReadinessAsync) { IsReadOnly = true, Access = RouteAccess.Anonymous },
             new("metrics", metrics.HandleAsync) { IsReadOnly = true, Access = RouteAccess.Admin },
-            new("ui/api/state", (context, _, grant) => dashboard.HandleStateAsync(context, GetPermissions(grant)))
+            CreateDashboardRoute("ui/api/state", dashboard.HandleStateAsync),
+            CreateDashboardRoute("ui/api/analysis", dashboard.HandleAnalysisAsync),
+            new("ui", SendFileAsync) { IsReadOnly = true, Access = RouteAccess.Anonymous },
+            new("ui/", SendFileAsync) { IsReadOnly = true, Access = RouteAccess.Anonymous },
+        ];
+
+        HttpRoute CreateDashboardRoute(string path, Func<HttpContext, DashboardPermissions, Task> handler) =>
+            new(path, (context, _, grant) => handler(context, GetPermissions(grant)))
             {
                 IsReadOnly = true,
                 Access = RouteAccess.Admin,
                 IsPerGroup = true,
-            },
-            new("ui", SendFileAsync) { IsReadOnly = true, Access = RouteAccess.Anonymous },
-            new("ui/", SendFileAsync) { IsReadOnly = true, Access = RouteAccess.Anonymous },
-        ];
+            };
 
         DashboardPermissions GetPermissions(ClientGrant grant) => new(
             SeesNode: grant.AllowsNode(ClientPermissions.Admin),

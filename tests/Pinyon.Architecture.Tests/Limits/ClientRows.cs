@@ -158,7 +158,7 @@ internal static class ClientRows
         },
         new()
         {
-            Resource = "Concurrent responses from `/metrics` and from the dashboard",
+            Resource = "Concurrent responses from `/metrics`, the dashboard's state and the dashboard's analysis",
             Bound = "{ReportLimiter.MaxConcurrentReports} of each",
             Time = "{ReportLimiter.SendTimeout}, after which the request is aborted",
             WhenFull = "Further requests fail with 503",

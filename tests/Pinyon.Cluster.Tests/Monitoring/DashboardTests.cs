@@ -1,3 +1,4 @@
+using System.Globalization;
 using System.Net;
 using System.Text.Json.Nodes;
 using Microsoft.AspNetCore.Builder;
@@ -16,6 +17,7 @@ public sealed class DashboardTests(Chromium chromium)
     // The key "pine", base64url-encoded.
     private const string Pine = "ui/api/groups/default/explain/cGluZQ";
     private const string PineEntry = "ui/api/groups/default/keys/cGluZQ";
+    private const string Analysis = "ui/api/analysis";
 
     private static readonly CacheValue Nut = new("secret nut"u8.ToArray());
 
@@ -30,13 +32,17 @@ public sealed class DashboardTests(Chromium chromium)
         web.App.MapPinyonDashboard("/admin/cache").AllowAnonymous();
         await web.StartAsync();
         await HeatAsync(web.Group, $"{hostile}\u202e\n", 30_000);
-        for (int i = 0; i < 10_000; i++) await web.Group.GetAsync("missing", Cancellation);
+        for (int i = 0; i < 10_000; i++) await web.Group.GetAsync("<b>:1", Cancellation);
 
         IPage page = await chromium.OpenAsync($"{web.Client.BaseAddress}admin/cache");
         await Expect(page.Locator("#name")).ToHaveTextAsync(hostile);
-        await Expect(page.Locator("#ratio-ever")).ToHaveTextAsync("75%");
+        string ratio = await page.Locator("#ratio", new() { HasText = "%" }).InnerTextAsync();
+        double.Parse(ratio.Trim('≈', '%'), CultureInfo.InvariantCulture).ShouldBe(75, tolerance: 5);
+        await Expect(page.Locator("#missed-keys")).ToContainTextAsync("<b>:1");
+        await Expect(page.Locator("#largest-keys")).ToContainTextAsync("<img src=x");
         await Expect(page.Locator("#groups")).ToContainTextAsync("32 MB guaranteed");
-        foreach (string key in (string[])["Tab", "Tab", "Tab", "Enter"]) await page.Keyboard.PressAsync(key);
+        await page.Locator("#missed-keys button").FocusAsync();
+        foreach (string key in (string[])["Tab", "Enter"]) await page.Keyboard.PressAsync(key);
 
         await Expect(page.Locator("#verdict")).ToContainTextAsync($"{hostile}\\u{{202e}}\\u{{a}} is cached");
         await Expect(page.Locator("#key-result")).ToBeFocusedAsync();
@@ -80,8 +86,9 @@ public sealed class DashboardTests(Chromium chromium)
         await Expect(page.Locator("#status")).ToHaveTextAsync("ready");
         await EnterAsync(page.Locator("#key"), "pine");
         await Expect(page.Locator("#facts")).ToContainTextAsync("in 2 h");
+        await Expect(page.Locator("#facts dd")).ToContainTextAsync(["string", "3 B"]);
         await page.Locator("#remove").ClickAsync();
-        await Expect(page.Locator("#verdict")).ToHaveTextAsync("pine is not cached.");
+        await Expect(page.Locator("#verdict")).ToContainTextAsync("pine is not cached. It was deleted");
 
         Signals.SendKill(node.Process.Id);
         await Expect(page.GetByRole(AriaRole.Alert)).ToHaveTextAsync("The node is not responding. Retrying.");
@@ -107,7 +114,7 @@ public sealed class DashboardTests(Chromium chromium)
         web.Client.DefaultRequestHeaders.Host = host;
         await web.StartAsync();
 
-        foreach (string path in (string[])["ui/", "ui/api/state", Pine])
+        foreach (string path in (string[])["ui/", "ui/api/state", Analysis, Pine])
         {
             (await web.RequestAsync(path)).Status.ShouldBe(expected, path);
         }
@@ -129,6 +136,7 @@ public sealed class DashboardTests(Chromium chromium)
         await web.StartAsync();
 
         (await web.RequestAsync("ui/api/state")).Status.ShouldBe(expected);
+        (await web.RequestAsync(Analysis)).Status.ShouldBe(expected);
         (await web.RequestAsync(Pine)).Status.ShouldBe(expected);
     }
 
@@ -195,9 +203,11 @@ public sealed class DashboardTests(Chromium chromium)
         await web.Group.SetAsync("pine", Nut, Cancellation);
 
         string state = (await web.RequestAsync("ui/api/state")).Text;
+        string analysis = (await web.RequestAsync(Analysis)).Text;
 
-        state.Length.ShouldBeInRange(6_000, 9_000);
-        (state + await web.RequestAsync(Pine)).ShouldNotContain("secret");
+        JsonNode.Parse(analysis)!["hotKeys"]!.ToJsonString().Length.ShouldBeInRange(6_000, 7_000);
+        (state + analysis).Length.ShouldBeLessThan(12_000);
+        (state + analysis + await web.RequestAsync(Pine)).ShouldNotContain("secret");
         (await web.RequestAsync($"{Pine}!")).Text.ShouldStartWith("A key must be 1 to 65535 bytes long");
         (await web.RequestAsync("ui/api/groups/x/explain/eQ")).Text.ShouldBe("There is no such group.\n");
         (await web.RequestAsync("ui/api/groups/default/explain/_-2ggA")).Status.ShouldBe(HttpStatusCode.OK);
@@ -220,10 +230,10 @@ public sealed class DashboardTests(Chromium chromium)
         IPage page = await chromium.OpenAsync($"{web.Client.BaseAddress}ui");
         await page.Locator("#group").SelectOptionAsync(Group);
         await EnterAsync(page.Locator("#key"), "..");
-        await Expect(page.Locator("#facts")).ToContainTextAsync("never");
+        await Expect(page.Locator("#facts dd")).ToContainTextAsync(["string", "10 B", "never"]);
         await page.Locator("#remove").ClickAsync();
 
-        await Expect(page.Locator("#verdict")).ToHaveTextAsync(".. is not cached.");
+        await Expect(page.Locator("#verdict")).ToContainTextAsync(".. is not cached. It was deleted");
     }
 
     [Fact]
@@ -257,7 +267,38 @@ public sealed class DashboardTests(Chromium chromium)
 
         JsonNode group = JsonNode.Parse((await web.RequestAsync("ui/api/state")).Text)!["groups"]!.AsArray()
             .Single(each => (string?)each!["name"] == "hybrid")!;
-        $"{group["reads"]} reads, {group["hits"]} hits, {group["loads"]} load".ShouldBe("100 reads, 99 hits, 1 load");
+        $"{group["reads"]} reads, {group["loads"]} load".ShouldBe("100 reads, 1 load");
+        JsonNode total = JsonNode.Parse((await web.RequestAsync(Analysis)).Text)!["traffic"]!;
+        $"{total["reads"]} reads, {total["hits"]} hits, {total["loads"]} load".ShouldBe("100 reads, 99 hits, 1 load");
+    }
+
+    [Fact]
+    [Trait("Tier", "full")]
+    public async Task Page_OfAClient_ShowsTheClusterWithoutListingTheClientAsAMember()
+    {
+        await using var node = ServerNode.WithFreePorts("node1");
+        await node.StartAsync("--memory", "64MB", "--join", node.Peer);
+        await using var web = new WebNode(pinyon => pinyon.Configure(options => options.Servers = node.Peer));
+        web.App.MapPinyonDashboard().AllowAnonymous();
+        await web.StartAsync();
+
+        IPage page = await chromium.OpenAsync($"{web.Client.BaseAddress}ui");
+        await Expect(page.Locator("#scope")).ToContainTextAsync("1 member and 1 .NET client");
+        await Expect(page.Locator("#findings")).ToContainTextAsync("No findings");
+        await Expect(page.Locator("#ratio")).ToHaveTextAsync("–");
+        await Expect(page.Locator("#role")).ToHaveTextAsync("client");
+        await Expect(page.Locator("#members-up")).ToHaveTextAsync("1 of 1");
+        await Expect(page.Locator("#members")).Not.ToContainTextAsync("web1");
+        await Expect(page.Locator("#migration")).ToBeHiddenAsync();
+
+        await web.Group.SetAsync("tree:1", Nut, Cancellation);
+        await Expect(page.Locator("#patterns")).ToContainTextAsync("tree:*");
+        await Expect(page.Locator("#audit")).ToContainTextAsync("is off");
+        chromium.Errors.ShouldBeEmpty();
+
+        Signals.SendKill(node.Process.Id);
+        await Expect(page.Locator("#gaps")).ToContainTextAsync("node1");
+        await Expect(page.Locator("#findings")).Not.ToContainTextAsync("No findings");
     }
 
     private static async Task ShouldBeSmallAsync(IPage page)

@@ -18,7 +18,7 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
 
     [Fact]
     [Trait("Tier", "full")]
-    public async Task Demo_WhoseOwnerIsKilledAndRestarted_LosesNothing()
+    public async Task Demo_WhoseOwnerIsKilledAndRestarted_LosesNothingAndShowsItsMistakes()
     {
         await chromium.OpenAsync("about:blank");
         await using FileStream turn = await RunScript.ReservePortsAsync();
@@ -26,11 +26,11 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
             "env -u MSBuildExtensionsPath -u MSBuildSDKsPath -u MSBUILD_EXE_PATH ./run.sh demo; echo ended $?; cat");
         try
         {
-            await ShowsAsync(Dashboard);
+            (await ShowsAsync("./pinyon.sh analyze")).ShouldContain(Dashboard);
             await PlayAsync(await chromium.OpenAsync(Dashboard, Picture is null ? 1 : 1.5f));
             await TmuxAsync("send-keys", "q");
 
-            (await ShowsAsync("ended ")).ShouldContain(" requests: 0 failed, 0 stale, 1 load per key.\nended 0");
+            (await ShowsAsync("ended ")).ShouldContain(" requests: 0 failed, 0 stale, 1 load per product.\nended 0");
             Enumerable.Range(9527, 3).ShouldAllBe(port => Ports.IsFree(port));
         }
         finally
@@ -48,7 +48,7 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
         await using var bad = new WebNode();
         bad.App.MapPut("/v1/groups/default/keys/{key}", () => Results.Ok());
         bad.App.MapGet("/v1/groups/default/keys/{key}", () => "0");
-        bad.App.MapGet("/v1/groups/products/keys/pinyon-1", () => Results.Redirect($"{address}/pinyon-1"));
+        bad.App.MapGet("/v1/groups/products/keys/product:0", () => Results.Redirect($"{address}/product:0"));
         await bad.StartAsync();
         using var load = new DemoLoad(bad.Client.BaseAddress!);
         using var stop = new CancellationTokenSource();
@@ -68,42 +68,38 @@ public sealed class DemoTests(Chromium chromium, ITestOutputHelper output)
     {
         await ShowsAsync("Press k");
         await Expect(page.Locator("#members-up")).ToHaveTextAsync("3 of 3");
-        await Expect(page.Locator("#ratio-chart .curve")).Not.ToHaveCountAsync(0);
+        await Expect(page.Locator("#traffic-chart .curve")).Not.ToHaveCountAsync(0);
         (await (await page.APIRequest.GetAsync($"{Dashboard}api/state")).TextAsync())
             .ShouldContain("\"name\":\"products\",\"mayRemove\":false");
 
-        await LingerAsync(page, 20);
+        await Expect(page.Locator("#findings h3"))
+            .ToHaveTextAsync(["Stale values", "Hot absent key", "Short lifetime"]);
+        await Expect(page.Locator("#findings li")).ToContainTextAsync(["stock:*", "banner:sale", "price:*"]);
+        await Expect(page.Locator("#scope")).ToContainTextAsync("3 members");
+
         await TmuxAsync("send-keys", "k");
         (await ShowsAsync("Press r")).ShouldContain("node3    down");
         await Expect(page.Locator("#members tr").Last).ToContainTextAsync("gone");
         await Expect(page.Locator("#spokes path")).ToHaveCountAsync(2);
 
-        await LingerAsync(page, 36);
         await TmuxAsync("send-keys", "r");
         string screen = await ShowsAsync("Press k");
-        screen.ShouldContain("the origin counted 1,000 loads of 1,000 keys", customMessage: screen);
+        screen.ShouldContain("the origin counted 1,000 loads of 1,000 products", customMessage: screen);
         await Expect(page.Locator("#spokes path")).ToHaveCountAsync(3);
         await Expect(page.Locator("#migration dd").Last).ToContainTextAsync("MB");
         chromium.Errors.ShouldBeEmpty();
+        await Chromium.ShouldBeAccessibleAsync(page);
         if (Picture is not null) await PhotographAsync(page);
         await page.CloseAsync();
     }
 
-    /// <summary>When a screenshot is taken, spreads the steps over the minute that the charts show.</summary>
-    private static async Task LingerAsync(IPage page, int second)
-    {
-        if (Picture is null) return;
-        double age = await page.EvaluateAsync<double>("performance.now() / 1000");
-        await Task.Delay(TimeSpan.FromSeconds(Math.Max(0, second - age)), TimeProvider.System, Cancellation);
-    }
-
     private async Task PhotographAsync(IPage page)
     {
-        await LingerAsync(page, 58);
-        await page.Locator("#hot-keys button").First.DispatchEventAsync("click");
-        await Expect(page.Locator("#verdict")).ToContainTextAsync("is cached");
-        await page.Locator("#key-result").BlurAsync();
-        await page.ScreenshotAsync(new() { Path = Picture, FullPage = true });
+        // Wait until the report no longer covers the start of the nodes and the failover.
+        await Task.Delay(TimeSpan.FromMinutes(2), TimeProvider.System, Cancellation);
+        var table = (await page.Locator("#pattern-card").BoundingBoxAsync())!;
+        await page.SetViewportSizeAsync(1280, (int)(table.Y + table.Height) + 14);
+        await page.ScreenshotAsync(new() { Path = Picture });
         for (int i = 0; i < 9; i++)
         {
             IPage fresh = await chromium.OpenAsync(Dashboard);

@@ -109,7 +109,7 @@ public sealed class GroupTokenTests : IAsyncLifetime
         }
 
         unusable.ShouldBe([$"{_apiPort}/"]);
-        string[] open = ["healthz", "healthz/live", "healthz/ready", "ui/api/state", "ui", "ui/"];
+        string[] open = ["healthz", "healthz/live", "healthz/ready", "ui/api/state", "ui/api/analysis", "ui", "ui/"];
         GetTargets().Except(refused).Except(unusable)
             .ShouldBe([.. open.Select(path => $"{_port}/{path}"), $"{_port}/leavez"], ignoreOrder: true);
     }
@@ -148,6 +148,7 @@ public sealed class GroupTokenTests : IAsyncLifetime
     [InlineData("reader", "GET", "cache/absent/pine", 404)]
     [InlineData("reader", "GET", "explainz/carts/pine", 403)]
     [InlineData("reader", "GET", "ui/api/state", 403)]
+    [InlineData("reader", "GET", "ui/api/analysis", 403)]
     [Trait("Tier", "integration")]
     public async Task Request_ForTheTokensOwnGroup_FollowsItsPermissions(
         string token, string method, string path, int status) =>
@@ -162,9 +163,12 @@ public sealed class GroupTokenTests : IAsyncLifetime
         }
 
         JsonNode state = JsonNode.Parse((await SendAsync("GET", $"{_port}/ui/api/state", "carts")).Body)!;
+        JsonNode analysis = JsonNode.Parse((await SendAsync("GET", $"{_port}/ui/api/analysis", "carts")).Body)!;
 
         state["groups"]!.AsArray().Select(group => $"{group!["name"]}").ShouldBe(["carts"]);
-        state["hotKeys"]!.AsArray().Select(hot => $"{hot!["group"]}").ShouldBe(["carts"]);
+        analysis["groups"]!.AsArray().Select(group => $"{group!["name"]}").ShouldBe(["carts"]);
+        analysis["clients"]!.AsArray().ShouldBeEmpty();
+        analysis["hotKeys"]!.AsArray().Select(hot => $"{hot!["group"]}").ShouldBe(["carts"]);
         state.ToJsonString().ShouldNotContain("127.0.0.1");
         (await SendAsync("GET", $"{_port}/healthz", "carts")).Body.ShouldBe("{\"status\":\"ready\"}\n");
     }

@@ -1,29 +1,25 @@
-// Draws the traffic and hit ratio charts. The node reports only totals, so rates and history are computed here.
+// Draws this node's traffic chart. The node reports only totals, so rates and history are computed here.
 
 import { isUp } from "./ring.js";
-import { byId, duration, percent, rate, shape, short, show, sum } from "./view.js";
+import { byId, duration, rate, shape, short, show, sum } from "./view.js";
 
 // The possible time ranges of a chart, in seconds. The shortest range that covers the history is drawn.
 const SPANS = [60, 120, 300, 600];
 // If two samples are further apart than this many seconds, the curves show a gap between them.
 const MAX_SAMPLE_GAP = 20;
 const LABEL_WIDTH = 52;
-const COUNTERS = ["reads", "forwarded", "hits", "writes", "loads"];
+const TONES = { reads: "tone-0", writes: "tone-3", loads: "tone-2" };
+const COUNTERS = Object.keys(TONES);
 
 let last = null;
 let history = [];
-
-/** Returns the hit ratio. Forwarded reads are excluded, because they count as hits or misses on the key's owner. */
-const ratioOf = ({ hits, reads, forwarded }) => reads > forwarded ? Math.min(1, hits / (reads - forwarded)) : NaN;
 
 export function showTraffic({ name, seconds, groups, members }) {
     const totals = Object.fromEntries(COUNTERS.map(counter => [counter, sum(groups.map(group => group[counter]))]));
     record({ name, seconds, up: members.filter(isUp).length, ...totals });
     const now = history.at(-1) ?? {};
-    for (const counter of ["reads", "writes", "loads"]) show(counter, rate(now[counter]));
-    show("ratio", percent(now.ratio));
-    show("ratio-ever", percent(ratioOf(totals)));
-    drawCharts();
+    for (const counter of COUNTERS) show(counter, rate(now[counter]));
+    drawChart();
 }
 
 function record(next) {
@@ -32,7 +28,7 @@ function record(next) {
         const step = next.seconds - last.seconds;
         const rates = Object.fromEntries(COUNTERS.map(counter =>
             [counter, step > MAX_SAMPLE_GAP ? NaN : (next[counter] - last[counter]) / step]));
-        history.push({ seconds: next.seconds, change: next.up - last.up, ratio: ratioOf(rates), ...rates });
+        history.push({ seconds: next.seconds, change: next.up - last.up, ...rates });
     }
 
     history = history.filter(point => isSameProcess && next.seconds - point.seconds <= SPANS.at(-1));
@@ -42,15 +38,10 @@ function record(next) {
 const labelOf = ({ change }) => `${change > 0 ? "+" : "−"}${Math.abs(change)} node${Math.abs(change) > 1 ? "s" : ""}`;
 const valuesOf = series => history.map(point => point[series]).filter(Number.isFinite);
 
-export function drawCharts() {
-    const highest = Math.max(10, ...["reads", "writes", "loads"].flatMap(valuesOf));
+export function drawChart() {
+    const highest = Math.max(10, ...COUNTERS.flatMap(valuesOf));
     const top = [1, 1.5, 2, 3, 4, 6, 8, 10].map(n => n * 10 ** Math.floor(Math.log10(highest))).find(n => n >= highest);
-    draw("traffic-chart", { reads: "tone-0", writes: "tone-3", loads: "tone-2" }, top, short);
-    draw("ratio-chart", { ratio: "tone-1" }, 1, percent);
-}
-
-function draw(id, tones, top, format) {
-    const { width, height } = byId(id).getBoundingClientRect();
+    const { width, height } = byId("traffic-chart").getBoundingClientRect();
     const left = 38, bottom = height - 20;
     const ageOf = point => last.seconds - point.seconds;
     const span = SPANS.find(seconds => history.every(point => ageOf(point) <= seconds));
@@ -59,9 +50,9 @@ function draw(id, tones, top, format) {
 
     const scale = [0, top / 2, top].flatMap(value => [
         shape("path", { class: "rule", d: `M${left} ${y(value)}H${width}` }),
-        shape("text", { x: left - 8, y: y(value) + 4, "text-anchor": "end" }, format(value)),
+        shape("text", { x: left - 8, y: y(value) + 4, "text-anchor": "end" }, short(value)),
     ]);
-    const curves = Object.entries(tones).flatMap(([series, tone]) => runsOf(series).flatMap(run => {
+    const curves = Object.entries(TONES).flatMap(([series, tone]) => runsOf(series).flatMap(run => {
         const d = `M${run.map(point => `${x(point)} ${y(point[series]).toFixed(1)}`).join(" ")}h0`;
         return [
             shape("path", { class: `area ${tone}`, d: `${d}V${bottom}H${x(run[0])}z` }),
@@ -73,13 +64,14 @@ function draw(id, tones, top, format) {
         shape("text", { x: x(point), y: 10, "text-anchor": "end" },
             i > 0 && x(point) - x(all[i - 1]) < LABEL_WIDTH ? "" : labelOf(point)),
     ]);
-    show(id, ...scale, ...changes, ...curves,
+    show("traffic-chart", ...scale, ...changes, ...curves,
         shape("text", { x: left, y: height - 2 }, `${duration(span)} ago`),
         shape("text", { x: width, y: height - 2, "text-anchor": "end" }, "now"));
 
-    const ranges = Object.keys(tones).map(series =>
-        `${series} from ${format(Math.min(...valuesOf(series)))} to ${format(Math.max(...valuesOf(series)))}`);
-    byId(id).ariaLabel = curves.length > 0 ? `Last ${duration(span)}: ${ranges.join(", ")}` : "No data yet";
+    const ranges = COUNTERS.map(series =>
+        `${series} from ${short(Math.min(...valuesOf(series)))} to ${short(Math.max(...valuesOf(series)))}`);
+    byId("traffic-chart").ariaLabel =
+        curves.length > 0 ? `Last ${duration(span)}: ${ranges.join(", ")}` : "No data yet";
 }
 
 /** Splits the history into runs of consecutive samples in which the series has a value. */

@@ -1,8 +1,16 @@
-// Shows the list of hot keys, and the panel that explains where a single key is stored.
+// Shows the most missed, hottest and largest keys, and the panel that explains a single key.
 
 import { request } from "./api.js";
 import { markSlot } from "./ring.js";
-import { bar, byId, duration, element, named, rate, show, showFacts, visible } from "./view.js";
+import { bar, byId, bytes, duration, element, named, rate, show, showFacts, visible } from "./view.js";
+
+const MAX_LISTED_KEYS = 6;
+const REMOVALS = {
+    expired: "It expired",
+    evicted: "It was evicted to make space",
+    deleted: "It was deleted",
+    invalidated: "It was invalidated by a tag, a prefix or a clear",
+};
 
 let currentQuery = null;
 let node = { restApi: "", groups: [] };
@@ -15,35 +23,53 @@ function showGroupOptions(names) {
     if (select.value !== selected && names.includes(selected)) select.value = selected;
 }
 
-export function showKeys({ restApi, groups, hotKeys }) {
+export function showLookup({ restApi, groups }) {
     node = { restApi, groups };
     showGroupOptions(groups.map(({ name }) => name));
-
-    // Do not update the list while the user is hovering over it or has focused one of its keys.
-    const isPointedAt = matchMedia("(hover: hover)").matches && byId("hot-keys").querySelector("button:hover");
-    if (isPointedAt || byId("hot-keys").matches(":focus-within")) return;
-    const rows = hotKeys.filter(hot => hot.rate >= .5).map(hot => rowOf(hot, hotKeys[0].rate));
-    show("hot-keys", ...rows.length > 0 ? rows : [element("li", "note", "This node has no hot keys.")]);
 }
 
-function rowOf(hot, highest) {
-    const button = element("button", "", named(hot.key, "key"), " ", named(hot.group, "note"));
-    button.value = hot.key;
-    button.disabled = !hot.isExact;
-    if (!hot.isExact) button.title = "This key is too long to show, or is not text.";
+export function showKeyLists({ groups, hotKeys }) {
+    // The analysis ends a shortened key with "…", and writes an unprintable byte as \xNN.
+    const keysOf = list => groups.flatMap(group =>
+        group[list].map(item => ({ ...item, group: group.name, isExact: !/…$|\\x[0-9a-f]{2}/.test(item.key) })));
+    showList("missed-keys", keysOf("missedKeys"), "misses", rate, "No key misses repeatedly.");
+    showList("hot-keys", hotKeys.filter(hot => hot.rate >= .5), "rate", rate, "No key is read frequently.");
+    showList("largest-keys", keysOf("largestKeys"), "bytes", bytes, "No entries were found.");
+    const scanned = Math.min(...groups.map(group => group.scannedPercent));
+    show("scanned", scanned < 100 ? `${scanned}% scanned so far` : "Key, value and tags");
+}
+
+/** Lists the keys that have the highest values in the given field. */
+function showList(id, items, field, format, emptyText) {
+    // Do not update the list while the user is hovering over it or has focused one of its keys.
+    const isPointedAt = matchMedia("(hover: hover)").matches && byId(id).querySelector("button:hover");
+    if (isPointedAt || byId(id).matches(":focus-within")) return;
+    const top = items.sort((a, b) => b[field] - a[field]).slice(0, MAX_LISTED_KEYS);
+    const rows = top.map(item => element("li", "",
+        buttonOf(item),
+        item.cause ? element("span", "note", item.cause.replace("_", " ")) : bar(item[field] / top[0][field]),
+        element("span", "number", format(item[field]))));
+    show(id, ...rows.length > 0 ? rows : [element("li", "note", emptyText)]);
+}
+
+function buttonOf({ group, key, isExact }) {
+    const button = element("button", "", named(key, "key"), " ", named(group, "note"));
+    button.value = key;
+    button.disabled = !isExact;
+    button.title = visible(key) + (isExact ? "" : "\nThis key is too long to show, or is not text.");
     button.addEventListener("click", () => {
-        byId("group").value = hot.group;
-        byId("key").value = hot.key;
+        byId("group").value = group;
+        byId("key").value = key;
         byId("key-result").focus();
-        explain({ group: hot.group, key: hot.key });
+        explain({ group, key });
     });
-    return element("li", "", button, bar(hot.rate / highest), element("span", "number", rate(hot.rate)));
+    return button;
 }
 
 /** Returns the REST API's URL for a key. The key is sent as base64url, because a browser would resolve "..". */
 function urlOf(resource, { group, key }) {
-    const bytes = Array.from(new TextEncoder().encode(key), byte => String.fromCharCode(byte)).join("");
-    const encoded = btoa(bytes).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
+    const binary = Array.from(new TextEncoder().encode(key), byte => String.fromCharCode(byte)).join("");
+    const encoded = btoa(binary).replaceAll("+", "-").replaceAll("/", "_").replaceAll("=", "");
     return `${node.restApi}groups/${encodeURIComponent(group)}/${resource}/${encoded}?keyEncoding=base64url`;
 }
 
@@ -55,31 +81,41 @@ async function remove(query) {
     }
 }
 
-/** Shows where a key is stored, after the given request has completed. */
+/** Shows the state of a key, after the given request has completed. */
 async function explain(query, precedingRequest = Promise.resolve()) {
     currentQuery = query;
     byId("remove").hidden = true;
     const entry = await precedingRequest.then(() => request(urlOf("explain", query))).catch(error => ({ error }));
     if (currentQuery !== query) return; // a newer query has replaced this one
 
-    const verdict = entry.found ? ` is cached${entry.hot ? ", and hot" : ""}.` : " is not cached.";
-    show("verdict", ...entry.error ? [entry.error.message] : [named(query.key), verdict]);
+    show("verdict", ...entry.error ? [entry.error.message] : [named(query.key), " ", verdictOf(entry)]);
     showFacts("facts", entry.error ? {} : factsOf(entry));
     markSlot(entry.slot ?? null);
     const mayRemove = node.groups.find(group => group.name === query.group)?.mayRemove;
-    byId("remove").hidden = !(entry.found && mayRemove);
+    byId("remove").hidden = !((entry.found || entry.cachedAsNotFound) && mayRemove);
+}
+
+function verdictOf({ found, hot, cachedAsNotFound, missCause, missingForMs }) {
+    if (cachedAsNotFound) return "is cached as not found: the origin has no value for it.";
+    if (found) return hot ? "is cached, and hot." : "is cached.";
+    if (!missCause) return "is not cached.";
+    const time = duration(Math.max(1, missingForMs / 1000));
+    return missCause in REMOVALS
+        ? `is not cached. ${REMOVALS[missCause]} about ${time} ago.`
+        : `is not cached. Its owner has no record of it in the last ${time}.`;
 }
 
 const factsOf = entry => ({
+    ...entry.type && { Type: entry.type, Size: bytes(entry.length), Tags: entry.tags?.join(", ") || "none" },
+    ...entry.found && {
+        Age: duration(entry.ageMs / 1000),
+        Expires: Number.isFinite(entry.ttlMs) ? `in ${duration(entry.ttlMs / 1000)}` : "never",
+    },
     Slot: `${entry.slot}`,
     Owner: entry.owner,
     "Fallback node": entry.fallbackNodes[0] ?? "none",
     Replicas: entry.replicas.join(", ") || "none",
     "Near caches": entry.nearCacheHolders.join(", ") || "none",
-    ...entry.found && {
-        Age: duration(entry.ageMs / 1000),
-        Expires: Number.isFinite(entry.ttlMs) ? `in ${duration(entry.ttlMs / 1000)}` : "never",
-    },
 });
 
 byId("key-form").addEventListener("submit", event => {

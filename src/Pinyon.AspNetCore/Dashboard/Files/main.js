@@ -1,8 +1,9 @@
-// Polls the node's state once a second while the page is visible, and passes the state to each panel.
+// Polls the cluster's analysis and the node's state while the page is visible, and passes them to each panel.
 
+import { showAnalysis } from "./analysis.js";
 import { request, hasToken, signIn } from "./api.js";
-import { drawCharts, showTraffic } from "./charts.js";
-import { showKeys } from "./keys.js";
+import { drawChart, showTraffic } from "./charts.js";
+import { showKeyLists, showLookup } from "./keys.js";
 import { showRing } from "./ring.js";
 import { bar, byId, bytes, element, named, rate, show, showFacts, sum, visible, whole } from "./view.js";
 
@@ -15,19 +16,40 @@ const MAX_OTHER_NODE_RESPONSES = 10;
 let shown = null;
 let otherNodeResponses = 0;
 let isPaused = false;
+let isLocked = false;
 
-async function poll() {
+/** Runs a refresh, and repeats it the given time after it has ended. */
+async function poll(refresh, milliseconds, showError) {
     try {
-        if (!isPaused && !document.hidden) update(await request(`api/state?ring=${shown?.ring ?? ""}`));
+        if (!isPaused && !isLocked && !document.hidden) await refresh();
     } catch (error) {
-        if (error.needsToken) return promptForToken(error);
-        showStatus("offline", `${error.message} Retrying.`);
+        showError(error);
     }
 
-    setTimeout(poll, 1000);
+    setTimeout(() => poll(refresh, milliseconds, showError), isLocked ? 200 : milliseconds);
 }
 
-function update(state) {
+async function refreshAnalysis() {
+    const report = await request("api/analysis");
+    if (isPaused) return;
+    byId("overview").classList.remove("outdated");
+    showAnalysis(report);
+    showKeyLists(report);
+}
+
+function showAnalysisError(error) {
+    if (error.needsToken) return;
+    byId("overview").classList.add("outdated");
+    show("gaps", `These figures are out of date. ${error.message}`);
+}
+
+function showStateError(error) {
+    if (error.needsToken) promptForToken(error);
+    else showStatus("offline", `${error.message} Retrying.`);
+}
+
+async function refreshState() {
+    const state = await request(`api/state?ring=${shown?.ring ?? ""}`);
     if (isPaused) return;
     const isOtherNode = shown && state.name !== shown.name;
     if (isOtherNode && ++otherNodeResponses < MAX_OTHER_NODE_RESPONSES) return;
@@ -36,14 +58,22 @@ function update(state) {
     document.title = `${visible(shown.name)} · Pinyon`;
     show("name", visible(shown.name));
     showStatus(shown.status, shown.problem);
-    for (const part of [showRing, showTraffic, showMemory, showKeys]) part(shown);
+    for (const part of [showRole, showRing, showTraffic, showMemory, showLookup]) part(shown);
+}
+
+function showRole({ isClient }) {
+    const role = isClient ? "client" : "node";
+    byId("role").hidden = !isClient;
+    byId("node").classList.toggle("client", isClient);
+    show("node-title", `Members and this ${role}`);
+    show("traffic-note", `Keys per second at this ${role}`);
 }
 
 function showStatus(status, problem) {
     show("status", status);
     show("problem", problem ?? "");
     byId("status").className = `state ${status}`;
-    byId("board").classList.toggle("outdated", status === "offline");
+    byId("node").classList.toggle("outdated", status === "offline");
 }
 
 function showMemory({ groups }) {
@@ -63,8 +93,9 @@ function promptForToken(error) {
     byId("token").focus();
 }
 
-function lock(isLocked) {
-    byId("board").hidden = byId("pause").hidden = isLocked;
+function lock(locks) {
+    isLocked = locks;
+    byId("overview").hidden = byId("node").hidden = byId("pause").hidden = isLocked;
     byId("sign-in").hidden = !isLocked;
     byId("token").value = "";
 }
@@ -73,7 +104,6 @@ byId("sign-in").addEventListener("submit", event => {
     event.preventDefault();
     signIn(byId("token").value.trim());
     lock(false);
-    poll();
 });
 
 byId("pause").addEventListener("click", () => {
@@ -97,6 +127,7 @@ byId("theme").addEventListener("click", () => {
 });
 
 systemIsDark.addEventListener("change", showTheme);
-addEventListener("resize", drawCharts);
+addEventListener("resize", drawChart);
 showTheme();
-poll();
+poll(refreshState, 1000, showStateError);
+poll(refreshAnalysis, 3000, showAnalysisError);

@@ -55,7 +55,7 @@ function rowOf({ name, address, state }, isSelf, owners) {
 }
 
 function spokesOf(owners, up) {
-    const count = owners[0].spokes.length;
+    const count = owners[0]?.spokes.length ?? 0;
     const reached = Array(count).fill(INNER);
     const point = (spoke, radius) => {
         const angle = 2 * Math.PI * spoke / count;

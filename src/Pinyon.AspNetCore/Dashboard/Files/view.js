@@ -39,7 +39,7 @@ export const named = (text, className = "") => element("bdi", className, visible
 
 export function bar(share) {
     const filled = element("div", "");
-    filled.style.width = `${Math.min(100, Math.ceil(100 * share))}%`;
+    filled.style.width = `${Math.min(100, Math.ceil(100 * share) || 0)}%`;
     return element("div", "bar", filled);
 }
 
@@ -54,6 +54,7 @@ export const whole = formatOf({ maximumFractionDigits: 0 });
 export const short = formatOf({ notation: "compact", maximumSignificantDigits: 3 });
 export const percent = formatOf({ style: "percent", maximumFractionDigits: 1, roundingMode: "floor" });
 export const rate = number => number < 10_000 ? whole(number) : short(number);
+export const counted = (number, one, many = `${one}s`) => `${rate(number)} ${number === 1 ? one : many}`;
 
 function inUnits(number, units) {
     const [name, size] = Object.entries(units).findLast(([, size]) => size <= Math.max(number, 1));
@@ -62,3 +63,8 @@ function inUnits(number, units) {
 
 export const bytes = number => inUnits(number, { B: 1, KB: 2 ** 10, MB: 2 ** 20, GB: 2 ** 30 });
 export const duration = seconds => inUnits(seconds, { s: 1, min: 60, h: 3600, d: 86_400 });
+
+export function milliseconds(number) {
+    if (!Number.isFinite(number)) return "–";
+    return number >= 1000 ? duration(number / 1000) : inUnits(number * 1000, { µs: 1, ms: 1000 });
+}
