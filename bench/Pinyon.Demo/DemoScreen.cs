@@ -21,7 +21,8 @@ internal sealed class DemoScreen(DemoCluster cluster, DemoLoad load, DemoOrigin 
     private volatile string _step = "Loading the products, each through two nodes at once …";
 
     public string Summary =>
-        $"{load.Requests:N0} requests: {load.Failed:N0} failed, {load.Stale:N0} stale, {MaxLoadsPerProduct} {PerProduct}.";
+        $"{load.Requests:N0} requests: {load.Failed:N0} failed, {load.Stale:N0} stale, "
+        + $"{MaxLoadsPerProduct} {PerProduct}.";
 
     private int MaxLoadsPerProduct => origin.Loads.DefaultIfEmpty().Max();
 

@@ -13,6 +13,7 @@ const CAUSES = [
 ];
 
 const estimate = (text, isEstimated = true) => isEstimated && text !== "–" ? `≈${text}` : text;
+const sentence = text => visible(text).replaceAll(" % ", "\u00a0% ");
 const totalOf = misses => sum(Object.values(misses));
 const number = (...children) => element("td", "number", ...children);
 const rowHead = (...children) => Object.assign(element("th", "", ...children), { scope: "row" });
@@ -35,8 +36,8 @@ function showFindings(report) {
             element("h3", "", code[0].toUpperCase() + code.slice(1).replaceAll("_", " ")),
             group ? element("p", "note", "in ", named(group)) : ""),
         element("div", "",
-            element("p", "message", visible(message)),
-            element("p", "next", visible(nextStep)))));
+            element("p", "message", sentence(message)),
+            element("p", "next", sentence(nextStep)))));
     show("findings", ...rows.length > 0 ? rows : [describeNoFindings(report)]);
 
     const unaudited = report.groups.filter(group => !group.audited).map(group => visible(group.name));
@@ -56,15 +57,16 @@ function showTotals({ traffic, requestLatency, loadLatency }) {
     showFigure("ratio", estimate(percent(hits / reads), estimated),
         reads > 0 ? `of ${counted(reads, "read")}, including L1` : "No recent reads");
     showFigure("avoided", estimate(percent(avoidedLoads / reads), estimated),
-        loads > 0 ? `${counted(loads, "load")} reached the origin` : "No loader ran, so these are the hits");
+        loads > 0 ? `${counted(loads, "load")} reached the origin` : "No loads seen, so only hits count");
     showFigure("saved", estimate(milliseconds(savedLoadMs)),
         savedLoadMs >= 0 ? `by ${counted(avoidedLoads, "avoided load")}` : "The load time is unknown");
-    showLatency("request-latency", requestLatency, "No request had to wait");
+    showLatency("request-latency", requestLatency, "No request had to wait", " · without local hits");
     showLatency("load-latency", loadLatency, "No recent loads");
 }
 
-function showLatency(id, latency, emptyText) {
-    showFigure(id, milliseconds(latency?.p50Ms), latency ? `median · p99 ${milliseconds(latency.p99Ms)}` : emptyText);
+function showLatency(id, latency, emptyText, remark = "") {
+    const note = latency ? `median · p99 ${milliseconds(latency.p99Ms)}${remark}` : emptyText;
+    showFigure(id, milliseconds(latency?.p50Ms), note);
 }
 
 function showFigure(id, value, note) {
@@ -75,7 +77,7 @@ function showFigure(id, value, note) {
 function showMisses({ traffic: { reads, misses, estimated }, historySeconds }) {
     const total = totalOf(misses);
     show("miss-count", total > 0 ? estimate(counted(total, "miss", "misses"), estimated) : "No recent misses");
-    show("miss-bar", causeBar(misses));
+    show("miss-bar", causeBar(misses, total));
     show("causes", ...CAUSES.map(({ field, label, tone }) =>
         element("div", tone, element("dt", "", label), element("dd", "", percent(misses[field] / total)))));
     show("gain-lifetime", estimate(percent(misses.expired / reads), estimated));
@@ -84,12 +86,12 @@ function showMisses({ traffic: { reads, misses, estimated }, historySeconds }) {
         + "“No record” means that the key was not cached in that time.");
 }
 
-/** Returns a bar that is divided among the causes of some misses. */
-function causeBar(misses) {
+/** Returns a bar in which the misses of each cause fill their share of the total. */
+function causeBar(misses, total) {
     const causes = CAUSES.filter(({ field }) => misses[field] > 0);
     const stack = element("div", "bar stack", ...causes.map(({ field, tone }) => {
         const part = element("div", tone);
-        part.style.flexGrow = misses[field];
+        part.style.width = `${100 * misses[field] / total}%`;
         return part;
     }));
     const label = causes.map(({ field, label }) => `${rate(misses[field])} ${label}`).join(", ") || "No misses";
@@ -110,7 +112,7 @@ function patternRow(row, totalBytes) {
         rowHead(row.pattern === "*" ? "other keys" : named(row.pattern, "key"), " ", named(group.name, "note")),
         number(estimate(percent(hits / reads), estimated)),
         number(estimate(rate(reads), estimated)),
-        element("td", "", element("div", "gauge", causeBar(misses),
+        element("td", "", element("div", "gauge", causeBar(misses, reads),
             element("span", "note", totalOf(misses) > 0 ? mainCause.label : "none"))),
         element("td", "", element("div", "gauge", bar(row.bytes / totalBytes),
             estimate(bytes(row.bytes), group.memoryEstimated))),
